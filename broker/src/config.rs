@@ -96,7 +96,7 @@ macro_rules! settings {
         impl Default for $type {
             fn default() -> Self {
                 static PARSED: ::std::sync::LazyLock<$type> = ::std::sync::LazyLock::new(|| $type {
-                    $($field: $parse($name, $default).expect("defaults parse: tested"),)+
+                    $($field: $parse($name, $default).expect("every default parses, which a test checks"),)+
                     given: ::std::collections::BTreeMap::new(),
                 });
                 PARSED.clone()

@@ -39,143 +39,143 @@ macro_rules! defects {
 
 defects! {
     TruncateToHighWatermark = "R01", "truncate-to-high-watermark",
-        "a follower truncates to its own stale high watermark before it asks the leader (KAFKA-1211, KIP-101)";
+        "a follower truncates to its own stale high watermark before it contacts the leader (KAFKA-1211, KIP-101)";
     OffsetOnlyDivergence = "R02", "offset-only-divergence",
-        "a leader takes a follower for consistent if its end is not beyond its own, whatever the epochs say (KAFKA-3919, KIP-101)";
+        "a leader treats a follower as consistent if the follower's log is not longer than its own, ignoring leader epochs (KAFKA-3919, KIP-101)";
     NextEpochLookup = "R03", "next-epoch-lookup",
-        "a leader answers an unknown epoch with the start of the next one, and the follower cuts there at once (KAFKA-6361, KIP-279)";
+        "for an unknown epoch a leader returns the start offset of the next one, and the follower truncates there immediately (KAFKA-6361, KIP-279)";
     UnfencedFetch = "R04", "unfenced-fetch",
         "fetches carry neither leader epoch nor last fetched epoch, and a follower truncates only when its epoch changes (KAFKA-6880, KIP-320)";
     IsrExpandIgnoresEpochStart = "R05", "isr-expand-ignores-epoch-start",
-        "an out-of-sync follower joins the ISR on the leader's stale high watermark (KAFKA-7128)";
+        "an out-of-sync follower joins the ISR by reaching the leader's stale high watermark (KAFKA-7128)";
     NoMaximalIsr = "R06", "no-maximal-isr",
         "the high watermark ignores a proposed ISR that the controller may have committed (KIP-497, KAFKA-8836)";
     EagerShrink = "R07", "eager-shrink",
         "the high watermark trusts a proposed smaller ISR before the controller has confirmed it (KIP-497)";
     AlterPartitionSkipsBrokerEpoch = "R08", "alter-partition-skips-broker-epoch",
-        "the ISR may name an incarnation of a broker that is not the one which fetched (KAFKA-14139, KIP-903)";
+        "the controller accepts an ISR member whose broker epoch is not the one it fetched with (KAFKA-14139, KIP-903)";
     FencedReplicaMayJoin = "R09", "fenced-replica-may-join",
-        "a fenced or stopping broker may be put back into the ISR (KAFKA-13916, KIP-841)";
+        "a broker that is fenced or in controlled shutdown may rejoin the ISR (KAFKA-13916, KIP-841)";
     LastReplicaStanding = "R10", "last-replica-standing",
-        "the last member of the ISR is kept there although it may have lost its tail; nobody else is remembered as eligible (KAFKA-15332, KIP-966)";
+        "the last ISR member stays in the ISR although it may have lost its log tail, and no other replica is kept as eligible (KAFKA-15332, KIP-966)";
     HighWatermarkBelowMinIsr = "R11", "high-watermark-below-min-isr",
-        "the high watermark moves although the ISR is smaller than min.insync.replicas (KIP-966)";
+        "the high watermark advances although the ISR is smaller than min.insync.replicas (KIP-966)";
     UncleanBrokerStaysEligible = "R12", "unclean-broker-stays-eligible",
         "a broker that lost its tail in an unclean shutdown stays an eligible leader replica (KAFKA-15586, KIP-966)";
     FencedLastKnownLeader = "R12b", "fenced-last-known-leader",
         "a fenced last known leader is elected (KAFKA-19522)";
     FetchStateOnDivergence = "R13", "fetch-state-on-divergence",
-        "a leader records the fetch offset of a follower whose history differs (KAFKA-13141)";
+        "a leader records the fetch offset of a follower whose log diverges (KAFKA-13141)";
     EpochsKeptOnEmptyTruncate = "R14", "epochs-kept-on-empty-truncate",
-        "a truncation that cuts nothing leaves conflicting entries in the leader epoch cache (KAFKA-10706)";
+        "a truncation that removes no records leaves conflicting entries in the leader epoch cache (KAFKA-10706)";
     NoEpochAtElection = "R15", "no-epoch-at-election",
         "a new leader does not record the start of its epoch before it has data (KAFKA-7415)";
     StaleFetchResponse = "R16", "stale-fetch-response",
-        "a follower applies a fetch response although its fetch state has moved on";
+        "a follower applies a stale fetch response after its fetch state has changed";
     ListOffsetsBelowEpochStart = "R17", "list-offsets-below-epoch-start",
-        "a new leader answers offset lookups from its stale high watermark (KIP-207)";
+        "a new leader serves ListOffsets from its stale high watermark (KIP-207)";
     AlterPartitionSkipsPartitionEpoch = "R18", "alter-partition-skips-partition-epoch",
         "the controller accepts an ISR that was proposed against an older partition epoch (KAFKA-12367)";
     FollowerStateAcrossEpochs = "R19", "follower-state-across-epochs",
-        "a leader that is elected again takes an out-of-sync follower for caught up by what it remembers (KAFKA-13790)";
+        "a re-elected leader treats an out-of-sync follower as caught up, based on state from an earlier epoch (KAFKA-13790)";
     DeleteBeyondHighWatermark = "R20", "delete-beyond-high-watermark",
         "retention deletes segments above the high watermark (KAFKA-5634)";
     OldLogForNewTopic = "R22", "old-log-for-new-topic",
-        "a broker serves the log of a deleted topic for its re-created namesake (KAFKA-14616, KIP-516)";
+        "a broker serves the log of a deleted topic for a re-created topic with the same name (KAFKA-14616, KIP-516)";
     UnmatchedIsrAnswer = "R23", "unmatched-isr-answer",
-        "an AlterPartition answer is applied to a proposal that it does not belong to";
+        "an AlterPartition response is applied to a different proposal than the one it belongs to";
     RemoveEpochsAfterAdd = "G01", "remove-epochs-after-add",
-        "a partition that a member was to give up and may keep after all counts as free (KAFKA-16147, KIP-848)";
+        "a partition whose pending revocation was cancelled is treated as unowned (KAFKA-16147, KIP-848)";
     UnloadAfterLoad = "G02", "unload-after-load",
-        "a coordinator that leads a partition again drops what it has just loaded: the end of its earlier lead comes late (KAFKA-7447, KAFKA-10614)";
+        "a re-elected coordinator drops the state it has just loaded, because the unload from its earlier leadership runs late (KAFKA-7447, KAFKA-10614)";
     LastBatchLoaded = "G03", "last-batch-loaded",
-        "a new coordinator takes in only the last batch of each piece of the log that it reads (KAFKA-5600)";
+        "a new coordinator loads only the last batch of each chunk that it reads from the log (KAFKA-5600)";
     OffsetsExpireInUse = "G04", "offsets-expire-in-use",
-        "offsets expire although their group lives and reads on (KAFKA-4682, KIP-211)";
+        "committed offsets expire although their group is active and consuming (KAFKA-4682, KIP-211)";
     CommitWithoutFencing = "G05", "commit-without-fencing",
-        "a member that is out, or late by a generation, may still commit offsets for its group (KIP-62)";
+        "a member that was removed or has a stale generation can still commit offsets for its group (KIP-62)";
     TxnCommitWithoutFencing = "G06", "txn-commit-without-fencing",
-        "a member that is out, or late by a generation, may still commit offsets with its transaction (KAFKA-9365, KIP-447)";
+        "a member that was removed or has a stale generation can still commit offsets in its transaction (KAFKA-9365, KIP-447)";
     OffsetFetchUnstable = "G07", "offset-fetch-unstable",
-        "who asks for a committed offset is not told that a transaction is about to change it (KAFKA-9346, KIP-447)";
+        "OffsetFetch returns a committed offset although a pending transaction is about to change it (KAFKA-9346, KIP-447)";
     ReadsAfterLastCommit = "G08", "reads-after-last-commit",
-        "a member goes on reading what it is about to give up while its last commit is under way (KAFKA-14196)";
+        "a member keeps fetching partitions that are being revoked while its last commit is in flight (KAFKA-14196)";
     OldClaimsBelieved = "G09", "old-claims-believed",
-        "an assignor believes everybody who claims a partition, whatever the generation (KAFKA-12984, KIP-792)";
+        "an assignor accepts every member's claim to own a partition, regardless of generation (KAFKA-12984, KIP-792)";
     StaticMemberTwice = "G10", "static-member-twice",
-        "a static member that comes back while the group rebalances does not take its old place (KAFKA-8500, KIP-345)";
+        "a static member that rejoins during a rebalance does not replace its old member id (KAFKA-8500, KIP-345)";
     CommitAckedBeforeReplication = "G11", "commit-acked-before-replication",
-        "an offset commit is answered when the coordinator has it, not when it is committed";
+        "an offset commit is acknowledged when the coordinator has appended it, before it is replicated";
     RejectEpochZero = "G12", "reject-epoch-zero",
-        "a member that was fenced may not join again while the coordinator still knows it (KAFKA-19233, KIP-848)";
+        "a fenced member cannot rejoin while the coordinator still has its member id (KAFKA-19233, KIP-848)";
     IsrMemberEndAcrossEpochs = "H01", "isr-member-end-across-epochs",
-        "a leader that is elected again counts what members of the ISR had in an earlier epoch";
+        "a re-elected leader uses the log end offsets that ISR members had in an earlier epoch";
     VoteNotDurable = "K01", "vote-not-durable",
-        "a vote is given before it is on disk (KIP-595)";
+        "a vote is granted before it is persisted (KIP-595)";
     LeaderResumesItsEpoch = "K02", "leader-resumes-its-epoch",
-        "a restarted leader goes on leading its epoch (KAFKA-10527)";
+        "a restarted quorum leader resumes leadership in the same epoch (KAFKA-10527)";
     CommitByCountingOldEpochs = "K03", "commit-by-counting-old-epochs",
         "the quorum's leader commits records of earlier epochs before one of its own (Raft 5.4.2)";
     UnsyncedFetchCounts = "K04", "unsynced-fetch-counts",
-        "a voter fetches on before what it has is on disk (KIP-595)";
+        "a voter sends its next fetch before it has synced its log (KIP-595)";
     LeaderCountsUnsynced = "K04b", "leader-counts-unsynced",
-        "the quorum's leader counts its own records before they are on its disk (KIP-595)";
+        "the quorum leader counts its own records toward the majority before it has synced them (KIP-595)";
     NoCheckQuorum = "K05", "no-check-quorum",
         "a leader that no majority fetches from does not resign (KAFKA-15489)";
     NoPreVote = "K06", "no-pre-vote",
-        "a voter that hears of no leader raises the epoch at once (KAFKA-16164, KIP-996)";
+        "a voter that cannot reach a leader bumps the epoch without a pre-vote (KAFKA-16164, KIP-996)";
     FixedElectionTimeout = "K07", "fixed-election-timeout",
-        "election time-outs and back-offs are not drawn (KAFKA-18345)";
+        "election timeouts and backoffs are not randomized (KAFKA-18345)";
     MetadataDeletedWithoutSnapshot = "K08", "metadata-deleted-without-snapshot",
         "old metadata segments are deleted although no snapshot covers them (KAFKA-14238)";
     VotersChangeBeforeOwnEpoch = "K09", "voters-change-before-own-epoch",
-        "the voters change before the leader has committed a record of its epoch (KIP-853)";
+        "the voter set changes before the leader has committed a record of its epoch (KIP-853)";
     ConcurrentVoterChanges = "K09b", "concurrent-voter-changes",
-        "a second change of the voters begins before the first is committed (KIP-853)";
+        "a second voter change starts before the first is committed (KIP-853)";
     LeaderAlwaysCounts = "K10", "leader-always-counts",
-        "a leader that is no voter any more counts itself (KAFKA-16530)";
+        "a leader that was removed from the voter set still counts itself toward the majority (KAFKA-16530)";
     FetchOfNonVoterRefused = "K11", "fetch-of-non-voter-refused",
-        "a leader refuses to serve a node that does not know yet that it is no voter any more (KIP-853)";
+        "a leader rejects fetches from a node that has not yet learned of its removal from the voter set (KIP-853)";
     NoRevertOnResign = "K12", "no-revert-on-resign",
-        "an active controller that resigns keeps what it never committed (KAFKA-13114)";
+        "an active controller that resigns keeps its uncommitted state (KAFKA-13114)";
     UncommittedReads = "K13", "uncommitted-reads",
-        "the controller answers from what is not committed yet (KAFKA-15048)";
+        "the controller serves reads from uncommitted state (KAFKA-15048)";
     OldControllerObeyed = "K14", "old-controller-obeyed",
-        "a broker obeys metadata of an older leader epoch (KAFKA-6082, KIP-380)";
+        "a broker applies stale metadata from an older leader epoch (KAFKA-6082, KIP-380)";
     RegisterWithoutFencing = "K15", "register-without-fencing",
         "a broker may register again while its earlier incarnation is still unfenced";
     DirectoryNotSynced = "S01", "directory-not-synced",
         "a flush syncs a new segment but not its directory (KAFKA-3968)";
     RecoveredCountsAsFlushed = "S02", "recovered-counts-as-flushed",
-        "what recovery finds in the page cache counts as durable, and is never synced (KAFKA-10101)";
+        "data that recovery finds in the page cache is treated as durable and never synced (KAFKA-10101)";
     EpochCheckpointLost = "S03", "epoch-checkpoint-lost",
-        "a restart loses leader-epoch-checkpoint, and with it epochs that no batch tells of any more (after KAFKA-16541)";
+        "a restart loses leader-epoch-checkpoint, and with it the epochs whose batches were compacted away (after KAFKA-16541)";
     TombstoneDroppedAtOnce = "S04", "tombstone-dropped-at-once",
-        "the first cleaning that meets a tombstone removes it (KAFKA-4529, KIP-534)";
+        "the first cleaning pass that sees a tombstone removes it (KAFKA-4529, KIP-534)";
     CleanBeyondLastStableOffset = "S04b", "clean-beyond-last-stable-offset",
-        "the cleaner takes records of open transactions for committed (KIP-98)";
+        "the cleaner treats records of open transactions as committed (KIP-98)";
     LastSequenceCleaned = "S05", "last-sequence-cleaned",
         "the cleaner removes the batch with a producer's last sequence (KAFKA-5490)";
     TransactionsForgottenBetweenGroups = "S06", "transactions-forgotten-between-groups",
         "the cleaner removes a marker whose records are in an earlier group of segments (KAFKA-8351)";
     MarkersCompactedByKey = "S06b", "markers-compacted-by-key",
-        "the cleaner takes the key of a marker for the key of a record (after KAFKA-14055)";
+        "the cleaner compacts transaction markers by key like ordinary records (after KAFKA-14055)";
     NoPositionValidation = "S07", "no-position-validation",
-        "a consumer does not remember the leader epoch of what it has read, and notices no truncation (KIP-320)";
+        "a consumer does not track the leader epoch of consumed records, and so does not detect truncation (KIP-320)";
     OlderMetadataAccepted = "S08", "older-metadata-accepted",
-        "a client believes a broker that tells it of an older leader epoch than it knows (KIP-232)";
+        "a client accepts metadata with an older leader epoch than it has already seen (KIP-232)";
     StoreSurvivesCrash = "W01", "store-survives-crash",
-        "exactly once, a store without a checkpoint is not wiped, and keeps rows of an aborted transaction (KAFKA-7192)";
+        "under exactly-once, a store without a checkpoint is not wiped and keeps rows of an aborted transaction (KAFKA-7192)";
     CheckpointWhileRunning = "W02", "checkpoint-while-running",
-        "exactly once, the checkpoint of a restoration stays while its task runs (KAFKA-10362, KAFKA-20685)";
+        "under exactly-once, the checkpoint written during restoration is kept while the task runs (KAFKA-10362, KAFKA-20685)";
     MigratedStoreKept = "W03", "migrated-store-kept",
-        "exactly once, a task that was lost is closed as if its transaction had been committed (KIP-129)";
+        "under exactly-once, a lost task is closed as if its transaction had committed (KIP-129)";
     CommitBeforeFlush = "W04", "commit-before-flush",
-        "offsets are committed while caches hold what the changelog lacks (KIP-63)";
+        "offsets are committed before record caches are flushed to the changelog (KIP-63)";
     ZombieCommits = "W05", "zombie-commits",
-        "an instance commits its transaction without saying who it is in its group (KIP-447)";
+        "an instance commits its transaction without its consumer group metadata (KIP-447)";
     RestoresUncommitted = "W06", "restores-uncommitted",
-        "exactly once, standbys and restorations read changelogs with read_uncommitted (KIP-129)";
+        "under exactly-once, standbys and restorations read changelogs with read_uncommitted (KIP-129)";
     RetryAppendedAgain = "C01", "retry-appended-again",
         "a leader appends a retried batch although it is already in the log (KIP-98)";
     SequenceGapAccepted = "C02", "sequence-gap-accepted",

@@ -79,7 +79,7 @@ pub enum CallError {
     #[error("timed out")]
     TimedOut,
     /// The response could not be decoded.
-    #[error("unreadable answer")]
+    #[error("undecodable response")]
     Unreadable,
 }
 

@@ -88,12 +88,12 @@ impl Draft {
     ///
     /// Panics if `value` is not TOML, or the language has no such path.
     pub fn set(&mut self, path: &str, value: &str) {
-        let mut value = toml::parse_value(value).expect("a program writes TOML");
+        let mut value = toml::parse_value(value).expect("the value is valid TOML");
         flatten_configs(&mut value);
         match place(&self.root, path) {
             Some(place) => *place.iter().fold(&mut self.root, |node, at| child_mut(node, *at)) = value,
             None => overrides::set(&mut self.root, path, value, Span::default())
-                .expect("a program knows its paths"),
+                .expect("the path exists in the language"),
         }
     }
 

@@ -72,7 +72,7 @@ impl Language {
             Ok(text) => self.parse_with(&name, &text, overrides).map_err(LoadError::Invalid),
             Err(error) => {
                 let at = error.utf8_error().valid_up_to();
-                let message = format!("the file is not UTF-8 text: byte {at} is not");
+                let message = format!("the file is not UTF-8 text: byte {at} is invalid");
                 let finding = Diagnostic::error("scn::not_utf8", message);
                 Err(LoadError::Invalid(Report::new(name, "", vec![finding])))
             }
@@ -221,7 +221,7 @@ fn toml_1_1(text: &str, root: &Node) -> Vec<Diagnostic> {
         let line = text[span.start..span.end].find('\n').unwrap_or(0);
         Diagnostic::warning("scn::toml_1_1", "an inline table over several lines is TOML 1.1")
             .at(crate::model::Span::new(span.start, span.start + line), "")
-            .help("other readers of this file may refuse it: write it in one line, or as a [table]")
+            .help("other TOML parsers may reject it: write it in one line, or as a [table]")
     };
     spans.into_iter().map(finding).collect()
 }

@@ -85,7 +85,7 @@ macro_rules! table {
                     #[doc = $doc] $(#[doc = concat!("\nDefault: `", $text, "`.\n")])? $(#[doc = $more])*
                     pub $field: $($of)?,
                 )+
-                $(#[doc = "The table."] pub $span: crate::model::Span,)?
+                $(#[doc = "The span of the table in the file."] pub $span: crate::model::Span,)?
             }
         }
 

@@ -29,9 +29,9 @@ fn invalid_files_are_reported_with_location_and_help() {
             Ok(parsed) => parsed.warnings,
             Err(report) => report,
         };
-        assert!(!report.diagnostics.is_empty(), "{name} is fine");
+        assert!(!report.diagnostics.is_empty(), "{name} has no diagnostics");
         let is_sorted = report.diagnostics.is_sorted_by_key(|diagnostic| diagnostic.start());
-        assert!(is_sorted, "{name}: findings follow the file");
+        assert!(is_sorted, "{name}: diagnostics must be in source order");
         insta::assert_snapshot!(name, report.render_plain(100));
     }
 }
@@ -59,7 +59,7 @@ fn no_prefix_of_a_file_makes_the_reader_panic() {
     for (name, text) in cases() {
         for end in (0..text.len()).filter(|end| text.is_char_boundary(*end)).step_by(7) {
             if let Err(report) = LANGUAGE.parse(&name, &text[..end]) {
-                assert!(report.error_count() > 0, "{name} cut at {end} is refused for no reason");
+                assert!(report.error_count() > 0, "{name} truncated at {end} is rejected without an error");
             }
         }
     }

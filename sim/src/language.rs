@@ -68,7 +68,7 @@ fn config_rule(section: Section, values: &ConfigMap) -> Result<(), String> {
     let unknown = cordoned_log_dirs
         .iter()
         .find(|path| *path != "*" && !log_dirs.is_empty() && !log_dirs.contains(path));
-    unknown.map_or(Ok(()), |path| Err(format!("cordoned.log.dirs has {path}, which is none of log.dirs")))
+    unknown.map_or(Ok(()), |path| Err(format!("cordoned.log.dirs contains {path}, which is not in log.dirs")))
 }
 
 /// Converts an SQL error into a diagnostic for the scenario file.
@@ -85,12 +85,16 @@ fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<D
         vec![sql_finding(Mistake { span, message, help: help.to_owned() })]
     };
     if topology.parts.is_empty() {
-        return Err(refuse(0, "no query runs for good".to_owned(), "add `CREATE TABLE name AS SELECT ...;`"));
+        return Err(refuse(
+            0,
+            "the script has no persistent query".to_owned(),
+            "add `CREATE TABLE name AS SELECT ...;`",
+        ));
     }
     match topology.partitions(|name| existing.get(name).copied()) {
         Ok(counts) => Ok(topology.topics.iter().map(|topic| topic.name.to_string()).zip(counts).collect()),
         Err((topic, why)) => {
-            Err(refuse(topic, why, "a [[topic]] of that name says how many partitions it has"))
+            Err(refuse(topic, why, "declare a [[topic]] of that name to set its partition count"))
         }
     }
 }

@@ -55,12 +55,12 @@ fn heads_of_group(group: &str) -> Vec<String> {
 
 /// Returns the layering violations in the text of one of a module's files.
 fn broken_rules(room: &str, text: &str) -> Vec<String> {
-    let place = ROOMS.iter().position(|name| *name == room).expect("a room of the list");
+    let place = ROOMS.iter().position(|name| *name == room).expect("the module is in the list");
     let mut broken = Vec::new();
     for used in rooms_used(text) {
         match ROOMS.iter().position(|name| *name == used) {
             Some(other) if other > place => {
-                broken.push(format!("{room} uses {used}, which stands to its right"))
+                broken.push(format!("{room} uses {used}, which is in a higher layer"))
             }
             Some(other) if other != place && room == "check" && !JUDGE_USES.contains(&used.as_str()) => {
                 broken.push(format!("check uses {used}: it must work on saved files"));
@@ -70,7 +70,7 @@ fn broken_rules(room: &str, text: &str) -> Vec<String> {
     }
     let mentions = |line: &str| !line.trim_start().starts_with("//") && line.contains("madsim");
     if !SCHEDULED.contains(&room) && text.lines().any(mentions) {
-        broken.push(format!("{room} knows the scheduler by name"));
+        broken.push(format!("{room} refers to the scheduler by name"));
     }
     broken
 }

@@ -69,7 +69,7 @@ fn repeated(seeds: u64) {
     let mut fingerprints: Vec<&String> = first.iter().map(|(fingerprint, _)| fingerprint).collect();
     fingerprints.sort_unstable();
     fingerprints.dedup();
-    assert_eq!(fingerprints.len() as u64, seeds, "two seeds are one run");
+    assert_eq!(fingerprints.len() as u64, seeds, "two seeds gave the same run");
     let all: String = first.iter().map(|(_, report)| report.as_str()).collect();
     println!("{seeds} seeds: reports {}", reports::digest::of_bytes(all.as_bytes()));
 }
@@ -156,7 +156,7 @@ fn count_runs() -> u64 {
 /// Asserts that the nondeterminism is detected, and returns the divergence.
 fn divergence(plan: &Plan, at: Instant) -> Divergence {
     let Comparison::Differs(divergence) = compare(plan, at, count_runs) else {
-        panic!("a run that knows how many came before it goes unnoticed");
+        panic!("a run that depends on earlier runs was not detected");
     };
     assert_ne!(divergence.fingerprints[0], divergence.fingerprints[1]);
     let Some([Some(one), Some(other)]) = &divergence.first else {
@@ -186,7 +186,7 @@ fn a_late_divergence_is_found_behind_the_checkpoints_that_agree() {
     let whole = simulate(&plan, &Stage::kafka(), RunOptions::default());
     let checkpoint = whole.checkpoints.first().expect("the run is longer than one interval");
     let at = checkpoint.at + Duration::from_secs(1);
-    assert!(at + Duration::from_secs(1) < whole.at, "the run is over before anything can be told");
+    assert!(at + Duration::from_secs(1) < whole.at, "the run ends before the frame can be sent");
     let found = divergence(&plan, at);
     assert_eq!(found.agree_up_to, Fingerprint::INTERVAL);
 }
@@ -225,7 +225,7 @@ fn ten_runs_match_their_golden_fingerprints() {
     let moved: Vec<&String> = now.keys().filter(|key| golden.get(*key) != now.get(*key)).collect();
     assert!(
         moved.is_empty(),
-        "other runs than before: {moved:?}. Which event moved? See the head of this file"
+        "fingerprints changed: {moved:?}. Which event changed? See the top of this file"
     );
-    assert_eq!(golden.len(), now.len(), "golden.json holds runs that nobody compares");
+    assert_eq!(golden.len(), now.len(), "golden.json holds runs that are not compared");
 }

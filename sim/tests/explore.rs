@@ -187,7 +187,7 @@ fn any_other_fault_of_the_file_becomes_a_fault_type_as_written() {
         let fault = format!("[[fault]]\nat = \"1s\"\n{word} = {verb}\n");
         let region = region(&fault.repeat(2));
         let troubles = region.troubles(Seed(1)).unwrap();
-        assert_eq!(troubles.len(), usual + 1, "{word}: the same twice is one");
+        assert_eq!(troubles.len(), usual + 1, "{word}: a duplicate fault counts once");
         assert_eq!(troubles[usual].name, format!("the file's {word} (fault-1)"));
         let (window, merging) = (Duration::from_millis(5), Merging::Moments);
         let inquiry = Inquiry { kind: usual, number: 0, with: With::Alone, window, merging, budget_us: None };
@@ -262,7 +262,7 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
             assert_eq!(
                 grown.leaves.len() as u64,
                 moments.tried + 1,
-                "each moment, and the run without trouble"
+                "one run per injection point, and one without a fault"
             );
         }
         assert_eq!(moments.merged > 0, merging != Merging::Nothing);

@@ -54,8 +54,8 @@ fn every_cited_rule_is_documented_and_every_documented_rule_is_cited() {
         .collect();
     let cited = rules(&code);
     assert!(cited.len() > 90, "{}", cited.len());
-    assert_eq!(cited.difference(&rows).collect::<Vec<_>>(), Vec::<&&str>::new(), "cited and not told");
-    assert_eq!(rows.difference(&cited).collect::<Vec<_>>(), Vec::<&&str>::new(), "told and not cited");
+    assert_eq!(cited.difference(&rows).collect::<Vec<_>>(), Vec::<&&str>::new(), "cited but not documented");
+    assert_eq!(rows.difference(&cited).collect::<Vec<_>>(), Vec::<&&str>::new(), "documented but not cited");
 }
 
 #[test]

@@ -89,7 +89,7 @@ fn a_run_goes_through_its_phases_and_targets_faults_by_role() {
     let strike = &outcome.tally.faults[0];
     assert_eq!((strike.fired_at_us, strike.targets.len()), (6_000_000, 1));
     assert_eq!(strike.healed_at_us, Some(9_000_000));
-    let trace = outcome.trace.expect("asked for");
+    let trace = outcome.trace.expect("a trace was requested");
     let stopped = |fact: &Fact| matches!(fact, Fact::World(WorldFact::Stopped { .. }));
     assert!(trace.iter().any(|event| stopped(&event.fact) && event.at.0 == strike.fired_at_us));
     assert!(trace.windows(2).all(|pair| pair[0].event < pair[1].event && pair[0].at <= pair[1].at));

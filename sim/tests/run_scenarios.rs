@@ -166,7 +166,7 @@ at = "10s"
 fn every_fault_type_fires_and_the_cluster_settles_after_it() {
     let struck: Vec<&str> = STRIKES.iter().filter_map(|strike| strike.split(' ').next()).collect();
     for (verb, _) in scenarios::names::verbs() {
-        assert!(struck.contains(&verb), "{verb} has no strike here");
+        assert!(struck.contains(&verb), "{verb} has no instance here");
     }
     for strike in STRIKES {
         let outcome = simulate(&one_strike(strike), &Stage::kafka(), RunOptions::default());

@@ -72,7 +72,7 @@ fn finds(parsed: &Parsed, first: u64) -> impl Iterator<Item = Outcome> {
 
 fn shrunk(parsed: &Parsed, outcome: &Outcome, runs: u64) -> Shrinker {
     let mut shrinker =
-        Shrinker::new(parsed, outcome, &Symptom::main(&parsed.scenario, outcome).expect("it is red"));
+        Shrinker::new(parsed, outcome, &Symptom::main(&parsed.scenario, outcome).expect("the run fails"));
     shrinker.shrink(&mut |shrinker| shrinker.runs < runs);
     shrinker
 }
@@ -133,7 +133,7 @@ fn random_faults_are_pinned_as_they_fired() {
             kinds.insert(new.kind.clone());
         }
     }
-    assert_eq!(kinds.len(), 7, "each kind of this ground was seen: {kinds:?}");
+    assert_eq!(kinds.len(), 7, "each fault type of this base scenario was seen: {kinds:?}");
 }
 
 proptest! {
@@ -244,7 +244,7 @@ fn detecting_an_outage_later_is_not_suggested_as_a_remedy() {
 fn six_lines_name_the_mechanism_of_an_injected_defect() {
     for (piece, mechanism) in [
         ("R01-truncate-to-high-watermark", "to its own high watermark"),
-        ("R06-no-maximal-isr", "of the isr do not have that"),
+        ("R06-no-maximal-isr", "have not reached that offset"),
         ("K01-vote-not-durable", "before it is durable"),
     ] {
         let why = explained(&format!("museum/{piece}"), 2);

@@ -424,11 +424,7 @@ mod tests {
         let record = change_of(&p).build(|n| n == NodeId(3)).unwrap();
         assert_eq!((record.leader, record.isr, record.elr), (None, None, Some(vec![])));
         p.elr = vec![];
-        assert_eq!(
-            change_of(&p).build(|_| true),
-            None,
-            "the last known leader has a note, and it does not count"
-        );
+        assert_eq!(change_of(&p).build(|_| true), None, "the recorded last known leader must be ignored");
     }
 
     #[test]

@@ -102,7 +102,11 @@ mod tests {
         assert_eq!(eligible_after(&p, &p.replicas, &nodes(&[]), 2, None), nodes(&[1, 2]));
         assert_eq!(eligible_after(&p, &p.replicas, &nodes(&[1, 3]), 2, None), []);
         let alone = registration(&[1], &[1], Some(1));
-        assert_eq!(eligible_after(&alone, &alone.replicas, &nodes(&[1]), 2, None), [], "there is no second");
+        assert_eq!(
+            eligible_after(&alone, &alone.replicas, &nodes(&[1]), 2, None),
+            [],
+            "min ISR is capped at the single replica"
+        );
     }
 
     #[test]

@@ -155,6 +155,6 @@ mod tests {
         before.adding.clear();
         assert_eq!(election(Some(&before), &after), Election::Clean, "it stays, and caught up last");
         before.removing.clear();
-        assert_eq!(election(Some(&before), &after), Election::Unclean, "nothing was on its way");
+        assert_eq!(election(Some(&before), &after), Election::Unclean, "no reassignment was in progress");
     }
 }

@@ -152,7 +152,7 @@ mod tests {
                 assert_ne!(replicas[0], 5, "a fenced broker does not lead");
             }
             let leaders: VecSet<i32> = all.iter().map(|replicas| replicas[0]).collect();
-            assert_eq!(leaders, [1, 2, 3, 4].into_iter().collect(), "everybody leads something");
+            assert_eq!(leaders, [1, 2, 3, 4].into_iter().collect(), "every live broker leads a partition");
         }
     }
 
@@ -170,8 +170,8 @@ mod tests {
         let image = cluster(&[(1, "", false), (2, "", false), (3, "", false), (4, "", true)]);
         let all = placed(&image, 3, 4, 0);
         for (before, after) in all.iter().zip(&all[1..]) {
-            assert_eq!(after[0], before[1], "one further each time");
+            assert_eq!(after[0], before[1], "each partition starts one broker further");
         }
-        assert!(all.iter().all(|replicas| replicas[3] == 4), "the fenced one fills up");
+        assert!(all.iter().all(|replicas| replicas[3] == 4), "the fenced broker is placed last");
     }
 }

@@ -301,13 +301,17 @@ mod tests {
             (&p.replicas, &p.adding, &p.removing),
             (&nodes(&[4, 5, 1, 2, 3]), &nodes(&[4, 5]), &nodes(&[2, 3]))
         );
-        assert_eq!((p.leader, p.leader_epoch), (Some(NodeId(1)), 1), "nobody is gone yet");
+        assert_eq!((p.leader, p.leader_epoch), (Some(NodeId(1)), 1), "no replica is removed yet");
         alter_isr(&mut p, &[1, 2, 3, 4]);
         assert_eq!(p.replicas.len(), 5);
         alter_isr(&mut p, &[1, 2, 3, 4, 5]);
         assert_eq!((&p.replicas, &p.isr), (&nodes(&[4, 5, 1]), &nodes(&[1, 4, 5])));
         assert!(p.adding.is_empty() && p.removing.is_empty());
-        assert_eq!((p.leader, p.leader_epoch), (Some(NodeId(1)), 2), "the removed ones are fenced off");
+        assert_eq!(
+            (p.leader, p.leader_epoch),
+            (Some(NodeId(1)), 2),
+            "the epoch bump fences the removed replicas"
+        );
     }
 
     #[test]

@@ -154,7 +154,7 @@ impl Term {
         let last = log.append(self.epoch, records.iter().map(MetadataRecord::encode).collect(), now)?;
         invariant!(
             last + 1 == self.next_offset + records.len() as i64,
-            "{} metadata records expected from offset {} on end at {last}",
+            "a batch of {} metadata records was expected to start at offset {}, but ends at offset {last}",
             records.len(),
             self.next_offset
         );

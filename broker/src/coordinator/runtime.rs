@@ -156,7 +156,10 @@ impl<S: Shard, W> Runtime<S, W> {
     ///
     /// Returns the error together with `who` if the partition is not loaded or the append fails. Nothing is
     /// written then.
-    #[expect(clippy::too_many_arguments, reason = "what is written, who waits, and the world around")]
+    #[expect(
+        clippy::too_many_arguments,
+        reason = "takes the records, the waiting operation and the call's context"
+    )]
     pub fn write(
         &mut self,
         partition: i32,
@@ -304,7 +307,11 @@ mod tests {
         let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
         runtime.elected(0, 3, &log).unwrap();
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
-        assert_eq!(runtime.elected(0, 3, &log).unwrap(), Vec::<&str>::new(), "the same epoch is no news");
+        assert_eq!(
+            runtime.elected(0, 3, &log).unwrap(),
+            Vec::<&str>::new(),
+            "the same epoch changes nothing"
+        );
         assert_eq!(runtime.elected(0, 4, &log).unwrap(), ["one"]);
         let shard = runtime.shard(0).unwrap();
         assert_eq!((&shard.written, &shard.committed, shard.epoch), (&Last(Some(1)), &Last(None), 4));

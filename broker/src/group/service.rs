@@ -104,7 +104,7 @@ impl GroupCoordinator {
         };
         if self.groups.runtime.shard(partition).is_ok_and(|shard| shard.epoch == epoch) {
             if let Err(error) = self.groups.runtime.catch_up(partition, scope.log) {
-                tracing::error!(partition, %error, "a partition of {OFFSETS_TOPIC} cannot be read");
+                tracing::error!(partition, %error, "failed to load a partition of {OFFSETS_TOPIC}");
             }
             let waiting = self.groups.runtime.committed(partition, high_watermark);
             return self.groups.finish(waiting, Ok(()), scope);
@@ -118,7 +118,7 @@ impl GroupCoordinator {
                 self.open(partition, scope);
             }
             // As in Kafka the groups of this partition then have no coordinator.
-            Err(error) => tracing::error!(partition, %error, "a partition of {OFFSETS_TOPIC} cannot be read"),
+            Err(error) => tracing::error!(partition, %error, "failed to load a partition of {OFFSETS_TOPIC}"),
         }
     }
 

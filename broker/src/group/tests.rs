@@ -160,7 +160,7 @@ impl Harness {
     fn fetch_as(&mut self, version: i16, request: OffsetFetchRequest) -> OffsetFetchResponse {
         let to = self.to(ApiKey::OffsetFetch, version);
         self.send(to, request);
-        let Some(Response::OffsetFetch(response)) = self.answers.pop() else { panic!("no answer") };
+        let Some(Response::OffsetFetch(response)) = self.answers.pop() else { panic!("no response") };
         *response
     }
 }
@@ -212,7 +212,7 @@ fn offsets_survive_a_coordinator_change() {
     harness.commit("g", 0, 5, -1);
     harness.commit("g", 0, 9, -1);
     harness.follow_all(None);
-    assert_eq!(harness.answers.len(), 2, "both are told that nobody knows");
+    assert_eq!(harness.answers.len(), 2, "both commits get a response although their outcome is unknown");
     assert_eq!(harness.offsets("g"), Err(ErrorCode::NotCoordinator.code()));
     harness.follow_all(Some(2));
     assert_eq!(harness.offsets("g"), Ok(vec![(0, 9, 3, "note".to_owned())]));
@@ -258,7 +258,7 @@ fn admin_requests_list_groups_and_delete_empty_ones() {
     harness.send(to, request);
     assert!(!matches!(harness.answers.last(), Some(Response::DeleteGroups(_))), "not committed yet");
     harness.follow_all(Some(1));
-    let Some(Response::DeleteGroups(response)) = harness.answers.pop() else { panic!("no answer") };
+    let Some(Response::DeleteGroups(response)) = harness.answers.pop() else { panic!("no response") };
     let errors: Vec<i16> = response.results.iter().map(|result| result.error_code).collect();
     assert_eq!(errors, [NO_ERROR, ErrorCode::GroupIdNotFound.code()]);
     harness.follow_all(Some(1));

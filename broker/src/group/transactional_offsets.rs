@@ -175,7 +175,7 @@ mod tests {
     }
 
     fn committed_in_transaction(harness: &mut Harness) -> i16 {
-        let Some(Response::TxnOffsetCommit(response)) = harness.answers.pop() else { panic!("no answer") };
+        let Some(Response::TxnOffsetCommit(response)) = harness.answers.pop() else { panic!("no response") };
         response.topics[0].partitions[0].error_code
     }
 
@@ -209,7 +209,7 @@ mod tests {
             harness.follow_all(Some(1));
             assert_eq!(offset(&mut harness, true), Ok(wanted));
             harness.follow_all(Some(2));
-            assert_eq!(offset(&mut harness, true), Ok(wanted), "the next coordinator reads the same");
+            assert_eq!(offset(&mut harness, true), Ok(wanted), "the next coordinator loads the same offset");
         }
     }
 

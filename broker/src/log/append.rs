@@ -429,7 +429,7 @@ mod tests {
         assert_eq!(log.log.log_end_offset(), 2);
         let settings = LogSettings { log_append_time: true, ..log.log.settings.clone() };
         log.log.update_settings(settings);
-        assert!(log.append(at(5), 0).is_ok(), "the broker stamps");
+        assert!(log.append(at(5), 0).is_ok(), "LogAppendTime accepts any timestamp");
     }
 
     #[test]
@@ -525,7 +525,7 @@ mod tests {
         assert_eq!(
             (info.base_offset, info.last_offset, info.record_count),
             (0, 1, 2),
-            "the torn batch waits"
+            "the incomplete batch is not appended"
         );
         let again = follower.follow(all.clone());
         assert_eq!(again, Err(AppendError::UnexpectedOffset { expected: 2, found: 0 }));
@@ -569,7 +569,7 @@ mod tests {
             concat(&[log.read(0, 5, 10_000, true), log.read(2, 5, 10_000, true), log.read(4, 5, 9, true)]);
         follower.follow(all).unwrap();
         let same: Vec<_> = follower.log.segments.iter().map(|segment| segment.base_offset).collect();
-        assert_eq!(same, bases, "one answer of the leader may fill several segments");
+        assert_eq!(same, bases, "one Fetch response may fill several segments");
     }
 
     #[test]

@@ -326,7 +326,10 @@ mod tests {
         log.log.flush(&mut log.disk);
         let failure = Err(DiskError::Io("disk".to_owned()));
         for token in log.disk.complete_all() {
-            assert!(log.log.on_synced(token, &failure, &mut log.out), "late tokens are ours too");
+            assert!(
+                log.log.on_synced(token, &failure, &mut log.out),
+                "the log recognizes the remaining syncs of a failed flush"
+            );
         }
         assert_eq!(log.log.recovery_point(), 0);
         log.flush();
@@ -355,7 +358,7 @@ mod tests {
         log.append_epochs(&[0]);
         assert!(log.log.wants_flush());
         log.log.flush_if_wanted(&mut log.disk);
-        assert!(!log.log.wants_flush(), "it is on its way");
+        assert!(!log.log.wants_flush(), "a flush is already in flight");
         assert!(log.log.awaits_flush() && log.log.promised_end() == 0, "nothing is durable yet");
         log.flush();
         assert!(!log.log.awaits_flush() && log.log.promised_end() == 2);

@@ -268,9 +268,9 @@ mod tests {
         let overtaking = AppendError::OutOfOrderSequence { expected: 0, found: 4 };
         assert_eq!(states.check(&stranger, 0), Err(overtaking));
         assert_eq!(states.check(&BatchHeader { base_sequence: 0, ..stranger }, 0), Ok(SequenceCheck::Next));
-        assert_eq!(states.check(&stranger, 1), Ok(SequenceCheck::Next), "what it wrote may be deleted");
+        assert_eq!(states.check(&stranger, 1), Ok(SequenceCheck::Next), "its records may have been deleted");
         states.expire(i64::MAX, Duration::from_millis(1), &Transactions::default());
-        assert_eq!(states.check(&stranger, 0), Ok(SequenceCheck::Next), "it may be forgotten");
+        assert_eq!(states.check(&stranger, 0), Ok(SequenceCheck::Next), "its state may have expired");
     }
 
     #[test]

@@ -299,7 +299,11 @@ mod tests {
         let before = (log.log.producers().clone(), log.log.transactions().clone());
         end(&mut log, 2, 0, false).unwrap();
         log.truncate(3);
-        assert_eq!((log.log.producers().clone(), log.log.transactions().clone()), before, "after a cut");
+        assert_eq!(
+            (log.log.producers().clone(), log.log.transactions().clone()),
+            before,
+            "after a truncation"
+        );
         log.reopen(RecoveryHints::default()).unwrap();
         assert_eq!((log.log.producers().clone(), log.log.transactions().clone()), before, "after a crash");
         let mut follower = Fixture::new(LogSettings::default());

@@ -102,7 +102,7 @@ impl Field for QuotaEntity {
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let parts: Vec<(String, Option<String>)> = from.get()?;
         let parts = parts.iter().map(|(kind, name)| (kind.as_str(), name.as_deref()));
-        QuotaEntity::from_parts(parts).map_err(|_| Malformed("quota of nobody"))
+        QuotaEntity::from_parts(parts).map_err(|_| Malformed("invalid quota entity"))
     }
 }
 

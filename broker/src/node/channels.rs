@@ -90,7 +90,7 @@ impl Channels {
         let frame = match wire::encode_request(&call.request, version, correlation_id, &self.client_id) {
             Ok(frame) => frame,
             Err(error) => {
-                tracing::warn!(%error, ?api_key, "a request does not fit its version");
+                tracing::warn!(%error, ?api_key, "a request cannot be encoded in its API version");
                 return give_up(CallError::Unreadable);
             }
         };

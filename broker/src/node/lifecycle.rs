@@ -207,7 +207,7 @@ impl Lifecycle {
     pub fn handle_timer(&mut self, applied: Offset, now: Instant, out: &mut Outbox) {
         if self.unheard_until.is_some_and(|at| at <= now) {
             return out
-                .halt("no controller has heard of a failed log directory in log.dir.failure.timeout.ms");
+                .halt("a failed log directory could not be reported to the controller within log.dir.failure.timeout.ms");
         }
         let Some(controller) = self.controller else { return };
         if self.waiting_for.is_some() || self.is_closing || now < self.next_at {

@@ -69,7 +69,7 @@ mod tests {
         let to = reply_to(ApiKey::Metadata, api_version, Listener::Client);
         let mut out = Outbox::default();
         answers.answer(to, MetadataRequest::default().with_topics(None), "cluster", image, &mut out);
-        let Some(Outgoing::ReplyWritten { body, .. }) = out.list.pop() else { panic!("an answer") };
+        let Some(Outgoing::ReplyWritten { body, .. }) = out.list.pop() else { panic!("expected a response") };
         let fresh =
             api::metadata(&MetadataRequest::default().with_topics(None), api_version, "cluster", image);
         assert_eq!(body, wire::encode_body(&fresh.into(), api_version).unwrap());

@@ -238,7 +238,7 @@ impl Node {
             self.outbox.halt(match (is_clean, is_whole) {
                 (true, true) => "controlled shutdown",
                 (true, false) => "shutdown with a failed log directory",
-                (false, _) => "told to stop while it booted",
+                (false, _) => "shutdown requested during startup",
             });
         }
     }

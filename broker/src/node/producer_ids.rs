@@ -147,11 +147,15 @@ mod tests {
         ids.init(to, &mut out);
         ids.poll(Some(NodeId(9)), 1, Instant(0), &mut out);
         ids.handle_result(FIRST_CALL + 1, Err(CallError::TimedOut), Instant(0), &mut out);
-        let due = ids.next_deadline().expect("it asks again");
+        let due = ids.next_deadline().expect("a retry is scheduled");
         assert_eq!(due, Instant(0) + RETRY);
         ids.poll(None, 1, due, &mut out);
         assert_eq!(ids.next_deadline(), None);
         ids.poll(Some(NodeId(9)), 1, due, &mut out);
-        assert_eq!(ids.in_flight, Some(FIRST_CALL + 2), "it asks as soon as there is somebody to ask");
+        assert_eq!(
+            ids.in_flight,
+            Some(FIRST_CALL + 2),
+            "the request is sent as soon as there is a controller"
+        );
     }
 }

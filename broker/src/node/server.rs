@@ -134,7 +134,7 @@ impl Server {
         match frame {
             Ok(frame) => out.push(Effect::Send { connection: to.connection, frame }),
             Err(error) => {
-                tracing::warn!(%error, api = ?to.api_key, version = to.api_version, "an answer does not fit its version");
+                tracing::warn!(%error, api = ?to.api_key, version = to.api_version, "a response cannot be encoded in its API version");
                 self.disconnect(to.connection, out);
             }
         }
@@ -270,7 +270,7 @@ mod tests {
         let mut bytes = BytesMut::from(&frame(9)[..]);
         bytes[6..8].copy_from_slice(&77i16.to_be_bytes());
         assert!(matches!(server.received(connection, bytes.freeze(), &mut out), Next::Nothing));
-        let [Effect::Send { frame, .. }] = &out.list[..] else { panic!("one answer") };
+        let [Effect::Send { frame, .. }] = &out.list[..] else { panic!("expected one response") };
         let (correlation, response) = wire::decode_response(ApiKey::ApiVersions, 0, frame.clone()).unwrap();
         let Response::ApiVersions(response) = response else { panic!("ApiVersions") };
         assert_eq!((correlation, response.error_code), (9, 35));

@@ -57,7 +57,7 @@ mod tests {
         harness.voted(&asked[1], 1, false);
         let again = calls(&harness.tick());
         assert_eq!(again.iter().map(|c| c.to).collect::<Vec<_>>(), [TWO, THREE]);
-        assert_eq!(harness.raft.epoch(), 1, "nobody's epoch grows by asking");
+        assert_eq!(harness.raft.epoch(), 1, "a pre-vote does not bump the epoch");
         harness.voted(&again[1], 1, true);
         harness.sync();
         assert_eq!(harness.raft.epoch(), 2);

@@ -226,7 +226,7 @@ mod tests {
         progress.fetched(two, Uuid::nil(), 9, 12, Instant(2));
         assert_eq!(caught_up(&progress), Some(Instant(1)));
         progress.fetched(two, Uuid::nil(), 10, 12, Instant(3));
-        assert_eq!(caught_up(&progress), Some(Instant(1)), "what was reached is not unsaid");
+        assert_eq!(caught_up(&progress), Some(Instant(1)), "the last caught-up time never moves back");
         progress.fetched(two, Uuid::nil(), 12, 12, Instant(4));
         assert_eq!(caught_up(&progress), Some(Instant(4)));
     }

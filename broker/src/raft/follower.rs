@@ -320,7 +320,7 @@ mod tests {
         let fetch = calls(&harness.sync()).pop().unwrap();
         let list = harness.fetched(&fetch, 5, FetchAnswer::Diverging { epoch: 3, end_offset: 1 }, Some(1));
         assert_eq!(harness.raft.log_end_offset(), 1);
-        let fetch = calls(&list).pop().expect("what is left is on the disk: fetch on");
+        let fetch = calls(&list).pop().expect("the remaining log is flushed, so the next fetch is sent");
         let list = harness.fetched(&fetch, 5, FetchAnswer::Diverging { epoch: 2, end_offset: 0 }, Some(1));
         assert!(
             matches!(&list[..], [.., Outgoing::Halt { reason }] if reason.contains("high watermark")),
@@ -350,7 +350,7 @@ mod tests {
         assert_eq!((harness.raft.log_end_offset(), harness.raft.high_watermark()), (0, 0));
         let fetch = calls(&harness.tick()).pop().unwrap();
         harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 6)), Some(1));
-        assert_eq!(harness.raft.log_end_offset(), 0, "a batch of an epoch that has not begun");
+        assert_eq!(harness.raft.log_end_offset(), 0, "a batch from a future epoch is rejected");
         let fetch = calls(&harness.tick()).pop().unwrap();
         let mut torn = batch(0, 5).to_vec();
         torn[30] ^= 1;
@@ -432,7 +432,7 @@ mod tests {
         let fetch = calls(&harness.sync()).pop().unwrap();
         assert_eq!(fetch.to, TWO);
         let again = harness.tick();
-        assert_eq!(calls(&again).len(), 1, "the leader is silent: somebody else may know");
+        assert_eq!(calls(&again).len(), 1, "after the fetch timeout the observer tries another voter");
         assert_eq!(harness.raft.epoch(), 5);
     }
 

@@ -423,7 +423,7 @@ mod tests {
         assert!(!leader.has_lost_quorum(at(2)) && leader.has_lost_quorum(at(3)));
         leader.heard_from(NodeId(5), at(2));
         assert!(!leader.has_lost_quorum(at(4)) && leader.has_lost_quorum(at(5)));
-        assert!(!super::tests::leader(1, 0).has_lost_quorum(at(1_000)), "a lone voter hears itself");
+        assert!(!super::tests::leader(1, 0).has_lost_quorum(at(1_000)), "a single voter is its own majority");
     }
 
     #[test]
@@ -483,7 +483,7 @@ mod tests {
             harness.fetch(2, epoch, 1, epoch);
             harness.tick();
         }
-        assert!(told > 2, "agreed is not fetched: {told}");
+        assert!(told > 2, "an acknowledgement does not stop BeginQuorumEpoch: {told} sent");
         harness.fetch(3, epoch, 1, epoch);
         for _ in 0..40 {
             harness.fetch(2, epoch, 1, epoch);

@@ -226,7 +226,7 @@ mod tests {
         assert_eq!(code(epoch - 1), error(ErrorCode::FencedLeaderEpoch));
         assert_eq!(code(epoch + 1), error(ErrorCode::UnknownLeaderEpoch));
         assert_eq!(code(epoch), Some(0));
-        assert!(harness.raft.is_leader(), "a claim of a higher epoch in a fetch unseats nobody");
+        assert!(harness.raft.is_leader(), "a higher epoch in a fetch does not make the leader step down");
     }
 
     #[test]

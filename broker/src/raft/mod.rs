@@ -167,7 +167,9 @@ pub enum RaftError {
     },
     /// The leader's log lacks records that are committed on this node, so the quorum has lost committed
     /// metadata.
-    #[error("the leader's log asks for a truncation to {to}, below the high watermark {high_watermark}")]
+    #[error(
+        "the leader's log requires a truncation to offset {to}, below the high watermark {high_watermark}"
+    )]
     TruncationBelowHighWatermark {
         /// The offset to which the log would have been truncated.
         to: Offset,
@@ -175,7 +177,7 @@ pub enum RaftError {
         high_watermark: Offset,
     },
     /// The log start offset is above 0, and no snapshot covers the earlier records (KAFKA-14240).
-    #[error("the metadata log begins at {log_start}, and no snapshot reaches there")]
+    #[error("the metadata log starts at offset {log_start}, but no snapshot covers the earlier records")]
     SnapshotMissing {
         /// The log start offset.
         log_start: Offset,

@@ -110,7 +110,10 @@ mod tests {
     fn a_prospective_voter_still_grants_votes_and_pre_votes() {
         let mut harness = Harness::new(1);
         harness.tick();
-        assert!(harness.pre_vote(TWO, 0, 0, 0) && harness.pre_vote(THREE, 0, 0, 0), "consent binds nobody");
+        assert!(
+            harness.pre_vote(TWO, 0, 0, 0) && harness.pre_vote(THREE, 0, 0, 0),
+            "a pre-vote is not binding"
+        );
         assert!(harness.vote(TWO, 1, 0, 0));
     }
 

@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn a_follower_or_observer_shuts_down_immediately() {
         let mut harness = Harness::new(1);
-        assert!(!harness.raft.is_shut_down(harness.now), "nobody asked for it");
+        assert!(!harness.raft.is_shut_down(harness.now), "no shutdown was requested");
         harness.answer(begin_request("c", NodeId(1), TWO, 5));
         shut_down(&mut harness);
         assert!(harness.raft.is_shut_down(harness.now));
@@ -107,7 +107,7 @@ mod tests {
         harness.sync();
         assert!(
             harness.raft.state.log.flushed() < harness.raft.state.log.end(),
-            "nobody counts on what an observer has"
+            "an observer does not need to flush"
         );
         shut_down(&mut harness);
         assert!(!harness.raft.is_shut_down(harness.now));

@@ -149,7 +149,11 @@ mod tests {
         let content = content(3, true);
         let file = content.encode();
         for length in 0..file.len() {
-            assert_eq!(SnapshotContent::decode(content.id(), file.slice(..length)), None, "cut to {length}");
+            assert_eq!(
+                SnapshotContent::decode(content.id(), file.slice(..length)),
+                None,
+                "truncated to {length}"
+            );
         }
         for at in 0..file.len() {
             let mut damaged = file.to_vec();

@@ -313,7 +313,11 @@ mod tests {
         let foreign = add(4).with_cluster_id(Some(StrBytes::from_static_str("other")));
         assert_eq!(code(harness.answer(foreign)), refused(ErrorCode::InconsistentClusterId));
         assert_eq!(code(harness.answer(add(2))), refused(ErrorCode::DuplicateVoter));
-        assert_eq!(code(harness.answer(add(5))), refused(ErrorCode::RequestTimedOut), "nobody fetches as 5");
+        assert_eq!(
+            code(harness.answer(add(5))),
+            refused(ErrorCode::RequestTimedOut),
+            "node 5 has never fetched"
+        );
         assert_eq!(code(harness.answer(add(4).with_listeners(vec![]))), refused(ErrorCode::InvalidRequest));
         assert_eq!(code(harness.answer(remove(9))), refused(ErrorCode::VoterNotFound));
         let other_disk = add(4).with_voter_directory_id(Uuid::from_u128(99));

@@ -293,7 +293,7 @@ mod tests {
         assert!(!harness.pre_vote(THREE, 5, 5, 1), "the leader answered a fetch");
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (before.0, before.1));
         assert!(!harness.vote(THREE, 6, 4, 9), "a shorter log");
-        assert!(harness.pre_vote(THREE, 6, 5, 1), "a higher epoch: nobody leads it yet");
+        assert!(harness.pre_vote(THREE, 6, 5, 1), "a higher epoch has no leader yet");
         let mut leader = Harness::new(1);
         let epoch = leader.elect();
         assert!(!leader.pre_vote(TWO, epoch, epoch, 9) && leader.raft.is_leader());

@@ -146,7 +146,7 @@ impl<'a> Reader<'a> {
 
     /// Reads the next `N` bytes into an array.
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
-        Ok(self.raw(N)?.try_into().expect("as many as were asked for"))
+        Ok(self.raw(N)?.try_into().expect("the slice has exactly N bytes"))
     }
 
     /// Reads an unsigned varint.

@@ -209,7 +209,7 @@ mod tests {
             alter.submit(KEY, proposal);
             assert_eq!(alter.send(NodeId(1), 100, Duration::from_secs(30), Instant::ZERO, &mut out), None);
         }
-        assert_eq!(out.list.len(), 2, "both were asked");
+        assert_eq!(out.list.len(), 2, "both proposals were sent");
         alter.answered(1, granted(&[1, 2]), Instant::ZERO)
     }
 

@@ -131,7 +131,7 @@ impl DelayedProduces {
 
     /// Adds a produce to the purgatory. It must await at least one partition.
     fn park(&mut self, produce: DelayedProduce) {
-        crate::invariant!(!produce.awaited.is_empty(), "a produce was parked that waits for nothing");
+        crate::invariant!(!produce.awaited.is_empty(), "a delayed produce awaits no partition");
         let deadline = produce.deadline;
         let id = self.produces.park(produce, deadline);
         for awaited in self.produces.get(id).into_iter().flat_map(|produce| &produce.awaited) {

@@ -438,7 +438,7 @@ impl Index<&PartitionKey> for Partitions {
 /// broker defaults apply.
 fn topic_config(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> TopicConfig {
     TopicConfig::over(broker, own).unwrap_or_else(|_| {
-        TopicConfig::over(broker, &BTreeMap::new()).expect("without own values nothing is parsed")
+        TopicConfig::over(broker, &BTreeMap::new()).expect("an empty set of overrides cannot fail to parse")
     })
 }
 

@@ -111,7 +111,9 @@ mod tests {
     fn open(epoch: i16) -> TransactionMetadata {
         let new = TransactionMetadata { producer: at(epoch), ..TransactionMetadata::new(ID, 60_000, 5) };
         let partitions = VecSet::from_iter([TopicPartition::new("orders", 0)]);
-        new.with_partitions(at(epoch), &partitions, 6).expect("it may").expect("it is new")
+        new.with_partitions(at(epoch), &partitions, 6)
+            .expect("the producer is not fenced")
+            .expect("the partition is new")
     }
 
     fn end(
@@ -126,9 +128,9 @@ mod tests {
     fn t01_a_late_end_does_not_touch_the_next_transaction() {
         let committed = end(&open(3), 3, true).unwrap().unwrap();
         assert_eq!((committed.state, committed.continued_as()), (PrepareCommit, at(4)));
-        assert_eq!(end(&committed, 3, true), Err(ErrorCode::ConcurrentTransactions), "sent again");
+        assert_eq!(end(&committed, 3, true), Err(ErrorCode::ConcurrentTransactions), "a retry");
         let complete = committed.completed(8);
-        assert_eq!(end(&complete, 3, true), Ok(None), "sent again: it is so");
+        assert_eq!(end(&complete, 3, true), Ok(None), "a retry after completion");
         assert_eq!(end(&complete, 3, false), Err(ErrorCode::InvalidTxnState));
         let partitions = VecSet::from_iter([TopicPartition::new("orders", 1)]);
         let next = complete.with_partitions(at(4), &partitions, 9).unwrap().unwrap();
@@ -143,7 +145,7 @@ mod tests {
         assert_eq!(end(&found, 3, true), Err(ErrorCode::ConcurrentTransactions));
         let complete = found.completed(8);
         assert_eq!((end(&complete, 3, true), complete.continued_as()), (Ok(None), at(4)));
-        assert_eq!(end(&complete, 2, true), Err(ErrorCode::ProducerFenced), "one of before");
+        assert_eq!(end(&complete, 2, true), Err(ErrorCode::ProducerFenced), "an older epoch");
     }
 
     #[test]
@@ -164,7 +166,7 @@ mod tests {
         assert_eq!((last.producer, last.continued_as()), (at(i16::MAX), next));
         let complete = last.completed(8);
         assert_eq!((complete.producer, complete.next_id), (next, None));
-        assert_eq!(end(&complete, LAST_EPOCH, true), Ok(None), "sent again");
+        assert_eq!(end(&complete, LAST_EPOCH, true), Ok(None), "a retry");
     }
 
     #[test]
@@ -177,6 +179,10 @@ mod tests {
     fn the_end_of_the_next_transaction_waits_for_the_markers_of_the_last() {
         let committed = end(&open(3), 3, true).unwrap().unwrap();
         assert_eq!(end(&committed, 4, false), Err(ErrorCode::ConcurrentTransactions));
-        assert_eq!(end(&committed, 3, false), Err(ErrorCode::InvalidTxnState), "that one is decided");
+        assert_eq!(
+            end(&committed, 3, false),
+            Err(ErrorCode::InvalidTxnState),
+            "that transaction is already committed"
+        );
     }
 }

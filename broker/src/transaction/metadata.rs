@@ -68,7 +68,11 @@ impl TransactionMetadata {
 
     /// Returns a copy in another state. The caller must have checked that the transition is legal.
     pub(super) fn to(&self, state: TransactionState, now_ms: i64) -> Self {
-        invariant!(state.may_follow(self.state), "a transaction goes from {:?} to {state:?}", self.state);
+        invariant!(
+            state.may_follow(self.state),
+            "illegal transaction state transition from {:?} to {state:?}",
+            self.state
+        );
         TransactionMetadata { state, last_update_ms: now_ms, ..self.clone() }
     }
 

@@ -110,7 +110,7 @@ impl TransactionCoordinator {
             }
             // As in Kafka the transactional ids of this partition then have no coordinator.
             Err(error) => {
-                tracing::error!(home, %error, "a partition of {TRANSACTION_STATE_TOPIC} cannot be read");
+                tracing::error!(home, %error, "failed to load a partition of {TRANSACTION_STATE_TOPIC}");
             }
         }
     }

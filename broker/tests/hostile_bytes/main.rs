@@ -49,5 +49,5 @@ fn frugal(bytes: &Bytes, read: impl FnOnce(Bytes)) {
     let input = bytes.clone();
     let most = allocation_counter::measure(|| read(input)).bytes_max;
     let allowed = FREE_BYTES + BYTES_PER_BYTE * bytes.len() as u64;
-    assert!(most <= allowed, "{} bytes cost {most}, allowed are {allowed}", bytes.len());
+    assert!(most <= allowed, "{} bytes of input allocated {most} bytes, the limit is {allowed}", bytes.len());
 }

@@ -256,7 +256,7 @@ impl World {
             Op::CompleteSyncs { count } => {
                 for token in self.disk.pending_syncs().into_iter().take(usize::from(*count)) {
                     self.disk.complete(token);
-                    assert!(self.log.on_synced(token, &Ok(()), &mut out), "a sync that nobody asked for");
+                    assert!(self.log.on_synced(token, &Ok(()), &mut out), "unexpected sync token");
                 }
             }
             Op::ProcessCrash { is_clean } => self.crash(*is_clean, None),
@@ -320,11 +320,11 @@ impl World {
             Model { start: self.log.log_start_offset(), batches: self.log.batch_facts().collect() };
         check_opened(&out, &survived);
         if power.is_none() {
-            assert_eq!(survived, self.model, "a crash of the process costs nothing");
+            assert_eq!(survived, self.model, "a process crash must lose nothing");
         }
         assert!(
             self.versions.iter().any(|version| survived.is_prefix_of(version)),
-            "D-1: {survived:?} is a prefix of no list that was"
+            "D-1: {survived:?} is not a prefix of any earlier state of the log"
         );
         if flushed > self.model.start {
             let durable: Vec<_> = self.model.batches.iter().filter(|b| b.last_offset < flushed).collect();

@@ -8,7 +8,7 @@ pub const NAMES: &[(&str, &str)] = &[
     ("compression.codec", "`compression.type`"),
     (
         "enable.auto.offset.store",
-        "`enable.auto.commit`: it has no store of its own, and an application that wants to say what is done commits itself",
+        "`enable.auto.commit`: it has no offset store, so an application that tracks its own progress commits manually",
     ),
     ("fetch.message.max.bytes", "`max.partition.fetch.bytes`"),
     ("fetch.wait.max.ms", "`fetch.max.wait.ms`"),

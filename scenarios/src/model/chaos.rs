@@ -29,7 +29,7 @@ table! {
         at_points: Ppm = probability() as Probability, "0", Ppm(0);
         /// The injection points, with weights, as listed by `kafkasim list points`.
         /// Empty by default: the simulator supplies the points ([`Swarm::waiting_for`]).
-        points: Weighted<String> = weights(Walk::point_name) as PointWeights, "where somebody's part changes", Vec::new();
+        points: Weighted<String> = weights(Walk::point_name) as PointWeights, "the points at which a node's role changes", Vec::new();
     }
 }
 

@@ -51,7 +51,7 @@ table! {
         /// With slow: the extra latency of each sync.
         delay: Option<Micros> = duration() as Duration, "500ms";
         /// With full: the capacity of the disk in bytes, for all its files together.
-        bytes: Option<u64> = int(0, 1 << 53) as Int, "what it holds";
+        bytes: Option<u64> = int(0, 1 << 53) as Int, "its current usage";
         /// A name by which later faults can refer to the affected nodes: $name.
         bind "as": Option<String> = name() as Text, "none";
         rule disk_keys_fit(&mode);

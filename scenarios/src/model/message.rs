@@ -47,7 +47,7 @@ const AS: KeySpec = optional(
     "as",
     Kind::Text,
     "none",
-    "Name under which later faults find the senders (the receivers if no `from` is given): $name.",
+    "A name by which later faults can refer to the senders (the receivers if no `from` is given): $name.",
 );
 
 /// The `drop` table, which has the same keys as [`HOLD`].

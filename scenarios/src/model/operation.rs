@@ -50,8 +50,8 @@ const ELECTIONS: &[&str] = &["preferred", "unclean"];
 pub(crate) const REFUSED: KeySpec = optional(
     "refused",
     Kind::Text,
-    "it is done",
-    "The Kafka error with which the cluster must refuse, such as ELECTION_NOT_NEEDED.",
+    "the operation succeeds",
+    "The Kafka error with which the cluster must reject the operation, such as ELECTION_NOT_NEEDED.",
 );
 
 table! {

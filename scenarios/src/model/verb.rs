@@ -80,40 +80,43 @@ pub(crate) const VERBS: &[KeySpec] = &[
     verb(
         "rolling_restart",
         Kind::Table(&ROLLING_RESTART.spec),
-        "Verb: one after another stops and boots again.",
+        "Verb: nodes stop and boot again, one after another.",
         |walk, node| walk.table(node, &ROLLING_RESTART),
     ),
     verb(
         "pause",
         Kind::TargetOr(&PAUSE.spec),
-        "Verb: the process stops and keeps its memory.",
+        "Verb: the process is suspended and keeps its memory.",
         |walk, node| walk.target_or_table(node, &PAUSE),
     ),
     verb(
         "partition",
         Kind::Table(&PARTITION),
-        "Verb: links are cut, one way or both, all traffic or one class.",
+        "Verb: the network is partitioned, in one or both directions, for all traffic or one class.",
         |walk, node| walk.partition_verb(node),
     ),
-    verb("link", Kind::Table(&LINK), "Verb: links become slow, lossy or narrow.", |walk, node| {
-        walk.link(node)
-    }),
+    verb(
+        "link",
+        Kind::Table(&LINK),
+        "Verb: links get extra latency, loss or a bandwidth limit.",
+        |walk, node| walk.link(node),
+    ),
     verb(
         "reset",
         Kind::TargetOr(&RESET),
-        "Verb: connections are reset; both ends learn it.",
+        "Verb: connections are reset; both ends are notified.",
         |walk, node| walk.reset_scope(&RESET, node).map(|scope| Verb::Reset { scope }),
     ),
     verb(
         "half_open",
         Kind::TargetOr(&HALF_OPEN),
-        "Verb: one end forgets its connections and the other is not told.",
+        "Verb: one end drops its connections and the other is not notified.",
         |walk, node| walk.reset_scope(&HALF_OPEN, node).map(|scope| Verb::HalfOpen { scope }),
     ),
     verb(
         "hold",
         Kind::Table(&HOLD.spec),
-        "Verb: messages of a kind wait, and what follows them; then they arrive in order.",
+        "Verb: matching messages and those behind them are held, then delivered in order.",
         |walk, node| walk.messages(node, &HOLD).map(|(what, bind)| Verb::Hold { what, bind }),
     ),
     verb(
@@ -125,28 +128,28 @@ pub(crate) const VERBS: &[KeySpec] = &[
     verb(
         "metadata_lag",
         Kind::TargetOr(&METADATA_LAG.spec),
-        "Verb: brokers live on and hear nothing new about the cluster.",
+        "Verb: brokers keep running but receive no metadata updates.",
         |walk, node| walk.target_or_table(node, &METADATA_LAG),
     ),
     verb(
         "fence",
         Kind::TargetOr(&FENCE.spec),
-        "Verb: heartbeats do not arrive: the controller fences brokers that live and fetch.",
+        "Verb: heartbeats are blocked, so the controller fences brokers that still run and fetch.",
         |walk, node| walk.target_or_table(node, &FENCE),
     ),
     verb(
         "heal",
         Kind::Ids,
-        "Verb: what faults still hold is undone: \"all\", or that of these faults.",
+        "Verb: active faults are undone: \"all\", or those with the given ids.",
         |walk, node| walk.heal(node).map(|heal| Verb::Heal { heal }),
     ),
-    verb("elect", Kind::Table(&ELECT.spec), "Verb: an operator asks for a leader election.", |walk, node| {
+    verb("elect", Kind::Table(&ELECT.spec), "Verb: an operator requests a leader election.", |walk, node| {
         walk.operate(node, &ELECT)
     }),
     verb(
         "move_leader",
         Kind::Table(&MOVE_LEADER.spec),
-        "Verb: an operator makes a broker lead.",
+        "Verb: an operator makes a broker the leader of a partition.",
         |walk, node| walk.operate(node, &MOVE_LEADER),
     ),
     verb("reassign", Kind::Table(&REASSIGN.spec), "Verb: an operator moves replicas.", |walk, node| {
@@ -162,7 +165,7 @@ pub(crate) const VERBS: &[KeySpec] = &[
     verb(
         "disk",
         Kind::Table(&DISK_FAULT.spec),
-        "Verb: a disk is slow, stalls, is full, fails, lies or is damaged.",
+        "Verb: a disk is slow, stalls, is full, fails, ignores syncs or is corrupted.",
         |walk, node| walk.table(node, &DISK_FAULT).map(Verb::Disk),
     ),
     verb("clock", Kind::Table(&CLOCK_FAULT.spec), "Verb: a clock jumps, drifts or freezes.", |walk, node| {
@@ -248,42 +251,52 @@ pub(crate) const LINKS: &[&str] = &["all", "replication", "controller", "client"
 /// The keys of `partition = { ... }`.
 pub(crate) static PARTITION: TableSpec = TableSpec {
     name: "partition",
-    about: "Cuts links: isolate, halves, groups, bridge or ring.",
+    about: "Partitions the network: isolate, halves, groups, bridge or ring.",
     keys: &[
-        optional("isolate", Kind::Target, "none", "One side."),
-        optional("from", Kind::Target, "everyone else", "The other side."),
+        optional("isolate", Kind::Target, "none", "The hosts to isolate."),
+        optional("from", Kind::Target, "all other hosts", "The hosts from which they are isolated."),
         optional("halves", Kind::TargetOrTwo, "none", "Nodes that are split at random, or two given sides."),
         optional(
             "one_way",
             Kind::Word(DIRECTIONS),
             "both ways",
-            "Only what arrives at or leaves the isolated (or first) side.",
+            "Blocks only traffic into or out of the isolated (or first) side.",
         ),
-        optional("links", Kind::Word(LINKS), "all", "Which traffic."),
+        optional("links", Kind::Word(LINKS), "all", "The class of traffic to block."),
         optional(
             "as",
             Kind::Text,
             "none",
-            "Name under which later faults find the isolated (or first) side: $name.",
+            "A name by which later faults can refer to the isolated (or first) side: $name.",
         ),
         optional("groups", Kind::Targets, "none", "Groups that do not reach each other."),
-        optional("bridge", Kind::Target, "none", "Who reaches both random halves of the rest."),
-        optional("ring", Kind::Target, "none", "Who reaches only its two neighbours."),
+        optional(
+            "bridge",
+            Kind::Target,
+            "none",
+            "The nodes that still reach both random halves of the rest.",
+        ),
+        optional(
+            "ring",
+            Kind::Target,
+            "none",
+            "The nodes of a ring, each of which reaches only its two neighbours.",
+        ),
     ],
 };
 
 /// The keys of `reset = { ... }`.
 pub(crate) static RESET: TableSpec = TableSpec {
     name: "reset",
-    about: "Connections are reset; both ends learn it.",
+    about: "Connections are reset; both ends are notified.",
     keys: &[required("between", Kind::TwoTargets, "The two ends.")],
 };
 
 /// The keys of `half_open = { ... }`.
 pub(crate) static HALF_OPEN: TableSpec = TableSpec {
     name: "half_open",
-    about: "The first end forgets its connections; the other learns it when it sends something.",
-    keys: &[required("between", Kind::TwoTargets, "Who forgets, and towards whom.")],
+    about: "The first end drops its connections; the other notices when it sends something.",
+    keys: &[required("between", Kind::TwoTargets, "The end that drops its connections, and the other end.")],
 };
 
 /// The keys of `link = { ... }`.

@@ -9,14 +9,19 @@ pub(crate) static PHASE: TableSpec = TableSpec {
     about: "A part of the run. `start` comes first and `settle` last; they are added if the file has none.",
     keys: &[
         required("name", Kind::Text, "Unique name."),
-        optional("for", Kind::Duration, "none", "How long it lasts."),
-        optional("until", Kind::Condition, "none", "What it waits for."),
-        optional("within", Kind::Duration, "the rest of the time limit", "Bound of the wait."),
+        optional("for", Kind::Duration, "none", "How long the phase lasts."),
+        optional("until", Kind::Condition, "none", "The condition on which the phase ends."),
+        optional(
+            "within",
+            Kind::Duration,
+            "the rest of the time limit",
+            "The maximum time to wait for the condition.",
+        ),
         optional(
             "heal",
             Kind::Ids,
             "\"all\" in settle, else nothing",
-            "What is undone when it begins: \"all\" or fault ids.",
+            "The faults that are healed when the phase begins: \"all\" or fault ids.",
         ),
     ],
 };
@@ -24,32 +29,47 @@ pub(crate) static PHASE: TableSpec = TableSpec {
 /// The keys of `[[fault]]`.
 pub(crate) static FAULT: TableSpec = TableSpec {
     name: "[[fault]]",
-    about: "A scripted fault: exactly one trigger, exactly one verb.",
+    about: "A scripted fault: exactly one trigger and exactly one action.",
     keys: &joined::<{ FAULT_KEYS.len() + VERBS.len() }>(FAULT_KEYS, VERBS),
 };
 
 /// The keys of `[[fault]]` other than its action: id, phase, triggers and duration.
 const FAULT_KEYS: &[KeySpec] = &[
-    optional("id", Kind::Text, "fault-N", "Unique id; names its random stream."),
+    optional("id", Kind::Text, "fault-N", "Unique id, which also names the fault's random stream."),
     optional(
         "phase",
         Kind::Text,
         "any after start",
-        "The phase in which it may fire; times then count from its start.",
+        "The phase in which the fault may fire; times then count from its start.",
     ),
     optional("at", Kind::DurationDraw, "none", "Trigger: at this time."),
-    optional("every", Kind::DurationDraw, "none", "Trigger: again and again."),
-    optional("jitter", Kind::Duration, "0s", "With every: how much later each may come."),
-    optional("count", Kind::Int, "no limit", "With every: how often."),
-    optional("when", Kind::Condition, "none", "Trigger: as soon as this becomes true."),
+    optional("every", Kind::DurationDraw, "none", "Trigger: repeatedly, with this period."),
+    optional("jitter", Kind::Duration, "0s", "With every: the maximum random delay of each firing."),
+    optional("count", Kind::Int, "no limit", "With every: the number of firings."),
+    optional("when", Kind::Condition, "none", "Trigger: as soon as this condition becomes true."),
     optional("once", Kind::Bool, "true", "With when: only the first time."),
-    optional("within", Kind::Duration, "until the phase ends", "With when, on or after: bound of the wait."),
+    optional(
+        "within",
+        Kind::Duration,
+        "until the phase ends",
+        "With when, on or after: the maximum time to wait.",
+    ),
     optional(
         "after",
         Kind::Text,
         "none",
         "Trigger: when that fault has completed; may be combined with when.",
     ),
-    optional("on", Kind::Table(&ON.spec), "none", "Trigger: at the very event; may be combined with after."),
-    optional("for", Kind::DurationDraw, "until healed", "How long it lasts; a crashed node then restarts."),
+    optional(
+        "on",
+        Kind::Table(&ON.spec),
+        "none",
+        "Trigger: at a specific event on a node; may be combined with after.",
+    ),
+    optional(
+        "for",
+        Kind::DurationDraw,
+        "until healed",
+        "How long the fault lasts; a crashed node then restarts.",
+    ),
 ];

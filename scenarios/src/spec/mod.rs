@@ -151,7 +151,7 @@ pub(crate) const fn optional(
 
 /// Declares a key that is known but not implemented.
 pub(crate) const fn not_yet(name: &'static str) -> KeySpec {
-    let doc = "Known, not modelled yet: refused.";
+    let doc = "Known but not modelled yet, so it is rejected.";
     KeySpec { name, kind: Kind::Anything, need: Need::NotYet, doc, verb: None }
 }
 
@@ -185,39 +185,29 @@ impl TableSpec {
 /// The top-level keys of a scenario file.
 pub(crate) static ROOT: TableSpec = TableSpec {
     name: "the file",
-    about: "A kafkasim scenario: a cluster, its clients, what breaks, and what must hold.",
+    about: "A kafkasim scenario: a cluster, its clients, the faults to inject, and what must hold.",
     keys: &[
         required("format", Kind::Int, "Version of the language: 1."),
         required("name", Kind::Text, "Unique name, lower-case words separated by dashes and slashes."),
         optional("about", Kind::Text, "\"\"", "What the scenario shows, in sentences."),
         optional("tags", Kind::Texts, "[]", "Labels for filters."),
-        optional("refs", Kind::Texts, "[]", "Where the story comes from, such as KIP-101."),
+        optional("refs", Kind::Texts, "[]", "References to the scenario's sources, such as KIP-101."),
         optional(
             "seed",
             Kind::Seed,
             "none",
             "The seed when the command line gives none; an integer, or a string for any u64.",
         ),
-        optional(
-            "time_limit",
-            Kind::Duration,
-            "10m",
-            "Simulated time after which the run ends whatever happens.",
-        ),
-        optional("defects", Kind::Texts, "[]", "Planted defects, by museum id or name."),
-        optional(
-            "allow",
-            Kind::Texts,
-            "[]",
-            "Warnings about this file that are not worth a line: it is meant so.",
-        ),
+        optional("time_limit", Kind::Duration, "10m", "Simulated time after which the run ends in any case."),
+        optional("defects", Kind::Texts, "[]", "Injected defects, by museum id or name."),
+        optional("allow", Kind::Texts, "[]", "Warnings to suppress for this file."),
         optional("params", Kind::Map, "{}", "Values that \"${name}\" stands for."),
         optional("cluster", Kind::Table(&CLUSTER.spec), "3 brokers, 3 controllers, combined", "The nodes."),
         optional("broker", Kind::Table(&BROKER.spec), "{}", "Configs of brokers."),
         optional("controller", Kind::Table(&CONTROLLER.spec), "{}", "Configs of controllers."),
         optional("topic", Kind::Tables(&TOPIC), "[]", "Topics."),
-        optional("network", Kind::Table(&NETWORK.spec), "{}", "The network when nothing is broken."),
-        optional("disk", Kind::Table(&DISK.spec), "{}", "The disks when nothing is broken."),
+        optional("network", Kind::Table(&NETWORK.spec), "{}", "The network without faults."),
+        optional("disk", Kind::Table(&DISK.spec), "{}", "The disks without faults."),
         optional("producer", Kind::Tables(&PRODUCER.spec), "[]", "Producers."),
         optional(
             "consumer",
@@ -234,13 +224,33 @@ pub(crate) static ROOT: TableSpec = TableSpec {
         ),
         optional("stream", Kind::Tables(&STREAM.spec), "[]", "Kafka Streams applications."),
         optional("phase", Kind::Tables(&PHASE), "start, run, settle", "Phases, in order."),
-        optional("fault", Kind::Tables(&FAULT), "[]", "Scripted faults: one trigger, one verb each."),
+        optional(
+            "fault",
+            Kind::Tables(&FAULT),
+            "[]",
+            "Scripted faults, each with one trigger and one action.",
+        ),
         optional("swarm", Kind::Table(&SWARM.spec), "{}", "Limits of random faults."),
         optional("chaos", Kind::Table(&CHAOS.spec), "{}", "Random faults."),
         optional("checks", Kind::Checks, "every check at error", "Levels and bounds of checks."),
-        optional("expect", Kind::Table(&EXPECT.spec), "{ verdict = \"pass\" }", "What must come out."),
-        optional("variant", Kind::Tables(&VARIANT.spec), "[]", "The same file with some values replaced."),
-        optional("sweep", Kind::Table(&SWEEP.spec), "{}", "What `kafkasim sweep` compares."),
+        optional(
+            "expect",
+            Kind::Table(&EXPECT.spec),
+            "{ verdict = \"pass\" }",
+            "The expected result of the run.",
+        ),
+        optional(
+            "variant",
+            Kind::Tables(&VARIANT.spec),
+            "[]",
+            "Variants of the scenario, with some values replaced.",
+        ),
+        optional(
+            "sweep",
+            Kind::Table(&SWEEP.spec),
+            "{}",
+            "The configurations that `kafkasim sweep` compares.",
+        ),
     ],
 };
 

@@ -8,9 +8,9 @@ pub(crate) static ALTER: TableSpec = TableSpec {
     name: "alter",
     about: "Sets configs of a topic, a broker or all brokers while they run (IncrementalAlterConfigs).",
     keys: &[
-        optional("topic", Kind::Text, "none", "Whose: a topic."),
-        optional("broker", Kind::Int, "none", "Whose: one broker."),
-        optional("brokers", Kind::Bool, "false", "Whose: `true` for the default of all brokers."),
+        optional("topic", Kind::Text, "none", "The topic to configure."),
+        optional("broker", Kind::Int, "none", "The broker to configure."),
+        optional("brokers", Kind::Bool, "false", "`true` to set the default for all brokers."),
         required("config", Kind::AlteredConfig, "Kafka configs of the topic or broker."),
         REFUSED,
     ],
@@ -19,14 +19,14 @@ pub(crate) static ALTER: TableSpec = TableSpec {
 /// The keys of `admin = { ... }`.
 pub(crate) static ADMIN: TableSpec = TableSpec {
     name: "admin",
-    about: "One request of an administrator.",
+    about: "One admin operation.",
     keys: &[
         optional("delete_topic", Kind::Text, "none", "Deletes a topic with all its records."),
         optional(
             "recreate_topic",
             Kind::Text,
             "none",
-            "Deletes a topic and creates it again as the file declares it.",
+            "Deletes a topic and re-creates it as the file declares it.",
         ),
         optional(
             "add_partitions",
@@ -38,10 +38,10 @@ pub(crate) static ADMIN: TableSpec = TableSpec {
             "delete_records",
             Kind::Table(&DELETE_RECORDS.spec),
             "none",
-            "Moves the start of a partition's log up.",
+            "Advances a partition's log start offset.",
         ),
         optional("move_log", Kind::Table(&MOVE_LOG.spec), "none", "Moves replicas to another log directory."),
-        optional("unregister", Kind::Target, "none", "Forgets a broker that is not coming back."),
+        optional("unregister", Kind::Target, "none", "Unregisters a broker that will not return."),
         optional(
             "update_feature",
             Kind::Table(&UPDATE_FEATURE.spec),
@@ -63,10 +63,20 @@ pub(crate) static QUOTA: TableSpec = TableSpec {
         optional(
             "client",
             Kind::Text,
-            "each client that has no quota by name",
-            "Whose: a client of this file.",
+            "every client without a quota of its own",
+            "The client of this file to which the quota applies.",
         ),
-        optional("producer_byte_rate", Kind::Int, "as before", "Bytes produced; 0 takes the quota away."),
-        optional("consumer_byte_rate", Kind::Int, "as before", "Bytes fetched; 0 takes the quota away."),
+        optional(
+            "producer_byte_rate",
+            Kind::Int,
+            "as before",
+            "Bytes produced per second; 0 removes the quota.",
+        ),
+        optional(
+            "consumer_byte_rate",
+            Kind::Int,
+            "as before",
+            "Bytes fetched per second; 0 removes the quota.",
+        ),
     ],
 };

@@ -85,7 +85,7 @@ fn comparison(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
     let right = match operand(scanner)? {
         Side::Flag(_) => {
             let range = scanner.since(right_start);
-            return Err(scanner.error(range, "this is true or false by itself and is not compared"));
+            return Err(scanner.error(range, "this is already a condition and cannot be compared"));
         }
         Side::Operand(operand) => operand,
     };

@@ -15,7 +15,7 @@ pub(crate) fn parse(text: &str) -> (Node, Vec<Diagnostic>) {
     let result = reader.value(0).and_then(|node| {
         reader.skip_space();
         if reader.at < text.len() {
-            Err(reader.error("there is something after the end of the document"))
+            Err(reader.error("unexpected text after the end of the document"))
         } else {
             Ok(node)
         }
@@ -154,7 +154,8 @@ impl Reader<'_> {
                 _ => {}
             }
         }
-        Err(Diagnostic::error("scn::syntax", "this string has no end").at(Span::new(start, start + 1), ""))
+        Err(Diagnostic::error("scn::syntax", "this string is not terminated")
+            .at(Span::new(start, start + 1), ""))
     }
 
     fn number(&mut self) -> Result<Val, Diagnostic> {

@@ -182,7 +182,10 @@ impl<'a> Scanner<'a> {
             code: "scn::not_modelled_yet",
             range,
             message: format!("{what} is not modelled yet"),
-            help: Some("the language knows it, the simulator does not: leave it out for now".to_owned()),
+            help: Some(
+                "the language defines it, but the simulator does not implement it: remove it for now"
+                    .to_owned(),
+            ),
         }
     }
 

@@ -127,7 +127,7 @@ fn call(scanner: &mut Scanner<'_>, word: &str) -> Parsed<Target> {
         "replica" => {
             let partition = scanner.partition()?;
             scanner.expect(",")?;
-            Target::Replica(partition, scanner.number("the place of a replica, from 0")?.0)
+            Target::Replica(partition, scanner.number("a replica index, starting at 0")?.0)
         }
         "random" => random(scanner)?,
         "members" => {
@@ -148,7 +148,9 @@ fn call(scanner: &mut Scanner<'_>, word: &str) -> Parsed<Target> {
                     scanner.refer(Reference::TransactionalId(id.to_owned()), range);
                     Target::TransactionCoordinator(id.to_owned())
                 }
-                _ => return Err(scanner.error(kind_range, "a coordinator is one of `group:` or `txn:`")),
+                _ => {
+                    return Err(scanner.error(kind_range, "a coordinator must start with `group:` or `txn:`"));
+                }
             }
         }
     })
@@ -158,9 +160,9 @@ fn random(scanner: &mut Scanner<'_>) -> Parsed<Target> {
     if !scanner.peek().is_some_and(|c| c.is_ascii_digit()) {
         return Ok(Target::Random { count: 1, of: Box::new(expression(scanner)?) });
     }
-    let (count, range) = scanner.number("how many")?;
+    let (count, range) = scanner.number("a count")?;
     if count == 0 {
-        return Err(scanner.error(range, "a random choice of none strikes nobody"));
+        return Err(scanner.error(range, "`random` must select at least 1 target"));
     }
     scanner.expect(",")?;
     Ok(Target::Random { count, of: Box::new(expression(scanner)?) })

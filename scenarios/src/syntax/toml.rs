@@ -76,7 +76,7 @@ fn syntax_error(text: &str, error: &toml::de::Error) -> Diagnostic {
     if message.contains("must be quoted") {
         finding.help("put the value in quotes; a line of server.properties becomes `name = \"value\"`")
     } else if message.contains("cannot extend value") && !message.contains("table") {
-        finding.help("one config name is the beginning of the other: put both names in quotes")
+        finding.help("one config name is a prefix of the other: put both names in quotes")
     } else {
         finding
     }

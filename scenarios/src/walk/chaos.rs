@@ -18,7 +18,7 @@ impl Walk<'_> {
         if formula == REPLICA_MINORITY {
             return Some(MaxDown::ReplicaMinority);
         }
-        let finding = Diagnostic::error("scn::bad_value", "this formula is not known").at(node.span, "");
+        let finding = Diagnostic::error("scn::bad_value", "unknown formula for `max_down`").at(node.span, "");
         self.report(finding.help("write a number, or \"floor((replication_factor - 1) / 2)\""));
         None
     }
@@ -40,7 +40,7 @@ impl Walk<'_> {
     pub(crate) fn period(&mut self, node: &Node) -> Option<Micros> {
         let period = self.duration(node)?;
         if period == Micros(0) {
-            self.bad_value(node.span, "a mean time is longer than 0");
+            self.bad_value(node.span, "a mean interval must be greater than 0");
             return None;
         }
         Some(period)

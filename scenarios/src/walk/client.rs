@@ -21,7 +21,10 @@ impl Walk<'_> {
     pub(crate) fn another_topic(&mut self, node: &Node, from: &Option<String>) -> Option<String> {
         let to = self.topic_name(node);
         if from.is_some() && *from == to {
-            self.bad_value(node.span, "it would read what it writes: `to` is another topic than `from`");
+            self.bad_value(
+                node.span,
+                "`to` must differ from `from`, or the application would read its own output",
+            );
         }
         to
     }
@@ -36,9 +39,9 @@ impl Walk<'_> {
 
     pub(crate) fn transactional_id(&mut self, node: &Node, members: &Option<Value<u32>>) -> Option<String> {
         if members.as_ref().and_then(Value::max).is_some_and(|members| members > 1) {
-            let message = "members with one `transactional_id` fence each other";
+            let message = "members with the same `transactional_id` fence each other";
             let finding = Diagnostic::error("scn::config_conflict", message).at(node.span, "");
-            self.report(finding.help("leave it out: each member's is its name"));
+            self.report(finding.help("remove it: each member then uses its name as its transactional id"));
         }
         self.name(node)
     }
@@ -56,7 +59,7 @@ impl Walk<'_> {
     pub(crate) fn consumer_config(&mut self, node: &Node) -> Option<ConfigMap> {
         let config = self.config(node, Section::Consumer)?;
         if config.get("enable.auto.commit").is_some_and(|on| on == "true") {
-            let message = "a consumer without a group has nothing to commit to";
+            let message = "a consumer without a group cannot commit offsets";
             let help = "Kafka refuses to start this consumer: leave it out, or make it a [[group]]";
             self.refuse(node, "enable.auto.commit", message, help.to_owned());
         }
@@ -94,13 +97,13 @@ impl Walk<'_> {
             (
                 "max.in.flight.requests.per.connection",
                 idempotence != Some("false") && number("max.in.flight.requests.per.connection") > 5,
-                "an idempotent producer has at most 5 requests in flight",
+                "an idempotent producer allows at most 5 requests in flight",
                 ": without `enable.idempotence = false` every producer is idempotent",
             ),
             (
                 "delivery.timeout.ms",
                 config.contains_key("delivery.timeout.ms") && number("delivery.timeout.ms") < least,
-                "`delivery.timeout.ms` is at least `linger.ms` + `request.timeout.ms`",
+                "`delivery.timeout.ms` must be at least `linger.ms` + `request.timeout.ms`",
                 ": lower `request.timeout.ms` too",
             ),
         ];
@@ -124,21 +127,22 @@ impl Walk<'_> {
         if (is_classic || classic_members > 0) && ms("heartbeat.interval.ms") >= ms("session.timeout.ms") {
             let set = ["heartbeat.interval.ms", "session.timeout.ms"];
             let name = set.into_iter().find(|name| config.contains_key(*name)).unwrap_or(set[0]);
-            let message = "`heartbeat.interval.ms` is lower than `session.timeout.ms`";
-            let help = "Kafka refuses to start this consumer: a third of the session is usual";
+            let message = "`heartbeat.interval.ms` must be lower than `session.timeout.ms`";
+            let help = "Kafka refuses to start this consumer: a third of the session timeout is usual";
             self.refuse(node, name, message, help.to_owned());
         }
         for name in OF_CLASSIC_MEMBERS
             .into_iter()
             .filter(|name| !is_classic && classic_members == 0 && config.contains_key(*name))
         {
-            let message = format!("`{name}` is not a member's to set with `group.protocol = \"{protocol}\"`");
-            let help =
-                format!("Kafka refuses to start this consumer: brokers decide, with `group.{protocol}.*`");
+            let message = format!("a consumer cannot set `{name}` with `group.protocol = \"{protocol}\"`");
+            let help = format!(
+                "Kafka refuses to start this consumer: use the broker configs `group.{protocol}.*` instead"
+            );
             self.refuse(node, name, &message, help);
         }
         if is_classic && config.contains_key("group.remote.assignor") {
-            let message = "members of the classic protocol assign by themselves";
+            let message = "`group.remote.assignor` cannot be used with the classic protocol";
             let help = "Kafka refuses to start this consumer: set `group.protocol = \"consumer\"`";
             self.refuse(node, "group.remote.assignor", message, help.to_owned());
         }
@@ -158,7 +162,7 @@ impl Walk<'_> {
             Some(entry) => self.word(&entry.node, &["uniform", "zipf", "none"])?,
             None => {
                 let finding =
-                    Diagnostic::error("scn::bad_distribution", "keys have a `dist`").at(node.span, "");
+                    Diagnostic::error("scn::bad_distribution", "`keys` needs a `dist`").at(node.span, "");
                 self.report(finding.help("as in { dist = \"uniform\", n = 100 }"));
                 return None;
             }
@@ -179,7 +183,7 @@ impl Walk<'_> {
         }
         for key in known.iter().filter(|key| table.get(key).is_none()) {
             self.report(
-                Diagnostic::error("scn::bad_distribution", format!("`{dist}` has no `{key}`"))
+                Diagnostic::error("scn::bad_distribution", format!("`{dist}` needs the key `{key}`"))
                     .at(node.span, ""),
             );
         }
@@ -200,12 +204,12 @@ impl Walk<'_> {
             return Some(SizeRange { min: size, max: size });
         };
         let [min, max] = items.as_slice() else {
-            self.bad_value(node.span, "a range of sizes has two values: the smallest and the largest");
+            self.bad_value(node.span, "a size range must have two values: the minimum and the maximum");
             return None;
         };
         let (min, max) = (self.small_int(min, 0, VALUE_BYTES_MAX)?, self.small_int(max, 0, VALUE_BYTES_MAX)?);
         if min > max {
-            self.bad_value(node.span, "the smallest size comes first");
+            self.bad_value(node.span, "the minimum size must come first");
             return None;
         }
         Some(SizeRange { min, max })
@@ -214,7 +218,7 @@ impl Walk<'_> {
     pub(crate) fn topic_names(&mut self, node: &Node) -> Option<Vec<String>> {
         let items = self.list(node, "`topics` is a list of names")?;
         if items.is_empty() {
-            self.bad_value(node.span, "a group reads at least one topic");
+            self.bad_value(node.span, "a group must subscribe to at least one topic");
         }
         let mut topics: Vec<String> = Vec::new();
         for topic in items.iter().filter_map(|item| self.topic_name(item)) {
@@ -255,9 +259,12 @@ impl Walk<'_> {
     ) {
         let protocol = config.as_ref().and_then(|config| config.get("group.protocol"));
         for (key, message) in [
-            ("pattern", "members that share topics among themselves subscribe by name"),
-            ("classic_members", "all members speak the classic protocol"),
-            ("subscriptions", "members of a classic group all subscribe to the same topics"),
+            ("pattern", "`pattern` is not supported with the classic protocol"),
+            (
+                "classic_members",
+                "`classic_members` has no effect: all members already use the classic protocol",
+            ),
+            ("subscriptions", "members of a classic group must all subscribe to the same topics"),
         ] {
             if let (Some(node), true) = (fields.node(key), protocol.is_none_or(|word| word != "consumer")) {
                 let finding = Diagnostic::error("scn::config_conflict", message).at(node.span, "");
@@ -273,9 +280,9 @@ impl Walk<'_> {
         }
         let work = ["in_background", "backlog", "failures"].into_iter().find_map(|key| fields.node(key));
         if let (Some(node), None) = (work, fields.node("processing")) {
-            self.bad_value(node.span, "there is no work to do without `processing`");
+            self.bad_value(node.span, "this key requires `processing`");
         } else if let (Some(node), None | Some(false)) = (fields.node("backlog"), in_background) {
-            self.bad_value(node.span, "work piles up only with `in_background = true`");
+            self.bad_value(node.span, "`backlog` requires `in_background = true`");
         }
     }
 
@@ -284,11 +291,11 @@ impl Walk<'_> {
     pub(super) fn transform_rules(&mut self, config: &ConfigMap, node: &Node) {
         let rules = [
             ("acks", "all", "a transactional producer needs `acks = \"all\"`"),
-            ("enable.idempotence", "true", "a transactional producer is idempotent"),
+            ("enable.idempotence", "true", "a transactional producer must be idempotent"),
             (
                 "enable.auto.commit",
                 "false",
-                "offsets are committed with the transactions, not in the background",
+                "offsets are committed in the transactions, so auto-commit must be off",
             ),
         ];
         for (name, needed, message) in rules {

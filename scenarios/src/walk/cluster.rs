@@ -60,7 +60,7 @@ impl Walk<'_> {
         else {
             return;
         };
-        let message = format!("a simulated cluster cannot begin with level {level} of `{name}`");
+        let message = format!("a simulated cluster cannot start with level {level} of `{name}`");
         let help = format!("give a level from {} to {}", levels.start(), levels.end());
         self.report(Diagnostic::error("scn::bad_feature_level", message).at(node.span, "").help(help));
     }
@@ -94,7 +94,7 @@ impl Walk<'_> {
         });
         let Some(span) = place else { return };
         let message = format!("`{SESSION}` ({session}) must be longer than `{INTERVAL}` ({interval})");
-        let help = "every broker would be fenced between two heartbeats: a quarter of the session is usual";
+        let help = "every broker would be fenced between two heartbeats: an interval of a quarter of the session timeout is usual";
         self.report(Diagnostic::error("scn::config_conflict", message).at(span, "").help(help));
     }
 
@@ -112,10 +112,12 @@ impl Walk<'_> {
         {
             let finding = Diagnostic::error(
                 "scn::replicas_twice",
-                "`assignment` already says how many replicas there are",
+                "`assignment` already determines the replication factor",
             );
             self.report(
-                finding.at(assignment.key_span, "the replicas").at(other.key_span, "the replicas again"),
+                finding
+                    .at(assignment.key_span, "replicas set here")
+                    .at(other.key_span, "replication factor set again here"),
             );
         }
         let defaults = &self.language.configs;
@@ -161,17 +163,20 @@ impl Walk<'_> {
                 let id = self.small_int(item, 0, NODES_MAX)?;
                 self.refer_broker(id, item);
                 if ids.contains(&id) {
-                    self.bad_value(item.span, format!("broker {id} holds this partition twice"));
+                    self.bad_value(item.span, format!("broker {id} is listed twice for this partition"));
                 }
                 ids.push(id);
             }
             if ids.is_empty() || lists.first().is_some_and(|first| first.len() != ids.len()) {
-                self.bad_value(row.span, "all partitions have the same number of replicas, at least one");
+                self.bad_value(
+                    row.span,
+                    "all partitions must have the same number of replicas, at least one",
+                );
             }
             lists.push(ids);
         }
         if lists.is_empty() {
-            self.bad_value(node.span, "an assignment has at least one partition");
+            self.bad_value(node.span, "an assignment must have at least one partition");
             return None;
         }
         Some(lists)
@@ -181,8 +186,7 @@ impl Walk<'_> {
     pub(crate) fn two_static_targets(&mut self, node: &Node) -> Option<(Target, Target)> {
         let pair = self.two_targets(node)?;
         if !pair.0.is_static() || !pair.1.is_static() {
-            let message =
-                "the network is laid out before anybody leads: name brokers, controllers, clients or racks";
+            let message = "links are configured before any leader is elected: name brokers, controllers, clients or racks";
             self.bad_value(node.span, message);
         }
         Some(pair)

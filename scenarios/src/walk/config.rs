@@ -13,8 +13,8 @@ fn refused_by_brokers(name: &str, value: &str) -> Option<&'static str> {
     const LEAST_SEGMENT: i64 = 1 << 20;
     let number: i64 = value.parse().ok()?;
     match name {
-        "segment.bytes" | "log.segment.bytes" if number < LEAST_SEGMENT => Some("1048576 is the least there"),
-        "log.retention.ms" if number == 0 => Some("1 is the least there, and -1 keeps records for ever"),
+        "segment.bytes" | "log.segment.bytes" if number < LEAST_SEGMENT => Some("Kafka's minimum is 1048576"),
+        "log.retention.ms" if number == 0 => Some("Kafka's minimum is 1, and -1 keeps records forever"),
         _ => None,
     }
 }
@@ -27,7 +27,7 @@ impl Walk<'_> {
 
     pub(crate) fn config(&mut self, node: &Node, section: Section) -> Option<ConfigMap> {
         let Some(table) = node.as_table() else {
-            self.wrong_type(node, "configs are a table of Kafka names");
+            self.wrong_type(node, "configs are a table of Kafka config names");
             return None;
         };
         let mut flat = Vec::new();
@@ -150,7 +150,7 @@ impl Walk<'_> {
         match spec.effect {
             Effect::Modelled | Effect::Served | Effect::NoEffect => {}
             Effect::OwnedByLayout(key) => {
-                let message = format!("`{name}` is decided by the layout of the scenario");
+                let message = format!("`{name}` is determined by the scenario's cluster layout");
                 self.report(
                     Diagnostic::error("scn::owned_by_layout", message)
                         .at(span, "")
@@ -167,7 +167,7 @@ impl Walk<'_> {
                 items.iter().map(Node::to_text).collect::<Vec<_>>().join(",")
             }
             _ => {
-                self.wrong_type(node, &format!("`{name}` is one value"));
+                self.wrong_type(node, &format!("`{name}` takes a single value"));
                 return None;
             }
         };
@@ -178,7 +178,7 @@ impl Walk<'_> {
                     Diagnostic::error("scn::bad_config_value", format!("`{name}` cannot be `{text}`"));
                 let finding = finding
                     .at(node.span, "")
-                    .help(format!("it is {wanted}; Kafka's default is {}", spec.default));
+                    .help(format!("expected {wanted}; Kafka's default is {}", spec.default));
                 self.report(finding);
                 None
             }

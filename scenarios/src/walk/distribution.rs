@@ -19,7 +19,7 @@ impl Walk<'_> {
             ("pareto", &["min", "alpha"]),
         ];
         let Some(dist) = table.get("dist") else {
-            let finding = Diagnostic::error("scn::bad_distribution", "a distribution has a key `dist`")
+            let finding = Diagnostic::error("scn::bad_distribution", "a distribution needs the key `dist`")
                 .at(node.span, "");
             self.report(finding.help("as in { dist = \"exp\", mean = \"5s\" }"));
             return None;
@@ -43,14 +43,14 @@ impl Walk<'_> {
             }
         }
         for key in keys.iter().filter(|key| table.get(key).is_none()) {
-            let message = format!("the distribution `{word}` has no `{key}`");
+            let message = format!("the distribution `{word}` needs the key `{key}`");
             self.report(Diagnostic::error("scn::bad_distribution", message).at(node.span, ""));
         }
         let built = self.build_distribution(word, table)?;
         let problem = match &built {
-            Distribution::Uniform { min, max } if min > max => "`min` is at most `max`",
+            Distribution::Uniform { min, max } if min > max => "`min` must be at most `max`",
             Distribution::LogNormal { median, p99 } if median > p99 || median.0 == 0 => {
-                "`median` is above 0 and at most `p99`"
+                "`median` must be above 0 and at most `p99`"
             }
             _ => return Some(built),
         };

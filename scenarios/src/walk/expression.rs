@@ -22,7 +22,7 @@ fn by_name(text: &str) -> Option<String> {
 impl Walk<'_> {
     pub(crate) fn target(&mut self, node: &Node) -> Option<Target> {
         if let Some(target) = node.as_str().and_then(by_name) {
-            let message = "a target is an expression, not the name of a machine";
+            let message = "a target must be an expression, not a machine name";
             let finding = Diagnostic::error("scn::unknown_target", message).at(node.span, "");
             self.report(finding.help(format!("write `{target}`")));
             return None;
@@ -42,7 +42,7 @@ impl Walk<'_> {
     pub(crate) fn two_targets(&mut self, node: &Node) -> Option<(Target, Target)> {
         let items = self.list(node, "this is a list of two targets")?;
         let [one, other] = items else {
-            self.bad_value(node.span, "this is a list of two targets");
+            self.bad_value(node.span, "expected a list of exactly two targets");
             return None;
         };
         let (one, other) = (self.target(one), self.target(other));

@@ -37,10 +37,10 @@ impl Walk<'_> {
         {
             let message = match verb {
                 Verb::RollingRestart { .. } => {
-                    "a rolling restart is over with its last node: it has no `for`".to_owned()
+                    "a rolling restart ends with its last node, so it takes no `for`".to_owned()
                 }
-                Verb::Clock(_) => "a clock that has jumped stays so: it has no `for`".to_owned(),
-                verb => format!("`{}` happens at once: it has no `for`", verb.word()),
+                Verb::Clock(_) => "a clock jump is permanent, so it takes no `for`".to_owned(),
+                verb => format!("`{}` is instantaneous, so it takes no `for`", verb.word()),
             };
             self.report(Diagnostic::error("scn::needless_for", message).at(entry.key_span, ""));
         }
@@ -67,7 +67,7 @@ impl Walk<'_> {
             return None;
         };
         if given.len() > 1 && !is_pair {
-            let mut finding = Diagnostic::error("scn::two_triggers", "a fault has exactly one trigger");
+            let mut finding = Diagnostic::error("scn::two_triggers", "a fault must have exactly one trigger");
             for entry in &given {
                 finding = finding.at(entry.key_span, format!("`{}`", entry.key));
             }
@@ -108,7 +108,7 @@ impl Walk<'_> {
         } else if let Some(entry) = every {
             let every = self.draw(&entry.node, Walk::duration)?;
             if every.named().contains(&&Micros(0)) {
-                self.bad_value(entry.node.span, "a period is longer than 0");
+                self.bad_value(entry.node.span, "a period must be greater than 0");
                 return None;
             }
             Trigger::Every { every, jitter: options.jitter, count: options.count }
@@ -126,7 +126,7 @@ impl Walk<'_> {
         }
         let help = match crate::names::nearest(&name, known.iter().copied()) {
             Some(name) => format!("did you mean `{name}`?"),
-            None => "`kafkasim list points` says what there is".to_owned(),
+            None => "`kafkasim list points` lists the injection points".to_owned(),
         };
         let finding = Diagnostic::error("scn::unknown_point", format!("unknown point `{name}`"));
         self.report(finding.at(node.span, "").help(help));
@@ -143,7 +143,7 @@ impl Walk<'_> {
             ("within", has("when") || has("after") || has("on"), "when"),
         ] {
             if let (Some(entry), false, Some(_)) = (fields.table.get(key), fits, trigger) {
-                let message = format!("`{key}` goes with `{needs}`");
+                let message = format!("`{key}` requires `{needs}`");
                 self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
             }
         }
@@ -163,13 +163,13 @@ impl Walk<'_> {
             if fields.has_unknown_key() {
                 return None;
             }
-            let finding = Diagnostic::error("scn::no_verb", "this fault does nothing").at(fields.span, "");
+            let finding = Diagnostic::error("scn::no_verb", "this fault has no action").at(fields.span, "");
             let known: Vec<&str> = verbs().map(|(verb, _)| verb).collect();
-            self.report(finding.help(format!("say what it does: {}", known.join(", "))));
+            self.report(finding.help(format!("add one of: {}", known.join(", "))));
             return None;
         };
         if given.len() > 1 {
-            let mut finding = Diagnostic::error("scn::two_verbs", "a fault does exactly one thing");
+            let mut finding = Diagnostic::error("scn::two_verbs", "a fault must have exactly one action");
             for entry in &given {
                 finding = finding.at(entry.key_span, format!("`{}`", entry.key));
             }
@@ -180,7 +180,7 @@ impl Walk<'_> {
         // An action that is not modelled yet has no reader. It was reported when the table was opened.
         let read = spec::FAULT.key(&entry.key)?.verb?;
         let verb = read(self, node)?;
-        assert_eq!(verb.word(), entry.key, "a verb is called as its key");
+        assert_eq!(verb.word(), entry.key, "a fault action's name must equal its key");
         Some((verb, span))
     }
 
@@ -197,7 +197,7 @@ impl Walk<'_> {
     pub(crate) fn disk_keys_fit(&mut self, fields: &Fields<'_>, mode: &Option<DiskMode>) {
         for (key, needs, word) in [("delay", DiskMode::Slow, "slow"), ("bytes", DiskMode::Full, "full")] {
             if let Some(entry) = fields.table.get(key).filter(|_| mode.is_some_and(|mode| mode != needs)) {
-                let message = format!("`{key}` goes with `mode = \"{word}\"`");
+                let message = format!("`{key}` requires `mode = \"{word}\"`");
                 self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
             }
         }
@@ -211,10 +211,10 @@ impl Walk<'_> {
     ) {
         let has = |key| fields.table.get(key).is_some();
         let message = match (drift, *freeze == Some(true)) {
-            (Some(_), true) => "a clock drifts or stands still: give `drift` or `freeze`",
-            (Some(Milli(100_001..)), _) => "`drift` is 100 at most: for more, give `jump`",
+            (Some(_), true) => "a clock cannot both drift and freeze: give `drift` or `freeze`",
+            (Some(Milli(100_001..)), _) => "`drift` must be at most 100: for more, use `jump`",
             (None, false) if !has("jump") && !has("back") && !has("drift") => {
-                "this does nothing to the clock: give `jump`, `back`, `drift` or `freeze`"
+                "this clock fault has no effect: give `jump`, `back`, `drift` or `freeze`"
             }
             _ => return,
         };

@@ -97,12 +97,13 @@ impl Walk<'_> {
                 let finding = Diagnostic::error("scn::missing_key", "this expectation names no check")
                     .at(fields.span, "");
                 self.report(
-                    finding
-                        .help("say which one: a run that fails another check does not meet the expectation"),
+                    finding.help(
+                        "add `check`: a run that fails a different check does not meet the expectation",
+                    ),
                 );
             }
             Some(entry) if !names_check => {
-                let message = "`check` goes with `verdict = \"violation\"` or `\"permitted-loss\"`";
+                let message = "`check` requires `verdict = \"violation\"` or `\"permitted-loss\"`";
                 self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
             }
             _ => {}
@@ -152,7 +153,10 @@ impl Walk<'_> {
             let Some(values) = self.list(list, "a path of `matrix` has a list of values") else { return };
             let values: Vec<String> = values.iter().map(as_set).collect();
             if values.is_empty() || values.iter().collect::<BTreeSet<_>>().len() < values.len() {
-                self.bad_value(list.span, "a path of `matrix` has at least one value, and each once");
+                self.bad_value(
+                    list.span,
+                    "each path of `matrix` needs at least one value, without duplicates",
+                );
             }
             matrix.push((path.to_owned(), values));
         });

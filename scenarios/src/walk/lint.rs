@@ -53,7 +53,9 @@ const LINTS: &[&str] = &[
 
 /// Removes the warnings that the file suppresses with `allow`.
 pub(super) fn allow(walk: &mut Walk<'_>, node: Option<&Node>) {
-    let Some(items) = node.and_then(|node| walk.list(node, "`allow` is a list of warnings")) else { return };
+    let Some(items) = node.and_then(|node| walk.list(node, "`allow` must be a list of warning names")) else {
+        return;
+    };
     for item in items {
         let Some(name) = walk.text(item) else { continue };
         if LINTS.contains(&name.as_str()) {
@@ -89,7 +91,9 @@ fn crash_shorter_than_session(walk: &mut Walk<'_>, scenario: &Scenario, fault: &
     if is_crash && fault.duration.is_some() && longest(&fault.duration) < session {
         let message = format!("this crash is shorter than broker.session.timeout.ms ({session})");
         let finding = Diagnostic::warning("scn::crash_shorter_than_session", message).at(fault.verb_span, "");
-        walk.report(finding.help("the controller may never notice it: no failover is forced"));
+        walk.report(
+            finding.help("the controller may not detect the crash, so a leader failover is not guaranteed"),
+        );
     }
 }
 
@@ -117,7 +121,7 @@ fn when_before_lag(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
     if waits_for_shrink(scenario, condition) && *within < shrink {
         let message = format!("an ISR shrink takes up to 1.5 x replica.lag.time.max.ms ({shrink})");
         let finding = Diagnostic::warning("scn::when_before_lag", message).at(fault.trigger_span, "");
-        walk.report(finding.help("lengthen `within`, or lower replica.lag.time.max.ms"));
+        walk.report(finding.help("increase `within`, or lower replica.lag.time.max.ms"));
     }
 }
 
@@ -148,9 +152,9 @@ fn partition_shorter_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, fault: &
     let Verb::Partition { links: Links::Replication, .. } = &fault.verb else { return };
     let lag = walk.node_ms(scenario, "replica.lag.time.max.ms");
     if fault.duration.is_some() && longest(&fault.duration) < lag {
-        let message = format!("this cut is shorter than replica.lag.time.max.ms ({lag})");
+        let message = format!("this network partition is shorter than replica.lag.time.max.ms ({lag})");
         let finding = Diagnostic::warning("scn::partition_shorter_than_lag", message).at(fault.verb_span, "");
-        walk.report(finding.help("no follower leaves the ISR because of it"));
+        walk.report(finding.help("it is too short to remove a follower from the ISR"));
     }
 }
 
@@ -174,10 +178,10 @@ fn recreated_by_clients(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault)
         || scenario.transforms.iter().any(|transform| transform.to == *topic);
     if has_writer && walk.node_config(scenario, SETTING) != Some("false") {
         let message = format!(
-            "a real producer would create `{topic}` again at once, with the brokers' defaults, as long as {SETTING}=true"
+            "with {SETTING}=true, a real producer would immediately re-create `{topic}` with the broker defaults"
         );
         let finding = Diagnostic::warning("scn::recreated_by_clients", message).at(fault.verb_span, "");
-        walk.report(finding.help("here it stays deleted"));
+        walk.report(finding.help("in the simulation the topic stays deleted"));
     }
 }
 
@@ -195,7 +199,8 @@ fn min_isr_in_brokers_files(walk: &mut Walk<'_>, scenario: &Scenario, root: &Tab
     let config = value_of(root, "broker").and_then(|node| node.as_table()?.get("config"));
     let place = walk.config_place(config.map(|entry| &entry.node), MIN_ISR);
     let Some(span) = place.filter(|_| has_own_min_isr(scenario)) else { return };
-    let message = "beside separate controllers `min.insync.replicas` of brokers' files counts for nothing";
+    let message =
+        "with isolated controllers, `min.insync.replicas` in the brokers' static config has no effect";
     let finding = Diagnostic::warning("scn::min_isr_in_brokers_files", message).at(span, "");
     walk.report(finding.help("set it on the topic, or for the whole cluster in [controller.config]"));
 }
@@ -208,9 +213,9 @@ fn fetch_longer_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
     let place = |name| walk.config_place(config.map(|entry| &entry.node), name);
     let (wait_ms, lag_ms) = (walk.node_ms(scenario, wait), walk.node_ms(scenario, lag));
     let Some(span) = place(wait).or_else(|| place(lag)).filter(|_| wait_ms > lag_ms) else { return };
-    let message = format!("Kafka's brokers refuse {wait} ({wait_ms}) above {lag} ({lag_ms})");
+    let message = format!("Kafka brokers reject a {wait} ({wait_ms}) greater than {lag} ({lag_ms})");
     let finding = Diagnostic::warning("scn::refused_by_brokers", message).at(span, "");
-    walk.report(finding.help("a follower that has nothing to fetch leaves the ISR"));
+    walk.report(finding.help("a follower with nothing to fetch would be removed from the ISR"));
 }
 
 fn min_isr(walk: &mut Walk<'_>, scenario: &Scenario, topic: &Topic) {
@@ -220,9 +225,12 @@ fn min_isr(walk: &mut Walk<'_>, scenario: &Scenario, topic: &Topic) {
     let span = walk.first_line(topic.span);
     let replicas = topic.replication_factor.max().unwrap_or(0);
     if min_isr > replicas {
-        let message = format!("`{}` has min.insync.replicas = {min_isr} and {replicas} replicas", topic.name);
+        let message = format!(
+            "topic `{}` has min.insync.replicas = {min_isr} but only {replicas} replicas",
+            topic.name
+        );
         let finding = Diagnostic::warning("scn::min_isr_above_rf", message).at(span, "");
-        walk.report(finding.help("no record with acks=all can ever be written"));
+        walk.report(finding.help("every write with acks=all will be rejected"));
     }
     let acks_all = |config: &crate::model::ConfigMap| config.get("acks").is_none_or(|acks| acks == "all");
     let has_writer = scenario.producers.iter().any(|p| p.topic == topic.name && acks_all(&p.config));
@@ -230,9 +238,9 @@ fn min_isr(walk: &mut Walk<'_>, scenario: &Scenario, topic: &Topic) {
     if set.is_none() && replicas > 1 && has_writer {
         let message = format!("`{}` is written with acks=all and min.insync.replicas is 1", topic.name);
         let finding = Diagnostic::warning("scn::acks_all_min_isr_1", message).at(span, "");
-        walk.report(
-            finding.help("a lone leader may acknowledge: set min.insync.replicas, even if it is to 1"),
-        );
+        walk.report(finding.help(
+            "the leader may acknowledge writes alone: set min.insync.replicas explicitly, even if to 1",
+        ));
     }
 }
 
@@ -242,7 +250,7 @@ fn internal_topic_rf_above_brokers(walk: &mut Walk<'_>, scenario: &Scenario, roo
         let replicas: u32 = scenario.broker_config.get(name).and_then(|text| text.parse().ok()).unwrap_or(0);
         let Some(node) = value_of(root, "broker") else { continue };
         if replicas > brokers {
-            let message = format!("`{name}` is {replicas} and there may be only {brokers} brokers");
+            let message = format!("`{name}` is {replicas}, but there may be only {brokers} brokers");
             let span = walk.first_line(node.span);
             walk.report(Diagnostic::warning("scn::internal_topic_rf_above_brokers", message).at(span, ""));
         }
@@ -266,7 +274,7 @@ fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
         for (name, span, _) in
             entries.into_iter().filter(|(name, _, _)| walk.language.configs.reader(name) == stranger)
         {
-            let message = format!("no {table} acts upon `{name}`: only {other}s do");
+            let message = format!("`{name}` has no effect on a {table}: only {other}s use it");
             let finding = Diagnostic::warning("scn::config_without_reader", message).at(span, "");
             walk.report(finding.help(format!("move it to [{other}.config]")));
         }
@@ -285,7 +293,7 @@ fn control_differs_by_more_than_fix(walk: &mut Walk<'_>, scenario: &Scenario) {
         if let Verb::Crash { mode: CrashMode::Power | CrashMode::Wipe, .. }
         | Verb::RollingRestart { mode: RollingMode::Power, .. } = fault.verb
         {
-            let message = "a power loss may lose acknowledged records by itself";
+            let message = "a power loss can lose acknowledged records on its own";
             let finding =
                 Diagnostic::warning("scn::control_differs_by_more_than_fix", message).at(fault.verb_span, "");
             walk.report(
@@ -307,7 +315,7 @@ fn reach_unreachable(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
             && !is_reachable(walk, scenario, goal)
             && let Some(entry) = expect.get(goal)
         {
-            let message = format!("nothing in this file can make `{goal}` happen");
+            let message = format!("nothing in this scenario can reach the goal `{goal}`");
             walk.report(Diagnostic::warning("scn::reach_unreachable", message).at(entry.key_span, ""));
         }
     }
@@ -322,18 +330,18 @@ fn unknown_log_dir(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
     };
     let configs = scenario.broker_overrides.iter().map(|some| &some.config).chain([&scenario.broker_config]);
     let lists = configs.filter_map(|config| config.get("log.dirs").or(config.get("log.dir")));
-    let (message, help) = match lists
-        .filter_map(|list| list.split(',').position(|path| path.trim() == dir))
-        .min()
-    {
-        None => {
-            (format!("no broker has the log directory `{dir}`"), "list it in `log.dirs` of `[broker.config]`")
-        }
-        Some(0) if is_wipe => {
-            (format!("`{dir}` has the metadata log, and is not replaced alone"), "name another one, or none")
-        }
-        Some(_) => return,
-    };
+    let (message, help) =
+        match lists.filter_map(|list| list.split(',').position(|path| path.trim() == dir)).min() {
+            None => (
+                format!("no broker has the log directory `{dir}`"),
+                "list it in `log.dirs` of `[broker.config]`",
+            ),
+            Some(0) if is_wipe => (
+                format!("`{dir}` holds the metadata log and cannot be wiped on its own"),
+                "name another log directory, or leave `dir` out",
+            ),
+            Some(_) => return,
+        };
     walk.report(Diagnostic::error("scn::bad_log_dir", message).at(fault.verb_span, "").help(help));
 }
 

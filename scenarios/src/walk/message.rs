@@ -17,8 +17,12 @@ impl Walk<'_> {
         let what = (table.read)(self, &fields);
         let bind = fields.node("as").and_then(|node| self.name(node));
         if let (Some(entry), None, None) = (fields.get("as"), fields.get("from"), fields.get("to")) {
-            let finding = Diagnostic::error("scn::stray_key", "`as` goes with `from` or `to`");
-            self.report(finding.at(entry.key_span, "").help("it names the senders, or else the receivers"));
+            let finding = Diagnostic::error("scn::stray_key", "`as` requires `from` or `to`");
+            self.report(
+                finding
+                    .at(entry.key_span, "")
+                    .help("`as` names the senders if `from` is given, and otherwise the receivers"),
+            );
         }
         fields.close();
         Some((what?, bind))
@@ -29,8 +33,7 @@ impl Walk<'_> {
         let text = self.text(node)?;
         let words: Vec<&str> = text.split_whitespace().collect();
         let [api, kind @ ("request" | "response")] = words[..] else {
-            let finding =
-                Diagnostic::error("scn::bad_message", "this is a kind of message").at(node.span, "");
+            let finding = Diagnostic::error("scn::bad_message", "invalid message type").at(node.span, "");
             let help = "write the name of a Kafka API and `request` or `response`, as in \"Fetch response\"";
             self.report(finding.help(help));
             return None;
@@ -39,7 +42,7 @@ impl Walk<'_> {
             let known: Vec<&str> = self.language.apis.iter().map(|(name, _)| name.as_str()).collect();
             let help = match crate::names::nearest(api, known) {
                 Some(name) => format!("did you mean `{name}`?"),
-                None => "APIs have their names in Kafka's protocol, such as Produce, Fetch, BrokerHeartbeat"
+                None => "use the API's name in the Kafka protocol, such as Produce, Fetch or BrokerHeartbeat"
                     .to_owned(),
             };
             let message = format!("Kafka has no API `{api}`");

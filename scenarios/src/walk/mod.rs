@@ -104,7 +104,7 @@ impl<'a> Walk<'a> {
         }
         for key in spec.keys.iter().filter(|key| key.need == Need::Required) {
             if table.get(key.name).is_none() {
-                let message = format!("{} has no `{}`", spec.name, key.name);
+                let message = format!("{} is missing the required key `{}`", spec.name, key.name);
                 self.report(Diagnostic::error("scn::missing_key", message).at(span, "").help(key.doc));
             }
         }
@@ -116,7 +116,7 @@ impl<'a> Walk<'a> {
         match &node.value {
             Val::Table(table) => Some(self.open(spec, table, self.first_line(node.span))),
             _ => {
-                self.wrong_type(node, &format!("{} is a table", spec.name));
+                self.wrong_type(node, &format!("{} must be a table", spec.name));
                 None
             }
         }
@@ -150,7 +150,7 @@ impl<'a> Walk<'a> {
             None => &[],
             Some(Node { value: Val::Array(items), .. }) => items,
             Some(node) => {
-                self.wrong_type(node, &format!("{} is an array of tables", spec.name));
+                self.wrong_type(node, &format!("{} must be an array of tables", spec.name));
                 &[]
             }
         }
@@ -164,7 +164,7 @@ impl<'a> Walk<'a> {
         let help = match (self.place_of_config(spec, entry), nearest(&entry.key, known.iter().copied())) {
             (Some(place), _) => place,
             (None, Some(name)) => format!("did you mean `{name}`?"),
-            (None, None) => format!("it may have: {}", spec.modelled().collect::<Vec<_>>().join(", ")),
+            (None, None) => format!("valid keys: {}", spec.modelled().collect::<Vec<_>>().join(", ")),
         };
         self.report(finding.help(help));
     }
@@ -187,14 +187,14 @@ impl<'a> Walk<'a> {
         let section = [Section::Broker, Section::Topic, Section::Producer, Section::Consumer];
         let section = section.into_iter().find(|section| is_of(*section))?;
         let table = if section == Section::Broker { "[broker.config]" } else { "its `config`" };
-        Some(format!("`{name}` is a Kafka config of a {}: write it in {table}", section.word()))
+        Some(format!("`{name}` is a Kafka {} config: write it in {table}", section.word()))
     }
 
     fn not_modelled_yet(&mut self, what: &str, span: Span) {
         self.report(
             Diagnostic::error("scn::not_modelled_yet", format!("{what} is not modelled yet"))
                 .at(span, "")
-                .help("the language knows it, the simulator does not: leave it out for now"),
+                .help("the scenario format accepts it, but the simulator does not support it yet: remove it"),
         );
     }
 
@@ -213,7 +213,7 @@ impl<'a> Walk<'a> {
     fn unknown_word(&mut self, code: &'static str, what: &str, word: &str, known: &[&str], span: Span) {
         let help = match nearest(word, known.iter().copied()) {
             Some(name) => format!("did you mean `{name}`?"),
-            None if known.is_empty() => format!("the file has no {what}"),
+            None if known.is_empty() => format!("the file defines no {what}"),
             None => format!("known: {}", known.join(", ")),
         };
         self.report(Diagnostic::error(code, format!("unknown {what} `{word}`")).at(span, "").help(help));

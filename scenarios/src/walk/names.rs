@@ -30,12 +30,11 @@ fn unique(walk: &mut Walk<'_>, root: &Table, key: &str, what: &str, id: &str) {
         match seen.get(name) {
             Some(first) => {
                 let finding =
-                    Diagnostic::error("scn::duplicate_id", format!("two {what}s are called `{name}`"));
+                    Diagnostic::error("scn::duplicate_id", format!("two {what}s are named `{name}`"));
                 walk.report(
-                    finding
-                        .at(*first, "the first")
-                        .at(node.span, "the second")
-                        .help("names are unique: they name random streams and lanes of the report"),
+                    finding.at(*first, "first defined here").at(node.span, "defined again here").help(
+                        "names must be unique, because they identify random streams and lanes of the report",
+                    ),
                 );
             }
             None => drop(seen.insert(name, node.span)),
@@ -54,12 +53,13 @@ fn unique_clients(walk: &mut Walk<'_>, scenario: &Scenario) {
         let span = walk.first_line(span);
         match seen.get(name) {
             Some(first) => {
-                let finding = Diagnostic::error(
-                    "scn::duplicate_id",
-                    format!("two tables of clients are called `{name}`"),
-                );
+                let finding =
+                    Diagnostic::error("scn::duplicate_id", format!("two client tables are named `{name}`"));
                 walk.report(
-                    finding.at(*first, "the first").at(span, "the second").help("give each its own `name`"),
+                    finding
+                        .at(*first, "first defined here")
+                        .at(span, "defined again here")
+                        .help("give each its own `name`"),
                 );
             }
             None => drop(seen.insert(name, span)),
@@ -75,7 +75,7 @@ fn unique_groups(walk: &mut Walk<'_>, scenario: &Scenario) {
     for transform in &scenario.transforms {
         if seen.contains(&transform.group.as_str()) {
             let span = walk.first_line(transform.span);
-            let message = format!("`{}` is the group of others already", transform.group);
+            let message = format!("group `{}` is already used by other clients", transform.group);
             let finding = Diagnostic::error("scn::duplicate_id", message).at(span, "");
             walk.report(finding.help("give the transform a `group` of its own"));
         }
@@ -231,7 +231,7 @@ fn phases_of_faults(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     for node in nodes.iter().filter_map(|node| node.as_table()?.get("phase")).map(|entry| &entry.node) {
         match node.as_str() {
             Some("start" | "settle") => {
-                let message = "no fault fires while the cluster boots or settles";
+                let message = "faults cannot be injected in the `start` or `settle` phase";
                 walk.report(
                     Diagnostic::error("scn::unknown_phase", message)
                         .at(node.span, "")
@@ -262,7 +262,7 @@ fn after_cycles(walk: &mut Walk<'_>, scenario: &Scenario) {
                 walk.report(
                     finding
                         .at(fault.trigger_span, "")
-                        .help("a chain of `after` ends at a fault with another trigger"),
+                        .help("a chain of `after` triggers must end at a fault with a different trigger"),
                 );
                 break;
             }
@@ -277,7 +277,10 @@ fn sizes(walk: &mut Walk<'_>, scenario: &Scenario) {
     for topic in &scenario.topics {
         if topic.replication_factor.min().is_some_and(|replicas| replicas > brokers) {
             let span = walk.first_line(topic.span);
-            let message = format!("`{}` wants more replicas than there are brokers ({brokers})", topic.name);
+            let message = format!(
+                "the replication factor of topic `{}` exceeds the number of brokers ({brokers})",
+                topic.name
+            );
             walk.report(Diagnostic::error("scn::too_many_replicas", message).at(span, ""));
         }
     }
@@ -285,7 +288,7 @@ fn sizes(walk: &mut Walk<'_>, scenario: &Scenario) {
     let controllers = scenario.cluster.controllers.as_ref().and_then(Value::min).unwrap_or(0);
     if is_combined && scenario.cluster.mode.fixed().is_some() && controllers > brokers {
         let message = format!(
-            "in combined mode controllers share the {brokers} brokers: there cannot be {controllers}"
+            "combined mode runs controllers on the {brokers} brokers, so there cannot be {controllers} controllers"
         );
         walk.report(
             Diagnostic::error("scn::too_many_controllers", message)

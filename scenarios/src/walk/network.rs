@@ -22,11 +22,11 @@ impl Walk<'_> {
         let ring = fields.node("ring").map(|node| self.target(node));
         let is_round = groups.is_some() || bridge.is_some() || ring.is_some();
         if let (true, Some(entry)) = (is_round, fields.get("one_way")) {
-            let message = "`one_way` goes with `isolate` or `halves`";
+            let message = "`one_way` requires `isolate` or `halves`";
             self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
         }
         if let (None, Some(entry)) = (&isolate, fields.get("from")) {
-            let message = "`from` goes with `isolate`";
+            let message = "`from` requires `isolate`";
             self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
         }
         // An invalid `from` has already been reported.
@@ -45,8 +45,11 @@ impl Walk<'_> {
         let shape = match given.len() {
             1 => given.pop().flatten(),
             _ => {
-                let finding =
-                    Diagnostic::error("scn::bad_partition", "a partition has one shape").at(fields.span, "");
+                let finding = Diagnostic::error(
+                    "scn::bad_partition",
+                    "a network partition must have exactly one shape",
+                )
+                .at(fields.span, "");
                 self.report(
                     finding.help("give `isolate` (and `from`), `halves`, `groups`, `bridge`, or `ring`"),
                 );
@@ -66,7 +69,7 @@ impl Walk<'_> {
 
     pub(crate) fn links(&mut self, node: &Node) -> Option<Links> {
         if node.as_str() == Some("group") {
-            self.not_modelled_yet("cutting group traffic", node.span);
+            self.not_modelled_yet("partitioning group traffic", node.span);
             return None;
         }
         self.one_of(node, LINKS)
@@ -84,7 +87,8 @@ impl Walk<'_> {
             (None, Some(target)) => target.map(|target| LinkScope::Node { target }),
             _ => {
                 let finding =
-                    Diagnostic::error("scn::bad_link", "a link effect has one scope").at(fields.span, "");
+                    Diagnostic::error("scn::bad_link", "a `link` fault must have exactly one scope")
+                        .at(fields.span, "");
                 self.report(finding.help("give `between = [A, B]`, or `target`"));
                 None
             }
@@ -92,7 +96,7 @@ impl Walk<'_> {
         let has_effect = ["delay", "loss", "duplicate", "reorder", "corrupt", "bandwidth"];
         if !has_effect.iter().any(|key| fields.table.get(key).is_some()) {
             let finding =
-                Diagnostic::error("scn::bad_link", "this link effect does nothing").at(fields.span, "");
+                Diagnostic::error("scn::bad_link", "this `link` fault has no effect").at(fields.span, "");
             self.report(finding.help("give `delay`, `loss` or `bandwidth`"));
         }
         fields.close();
@@ -111,9 +115,9 @@ impl Walk<'_> {
     }
 
     fn groups(&mut self, node: &Node) -> Option<Vec<Target>> {
-        let items = self.list(node, "this is a list of targets")?;
+        let items = self.list(node, "this must be a list of targets")?;
         if items.len() < 2 {
-            self.bad_value(node.span, "there are at least two groups");
+            self.bad_value(node.span, "`groups` needs at least two groups");
             return None;
         }
         let groups: Vec<Target> = items.iter().filter_map(|item| self.target(item)).collect();

@@ -32,7 +32,7 @@ impl Walk<'_> {
             ids.push(id);
         }
         if ids.is_empty() {
-            self.bad_value(node.span, "a partition has at least one replica");
+            self.bad_value(node.span, "a partition needs at least one replica");
             return None;
         }
         Some(Replicas::Listed(ids))
@@ -53,7 +53,7 @@ impl Walk<'_> {
         let given: Vec<Configured> = [topic, broker, brokers].into_iter().flatten().collect();
         let whose = <[Configured; 1]>::try_from(given).ok().map(|[whose]| whose);
         if whose.is_none() {
-            let message = "an `alter` is about a topic, about one broker, or about all of them";
+            let message = "`alter` must apply to exactly one of: a topic, one broker, all brokers";
             let finding = Diagnostic::error("scn::bad_alter", message).at(fields.span, "");
             self.report(finding.help("give `topic = \"...\"`, `broker = N`, or `brokers = true`"));
         }
@@ -70,7 +70,7 @@ impl Walk<'_> {
         if let (Some(_), Some(node), true) = (&whose, fields.node("config"), config.is_empty())
             && node.as_table().is_some_and(|table| table.entries.is_empty())
         {
-            self.bad_value(node.span, "an `alter` sets at least one config");
+            self.bad_value(node.span, "`alter` must set at least one config");
         }
         let refused = self.refusal(&fields);
         if section == Section::Broker && refused.is_none() {
@@ -88,7 +88,7 @@ impl Walk<'_> {
         };
         let Some(name) = config.keys().find(is_read_only) else { return };
         let message = format!(
-            "no operator alters `{name}`, which brokers read when they start: `[broker.config]` sets it"
+            "`{name}` is read-only and cannot be altered while brokers run: set it in `[broker.config]`"
         );
         if let Some(span) = self.config_place(place, name) {
             self.report(Diagnostic::warning("scn::read_only_config", message).at(span, ""));
@@ -101,8 +101,8 @@ impl Walk<'_> {
         let given: Vec<&str> = tasks.iter().copied().filter(|key| fields.table.get(key).is_some()).collect();
         if given.len() != 1 {
             let message = match given.is_empty() {
-                true => "this `admin` asks for nothing".to_owned(),
-                false => format!("an `admin` asks for one thing, not for {}", given.join(" and ")),
+                true => "this `admin` has no operation".to_owned(),
+                false => format!("`admin` takes exactly one operation, but has {}", given.join(" and ")),
             };
             let finding = Diagnostic::error("scn::bad_admin", message).at(fields.span, "");
             self.report(finding.help(format!("give one of {}", tasks.join(", "))));
@@ -160,7 +160,7 @@ impl Walk<'_> {
             rates.insert(key.to_owned(), self.int(node, 0, i64::MAX as u64)?);
         }
         if rates.is_empty() {
-            self.bad_value(node.span, "a quota limits `producer_byte_rate`, `consumer_byte_rate`, or both");
+            self.bad_value(node.span, "a quota must set `producer_byte_rate`, `consumer_byte_rate`, or both");
             return None;
         }
         fields.close();
@@ -190,7 +190,7 @@ impl Walk<'_> {
         let text = self.text(node)?;
         let is_code = !text.is_empty() && text.bytes().all(|b| b.is_ascii_uppercase() || b == b'_');
         if !is_code {
-            self.bad_value(node.span, "an error has Kafka's name, such as ELECTION_NOT_NEEDED");
+            self.bad_value(node.span, "expected the name of a Kafka error, such as ELECTION_NOT_NEEDED");
             return None;
         }
         Some(text)

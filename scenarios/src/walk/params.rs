@@ -16,7 +16,7 @@ pub(super) fn resolve(walk: &mut Walk<'_>, root: &mut Table) -> BTreeMap<String,
     };
     let Some(params) = entry.node.as_table().cloned() else {
         let node = entry.node.clone();
-        walk.wrong_type(&node, "[params] is a table");
+        walk.wrong_type(&node, "[params] must be a table");
         return BTreeMap::new();
     };
     substitute_all(walk, root, &params);
@@ -42,7 +42,7 @@ fn substitute(walk: &mut Walk<'_>, node: &mut Node, params: &Table) {
         Val::Str(text) => {
             let Some(name) = text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')) else {
                 if text.contains("${") {
-                    let message = "a parameter replaces a whole value, not a part of it";
+                    let message = "a parameter reference must be the whole value, not part of a string";
                     walk.report(Diagnostic::error("scn::partial_param", message).at(node.span, ""));
                 }
                 return;

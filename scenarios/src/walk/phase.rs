@@ -24,9 +24,12 @@ impl Walk<'_> {
         let heal = fields.node("heal").and_then(|node| self.heal(node));
         match (fields.get("for"), fields.get("until")) {
             (Some(length), Some(until)) => {
-                let finding = Diagnostic::error("scn::two_ends", "a phase ends in one way");
+                let finding =
+                    Diagnostic::error("scn::two_ends", "a phase cannot have both `for` and `until`");
                 self.report(
-                    finding.at(length.key_span, "after this long").at(until.key_span, "or when this holds"),
+                    finding
+                        .at(length.key_span, "ends after this duration")
+                        .at(until.key_span, "ends when this condition holds"),
                 );
             }
             (None, None) => {
@@ -38,7 +41,7 @@ impl Walk<'_> {
         }
         if let (Some(entry), None) = (fields.get("within"), fields.get("until")) {
             self.report(
-                Diagnostic::error("scn::stray_key", "`within` goes with `until`").at(entry.key_span, ""),
+                Diagnostic::error("scn::stray_key", "`within` requires `until`").at(entry.key_span, ""),
             );
         }
         let span = Some(fields.whole());
@@ -68,9 +71,9 @@ impl Walk<'_> {
             };
             if let (true, Some(span)) = (misplaced, phase.span) {
                 let span = self.first_line(span);
-                let message = format!("the phase `{}` is not in its place", phase.name);
+                let message = format!("phase `{}` is out of order", phase.name);
                 let finding = Diagnostic::error("scn::phase_order", message).at(span, "");
-                self.report(finding.help("`start` is the first phase, `settle` the last"));
+                self.report(finding.help("`start` must be the first phase and `settle` the last"));
             }
         }
         let phase =
@@ -102,9 +105,9 @@ impl Walk<'_> {
             end = end.saturating_add(*length);
             if end >= scenario.time_limit {
                 let message =
-                    format!("the time limit ({}) ends the run before this phase", scenario.time_limit);
+                    format!("the time limit ({}) is reached before this phase ends", scenario.time_limit);
                 let finding = Diagnostic::error("scn::phase_after_time_limit", message);
-                let help = format!("the phases take {end} and some time to start: raise `time_limit`");
+                let help = format!("the phases take {end} plus the startup time: raise `time_limit`");
                 return self.report(finding.at(self.first_line(span), "").help(help));
             }
         }

@@ -25,9 +25,9 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
     if let Some(node) = fields.node("format")
         && walk.int(node, 0, u64::MAX).is_some_and(|format| format != FORMAT)
     {
-        let finding = Diagnostic::error("scn::unknown_format", "this version of the language is not known")
-            .at(node.span, "");
-        walk.report(finding.help("this program reads `format = 1`"));
+        let finding =
+            Diagnostic::error("scn::unknown_format", "unsupported scenario format version").at(node.span, "");
+        walk.report(finding.help("this program supports `format = 1`"));
     }
     let name = fields.node("name").and_then(|node| walk.scenario_name(node));
     let Broker { config: broker_config, overrides: broker_overrides } =
@@ -128,7 +128,7 @@ impl Walk<'_> {
             // The name becomes a path in the output directory and must not escape it.
             self.bad_value(
                 node.span,
-                "a scenario name has words of letters, digits, dashes and dots, separated by `/`",
+                "a scenario name must consist of letters, digits, dashes, underscores and dots, in parts separated by `/`",
             );
             return None;
         }
@@ -140,7 +140,7 @@ impl Walk<'_> {
             Val::Str(text) => match text.parse() {
                 Ok(seed) => Some(seed),
                 Err(_) => {
-                    self.bad_value(node.span, "a seed is an integer from 0 to 18446744073709551615");
+                    self.bad_value(node.span, "a seed must be an integer from 0 to 18446744073709551615");
                     None
                 }
             },
@@ -150,7 +150,7 @@ impl Walk<'_> {
 
     fn defects(&mut self, node: &Node) -> Vec<String> {
         let mut names = Vec::new();
-        for item in self.list(node, "`defects` is a list of names").unwrap_or_default() {
+        for item in self.list(node, "`defects` must be a list of names").unwrap_or_default() {
             let Some(text) = self.text(item) else { continue };
             match self.language.defect(&text) {
                 Some(defect) if names.iter().any(|name| name == defect.name) => {

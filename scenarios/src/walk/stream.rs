@@ -57,7 +57,7 @@ impl Walk<'_> {
         if config.get("group.protocol").is_some_and(|protocol| protocol == "streams") {
             for name in OF_CLASSIC_INSTANCES.into_iter().filter(|name| config.contains_key(*name)) {
                 let message = format!("`{name}` has no effect with `group.protocol = \"streams\"`");
-                let help = "the coordinator shares out tasks: nobody warms up, and standbys are \
+                let help = "the coordinator assigns the tasks: there are no warm-up tasks, and standbys are set by \
                             `group.streams.num.standby.replicas` in `[broker.config]`";
                 self.refuse(node, name, &message, help.to_owned());
             }
@@ -75,7 +75,7 @@ impl Walk<'_> {
                     node,
                     "processing.guarantee",
                     message,
-                    "Kafka Streams refuses to start: raise the time-out".to_owned(),
+                    "Kafka Streams refuses to start with these values: raise the timeout".to_owned(),
                 );
             }
         } else {
@@ -87,7 +87,7 @@ impl Walk<'_> {
             self.refuse(
                 node,
                 name,
-                "a stream application decides this itself",
+                "a stream application sets this config itself",
                 format!("leave `{name}` out"),
             );
         }
@@ -96,7 +96,7 @@ impl Walk<'_> {
 
     pub(crate) fn fields(&mut self, node: &Node) -> Option<BTreeMap<String, Field>> {
         let Some(table) = node.as_table() else {
-            self.wrong_type(node, "`values` is a table of fields");
+            self.wrong_type(node, "`values` must be a table of fields");
             return None;
         };
         Some(
@@ -124,7 +124,7 @@ impl Walk<'_> {
         if all.is_none() {
             self.bad_value(
                 node.span,
-                "a field is a text, a number, a boolean, a list of those, or `{ uniform = [1, 100] }`",
+                "a field must be a string, a number, a boolean, a list of those, or `{ uniform = [1, 100] }`",
             );
         }
         all.map(Field::OneOf)

@@ -14,7 +14,7 @@ impl Walk<'_> {
         match node.as_str() {
             Some(text) => Some(text.to_owned()),
             None => {
-                self.wrong_type(node, "this is a string");
+                self.wrong_type(node, "this must be a string");
                 None
             }
         }
@@ -26,7 +26,7 @@ impl Walk<'_> {
         if name.is_empty()
             || !name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
         {
-            self.bad_value(node.span, "a name has letters, digits, dots, dashes and underscores");
+            self.bad_value(node.span, "a name must consist of letters, digits, dots, dashes and underscores");
             return None;
         }
         Some(name)
@@ -36,7 +36,7 @@ impl Walk<'_> {
         match node.value {
             Val::Bool(b) => Some(b),
             _ => {
-                self.wrong_type(node, "this is `true` or `false`");
+                self.wrong_type(node, "this must be `true` or `false`");
                 None
             }
         }
@@ -52,7 +52,7 @@ impl Walk<'_> {
                 }
             },
             _ => {
-                self.wrong_type(node, "this is an integer");
+                self.wrong_type(node, "this must be an integer");
                 None
             }
         }
@@ -86,12 +86,12 @@ impl Walk<'_> {
     }
 
     pub(crate) fn texts(&mut self, node: &Node) -> Vec<String> {
-        let items = self.list(node, "this is a list of strings").unwrap_or_default();
+        let items = self.list(node, "this must be a list of strings").unwrap_or_default();
         items.iter().filter_map(|item| self.text(item)).collect()
     }
 
     pub(crate) fn ints(&mut self, node: &Node) -> Option<Vec<u32>> {
-        let items = self.list(node, "this is a list of integers")?;
+        let items = self.list(node, "this must be a list of integers")?;
         items.iter().map(|item| self.small_int(item, 0, u32::MAX)).collect()
     }
 
@@ -108,13 +108,15 @@ impl Walk<'_> {
                 }
             },
             Val::Int(n) => {
-                let finding =
-                    Diagnostic::error("scn::bare_number", "a duration has a unit: seconds or milliseconds?");
+                let finding = Diagnostic::error(
+                    "scn::bare_number",
+                    "a duration needs a unit, such as seconds or milliseconds",
+                );
                 self.report(finding.at(node.span, "").help(format!("write \"{n}s\" or \"{n}ms\"")));
                 None
             }
             _ => {
-                self.wrong_type(node, "a duration is a string such as \"250ms\"");
+                self.wrong_type(node, "a duration must be a string such as \"250ms\"");
                 None
             }
         }
@@ -143,7 +145,7 @@ impl Walk<'_> {
         match u32::try_from(ppm) {
             Ok(ppm) if ppm <= Ppm::ONE.0 => Some(Ppm(ppm)),
             _ => {
-                self.bad_value(node.span, "a probability lies between 0 and 1");
+                self.bad_value(node.span, "a probability must be between 0 and 1");
                 None
             }
         }
@@ -152,7 +154,7 @@ impl Walk<'_> {
     pub(crate) fn factor(&mut self, node: &Node) -> Option<Milli> {
         let milli = self.decimal(node, 3, "a positive number")?;
         if milli == 0 {
-            self.bad_value(node.span, "this is greater than 0");
+            self.bad_value(node.span, "this must be greater than 0");
             return None;
         }
         Some(Milli(milli))
@@ -173,7 +175,7 @@ impl Walk<'_> {
             },
             Val::Int(_) | Val::Decimal(_) => self.decimal(node, 3, "a rate per second").map(Rate),
             _ => {
-                self.wrong_type(node, "a rate is a string such as \"50/s\"");
+                self.wrong_type(node, "a rate must be a string such as \"50/s\"");
                 None
             }
         }
@@ -182,8 +184,10 @@ impl Walk<'_> {
     /// Reads a rate or a range of rates. Inside a range, plain numbers are per second.
     pub(crate) fn rate_draw(&mut self, node: &Node) -> Option<Value<Rate>> {
         if let Val::Int(n) = node.value {
-            let finding =
-                Diagnostic::error("scn::bare_number", "a rate has a unit: per second or per minute?");
+            let finding = Diagnostic::error(
+                "scn::bare_number",
+                "a rate needs a unit, such as per second or per minute",
+            );
             self.report(finding.at(node.span, "").help(format!("write \"{n}/s\"")));
             return None;
         }
@@ -201,27 +205,30 @@ impl Walk<'_> {
             return one(self, node).map(Value::Fixed);
         };
         let [entry] = table.entries.as_slice() else {
-            let message = "a draw has one key: uniform, log_uniform or choice";
+            let message = "a random value must have exactly one key: uniform, log_uniform or choice";
             self.report(Diagnostic::error("scn::bad_draw", message).at(node.span, ""));
             return None;
         };
-        let items = self.list(&entry.node, "a draw has a list of values")?;
+        let items = self.list(&entry.node, "a random value needs a list of values")?;
         let values: Vec<T> = items.iter().filter_map(|item| one(self, item)).collect();
         if values.len() != items.len() {
             return None;
         }
         match entry.key.as_str() {
             "choice" if values.is_empty() => {
-                self.bad_value(entry.node.span, "a choice has at least one value")
+                self.bad_value(entry.node.span, "a choice needs at least one value")
             }
             "choice" => return Some(Value::Choice(values)),
             "uniform" | "log_uniform" => {
                 let Ok([min, max]) = <[T; 2]>::try_from(values) else {
-                    self.bad_value(entry.node.span, "a range has two values: the smallest and the largest");
+                    self.bad_value(
+                        entry.node.span,
+                        "a range needs exactly two values: the minimum and the maximum",
+                    );
                     return None;
                 };
                 if min > max {
-                    self.bad_value(entry.node.span, "the smallest value comes first");
+                    self.bad_value(entry.node.span, "the minimum must come before the maximum");
                     return None;
                 }
                 return Some(match entry.key.as_str() {
@@ -245,7 +252,7 @@ impl Walk<'_> {
     pub(crate) fn int_draw(&mut self, node: &Node, min: u32, max: u32) -> Option<Value<u32>> {
         let value = self.draw(node, |walk, node| walk.small_int(node, min, max))?;
         if matches!(value, Value::LogUniform { min: 0, .. }) {
-            self.bad_value(node.span, "a log_uniform range begins above 0");
+            self.bad_value(node.span, "a log_uniform range must start above 0");
             return None;
         }
         Some(value)
@@ -273,7 +280,10 @@ impl Walk<'_> {
             _ => pairs.extend(one(self, node).map(|value| (value, 1))),
         }
         if pairs.is_empty() || pairs.iter().all(|(_, weight)| *weight == 0) {
-            self.bad_value(self.first_line(node.span), "nothing is left to choose from");
+            self.bad_value(
+                self.first_line(node.span),
+                "at least one valid alternative with a weight above 0 is needed",
+            );
             return None;
         }
         Some(pairs)
@@ -293,7 +303,7 @@ impl Walk<'_> {
             };
             if comparison.is_none() {
                 let finding =
-                    Diagnostic::error("scn::bad_comparison", "this is a comparison").at(node.span, "");
+                    Diagnostic::error("scn::bad_comparison", "invalid comparison").at(node.span, "");
                 self.report(finding.help("write an operator and a number, as in \">= 5\""));
             }
             found.extend(comparison);

@@ -146,7 +146,7 @@ fn witness(order: &Order<'_>, cycle: &[(usize, Dependency)]) -> Witness {
                     history.seen(&next.reads).filter_map(|seen| order.fates[seen.record].writer).find(is_own);
                 ("wr", format!("sent {}, which was read in line {line}", sent(writer)))
             }
-            Realtime => ("realtime", format!("was done before the operation of line {line} began")),
+            Realtime => ("realtime", format!("completed before the operation of line {line} began")),
         };
         (Step::Words(number, words), name)
     });

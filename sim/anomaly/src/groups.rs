@@ -142,7 +142,7 @@ impl Progress {
         if missed.is_some() || !(has_markers || order.history.keys[key].may_lack(Some(reached.0))) {
             found.error(Anomaly::CommitBeyondRead, key, || {
                 let steps = [
-                    step(order, "got no farther than to", key, reached),
+                    step(order, "only reached position", key, reached),
                     step(order, "committed", key, commit),
                 ];
                 (

@@ -164,7 +164,7 @@ impl Op {
     }
 
     pub fn last_event(&self) -> usize {
-        self.completed.or(self.invoked).expect("an operation comes of an event")
+        self.completed.or(self.invoked).expect("an operation has at least one event")
     }
 
     /// Returns whether this operation completed before `other` began.

@@ -81,7 +81,8 @@ impl<'a> Past<'a> {
             let start = starts[..starts.partition_point(|(since, _)| *since <= at)].last();
             if let Some((_, start)) = start.filter(|(_, start)| offset < *start) {
                 found.error(Anomaly::AckedBelowLogStart, seen.key, || {
-                    let words = format!("sent {} when the log began at {start}", history.describe(seen));
+                    let words =
+                        format!("sent {} when the log start offset was {start}", history.describe(seen));
                     (vec![Step::Words(number, words)], json!({"log-start": start, "offset": offset}))
                 });
             }
@@ -105,7 +106,10 @@ impl<'a> Past<'a> {
         {
             found.add(Anomaly::StaleRead, Severity::Info, Some(sent.seen.key), || {
                 (
-                    vec![Step::Told(sent), Step::Words(number, "polled later and got nothing".into())],
+                    vec![
+                        Step::Told(sent),
+                        Step::Words(number, "polled later and received no records".into()),
+                    ],
                     json!({"offset": offset}),
                 )
             });

@@ -95,7 +95,7 @@ fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
             is_lost[record] = true;
             found.error(Anomaly::LostWrite, key, || {
                 let words =
-                    format!("sent {}, but at last the log ended before {end}", history.describe(writer.seen));
+                    format!("sent {}, but the final log end offset was {end}", history.describe(writer.seen));
                 (
                     vec![Step::Words(writer.op, words)],
                     json!({"index": first, "log-end": end, "value": history.value(record)}),

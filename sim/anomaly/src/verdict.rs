@@ -47,14 +47,14 @@ fn doubts(order: &Order<'_>) -> Vec<String> {
     let is_read = order.fates.iter().any(|fate| fate.reader.is_some());
     let own = [
         (history.is_cut_off, "the history is cut off: its recorder did not write the last line"),
-        (!is_read && !history.options.is_jepsen_compatible, "nobody has read a record"),
+        (!is_read && !history.options.is_jepsen_compatible, "no record was read"),
         (
             order
                 .fates
                 .iter()
                 .filter_map(|fate| fate.reader)
                 .any(|read| order.logs[read.seen.key].is_empty()),
-            "of a partition that was read no offset is known, so that order and duplicates cannot be judged there",
+            "no offsets are known for a partition that was read, so its order and duplicates cannot be checked",
         ),
     ];
     let own = own.into_iter().filter(|(is_so, _)| *is_so).map(|(_, why)| why.to_owned());

@@ -67,7 +67,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::AckedDurable>(
         "acked-writes-durable",
         CheckKind::History,
-        "what was acknowledged is in every later leader's log, at its offset; acks=1 permits its loss",
+        "every acknowledged record is at its offset in the log of every later leader; acks=1 permits its loss",
         "H-1, P-13; KIP-101",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Lost, Overwrite],
         JudgeConfig::has_acknowledgements,
@@ -75,7 +75,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<consumer::OffsetsConsistent>(
         "offsets-consistent",
         CheckKind::History,
-        "one offset of a partition names one record, for every client and for ever",
+        "all clients see the same record at a given offset of a partition, at all times",
         "H-4, P-14; Jepsen inconsistent-offsets",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Lost, Overwrite, Read],
         always,
@@ -83,7 +83,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<producer::NoDuplicates>(
         "no-duplicates",
         CheckKind::History,
-        "a record is in the log once, as an idempotent producer is promised",
+        "each record is in the log at most once, as guaranteed to an idempotent producer",
         "D-4, D-5; KIP-98",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
         JudgeConfig::has_producers,
@@ -91,7 +91,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<producer::ProducerOrder>(
         "producer-order",
         CheckKind::History,
-        "records of a producer stand in the order in which they were sent, as an idempotent one is promised",
+        "a producer's records are in the log in the order they were sent, as guaranteed to an idempotent producer",
         "H-5; KIP-98",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
         JudgeConfig::has_producers,
@@ -99,7 +99,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<producer::KeyOrder>(
         "key-order",
         CheckKind::History,
-        "the records that a producer sends with one key are in one partition, and so are read in order",
+        "a producer's records with the same key go to the same partition, so they are read in order",
         "H-5; KIP-195",
         &[Fault, Heal, Return, Change, Append, Read],
         JudgeConfig::has_keys,
@@ -107,7 +107,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<producer::WritesSucceed>(
         "writes-succeed",
         CheckKind::History,
-        "every record that an application hands over is acknowledged",
+        "every record that an application sends is acknowledged",
         "H-1; ours",
         &[Fault, Heal, Return, Change, Append, Ack],
         JudgeConfig::has_producers,
@@ -123,7 +123,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<consumer::ReadsMonotonic>(
         "reads-monotonic",
         CheckKind::History,
-        "a consumer reads on: no record again, none skipped, no reset from an offset that is there",
+        "a consumer does not re-read or skip records, and does not reset its position from a valid offset",
         "H-3; Jepsen nonmonotonic-poll, poll-skip",
         &[Fault, Heal, Return, Change, Cut, Lost, Read],
         JudgeConfig::has_readers,
@@ -131,7 +131,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<consumer::TruncationNoticed>(
         "truncation-noticed",
         CheckKind::History,
-        "a consumer whose log was cut below it notices before it reads on",
+        "a consumer detects log truncation below its position before it consumes more records",
         "H-6; KIP-320",
         &[Fault, Heal, Return, Change, Cut, Lost, Read],
         JudgeConfig::has_readers,
@@ -139,7 +139,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::GroupOwners>(
         "group-owners",
         CheckKind::State,
-        "in one generation of a group nobody shares a partition, and generations rise, whoever coordinates",
+        "a partition is assigned to at most one member per group generation, and generations increase across coordinator changes",
         "G-1, G-2, G-6; CG-1, CG-2",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_groups,
@@ -147,7 +147,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::GroupSubscribed>(
         "group-subscribed",
         CheckKind::State,
-        "members are to read only topics that their group has asked for",
+        "group members are assigned only partitions of topics that the group subscribes to",
         "G-2",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_groups,
@@ -155,7 +155,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::GroupSingleHolder>(
         "group-single-holder",
         CheckKind::State,
-        "in a consumer group (KIP-848) no member gets a partition that another has or has yet to give up",
+        "in a consumer group (KIP-848), no member is assigned a partition that another member owns or has not yet revoked",
         "G-1, G-5; CG-7",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_consumer_groups,
@@ -171,7 +171,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::GroupBalanced>(
         "group-balanced",
         CheckKind::State,
-        "the uniform assignor leaves no partition with a member that has two more than another subscriber of its topic",
+        "the uniform assignor assigns no partition to a member that has two more partitions than another subscriber of that topic",
         "KIP-848",
         &[Fault, Heal, Return, Change],
         JudgeConfig::has_uniform_groups,
@@ -179,7 +179,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::HeartbeatFencing>(
         "heartbeat-fencing",
         CheckKind::State,
-        "a coordinator accepts a heartbeat only in the member's current or previous epoch",
+        "a group coordinator accepts a heartbeat only with the member's current or previous epoch",
         "CG-6; KIP-848, KIP-1071",
         &[Fault, Heal, Return, Change],
         JudgeConfig::has_consumer_groups,
@@ -195,7 +195,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::GroupEpochs>(
         "group-epochs",
         CheckKind::State,
-        "epochs of a consumer group and of its members do not fall, whoever coordinates",
+        "the group epoch and member epochs of a consumer group never decrease, even across coordinator changes",
         "G-3, G-6; CG-5",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_consumer_groups,
@@ -203,7 +203,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::CommitFencing>(
         "commit-fencing",
         CheckKind::State,
-        "only a member of the current generation commits offsets for its group",
+        "a group coordinator accepts offset commits only from members of the current generation",
         "G-7; OFF-1",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_groups,
@@ -211,7 +211,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::CommittedOffsetsDurable>(
         "committed-offsets-durable",
         CheckKind::History,
-        "a group is told the last offset that it has committed, or a later one",
+        "OffsetFetch returns the group's last committed offset, or a later one",
         "G-8; OFF-2",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_groups,
@@ -219,7 +219,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::CommitsBehindReads>(
         "commits-behind-reads",
         CheckKind::History,
-        "no group commits beyond what its members were given to read",
+        "a group does not commit offsets beyond the records delivered to its members",
         "G-10",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_groups,
@@ -227,7 +227,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::GroupReadsAll>(
         "group-reads-all",
         CheckKind::History,
-        "what a group has committed as read was delivered to one of its members",
+        "every record below a group's committed offset was delivered to one of its members",
         "G-9",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_groups,
@@ -235,7 +235,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::GroupResumes>(
         "group-resumes",
         CheckKind::History,
-        "a member begins to read a partition at the offset that its group has committed, if it has",
+        "a member starts to consume a partition at the group's committed offset, if there is one",
         "G-8; OFF-2",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_groups,
@@ -243,7 +243,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::GroupHandsOver>(
         "group-hands-over",
         CheckKind::History,
-        "a member that gives up partitions after a last commit has committed everything that it read",
+        "a member that commits before it revokes partitions has committed every record that it consumed",
         "G-11; KAFKA-14196",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_groups,
@@ -251,7 +251,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<transaction::ExactlyOnce>(
         "exactly-once",
         CheckKind::History,
-        "of each record that is transformed in transactions one record is delivered, and in the end one is",
+        "each input record of a transactional application yields at most one delivered output record, and exactly one by the end",
         "T-9; KIP-98, KIP-447",
         &[Fault, Heal, Return, Change, Read],
         JudgeConfig::has_transactions,
@@ -259,7 +259,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<transaction::TransactionStates>(
         "transaction-states",
         CheckKind::State,
-        "a transaction goes through its states in order, a fencing epoch is never used, and an id expires only when idle",
+        "transaction state transitions are valid, a fencing epoch is never used, and a transactional id expires only when idle",
         "TXN-1, TXN-3; KIP-98",
         &[Fault, Heal, Return, Change],
         JudgeConfig::has_transactional_producers,
@@ -275,7 +275,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<transaction::NoAbortedReads>(
         "no-aborted-reads",
         CheckKind::History,
-        "who reads only what is committed gets nothing of an aborted transaction",
+        "a read_committed consumer receives no records of aborted transactions",
         "T-4; KIP-98",
         &[Fault, Heal, Return, Change, Read],
         |config| config.has_transactions() || config.streams.values().any(|one| one.is_exactly_once),
@@ -283,7 +283,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<stream::Refinement>(
         "stream-results",
         CheckKind::History,
-        "what a stream application has written in the end is what its queries give over the committed input",
+        "the final output of a stream application equals the result of its queries over the committed input",
         "W-1; KIP-129",
         &[Fault, Heal, Task],
         JudgeConfig::has_streams,
@@ -291,7 +291,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<stream::StoresMatch<false>>(
         "store-restored",
         CheckKind::History,
-        "a task begins to run with stores that hold what their changelogs have committed",
+        "when a task starts running, its state stores match the committed contents of their changelogs",
         "W-2; KIP-129",
         &[Fault, Heal, Task],
         JudgeConfig::has_streams,
@@ -299,7 +299,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<stream::StoresMatch<true>>(
         "standby-committed",
         CheckKind::History,
-        "a standby holds nothing but what its changelog has committed",
+        "a standby task's state store contains only committed changelog records",
         "W-3; KIP-129",
         &[Fault, Heal, Task],
         JudgeConfig::has_streams,
@@ -307,7 +307,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<stream::TaskOwnedOnce>(
         "task-owned-once",
         CheckKind::History,
-        "no two instances have the same task in one generation",
+        "a task is assigned to at most one instance per generation",
         "W-4; KIP-429",
         &[Fault, Heal, Task],
         JudgeConfig::has_streams,
@@ -315,7 +315,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<stream::TasksBalanced>(
         "tasks-balanced",
         CheckKind::History,
-        "tasks move until every instance has its share",
+        "tasks are reassigned until they are balanced across the instances",
         "W-5; KIP-441",
         &[Fault, Heal, Task],
         JudgeConfig::has_streams,
@@ -333,7 +333,7 @@ pub const CHECKS: &[CheckRow] = &[
         ..row::<leader::Availability>(
             "availability",
             CheckKind::State,
-            "no partition is without a leader, or refuses writes, for longer than the scenario allows",
+            "no partition is leaderless or unavailable for writes for longer than the scenario allows",
             "ours",
             &[Fault, Heal, Return, Change, Role, Quorum],
             leader::Availability::is_bounded,
@@ -342,7 +342,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::LogMatching>(
         "log-matching",
         CheckKind::State,
-        "equal offset and leader epoch, equal history; equal below high watermarks",
+        "replicas with the same leader epoch at an offset are identical up to that offset, and replicas agree below their high watermarks",
         "P-5, P-6; KIP-101, KIP-279, KIP-320",
         &[Fault, Heal, Return, Change, Append, Cut, Lost, Overwrite],
         always,
@@ -350,7 +350,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<leader::OneLeader>(
         "one-leader-per-epoch",
         CheckKind::State,
-        "one broker at most leads a partition in one leader epoch, the committed one",
+        "a partition has at most one leader per leader epoch: the broker named in the committed metadata",
         "P-1; CTL-5",
         &[Fault, Heal, Return, Change, Proposal, Role],
         always,
@@ -366,7 +366,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<isr::CandidatesComplete>(
         "candidates-complete",
         CheckKind::State,
-        "every serving member of the committed ISR has every committed record",
+        "every serving replica in the committed ISR has every committed record",
         "P-3; VK 966 LeaderCandidateCompleteness; HK StrongIsr",
         &[Fault, Heal, Return, Change, Append, Commit, Cut, Lost, Overwrite],
         always,
@@ -374,7 +374,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<isr::HighWatermarkOnQuorum>(
         "high-watermark-on-quorum",
         CheckKind::State,
-        "nothing is committed that a member of the maximal or the committed ISR lacks, nor below min.insync.replicas",
+        "the high watermark advances only over records held by the whole maximal and committed ISR, and only with min.insync.replicas in sync",
         "P-4, P-9; REP-5; KIP-497",
         &[Fault, Heal, Return, Change, Proposal, Append],
         always,
@@ -382,7 +382,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::LogBounds>(
         "log-bounds",
         CheckKind::State,
-        "log start <= high watermark <= log end, and logs have no holes",
+        "log start offset <= high watermark <= log end offset, and logs have no gaps",
         "P-8",
         &[Fault, Heal, Return, Change, Cut, Lost, Role],
         always,
@@ -390,7 +390,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::RecoveryFindsDamage>(
         "recovery-finds-damage",
         CheckKind::State,
-        "a log comes back without a batch that was damaged on its disk",
+        "log recovery removes every batch that is corrupt on disk",
         "D-1; LOG-4",
         &[Fault, Heal, Return, Append, Lost],
         always,
@@ -398,7 +398,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::DeletionLegal>(
         "deletion-legal",
         CheckKind::State,
-        "records go from the beginning of a log when an operator or retention wants it, and only committed ones",
+        "the log start offset advances only through DeleteRecords or retention, and only over committed records",
         "D-7; RET-1, RET-2; KIP-107",
         &[Fault, Heal, Return, Change, Cut, Lost, Role],
         always,
@@ -406,7 +406,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::RetentionLegal>(
         "retention-legal",
         CheckKind::State,
-        "retention takes no segment earlier than retention.ms or retention.bytes allows",
+        "retention deletes no segment earlier than retention.ms or retention.bytes allows",
         "D-7; RET-1",
         &[Fault, Heal, Return, Change, Append, Cleaning],
         always,
@@ -414,7 +414,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::OffsetsNeverReused>(
         "offsets-never-reused",
         CheckKind::State,
-        "no offset is given out again because its record was deleted or compacted away",
+        "an offset is never reused after its record was deleted or compacted away",
         "LOG-1, CMP-3; KAFKA-17076",
         &[Fault, Heal, Return, Change, Append, Cleaning],
         always,
@@ -422,7 +422,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::CompactionKeepsLatest>(
         "compaction-keeps-latest",
         CheckKind::State,
-        "a compacted log adds up to the same table of keys and committed values as the whole one",
+        "a compacted log has the same latest committed value for each key as the uncompacted log",
         "D-8, D-9; CMP-1, CMP-3",
         &[Fault, Heal, Return, Change, Append, Cleaning],
         |config| config.has_compaction,
@@ -430,7 +430,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::CompactionLag>(
         "compaction-lag",
         CheckKind::State,
-        "the cleaner removes no record that is younger than min.compaction.lag.ms",
+        "the log cleaner removes no record that is younger than min.compaction.lag.ms",
         "CMP-1; KIP-58",
         &[Fault, Heal, Return, Change, Append, Cleaning],
         JudgeConfig::has_compaction_lag,
@@ -438,7 +438,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::OrderKept>(
         "order-kept",
         CheckKind::State,
-        "what compaction leaves has the offsets, the order and the content that it had",
+        "compaction preserves the offsets, order and content of the records that it retains",
         "D-8; CMP-2",
         &[Fault, Heal, Return, Change, Append, Cleaning],
         |config| config.has_compaction,
@@ -446,7 +446,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::TombstonesSeen>(
         "tombstones-seen",
         CheckKind::State,
-        "a reader learns of each deletion of a key, unless it comes later than delete.retention.ms",
+        "a consumer sees every tombstone, unless it reaches the tombstone after delete.retention.ms",
         "D-8; CMP-2; KIP-534",
         &[Fault, Heal, Return, Change, Append, Cleaning],
         |config| config.has_compaction,
@@ -454,7 +454,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<isr::IsrLegal>(
         "isr-legal",
         CheckKind::State,
-        "committed ISRs, leaders and epochs make sense; unclean elections only where enabled",
+        "committed ISRs, leaders and epochs are valid, and unclean leader elections happen only where enabled",
         "P-10, P-11; VK ValidControllerState; HK LeaderInIsr",
         &[Fault, Heal, Return, Change, Proposal, Role],
         always,
@@ -462,7 +462,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::QuorumElectionSafety>(
         "quorum-election-safety",
         CheckKind::State,
-        "at most one controller leads an epoch of the metadata quorum",
+        "the metadata quorum has at most one leader per epoch",
         "Q-1; KIP-595",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -470,7 +470,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::QuorumLogMatching>(
         "quorum-log-matching",
         CheckKind::State,
-        "in the metadata log, equal offset and epoch mean equal history",
+        "metadata logs with the same epoch at an offset are identical up to that offset",
         "Q-5; KIP-595",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -478,7 +478,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::RecoveryIsPrefix>(
         "recovery-is-prefix",
         CheckKind::State,
-        "a log that comes back is a prefix of what it was, with all that was synced; a process crash costs nothing",
+        "a recovered log is a prefix of the previous log and includes everything that was synced; a process crash loses nothing",
         "D-1; LOG-4",
         &[Fault, Append, Cut, Lost],
         always,
@@ -486,7 +486,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<isr::QuorumSuperset>(
         "replication-quorum-superset",
         CheckKind::State,
-        "a leader waits for every member of the isr and of the eligible leader replicas that the quorum has committed",
+        "a leader waits for every replica in the committed ISR and the committed eligible leader replicas (ELR)",
         "P-4; KIP-497, KIP-966; VK 966 ReplicationQuorumSuperset",
         &[Fault, Heal, Return, Change, Proposal, Role],
         always,
@@ -494,7 +494,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<isr::UncleanExclusion>(
         "unclean-exclusion",
         CheckKind::State,
-        "a broker that lost its tail is trusted again only when it has caught up",
+        "a replica that lost the tail of its log becomes eligible for leadership again only after it has caught up",
         "P-15; KIP-903, KIP-966",
         &[Fault, Heal, Return, Change, Append, Commit, Cut, Lost, Role],
         always,
@@ -502,7 +502,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::QuorumCommitDurable>(
         "quorum-commit-durable",
         CheckKind::State,
-        "what the metadata quorum has committed is in every later leader's log, and on the disk of some voter",
+        "every committed metadata record is in the log of every later quorum leader, and on the disk of at least one voter",
         "Q-4, Q-6, Q-11; KIP-595",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -510,7 +510,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::QuorumCommitOnMajority>(
         "quorum-commit-on-majority",
         CheckKind::State,
-        "what a leader of the quorum commits is on the disks of a majority of voters",
+        "the quorum leader commits a record only when it is on the disks of a majority of voters",
         "Q-7; KIP-595, KIP-853",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -518,7 +518,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::PreVoteQuiet>(
         "pre-vote-quiet",
         CheckKind::State,
-        "nobody raises the quorum's epoch unless a majority would vote for it",
+        "a voter increases the quorum epoch only if a majority would vote for it (pre-vote)",
         "Q-18; KIP-996, KAFKA-16164",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -526,7 +526,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::SingleActive>(
         "single-active-controller",
         CheckKind::State,
-        "two controllers are not active at the same time for long",
+        "two controllers are never both active for more than a bounded time",
         "K05; KAFKA-15489",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -534,7 +534,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<consumer::HighWatermarkVisible>(
         "high-watermark-visible",
         CheckKind::History,
-        "no client reads what is not committed, nor is told that a partition ends before what it has read",
+        "clients never read uncommitted records, and never get an end offset below what they have already read",
         "HWMONO, P-14; KIP-207",
         &[Fault, Heal, Return, Change, Append, Commit, Cut, Lost, Read],
         JudgeConfig::has_readers,
@@ -542,7 +542,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::OneVote>(
         "one-vote",
         CheckKind::State,
-        "a voter votes for one candidate per epoch, and has that on disk first",
+        "a voter votes for at most one candidate per epoch, and persists the vote first",
         "Q-2; KIP-595",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -550,7 +550,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::QuorumEpochMonotone>(
         "quorum-epoch-monotone",
         CheckKind::State,
-        "epochs of the metadata quorum never fall, and nobody acts in one that is not on its disk",
+        "metadata quorum epochs never decrease, and a node persists an epoch before acting in it",
         "Q-3; AK MonotonicEpoch",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -558,7 +558,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::QuorumHighWatermarkMonotone>(
         "quorum-high-watermark-monotone",
         CheckKind::State,
-        "what the quorum calls committed only grows, and so does what each node has applied",
+        "the quorum's high watermark and each node's applied metadata offset never decrease",
         "Q-8; AK MonotonicHighWatermark",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -566,7 +566,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::NoTruncationBelowCommit>(
         "no-truncation-below-commit",
         CheckKind::State,
-        "nobody cuts off metadata that it knows to be committed",
+        "a node never truncates metadata records that it knows to be committed",
         "Q-9; KIP-595",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -574,7 +574,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::CommitInOwnEpoch>(
         "commit-in-own-epoch",
         CheckKind::State,
-        "a leader of the quorum commits first what it wrote itself",
+        "a quorum leader advances the high watermark only once a record of its own epoch is committed",
         "Q-10; Raft 5.4.2",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -582,7 +582,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::QuorumRolesLegal>(
         "quorum-roles-legal",
         CheckKind::State,
-        "nodes of the quorum change their roles as the protocol allows, and know one leader per epoch",
+        "quorum nodes make only valid role transitions, and recognise one leader per epoch",
         "Q-12, Q-13; VK 996 ValidRolesAndStates",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -590,7 +590,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<metadata::SnapshotAtLogStart>(
         "snapshot-at-log-start",
         CheckKind::State,
-        "the metadata log is cut at its beginning only behind a snapshot of what is committed",
+        "the start offset of the metadata log advances only up to a snapshot of committed records",
         "Q-14, Q-15; KIP-630",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -598,7 +598,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::VotersOneAtATime>(
         "voters-one-at-a-time",
         CheckKind::State,
-        "the voters change one by one, each change committed before the next",
+        "the voter set changes by one voter at a time, and each change is committed before the next",
         "Q-16; KIP-853",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -606,7 +606,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<metadata::MetadataLogMatching>(
         "metadata-log-matching",
         CheckKind::State,
-        "the same offset of the metadata log means the same to every node",
+        "all nodes have the same metadata at the same offset of the metadata log",
         "P-12, Q-17; VK MetadataLogMatching",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -614,7 +614,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::TrueHighWatermarkMonotone>(
         "true-high-watermark-monotone",
         CheckKind::State,
-        "what one leader committed, no later leader takes back",
+        "records committed under one leader stay committed under every later leader",
         "P-7; KIP-207; VK 966 6.4",
         &[Fault, Heal, Return, Change, Append, Commit, Cut, Lost, Overwrite],
         always,
@@ -622,7 +622,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<leader::EpochsMonotone>(
         "epochs-monotone",
         CheckKind::State,
-        "leader, partition and broker epochs only rise",
+        "leader epochs, partition epochs and broker epochs never decrease",
         "P-11; CTL-2, CTL-5; KIP-380",
         &[Fault, Heal, Return, Change, Proposal, Role],
         always,
@@ -630,7 +630,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<leader::LastKnownLeaderKept>(
         "last-known-leader-kept",
         CheckKind::State,
-        "a partition without candidates remembers its last leader",
+        "a partition with no eligible replica keeps its last known leader",
         "P-16; KIP-966; KAFKA-19522",
         &[Fault, Heal, Return, Change, Proposal, Role],
         always,
@@ -638,7 +638,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<leader::FetcherState>(
         "fetcher-state",
         CheckKind::State,
-        "a follower fetches from the leader of its epoch, a leader from nobody",
+        "a follower fetches from the leader of its current leader epoch, and a leader does not fetch",
         "P-17; REP-1, REP-2; VK ValidFetcherState",
         &[Fault, Heal, Return, Change, Proposal, Role],
         always,
@@ -646,7 +646,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<leader::FetchSessionEquivalence>(
         "fetch-session-equivalence",
         CheckKind::State,
-        "both ends of a fetch session mean the same partitions",
+        "both ends of a fetch session agree on the partitions in the session",
         "P-18; KIP-227",
         &[Fault, Heal, Return, Change, Proposal, Role],
         always,
@@ -654,7 +654,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<quorum::SyncedBeforePromised>(
         "synced-before-promised",
         CheckKind::State,
-        "a voter promises only what its disk has confirmed",
+        "a voter acknowledges only records that are synced to its disk",
         "D-2; KIP-595",
         &[Fault, Heal, Return, Quorum],
         JudgeConfig::has_controllers,
@@ -662,7 +662,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<producer::ProducerStateIsFold>(
         "producer-state-is-fold",
         CheckKind::State,
-        "what a broker remembers of idempotent producers is what its log says",
+        "a broker's state for idempotent producers matches the state rebuilt from its log",
         "D-3; IDM-4; KIP-98",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
         JudgeConfig::promises_no_duplicates,
@@ -670,7 +670,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<producer::RetrySameOffset>(
         "retry-same-offset",
         CheckKind::History,
-        "an idempotent producer is told where its batch is, however often it asked",
+        "an idempotent producer gets the actual offset of its batch, however often it retried",
         "D-5; IDM-2; KIP-98",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
         JudgeConfig::promises_no_duplicates,
@@ -678,7 +678,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<producer::ProducerIdUnique>(
         "producer-id-unique",
         CheckKind::State,
-        "no producer id is handed out twice",
+        "no producer id is allocated twice",
         "D-6; KIP-730",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
         JudgeConfig::promises_no_duplicates,
@@ -686,7 +686,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<log::AckedWhenCommitted>(
         "acked-when-committed",
         CheckKind::State,
-        "a write is acknowledged under acks=all only when it is committed",
+        "a write with acks=all is acknowledged only after it is committed",
         "REP-10; KIP-101",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Lost, Overwrite],
         JudgeConfig::promises_durability,
@@ -694,7 +694,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<isr::IsrShrinks>(
         "isr-shrinks",
         CheckKind::State,
-        "a member of the isr that stands still is put out in time",
+        "a follower that stops making progress is removed from the ISR within a bounded time",
         "REP-6, REP-7",
         &[Fault, Heal, Return, Change, Proposal, Role],
         always,
@@ -702,7 +702,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::LeaderElected>(
         "leader-elected",
         CheckKind::State,
-        "while the quorum commits, a partition with a running eligible replica gets a leader within the session timeout",
+        "while the metadata quorum is available, a partition with a running eligible replica gets a leader within the session timeout",
         "CTL-3, CTL-5",
         &[Fault, Heal, Return, Change, Role],
         JudgeConfig::has_controllers,
@@ -710,7 +710,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::PartitionsReassigned>(
         "partitions-reassigned",
         CheckKind::History,
-        "the partitions of a dead member go to a running one within a bound that follows from the session timeout",
+        "the partitions of a dead member are reassigned to a running member within a bound derived from the session timeout",
         "CG-3, CG-7",
         &[Fault, Heal, Return, Change],
         JudgeConfig::has_groups,
@@ -718,7 +718,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<isr::CandidatesKept>(
         "candidates-kept",
         CheckKind::State,
-        "an unclean election happens only if no clean one can, and eligible leader replicas stay eligible",
+        "an unclean leader election happens only if no clean one is possible, and eligible leader replicas stay eligible",
         "CTL-5, ELR-1; KIP-966",
         &[Fault, Heal, Return, Change],
         JudgeConfig::has_controllers,
@@ -726,7 +726,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<isr::FencingLegal>(
         "fencing-legal",
         CheckKind::State,
-        "a broker is fenced only when it shuts down or its session can have expired",
+        "a broker is fenced only when it shuts down or its session may have expired",
         "CTL-3; KIP-631",
         &[Fault, Heal, Return],
         JudgeConfig::has_controllers,
@@ -734,7 +734,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<producer::RejectionsLegal>(
         "rejections-legal",
         CheckKind::State,
-        "a broker rejects a batch only if the condition of the error holds",
+        "a broker rejects a batch only if the condition for the returned error holds",
         "REP-10; KIP-937",
         &[Fault, Heal, Return, Change],
         always,
@@ -766,7 +766,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<group::AutoCommitsRun>(
         "auto-commits-run",
         CheckKind::History,
-        "a member with enable.auto.commit commits at its interval and before it closes",
+        "a member with enable.auto.commit commits every auto.commit.interval.ms and before it closes",
         "ConsumerCoordinator",
         &[Fault, Heal, Return],
         JudgeConfig::has_auto_commits,
@@ -774,7 +774,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<isr::HighWatermarkAdvances>(
         "high-watermark-advances",
         CheckKind::State,
-        "with min.insync.replicas in sync, the high watermark reaches what they all hold",
+        "with min.insync.replicas in sync, the high watermark advances to the offset that all in-sync replicas have reached",
         "REP-5",
         &[Fault, Heal, Return, Change, Append],
         JudgeConfig::has_controllers,
@@ -782,7 +782,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<isr::IsrStable>(
         "isr-stable",
         CheckKind::State,
-        "when nothing is wrong nobody leaves the isr again and again",
+        "without faults, no replica repeatedly drops out of the ISR",
         "REP-6, REP-7; ours",
         &[Fault, Heal, Return, Change, Proposal, Role],
         |config| config.has_steady_network,
@@ -790,7 +790,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<assertions::BrokerInvariants>(
         "broker-invariants",
         CheckKind::State,
-        "no node's own assertions fail, and nobody panics",
+        "no internal assertion fails, and no node or client panics",
         "ours",
         &[Fault, Heal, Return, Change, Proposal, Role],
         always,
@@ -798,7 +798,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::BrokersUnfenced>(
         "brokers-unfenced",
         CheckKind::Liveness,
-        "after heal every broker that runs is registered and unfenced",
+        "after faults heal, every running broker is registered and unfenced",
         "L-P1; VK 966",
         &[],
         always,
@@ -806,7 +806,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::IsrProposalsResolve>(
         "isr-proposals-resolve",
         CheckKind::Liveness,
-        "after heal every isr that a leader asked for is answered",
+        "after faults heal, every ISR change that a leader proposed (AlterPartition) gets a response",
         "L-P2; REP-9; VK 966",
         &[],
         always,
@@ -814,7 +814,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::MetadataConverges>(
         "metadata-converges",
         CheckKind::Liveness,
-        "after heal every node knows what is committed of the metadata",
+        "after faults heal, every node catches up with the committed metadata",
         "L-P3; VK 966",
         &[],
         JudgeConfig::has_controllers,
@@ -822,7 +822,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::WritesResolve>(
         "writes-resolve",
         CheckKind::Liveness,
-        "after heal every record sent is acknowledged or given up",
+        "after faults heal, every send is either acknowledged or failed",
         "L-P4; VK 966",
         &[],
         always,
@@ -830,7 +830,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::ReplicasConverge>(
         "replicas-converge",
         CheckKind::Liveness,
-        "after heal all replicas hold the same bytes, all committed",
+        "after faults heal, all replicas of a partition are identical and fully committed",
         "L-P5; VK 966",
         &[],
         always,
@@ -838,7 +838,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::ReassignmentCompletes>(
         "reassignment-completes",
         CheckKind::Liveness,
-        "after heal every reassignment comes to its end",
+        "after faults heal, every partition reassignment completes",
         "L-P6; KIP-455",
         &[],
         always,
@@ -846,7 +846,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::IsrFull>(
         "isr-full",
         CheckKind::Liveness,
-        "after heal every partition has a leader and every replica that runs is in its isr",
+        "after faults heal, every partition has a leader and every running replica is in the ISR",
         "L-P7; VK 966",
         &[],
         always,
@@ -854,7 +854,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::QuorumLeaderElected>(
         "quorum-leader-elected",
         CheckKind::Liveness,
-        "after heal the metadata quorum has a leader that every voter follows",
+        "after faults heal, the metadata quorum has a leader that every voter follows",
         "L-Q1; VK 853, VK 996",
         &[],
         JudgeConfig::has_controllers,
@@ -862,7 +862,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::QuorumProgress>(
         "quorum-progress",
         CheckKind::Liveness,
-        "after heal what the leader of the quorum writes is committed",
+        "after faults heal, the records that the quorum leader appends are committed",
         "L-Q2; VK 853",
         &[],
         JudgeConfig::has_controllers,
@@ -870,7 +870,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::VoterChangesComplete>(
         "voter-changes-complete",
         CheckKind::Liveness,
-        "after heal every change of the voters comes to its end",
+        "after faults heal, every change of the voter set completes",
         "L-Q3; KIP-853",
         &[],
         JudgeConfig::has_controllers,
@@ -878,7 +878,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::ProspectiveLeaves>(
         "prospective-leaves",
         CheckKind::Liveness,
-        "after heal nobody asks for ever whether it would be elected",
+        "after faults heal, no voter stays in the Prospective (pre-vote) state indefinitely",
         "L-Q4; KIP-996",
         &[],
         JudgeConfig::has_controllers,
@@ -886,7 +886,7 @@ pub const CHECKS: &[CheckRow] = &[
     row::<liveness::GroupsConverge>(
         "groups-converge",
         CheckKind::Liveness,
-        "after heal every partition of a group is read by a member that runs, and what was read is committed",
+        "after faults heal, every partition of a group is consumed by a running member, and consumed offsets are committed",
         "L-G1",
         &[],
         JudgeConfig::has_groups,
@@ -896,7 +896,7 @@ pub const CHECKS: &[CheckRow] = &[
         ..row::<liveness::Liveness>(
             "liveness",
             CheckKind::Liveness,
-            "after heal the settle phase reaches its goal within its bound, and consumers have read to the end",
+            "after faults heal, the cluster settles within the time limit and consumers read to the end of the log",
             "L-P1..L-P7, L-Q1",
             &[],
             always,

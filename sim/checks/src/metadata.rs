@@ -24,7 +24,7 @@ pub struct SnapshotAtLogStart {
 impl SnapshotAtLogStart {
     fn begins(&self, key: (HostId, u32), start: Offset) -> Option<String> {
         let has_one = start == 0 || self.ends.get(&key).is_some_and(|ends| ends.contains(&start));
-        (!has_one).then(|| format!("its metadata log begins at {start}, and no snapshot ends there"))
+        (!has_one).then(|| format!("the metadata log starts at offset {start}, but no snapshot ends there"))
     }
 
     fn written(&mut self, host: HostId, offset: Offset, epoch: LeaderEpoch, model: &Model) -> Option<String> {
@@ -32,11 +32,13 @@ impl SnapshotAtLogStart {
         let (_, log) = model.metadata_log()?;
         let committed = log.committed.end();
         if offset > committed {
-            return Some(format!("its snapshot ends at {offset}, and only {committed} are committed"));
+            return Some(format!(
+                "a snapshot ends at offset {offset}, beyond the committed offset {committed}"
+            ));
         }
         let found = log.committed.epoch_at(offset - 1)?;
         (found != epoch)
-            .then(|| format!("its snapshot up to {offset} names epoch {epoch} instead of {found}"))
+            .then(|| format!("the snapshot that ends at offset {offset} has epoch {epoch}, expected {found}"))
     }
 }
 
@@ -55,7 +57,9 @@ impl Check for SnapshotAtLogStart {
                 let leads = model
                     .quorum_state(host)
                     .is_some_and(|quorum_state| quorum_state.role == QuorumRole::Leader);
-                leads.then(|| format!("it leads the quorum and loads a snapshot up to {offset}"))
+                leads.then(|| {
+                    format!("loaded a snapshot that ends at offset {offset} while it is the quorum leader")
+                })
             }
             Observation::Truncated { log, to, reason: TruncationReason::Snapshot, .. }
                 if log.is_metadata() =>
@@ -137,12 +141,14 @@ impl Check for MetadataLogMatching {
             Observation::MetadataCommitted { offset, fact } => {
                 (*offset, differs(&mut self.facts, *offset, host, fact, is_same_record), "the record at")
             }
-            Observation::MetadataApplied { offset, digest } => {
-                (*offset, differs(&mut self.applied, *offset, host, digest, u64::eq), "its metadata below")
-            }
+            Observation::MetadataApplied { offset, digest } => (
+                *offset,
+                differs(&mut self.applied, *offset, host, digest, u64::eq),
+                "the applied metadata below",
+            ),
             Observation::SnapshotWritten { offset, digest, .. }
             | Observation::SnapshotLoaded { offset, digest, .. } => {
-                (*offset, differs(&mut self.snapshots, *offset, host, digest, u64::eq), "its snapshot below")
+                (*offset, differs(&mut self.snapshots, *offset, host, digest, u64::eq), "the snapshot below")
             }
             _ => return,
         };
@@ -152,7 +158,7 @@ impl Check for MetadataLogMatching {
         let Some(other) = other.filter(|_| self.reported.insert(host)) else { return };
         let (name, other) = (model.name(host), model.name(other));
         let summary =
-            format!("{name}: {what} offset {offset} of the metadata log is not what {other} has there");
+            format!("{name}: {what} offset {offset} of the metadata log differs from that of {other}");
         let log = model.metadata_log().map(|(log, _)| log);
         found.violation(Violation::seen_at(event, model, log, summary));
     }
@@ -258,7 +264,11 @@ mod tests {
                 (1, loaded(9)),
             ];
             assert_eq!(outcome(&said), CheckResult::Held);
-            assert_eq!(outcome(&said[..1]), CheckResult::Vacuous, "nobody to compare with");
+            assert_eq!(
+                outcome(&said[..1]),
+                CheckResult::Vacuous,
+                "a single node has nothing to be compared with"
+            );
         }
 
         /// Returns a partition change with this ISR, as reported by a node that is configured with this

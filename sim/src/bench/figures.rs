@@ -58,8 +58,8 @@ pub const FIGURES: &[Row] = &[
     Row {
         name: "bare_loop_events_per_cpu_s",
         unit: "1/cpu_s",
-        definition: "messages taken out of a binary heap and put back at a random later time, 100 under way: the limit \
-                     that no simulator passes",
+        definition: "messages popped from a binary heap and pushed back at a random later time, 100 in flight: an upper bound \
+                     for any simulator",
         bar: None,
         value: bare,
     },
@@ -96,8 +96,8 @@ pub const FIGURES: &[Row] = &[
     Row {
         name: "aggregated_records_per_cpu_s",
         unit: "1/cpu_s",
-        definition: "records that a [[stream]] sums up by their 100 keys: exactly_once_v2, default cache, 3 brokers, RF 3, \
-                     with their producer, checks on",
+        definition: "records that a [[stream]] sums over 100 keys: exactly_once_v2, default cache, 3 brokers, RF 3, \
+                     including their producer, checks on",
         bar: None,
         value: || inputs_per_second(&scenes::AGGREGATION),
     },
@@ -121,9 +121,9 @@ pub const FIGURES: &[Row] = &[
     Row {
         name: "branch_speedup",
         unit: "percent",
-        definition: "CPU time of whole runs from the start, in percent of that of the same runs as branches of one, which end \
-                     where they join: the cluster of failover_seeds_per_cpu_min, a crash of broker 0 at every distinct \
-                     moment; both measured now",
+        definition: "CPU time of full runs from the start, in percent of the same runs as branches of one run that stop \
+                     when their states converge: the cluster of failover_seeds_per_cpu_min, a crash of broker 0 at \
+                     every distinct injection point; both measured now",
         bar: None,
         value: branches,
     },
@@ -190,8 +190,8 @@ pub const FIGURES: &[Row] = &[
     Row {
         name: "group_100x1000_cpu_ms",
         unit: "cpu_ms",
-        definition: "a consumer group (KIP-848) of 100 members and 1,000 partitions, from nobody to stable, a tenth of the \
-                     members killed, stable again: 60 s and the settling; 3 brokers, no producers, checks on",
+        definition: "a consumer group (KIP-848) of 100 members and 1,000 partitions, from empty to stable, a tenth of the \
+                     members killed, stable again: 60 s plus settling; 3 brokers, no producers, checks on",
         bar: None,
         value: group,
     },
@@ -205,8 +205,8 @@ pub const FIGURES: &[Row] = &[
     Row {
         name: "cleaned_records_per_cpu_s",
         unit: "1/cpu_s",
-        definition: "records that one pass of the cleaner takes on: a million of 100 bytes with 100,000 keys, in batches of 10 and \
-                     segments of 1 MiB, on a disk in memory",
+        definition: "records processed by one pass of the log cleaner: a million of 100 bytes with 100,000 keys, in batches of 10 and \
+                     segments of 1 MiB, on an in-memory disk",
         bar: None,
         value: storage::cleaning,
     },

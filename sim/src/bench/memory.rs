@@ -14,7 +14,7 @@ pub fn peak_of(name: &str) -> Result<u64, BenchError> {
     let child = Command::new(program).args(["bench", "--one-run-of", name]).output();
     let child = child.map_err(|error| failed(error.to_string()))?;
     let text = String::from_utf8_lossy(&child.stdout).into_owned();
-    text.trim().parse().map_err(|_| failed(format!("it printed {text:?}")))
+    text.trim().parse().map_err(|_| failed(format!("the child process printed {text:?}")))
 }
 
 /// Runs one seed of the named benchmark scenario and returns this process's peak memory in bytes. Called in

@@ -35,9 +35,9 @@ pub enum BenchError {
         why: String,
     },
     /// No benchmark scenario has this name.
-    #[error("there is no scene {0}")]
+    #[error("unknown benchmark scenario {0}")]
     Unknown(String),
     /// The peak memory could not be obtained from the operating system.
-    #[error("failed to measure memory in a process of its own: {0}")]
+    #[error("failed to measure memory in a child process: {0}")]
     Memory(String),
 }

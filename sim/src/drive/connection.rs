@@ -71,7 +71,7 @@ impl Connection {
     fn write(&self, link: &Link, frames: &Receiver<Bytes>, asked: &Sender<Asked>) -> Result<(), RemoteError> {
         for mut frame in frames {
             let (head, mut request) =
-                decode_request(frame.clone()).expect("our clients write what our codec reads");
+                decode_request(frame.clone()).expect("requests encoded by our clients can be decoded");
             let (version, mut subject) = (link.version(head.api_key, head.api_version)?, StrBytes::default());
             if version < head.api_version {
                 subject = self.dialect.lower(&mut request, version);

@@ -122,7 +122,7 @@ impl<'a> Faults<'a> {
                     "fault {} ({}) {}",
                     fault.id,
                     fault.trigger,
-                    if state.tried > 0 { "found nobody to strike" } else { "was never due" }
+                    if state.tried > 0 { "matched no target" } else { "was never due" }
                 )
             },
         )

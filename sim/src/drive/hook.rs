@@ -80,7 +80,7 @@ pub fn silenced(deed: &Deed, site: &Site) -> Vec<Address> {
 pub fn verify(fault: &str, silenced: &[Address]) -> Result<(), String> {
     match silenced.iter().find(|address| Link::open(address, PATIENCE).is_ok()) {
         Some(at) => Err(format!(
-            "fault {fault} had no effect: {}:{} still answers after --on-fault",
+            "fault {fault} had no effect: {}:{} still responds after --on-fault",
             at.host, at.port
         )),
         None => Ok(()),

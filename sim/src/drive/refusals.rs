@@ -12,14 +12,14 @@ pub fn refusals(plan: &Plan) -> Vec<String> {
         all.push("a [[stream]] needs a simulated cluster: leave it out".into());
     }
     if plan.faults.iter().any(|fault| fault.is_chaos) {
-        all.push("random faults ([chaos]) need a simulated cluster: write `every` and `random(brokers)`, or say --no-faults".into());
+        all.push("random faults ([chaos]) need a simulated cluster: use `every` and `random(brokers)`, or pass --no-faults".into());
     }
     for fault in plan.faults.iter().filter(|fault| !fault.is_chaos) {
-        all.extend(of_fault(fault).map(|why| format!("fault {}: {why}, or say --no-faults", fault.id)));
+        all.extend(of_fault(fault).map(|why| format!("fault {}: {why}, or pass --no-faults", fault.id)));
     }
     for phase in plan.phases.iter().filter(|phase| phase.kind == PhaseKind::Run) {
         if matches!(&phase.end, PhaseEnd::Until { condition, .. } if !is_visible(condition)) {
-            all.push(format!("phase {}: clients cannot see when it ends: say --time", phase.name));
+            all.push(format!("phase {}: clients cannot observe its end condition: pass --time", phase.name));
         }
     }
     all
@@ -51,7 +51,7 @@ fn of_fault(fault: &PlannedFault) -> Option<&'static str> {
     use Operation::{AddPartitions, DeleteRecords, DeleteTopic, RecreateTopic};
     match (&fault.trigger, &fault.verb) {
         (PlannedTrigger::On { .. }, _) => {
-            Some("clients cannot see what happens inside a node: write `at` or `when` for `on`")
+            Some("clients cannot observe events inside a node: use `at` or `when` instead of `on`")
         }
         (
             PlannedTrigger::When { condition, .. } | PlannedTrigger::After { condition: Some(condition), .. },
@@ -67,7 +67,7 @@ fn of_fault(fault: &PlannedFault) -> Option<&'static str> {
                 ..
             },
         ) => Some(
-            "a history knows nothing of partitions and records that an operator adds or deletes: remove it",
+            "a history cannot represent partitions or records that an operator adds or deletes: remove the fault",
         ),
         _ => None,
     }

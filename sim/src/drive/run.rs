@@ -1,6 +1,6 @@
 //! The main loop of `drive`: runs the phases, heals the faults and performs the final read.
 
-#![expect(clippy::disallowed_types, reason = "a real cluster lives in real time")]
+#![expect(clippy::disallowed_types, reason = "a real cluster runs in real time")]
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -115,7 +115,7 @@ fn first_sight(site: &Site, inbox: &Receiver<Arrival>) -> Result<Sight, RemoteEr
         _ => None,
     });
     whole.ok_or_else(|| {
-        RemoteError::Refused("to get the new topics in sync".into(), "do all brokers run?".into())
+        RemoteError::Refused("to get the new topics in sync".into(), "are all brokers running?".into())
     })
 }
 
@@ -174,7 +174,7 @@ impl<'a> Run<'a> {
             } else if self.interrupted.load(Ordering::Relaxed) {
                 return self.doubt("the run was interrupted".into());
             } else if is_late || now >= self.site.plan.time_limit_us {
-                return self.doubt(format!("phase {} did not come to its end in time", phase.name));
+                return self.doubt(format!("phase {} did not end in time", phase.name));
             }
             self.turn();
         }
@@ -183,7 +183,7 @@ impl<'a> Run<'a> {
     fn settle(&mut self) {
         let plan = &self.site.plan;
         self.phase = None;
-        self.say("undoing what is left of the faults, and reading everything once more");
+        self.say("undoing the remaining faults and reading all topics once more");
         self.tell(|role| *role == Role::Producer, Client::stop);
         if !self.wait(|run| run.faults.is_healed()) {
             self.doubt("--on-fault did not return in time: faults may still be in place".into());
@@ -202,7 +202,7 @@ impl<'a> Run<'a> {
         let is_all_read = |run: &Run<'_>| partitions(plan).all(|partition| run.is_read(&partition));
         self.wait(|run| is_all_read(run) && run.recorder.progress.straggler(plan).is_none());
         if let Some((reader, partition)) = self.recorder.progress.straggler(plan) {
-            self.doubt(format!("{reader} did not get to the end of {}", key(&partition)));
+            self.doubt(format!("{reader} did not reach the end of {}", key(&partition)));
         }
         let is_member = |role: &Role| matches!(role, Role::Member { .. });
         self.tell(is_member, Client::stop);
@@ -226,8 +226,9 @@ impl<'a> Run<'a> {
         self.unsure.extend(self.faults.unfired());
         let (read, unread): (Vec<_>, Vec<_>) =
             partitions(&self.site.plan).partition(|partition| self.is_read(partition));
-        self.unsure
-            .extend(unread.first().map(|first| format!("{} was not read to its end at last", key(first))));
+        self.unsure.extend(
+            unread.first().map(|first| format!("the final read did not reach the end of {}", key(first))),
+        );
         let ends: BTreeMap<_, _> =
             read.iter().map(|one| (key(one), self.recorder.progress.ends[one])).collect();
         self.recorder.line("end", json!({"log_end": ends, "unsure": self.unsure}));

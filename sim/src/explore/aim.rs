@@ -72,7 +72,7 @@ impl Aim<'_> {
                 members.map(|one| one.host).collect()
             }
             "machine" => [brokers(plan), plan.voters(), applications(plan)].concat(),
-            _ => unreachable!("no move says <{word}>"),
+            _ => unreachable!("unknown placeholder <{word}> in a move"),
         }
     }
 

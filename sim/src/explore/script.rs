@@ -120,10 +120,11 @@ impl Script {
         let when = match &trigger {
             Trigger::On { point, .. } => format!("on = {point}"),
             Trigger::At { at: Value::Fixed(at) } => format!("at = \"{at}\""),
-            _ => unreachable!("nobody waits for anything else"),
+            _ => unreachable!("a move is triggered only by `at` or `on`"),
         };
         let keys = format!("id = \"{id}\"\n{when}\n{verb}\n\n");
-        self.faults.push(LANGUAGE.parse_fault(&id, &keys).unwrap_or_else(|error| panic!("no move: {error}")));
+        self.faults
+            .push(LANGUAGE.parse_fault(&id, &keys).unwrap_or_else(|error| panic!("invalid move: {error}")));
         let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
         made.faults.extend(["[[fault]]\n", &keys]);
         made.count += 1;

@@ -29,7 +29,7 @@ impl Means {
 #[derive(Debug, thiserror::Error)]
 pub enum TreeError {
     /// Forking failed, or the forked process's result was lost.
-    #[error("failed to continue a run in a copy of the process: {0}")]
+    #[error("failed to continue a run in a forked process: {0}")]
     Copy(String),
 }
 
@@ -223,7 +223,7 @@ impl Choices {
                 self.known.extend(effort.known);
                 self.said.push(said[end..].to_vec());
             }
-            Err(_) => self.error = Some("a copy ended without a word".to_owned()),
+            Err(_) => self.error = Some("forked worker exited without a result".to_owned()),
         }
     }
 

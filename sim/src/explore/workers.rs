@@ -105,7 +105,7 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> Crew<T, W> {
 
 #[cfg(unix)]
 fn silent() -> TreeError {
-    TreeError::Copy("a worker ended without a word".to_owned())
+    TreeError::Copy("a worker process exited without a result".to_owned())
 }
 
 #[cfg(unix)]

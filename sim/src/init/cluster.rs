@@ -47,7 +47,7 @@ pub fn from_cluster(
     {
         return Err(RemoteError::Refused(
             format!("--topic {name}"),
-            "it has no such topic; without --topic all are taken".into(),
+            "it has no such topic; omit --topic to include all topics".into(),
         ));
     }
     let place = |topic: &MetadataResponseTopic| wanted.iter().position(|name| name == name_of(topic));
@@ -76,7 +76,7 @@ pub fn from_cluster(
     add_absent_brokers(survey);
     if !survey.is_combined() && !has_controller_file {
         survey
-            .note("brokers do not tell what is in the controllers' files: add --from controller.properties");
+            .note("brokers do not report the controllers' static configs: add --from controller.properties");
     }
     Ok(())
 }
@@ -104,8 +104,9 @@ fn topic(survey: &mut Survey, remote: &mut Remote, topic: &MetadataResponseTopic
     sort_by_key(&mut partitions, |partition| partition.partition_index);
     let replication_factor = partitions.iter().map(|one| one.replica_nodes.len()).min().unwrap_or(0);
     if partitions.iter().any(|one| one.replica_nodes.len() > replication_factor) {
-        survey
-            .note(format!("the partitions of {name} differ in their number of replicas: all have the least"));
+        survey.note(format!(
+            "the partitions of {name} have different replication factors: the lowest is used for all"
+        ));
     }
     let assignment =
         partitions.iter().map(|one| one.replica_nodes[..replication_factor].iter().map(|id| id.0).collect());
@@ -154,7 +155,7 @@ fn broker_config(survey: &mut Survey, itself: &mut Remote, id: i32) -> Result<Co
             let in_file =
                 in_file.and_then(|one| understood(Section::Broker, &name, one.value.as_deref()?).ok());
             if let Some(in_file) = in_file.filter(|in_file| in_file != taken) {
-                survey.note(format!("{name}={in_file} in a broker's file has NO EFFECT: the cluster has an entry of its own, {taken}"));
+                survey.note(format!("{name}={in_file} in a broker's file has NO EFFECT: the cluster-wide dynamic config {taken} overrides it"));
             }
         }
         if is_set
@@ -172,7 +173,7 @@ fn add_absent_brokers(survey: &mut Survey) {
     let config = survey.brokers.values().next().map(|first| first.config.clone()).unwrap_or_default();
     for id in absent {
         survey
-            .note(format!("broker {id} has replicas and does not run: here it does, and is like the first"));
+            .note(format!("broker {id} has replicas but is not running: in the scenario it runs, with the first broker's configs"));
         survey.brokers.insert(id, Broker { rack: None, config: config.clone() });
     }
 }
@@ -183,7 +184,7 @@ fn groups(survey: &mut Survey, coordinator: &mut Remote) -> Result<(), RemoteErr
     refusal("to list them", list.error_code, None)?;
     for listed in list.groups {
         if !["consumer", ""].contains(&&*listed.protocol_type) {
-            survey.leave_out("groups of something else than consumers", &listed.group_id);
+            survey.leave_out("groups that are not consumer groups", &listed.group_id);
             continue;
         }
         let mut group =

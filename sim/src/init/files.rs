@@ -53,10 +53,10 @@ fn whose(file: &str, settings: &ConfigMap) -> Result<Section, &'static str> {
     sort(&mut ranks);
     match ranks {
         [.., ((0, false), _)] => {
-            Err("no setting of Kafka is in it; expected lines such as process.roles=broker or acks=all")
+            Err("the file contains no Kafka config; expected lines such as process.roles=broker or acks=all")
         }
         [_, (second, _), (first, _)] if first == second => {
-            Err("whose settings are these? Put broker, producer or consumer into its name")
+            Err("cannot determine what the file configures; put broker, producer or consumer into its name")
         }
         [.., (_, section)] => Ok(section),
     }
@@ -103,7 +103,7 @@ fn node(survey: &mut Survey, hints: &mut Hints, mut settings: ConfigMap) -> Resu
     } else if !std::mem::replace(&mut hints.has_controller_file, true) {
         survey.controller = config;
     } else if survey.controller != config {
-        survey.note("the controllers' files differ: all have the settings of the first");
+        survey.note("the controllers' files differ: the first one is used for all");
     }
     Ok(())
 }
@@ -130,14 +130,14 @@ fn add_unseen_nodes(survey: &mut Survey, hints: &Hints, told: Option<usize>) -> 
     let count =
         told.unwrap_or_else(|| usual.max(survey.highest("default.replication.factor").unwrap_or(0).min(100)));
     if count < known {
-        return Err(format!("the files tell of {known} brokers; --brokers cannot be less"));
+        return Err(format!("the files describe {known} brokers; --brokers cannot be less"));
     }
     for _ in known..count {
         survey.brokers.insert(free_id(survey), like.clone());
     }
     if count > files {
         survey.note(format!(
-            "{count} brokers are assumed (--brokers); those without a file are like the first"
+            "{count} brokers are assumed (--brokers); those without a file get the first broker's configs"
         ));
     }
     Ok(())

@@ -50,16 +50,20 @@ pub fn questions(survey: &Survey) -> [Question; 5] {
     [
         (
             "leader-crash",
-            "How long do clients stand still when a leader dies?",
+            "How long are partitions unavailable when a leader crashes?",
             vec![crash(10, &leader, "process")],
         ),
         (
             "rolling-restart",
-            "Does anybody notice a rolling restart?",
+            "Does a rolling restart affect clients?",
             vec![r#"at = "10s", rolling_restart = { target = "brokers" }"#.to_owned()],
         ),
-        ("slow-followers", "What if a leader dies while its followers are behind?", starved(3, "process")),
-        ("last-disk", "What if a leader is left alone, and then loses its disk?", starved(alone, "wipe")),
+        ("slow-followers", "What if a leader crashes while its followers are behind?", starved(3, "process")),
+        (
+            "last-disk",
+            "What if the ISR shrinks to the leader, which then loses its disk?",
+            starved(alone, "wipe"),
+        ),
         ("power-loss", asks, vec![crash(10, &dark, "power")]),
     ]
     .map(|(name, asks, faults)| Question { name, asks, faults })

@@ -66,7 +66,7 @@ impl Survey {
     /// Returns one message for each assumption and for each reason why something was not imported.
     pub fn remarks(&self) -> Vec<String> {
         let left_out = self.left_out.iter().map(|(why, names)| {
-            format!("not taken over, {why}: {}", Vec::from_iter(names.iter().map(String::as_str)).join(", "))
+            format!("not imported, {why}: {}", Vec::from_iter(names.iter().map(String::as_str)).join(", "))
         });
         self.notes.iter().cloned().chain(left_out).map(|line| line.replace(char::is_control, " ")).collect()
     }
@@ -87,7 +87,7 @@ impl Survey {
         let racks = self.brokers.values().filter(|broker| broker.rack.is_some()).count();
         if (1..self.brokers.len()).contains(&racks) {
             self.brokers.values_mut().for_each(|broker| broker.rack = None);
-            self.leave_out("known of some brokers only", "broker.rack");
+            self.leave_out("known for only some brokers", "broker.rack");
         }
         if self.producers.is_empty() {
             self.producers.push(ConfigMap::new());
@@ -95,7 +95,7 @@ impl Survey {
         }
         if self.topics.len() > 1 {
             self.note(format!(
-                "records are written to {} only: the first --topic chooses",
+                "records are written to {} only: the first --topic selects it",
                 self.topics[0].name
             ));
         }
@@ -155,7 +155,7 @@ impl Survey {
     /// `min.insync.replicas` applies (KIP-966).
     fn separate_roles(&mut self) {
         if self.voters.iter().any(|id| self.brokers.contains_key(id)) {
-            self.note("some controllers are brokers too: here all are separate");
+            self.note("some controllers are also brokers: in the scenario all are separate");
         }
         let has_own_min_isr = self.features.get(ELIGIBLE_LEADER_REPLICAS) != Some(&0);
         let is_idle = |name: &String, _: &mut String| {
@@ -171,7 +171,7 @@ impl Survey {
             let default = LANGUAGE.configs.default(Section::Controller, &name).unwrap_or_default();
             let counts = self.controller.get(&name).map_or(default, String::as_str);
             if counts != value {
-                self.note(format!("{name}={value} in a broker's file has NO EFFECT: the separate controllers' value counts, here {counts}"));
+                self.note(format!("{name}={value} in a broker's file has NO EFFECT: the separate controllers' value applies, here {counts}"));
             }
         }
         let is_idle = |name: &String, _: &mut String| LANGUAGE.configs.reader(name) == Reader::Brokers;

@@ -19,10 +19,10 @@ const FRAME_BYTES_MAX: u32 = 256 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum RemoteError {
     /// No broker responded, or the listener is not a plaintext Kafka listener.
-    #[error("no answer from {}:{}: {why}; a PLAINTEXT listener of a running broker is needed (no TLS, no SASL)", at.host, at.port)]
+    #[error("no response from {}:{}: {why}; a PLAINTEXT listener of a running broker is needed (no TLS, no SASL)", at.host, at.port)]
     Silent { at: Address, why: io::Error },
     /// The broker supports no version of this API that can express the request.
-    #[error("the cluster speaks no version of {0:?} that would do; leave out what needs it")]
+    #[error("the cluster supports no usable version of {0:?}; remove the part of the scenario that needs it")]
     Unsupported(ApiKey),
     /// The cluster rejected a request. Holds a description of the request and Kafka's error.
     #[error("the cluster refused {0}: {1}")]
@@ -50,7 +50,7 @@ pub fn read_frame(mut stream: &TcpStream) -> io::Result<Bytes> {
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;
     let size @ 4..=FRAME_BYTES_MAX = u32::from_be_bytes(length) else {
-        return Err(io::Error::other("what came is not Kafka's protocol"));
+        return Err(io::Error::other("the response is not in Kafka's protocol"));
     };
     let mut frame = vec![0; 4 + size as usize];
     frame[..4].copy_from_slice(&length);

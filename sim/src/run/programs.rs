@@ -63,7 +63,7 @@ pub fn node_program(
 ) -> Result<Box<dyn Program>, String> {
     let Some(planned) = plan.hosts.get(host.0 as usize) else { return Err(format!("no host {}", host.0)) };
     let HostKind::Node { node_id, is_broker, is_controller } = planned.kind else {
-        return Err(format!("{} is no node", planned.name));
+        return Err(format!("{} is not a node", planned.name));
     };
     let broker =
         BrokerConfig::from_map(&planned.config).map_err(|error| format!("{}: {error}", planned.name))?;

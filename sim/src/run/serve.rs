@@ -66,7 +66,7 @@ pub fn serve(plan: &Plan, outside: HostId, doors: Doors<'_>) -> Result<Outcome, 
         traffic: run.traffic.clone(),
         disks: Vec::new(),
     };
-    let recorder = run.observer_as::<Recorder>().ok_or("the world did not give the recorder back")?;
+    let recorder = run.observer_as::<Recorder>().ok_or("the simulation did not return the recorder")?;
     Ok(conclude(*recorder, end, options).0)
 }
 

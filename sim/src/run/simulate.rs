@@ -132,7 +132,7 @@ fn run_recorded(
     match run.observer_as::<Recorder>() {
         Some(recorder) => conclude(*recorder, end, options),
         None => {
-            let message = "the world did not give the recorder back".to_owned();
+            let message = "the simulation did not return the recorder".to_owned();
             let recorder = Recorder::new(plan.clone(), false, (stage.judge)(&plan), Keep::default());
             conclude(recorder, End { reason: host::EndReason::Failed { message }, ..end }, options)
         }

@@ -47,12 +47,12 @@ pub fn spread<T: Send>(
                     let index = next.fetch_add(1, Ordering::Relaxed);
                     let Some(slot) = results.get(index) else { return };
                     let result = work(index);
-                    *slot.lock().expect("nobody panics while holding it") = Some(result);
+                    *slot.lock().expect("no thread panics while holding the lock") = Some(result);
                 }
             });
         }
     });
-    let take = |slot: Mutex<Option<T>>| slot.into_inner().expect("nobody panics while holding it");
+    let take = |slot: Mutex<Option<T>>| slot.into_inner().expect("no thread panics while holding the lock");
     results.into_iter().map(take).collect()
 }
 

@@ -130,7 +130,7 @@ fn describe(finding: &Finding, what: &str) -> String {
 /// Returns the reasons the run is inconclusive.
 fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     if evidence.end_reason == EndReason::Asked {
-        return vec!["it was stopped where it was asked to".to_owned()];
+        return vec!["the run was stopped early on request".to_owned()];
     }
     let mut missing = Vec::new();
     for fault in evidence.unfired.iter().filter(|_| !evidence.expect.accepts_unfired) {
@@ -140,13 +140,13 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
         missing.push(format!("goal {} not reached: {} wanted, {} seen", goal.name, goal.want, goal.got));
     }
     for phase in evidence.phases.iter().filter(|phase| !phase.is_met) {
-        missing.push(format!("phase {} ended without what it waited for", phase.name));
+        missing.push(format!("phase {} ended before its condition was met", phase.name));
     }
     match evidence.end_reason {
         EndReason::Settled | EndReason::Panic => {}
         other => {
             let what = evidence.unsettled.map(|what| format!(" ({what})")).unwrap_or_default();
-            missing.push(format!("the run did not come to its end: {other}{what}"));
+            missing.push(format!("the run did not complete: {other}{what}"));
         }
     }
     let evaluated = evidence.findings.iter().any(|finding| finding.evaluations > 0);
@@ -158,14 +158,15 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     // A scenario that accepts unfired faults also accepts clients that make no progress.
     if !evidence.expect.accepts_unfired {
         if evidence.findings.iter().any(is_idle) {
-            missing.push("no record was written: no producer ever got an answer".to_owned());
+            missing.push("no record was written: no producer ever received a response".to_owned());
         }
         let weighty = evidence.findings.iter().filter(|finding| finding.level == Level::Error);
         missing.extend(weighty.flat_map(|finding| &finding.doubts).cloned());
     }
     for name in evidence.named_checks {
         if !evidence.findings.iter().any(|finding| finding.check == *name) {
-            missing.push(format!("check {name} is named by the scenario and is not evaluated by this judge"));
+            missing
+                .push(format!("check {name} is named by the scenario and is not evaluated by this checker"));
         }
     }
     for finding in evidence.findings {
@@ -197,13 +198,13 @@ fn compare(
         if verdict == Verdict::Inconclusive {
             return (Outcome::Inconclusive, false);
         }
-        reasons.push(format!("{wanted} was expected, {verdict} came"));
+        reasons.push(format!("{wanted} was expected, but the verdict is {verdict}"));
         let is_absence = verdict != Verdict::Violation && expect.verdict != ExpectedVerdict::Pass;
         return (Outcome::Unexpected, is_absence);
     }
     let Some(check) = &expect.check else { return (Outcome::AsExpected, false) };
     let Some(named) = found.iter().find(|finding| finding.check == *check) else {
-        reasons.push(format!("{check} was expected to find it, and did not"));
+        reasons.push(format!("{check} was expected to report the finding, but did not"));
         return (Outcome::Unexpected, false);
     };
     // A panic is this check's own finding; for any other check it is an additional violation.
@@ -211,14 +212,15 @@ fn compare(
     let is_panic_extra = !evidence.panics.is_empty() && !is_panic_meant;
     let surplus = wanted == Verdict::Violation && (found.len() > 1 || is_panic_extra);
     if surplus {
-        reasons.push(format!("more than {check} is violated"));
+        reasons.push(format!("{check} is not the only violation"));
         return (Outcome::Unexpected, false);
     }
     let partitions = named.partitions();
     if let Some(place) = &expect.partition
         && !partitions.iter().any(|partition| is_at(place, partition))
     {
-        reasons.push(format!("{check} was expected at {place}, and found it at {}", partitions.join(", ")));
+        reasons
+            .push(format!("{check} was expected to report {place}, but reported {}", partitions.join(", ")));
         return (Outcome::Unexpected, false);
     }
     match expect.count.iter().find(|wanted| !wanted.holds(named.count)) {

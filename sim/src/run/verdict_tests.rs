@@ -242,7 +242,7 @@ fn any_missing_evidence_makes_a_run_inconclusive() {
     type Change = fn(&mut Seen);
     let all: [(&str, Change); 8] = [
         ("nothing written", |seen| seen.findings.push(finding("writes-succeed", CheckResult::Vacuous))),
-        ("a named check that the judge does not have", |seen| {
+        ("a named check that the checker does not have", |seen| {
             seen.findings.retain(|finding| finding.check != DURABLE)
         }),
         ("an unfired fault", |seen| seen.unfired = vec![unfired()]),

@@ -95,7 +95,7 @@ impl Files {
     }
 
     fn ask(&self, path: &str, task: Task) -> Result<(), DiskError> {
-        self.tasks.send(task).map_err(|_| DiskError::Io(format!("{path} (nobody syncs any more)")))
+        self.tasks.send(task).map_err(|_| DiskError::Io(format!("{path} (the sync thread has exited)")))
     }
 }
 

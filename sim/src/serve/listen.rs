@@ -42,8 +42,7 @@ pub fn listen(plan: &Plan, place: Place<'_>) -> Result<(Vec<Door>, Option<IpAddr
 /// Fails if they would advertise the wildcard address.
 fn can_connect(bound: Option<IpAddr>, place: Place<'_>) -> Result<(), ServeError> {
     if bound.is_some_and(|address| address.is_unspecified()) && place.advertise.is_none() {
-        let sentence =
-            "nobody can connect to that; say with --advertise under which name clients find this machine";
+        let sentence = "clients cannot connect to a wildcard address; pass --advertise with the name under which they reach this machine";
         return Err(ServeError::Place(format!("--bind {}: {sentence}", place.bind)));
     }
     Ok(())

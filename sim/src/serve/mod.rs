@@ -153,7 +153,7 @@ pub fn unlimit(plan: &mut Plan) {
     plan.network.links.iter_mut().for_each(|link| link.latency = None);
 }
 
-#[expect(clippy::disallowed_types, reason = "clients from outside live by the wall clock")]
+#[expect(clippy::disallowed_types, reason = "external clients use the wall clock")]
 fn unix_ms() -> i64 {
     let passed = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     passed.map_or(0, |passed| passed.as_millis() as i64)

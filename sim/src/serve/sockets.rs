@@ -255,16 +255,16 @@ mod tests {
 
         fn client(&self, door: usize) -> (TcpStream, Answers) {
             let stream = TcpStream::connect(("127.0.0.1", self.ports[door])).unwrap();
-            let Arrival::Connected { answers, .. } = self.next() else { panic!("somebody connects") };
+            let Arrival::Connected { answers, .. } = self.next() else { panic!("expected a connection") };
             (stream, answers)
         }
 
         fn next(&self) -> Arrival {
-            self.inbox.recv_timeout(Duration::from_secs(30)).expect("somebody comes")
+            self.inbox.recv_timeout(Duration::from_secs(30)).expect("expected an arrival")
         }
 
         fn frame(&self) -> Bytes {
-            let Arrival::Frame { frame, .. } = self.next() else { panic!("a frame comes") };
+            let Arrival::Frame { frame, .. } = self.next() else { panic!("expected a frame") };
             frame
         }
 
@@ -324,7 +324,7 @@ mod tests {
         let client = broker::wire::StrBytes::from_static_str("c");
         let frame = broker::wire::encode_request(&produce, 9, 1, &client).unwrap();
         careless.write_all(&[&frame[..], &frame[..]].concat()).unwrap();
-        let Arrival::Frame { taken, .. } = house.next() else { panic!("a frame comes") };
+        let Arrival::Frame { taken, .. } = house.next() else { panic!("expected a frame") };
         house.is_quiet(&mut friend);
         drop(taken);
         assert_eq!(house.frame(), frame);

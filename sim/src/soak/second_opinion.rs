@@ -65,7 +65,7 @@ fn record(plan: &Plan) -> (Outcome, Recorded) {
         Box::new(Recording { judge, collector, history: sender.clone() })
     };
     let outcome = simulate(plan, &Stage { judge: &judge, ..Stage::kafka() }, RunOptions::default());
-    (outcome, receiver.try_recv().expect("every run finishes its judge"))
+    (outcome, receiver.try_recv().expect("every run finishes its checker"))
 }
 
 /// Finds the first error in a history that none of its expected checks has reported.

@@ -30,7 +30,7 @@ impl Earlier {
     /// Fails if the file cannot be read or is not a suite report.
     pub fn of_report(path: &Path) -> Result<Earlier, SuiteError> {
         let path = if path.is_dir() { path.join(SuiteReport::FILE_NAME) } else { path.to_owned() };
-        let remedy = "name the suite.json of an earlier suite, or leave --changed-since away";
+        let remedy = "pass the suite.json of an earlier suite, or omit --changed-since";
         let text = std::fs::read_to_string(&path).map_err(|error| SuiteError::file(&path, error, remedy))?;
         let suite: SuiteReport = json::read(&text).map_err(|error| SuiteError::file(&path, error, remedy))?;
         let out = path.with_file_name(if suite.shard.is_some() { ".." } else { "." });

@@ -166,7 +166,7 @@ impl Journal {
 
     fn write(&self, line: &Line) -> Result<(), WriteError> {
         let text = serde_json::to_string(line).expect("lines have string keys") + "\n";
-        let mut file = self.file.lock().expect("nobody panics while holding it");
+        let mut file = self.file.lock().expect("no thread panics while holding the lock");
         file.write_all(text.as_bytes()).map_err(|source| WriteError::File { path: self.path.clone(), source })
     }
 }

@@ -135,7 +135,7 @@ impl Part {
         } else {
             return None;
         };
-        Some(format!("{} is of {what} than {}: {remedy}", self.dir.display(), other.dir.display()))
+        Some(format!("{} is from {what} than {}: {remedy}", self.dir.display(), other.dir.display()))
     }
 
     /// Returns a message if the shard has unfinished runs or lacks the report of a failing run.
@@ -147,12 +147,14 @@ impl Part {
             let (runs, keys) =
                 (counted(lacking.len() as u64, "run"), some(lacking.into_iter().cloned()).join(", "));
             return Some(format!(
-                "shard {shard} in {dir} lacks {runs} ({keys}): its command again goes on where it was"
+                "shard {shard} in {dir} lacks {runs} ({keys}): run its command again to resume"
             ));
         }
         let mut red = self.entries.values().map(|entry| &entry.item).filter(|item| item.exit_code != 0);
         let key = &red.find(|item| !has_report(item, &self.out()))?.key;
-        Some(format!("shard {shard} in {dir} lacks the report of {key}, which is red: copy all of its --out"))
+        Some(format!(
+            "shard {shard} in {dir} lacks the report of the failing run {key}: copy all of its --out"
+        ))
     }
 }
 
@@ -183,8 +185,7 @@ fn uneven(parts: &[Part], count: u32) -> impl Iterator<Item = String> {
 
 /// Returns a message if the shards disagree on the assignment of runs to shards.
 fn cut_differently(parts: &[Part], usual: &Part) -> Option<String> {
-    const WHY: &str =
-        "the shards were cut by different times; run all of them with the same times.json, or without";
+    const WHY: &str = "the shards were assigned from different timings; run all of them with the same times.json, or without one";
     let mut owners: BTreeMap<&str, Shard> = BTreeMap::new();
     for part in parts {
         for key in &part.head.keys {

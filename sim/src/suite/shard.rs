@@ -35,7 +35,7 @@ pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Sh
     let told = SCHEDULERS.iter().find_map(|(name, offset)| Some((name, variable(name)?, *offset)));
     let Some((name, value, offset)) = told else {
         let names = SCHEDULERS.map(|(name, _)| name).join(", ");
-        return Err(format!("none of {names} is set: say which shard this is, such as 1/{count}"));
+        return Err(format!("none of {names} is set: specify the shard, such as 1/{count}"));
     };
     shard(&value, offset).ok_or_else(|| {
         format!("{name} is {value}: number the jobs from {} to {}", 1 - offset, count - offset)

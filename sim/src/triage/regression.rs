@@ -96,7 +96,7 @@ impl Standing {
 fn still_violated(outcome: &Outcome) -> Option<String> {
     let violated = outcome.judgement.findings.iter().find(|finding| !finding.violations.is_empty())?;
     Some(format!(
-        "seed {}: what it expects does not come, but {} is violated",
+        "seed {}: the expected finding does not occur, but {} is violated",
         outcome.plan.seed, violated.check
     ))
 }

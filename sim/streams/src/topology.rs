@@ -128,7 +128,7 @@ impl Topology {
         for (id, topic) in self.topics.iter().enumerate() {
             let own = self.script.relations.get(id).and_then(|one| existing(&one.topic).or(one.partitions));
             let count = own.or(topic.like.map(|like| counts[like]));
-            counts.push(count.ok_or_else(|| (id, format!("there is no topic {}", topic.name)))?);
+            counts.push(count.ok_or_else(|| (id, format!("topic {} does not exist", topic.name)))?);
         }
         for part in &self.parts {
             let tasks = part.tasks(&counts);
@@ -140,12 +140,12 @@ impl Topology {
         {
             return Err((
                 right,
-                format!("{} and {} are joined, and differ in partitions", told(left), told(right)),
+                format!("joined topics {} and {} have different partition counts", told(left), told(right)),
             ));
         }
         for (id, Topic { name, .. }) in self.topics.iter().enumerate() {
             if let Some(has) = existing(name).filter(|has| *has != counts[id]) {
-                return Err((id, format!("{name} has {has} partitions, and needs {}", counts[id])));
+                return Err((id, format!("topic {name} has {has} partitions, expected {}", counts[id])));
             }
         }
         Ok(counts)

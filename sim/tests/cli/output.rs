@@ -144,7 +144,7 @@ fn a_trace_shows_what_happened_up_to_the_moment() {
     assert!(!info.contains("fault stop#1 is over"), "it ends later");
     let debug = trace("debug", "4500ms");
     assert!(debug.contains("acked p-0#") && debug.lines().count() > info.lines().count(), "{debug}");
-    assert!(trace("off", "100").starts_with("INCONCLUSIVE: it was stopped where it was asked to"));
+    assert!(trace("off", "100").starts_with("INCONCLUSIVE: the run was stopped early on request"));
     assert!(!dir.path().join("kafkasim-out").exists(), "a replay writes nothing");
 }
 

@@ -200,7 +200,7 @@ fn bad_input_has_its_place_and_its_remedy_and_writes_nothing() {
         ("check cut.edn", 65, "cut.edn:2: the history is cut off"),
         ("check absent", 74, "failed to read absent"),
         ("check cut.edn --tolerate unsen", 64, "unseen"),
-        ("init --from cut.edn", 65, "cut.edn: no setting of Kafka"),
+        ("init --from cut.edn", 65, "cut.edn: the file contains no Kafka config"),
         ("init --from node node", 65, "node: another file has node.id=1"),
         ("init --from p", 64, "--from server.properties"),
         ("init --from node --out tiny.toml", 74, "--force"),

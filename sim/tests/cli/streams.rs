@@ -104,13 +104,17 @@ fn what_is_late_skipped_or_not_judged_is_no_pass_and_no_failure() {
     let deleted = scenario().replace("for = \"5s\"", "for = \"10s\"")
         + "[[fault]]\nat = \"10s\"\nadmin = { delete_records = { partition = \"orders/0\", before = 1 } }";
     for (text, word, why) in [
-        (late, "PERMITTED", "windows were closed"),
+        (late, "PERMITTED", "windows had closed"),
         (
             scenario().replace("shop VARCHAR", "shop BIGINT").replace("shop = 'a'", "shop = 1"),
             "PERMITTED",
-            "do not fit the columns",
+            "do not match the columns",
         ),
-        (deleted + "\n[expect]\naccept = [\"lost\", \"unread\"]", "INCONCLUSIVE", "revenue cannot be judged"),
+        (
+            deleted + "\n[expect]\naccept = [\"lost\", \"unread\"]",
+            "INCONCLUSIVE",
+            "revenue cannot be checked",
+        ),
     ] {
         let ended = kafkasim(directory(&[("s.toml", &text)]).path(), &["run", "s.toml"]);
         let said = ended.out.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -209,7 +209,7 @@ fn bad_input_is_refused_before_anything_is_written() {
         ("--junit s/tiny.toml", 64, "would be overwritten"),
         ("--times cut.json", 74, "line 2"),
         ("--changed-since cut.json", 74, "cut.json: not a kafkasim.suite/1"),
-        ("--changed-since nowhere", 74, "leave --changed-since away"),
+        ("--changed-since nowhere", 74, "omit --changed-since"),
     ] {
         let ended = ends(dir.path(), &format!("suite s {option}"), code);
         assert!(ended.err.contains(why) && !dir.path().join("kafkasim-out").exists(), "{ended:?}");

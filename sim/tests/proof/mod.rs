@@ -49,5 +49,5 @@ pub fn run_all<T: Send>(
     let options = SuiteOptions { workers, run, interrupted: &never };
     let keep = |index: usize, outcome: Outcome| keep(&pieces[index], &outcome);
     let results = suite::run(&plans, &Stage::kafka(), &options, keep);
-    results.into_iter().map(|result| result.expect("nobody interrupts")).collect()
+    results.into_iter().map(|result| result.expect("the runs are not interrupted")).collect()
 }

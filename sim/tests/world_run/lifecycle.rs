@@ -269,11 +269,11 @@ fn an_observer_can_inject_a_fault_right_after_a_step_with_frames_in_flight() {
     let spec = world(1, vec![echo(0), sender(1, "h0", 10 * MS, 9)]);
     let end = sim::host::run(spec, Box::new(Strike(Recorder::default())));
     let recorder = end.observer_as::<Strike>().unwrap().0;
-    assert_eq!(recorder.frames(1), [0, 1, 2], "the answer was on its way");
+    assert_eq!(recorder.frames(1), [0, 1, 2], "the response was in flight");
     assert_eq!(recorder.times(1, "ConnectionClosed").len(), 1);
     let (crashed, started) = (recorder.times(0, "Crash(Process)"), recorder.times(0, "Started"));
     assert_eq!((crashed.len(), started.len()), (1, 2));
-    assert_eq!(crashed[0], *recorder.times(0, "frame 2").last().unwrap(), "in the very same moment");
+    assert_eq!(crashed[0], *recorder.times(0, "frame 2").last().unwrap(), "at the same instant");
 }
 
 #[test]

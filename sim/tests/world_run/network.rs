@@ -67,7 +67,7 @@ fn a_refused_connection_takes_a_round_trip_and_a_timeout_ten_seconds() {
             }),
             11 * S
         ),
-        "answer cut"
+        "responses blocked"
     );
 }
 
@@ -102,7 +102,10 @@ fn a_one_way_partition_blocks_one_direction_and_class_and_healing_delivers_late(
     assert!(answers.iter().filter(|at| **at >= 5 * S).count() > 80);
 
     let recorder = cut_to(vec![TrafficClass::Replication]);
-    assert!(recorder.times(1, "frame").iter().all(|at| *at < 1_100 * MS), "another class is not cut");
+    assert!(
+        recorder.times(1, "frame").iter().all(|at| *at < 1_100 * MS),
+        "another traffic class is not blocked"
+    );
 }
 
 #[test]
@@ -151,7 +154,7 @@ fn a_dead_process_resets_and_a_dead_machine_is_silent_until_it_is_back() {
     let power = crash(CrashMode::Power);
     let closed = power.times(1, "ConnectionClosed");
     assert!(closed.len() == 1 && (20 * S..31 * S).contains(&closed[0]), "{closed:?}");
-    assert!(power.times(2, "ConnectionClosed").is_empty(), "who sends nothing learns nothing");
+    assert!(power.times(2, "ConnectionClosed").is_empty(), "an idle peer does not notice");
 }
 
 #[test]
@@ -166,7 +169,7 @@ fn a_reset_does_not_cross_a_partition() {
         run(world(1, vec![echo(0), sender(1, "h0", 10 * MS, 20), caller(2, "h0", 9092)]), recorder);
     let closed = recorder.times(1, "ConnectionClosed");
     assert!(closed.len() == 1 && (10 * S..21 * S).contains(&closed[0]), "{closed:?}");
-    assert_eq!(recorder.times(2, "ConnectionClosed").len(), 1, "not cut");
+    assert_eq!(recorder.times(2, "ConnectionClosed").len(), 1, "not partitioned");
 }
 
 #[test]
@@ -345,7 +348,7 @@ fn a_dropped_message_takes_its_connection_with_it() {
     let (recorder, _) = run(world(1, vec![answerer(0), asker(1)]), recorder);
     let (was_asked, was_answered) = (asked(&recorder), answered(&recorder));
     let lost: Vec<u64> = was_asked.iter().copied().filter(|n| !was_answered.contains(n)).collect();
-    assert!(!lost.is_empty() && lost[0].is_multiple_of(2), "carried out and not answered: {lost:?}");
+    assert!(!lost.is_empty() && lost[0].is_multiple_of(2), "handled without a response: {lost:?}");
     for host in [0, 1] {
         assert_eq!(recorder.times(host, "ConnectionClosed").len(), 1);
     }

@@ -159,7 +159,7 @@ impl ClassicGroup {
             let store = self.rebalance(turn);
             crate::invariant!(
                 store == Store::No,
-                "{} has shared out partitions before anybody joined",
+                "group {} produced an assignment before any member joined",
                 self.id
             );
         }

@@ -163,7 +163,10 @@ impl Room {
         room.pass(DELAY * 2);
         assert_eq!((room.joined(one).generation_id, room.joined(two).generation_id), (1, 1));
         let (one, two) = (room.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]), room.sync("m2", 1, &[]));
-        assert!(!room.is_answered(one) && !room.is_answered(two), "told before it is committed");
+        assert!(
+            !room.is_answered(one) && !room.is_answered(two),
+            "the assignment was sent before it was committed"
+        );
         room.commit(1, Ok(()));
         assert_eq!((room.synced(one), room.synced(two)), ((0, &b"a"[..]), (0, &b"b"[..])));
         assert_eq!((room.group.state(), &room.assigned[..]), (GroupState::Stable, &[1][..]));
@@ -172,7 +175,9 @@ impl Room {
 
     /// Completes the write of a rejoined static member's new id with `result`.
     fn write_return(&mut self, result: Result<(), ErrorCode>) {
-        let Some(Store::Return { id, before }) = self.stored.pop() else { panic!("nobody came back") };
+        let Some(Store::Return { id, before }) = self.stored.pop() else {
+            panic!("no static member rejoined")
+        };
         let store = self.turn(|group, turn| group.returned(&id, before, result, turn));
         self.stored.push(store);
     }
@@ -190,11 +195,15 @@ fn the_initial_join_phase_waits_for_members_that_start_together() {
     room.pass(Duration::from_secs(2));
     let two = room.join("");
     room.pass(Duration::from_secs(2));
-    assert!(!room.is_answered(one), "a newcomer extends it");
+    assert!(!room.is_answered(one), "a new member extends the join phase");
     room.pass(Duration::from_secs(2));
     let (leader, other) = (room.joined(one), room.joined(two));
     assert_eq!((leader.leader.as_str(), other.leader.as_str()), ("m1", "m1"));
-    assert_eq!((leader.members.len(), other.members.len()), (2, 0), "only the leader learns who is there");
+    assert_eq!(
+        (leader.members.len(), other.members.len()),
+        (2, 0),
+        "only the leader receives the member list"
+    );
     assert_eq!(leader.protocol_name.as_deref(), Some("range"));
     assert_eq!(room.group.state(), GroupState::CompletingRebalance);
 }
@@ -325,10 +334,10 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
     room.sync(&id, 1, &[(&id, b"a")]);
     room.commit(1, Ok(()));
     let refused = room.join_as("", Some("i"), &["range"], 9);
-    assert!(!room.is_answered(refused), "told before the log knows the new id");
+    assert!(!room.is_answered(refused), "responded before the new id was committed");
     room.write_return(Err(ErrorCode::CoordinatorNotAvailable));
     assert_eq!(room.joined(refused).error_code, ErrorCode::CoordinatorNotAvailable.code());
-    assert_eq!(room.group.check_commit(&id, Some("i"), 1), Ok(()), "it is as if nobody had come");
+    assert_eq!(room.group.check_commit(&id, Some("i"), 1), Ok(()), "the old member id is restored");
     let back = room.join_as("", Some("i"), &["range"], 9);
     room.write_return(Ok(()));
     let answer = room.joined(back);
@@ -345,7 +354,7 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
 #[test]
 fn commits_are_for_members_of_the_generation() {
     let mut room = Room::new();
-    assert_eq!(room.group.check_commit("", None, -1), Ok(()), "nobody is in the group");
+    assert_eq!(room.group.check_commit("", None, -1), Ok(()), "the group is empty");
     room = Room::stable();
     let check = |id: &str, generation| room.group.check_commit(id, None, generation);
     assert_eq!(check("m1", 1), Ok(()));
@@ -353,7 +362,7 @@ fn commits_are_for_members_of_the_generation() {
     assert_eq!(check("m9", 1), Err(ErrorCode::UnknownMemberId));
     assert_eq!(check("", -1), Err(ErrorCode::UnknownMemberId));
     room.join("m1");
-    assert_eq!(room.group.check_commit("m2", None, 1), Ok(()), "who must join again may still commit");
+    assert_eq!(room.group.check_commit("m2", None, 1), Ok(()), "a member that must rejoin may still commit");
     room.join("m2");
     assert_eq!(room.group.check_commit("m2", None, 2), Err(ErrorCode::RebalanceInProgress));
 }

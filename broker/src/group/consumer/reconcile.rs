@@ -140,7 +140,11 @@ mod tests {
         harness.target(2, &[("a", &[0, 1]), ("b", &[2, 3])]);
         assert_eq!(harness.beat("b", Some(&[])), (2, MemberState::Unreleased, vec![]));
         assert_eq!(harness.beat("a", None), (1, MemberState::Unrevoked, vec![0, 1]));
-        assert_eq!(harness.beat("a", Some(&[0, 1, 2])).1, MemberState::Unrevoked, "not all yet");
+        assert_eq!(
+            harness.beat("a", Some(&[0, 1, 2])).1,
+            MemberState::Unrevoked,
+            "not all partitions are revoked yet"
+        );
         assert!(harness.beat("b", None).2.is_empty());
         assert_eq!(harness.beat("a", Some(&[0, 1])), (2, MemberState::Stable, vec![0, 1]));
         assert_eq!(harness.beat("b", None), (2, MemberState::Stable, vec![2, 3]));

@@ -52,7 +52,9 @@ impl Harness {
     pub(in crate::group) fn tell(&mut self, request: &ConsumerGroupHeartbeatRequest) -> Told {
         let to = self.to(ApiKey::ConsumerGroupHeartbeat, 1);
         self.send(to, request.clone());
-        let Some(Response::ConsumerGroupHeartbeat(answer)) = self.answers.pop() else { panic!("no answer") };
+        let Some(Response::ConsumerGroupHeartbeat(answer)) = self.answers.pop() else {
+            panic!("no response")
+        };
         if answer.error_code != NO_ERROR {
             return Err(ErrorCode::try_from_code(answer.error_code).unwrap());
         }
@@ -96,7 +98,7 @@ fn two_members(defects: DefectSet) -> Harness {
 #[test]
 fn a_new_member_gets_its_partitions_once_they_are_released() {
     let mut harness = two_members(DefectSet::none());
-    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, Some(vec![0]))), "gives one up");
+    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, Some(vec![0]))), "must revoke one partition");
     assert_eq!(harness.tell(&beat("b", 3, None)), Ok((3, None)));
     harness.follow_all(Some(1));
     assert_eq!(harness.described(), ("Reconciling".into(), 3, vec![("a".into(), 2), ("b".into(), 3)]));
@@ -124,7 +126,7 @@ fn heartbeat_responses_wait_for_the_commit() {
     let targets = harness.facts.iter().filter(|fact| matches!(fact, Observation::GroupTarget { .. })).count();
     let members =
         harness.facts.iter().filter(|fact| matches!(fact, Observation::GroupMembers { .. })).count();
-    assert_eq!((targets, members), (1, 2), "the group begins, and its member has something");
+    assert_eq!((targets, members), (1, 2), "one event creates the group and one assigns to its member");
 }
 
 #[test]
@@ -132,7 +134,7 @@ fn a_member_that_missed_a_response_continues_and_a_fenced_one_rejoins() {
     let mut harness = two_members(DefectSet::none());
     harness.tell(&beat("a", 2, None)).unwrap();
     assert_eq!(harness.tell(&beat("a", 2, Some(&[0]))), Ok((3, None)));
-    assert_eq!(harness.tell(&beat("a", 2, Some(&[0]))), Ok((3, None)), "once more: the answer was lost");
+    assert_eq!(harness.tell(&beat("a", 2, Some(&[0]))), Ok((3, None)), "a retry after a lost response");
     assert_eq!(harness.tell(&beat("a", 2, None)), Err(ErrorCode::FencedMemberEpoch));
     assert_eq!(harness.tell(&beat("a", 2, Some(&[0, 1]))), Err(ErrorCode::FencedMemberEpoch));
     assert_eq!(harness.tell(&beat("a", 9, None)), Err(ErrorCode::FencedMemberEpoch));
@@ -152,7 +154,11 @@ fn session_and_rebalance_timeouts_remove_a_member() {
     harness.tell(&beat("a", 2, None)).unwrap();
     harness.tell(&beat("b", 3, None)).unwrap();
     harness.pass(1);
-    assert_eq!(harness.tell(&beat("a", 2, None)), Err(ErrorCode::UnknownMemberId), "it gave nothing up");
+    assert_eq!(
+        harness.tell(&beat("a", 2, None)),
+        Err(ErrorCode::UnknownMemberId),
+        "it did not revoke in time"
+    );
     assert_eq!(harness.tell(&beat("b", 3, None)), Ok((4, Some(vec![0, 1]))));
     harness.pass(45);
     assert_eq!(harness.tell(&beat("b", 4, None)), Err(ErrorCode::UnknownMemberId));
@@ -191,7 +197,7 @@ fn the_group_survives_a_coordinator_change() {
     let all =
         harness.facts.iter().filter(|fact| matches!(fact, Observation::GroupMembers { is_all: true, .. }));
     assert_eq!(all.count(), 1);
-    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, None)), "still has to give one up");
+    assert_eq!(harness.tell(&beat("a", 2, None)), Ok((2, None)), "must still revoke one partition");
     harness.pass(29);
     assert_eq!(harness.tell(&beat("b", 3, None)), Ok((3, None)));
     assert_eq!(harness.tell(&beat("a", 2, Some(&[0]))), Ok((3, None)));
@@ -212,7 +218,7 @@ fn new_partitions_and_newly_matching_topics_are_assigned() {
     assert_eq!(harness.tell(&beat("a", 2, None)), Ok((3, Some(vec![0]))));
     let nothing = beat("a", 3, None).with_subscribed_topic_regex(Some(text("")));
     let orders = nothing.with_subscribed_topic_names(Some(vec![TopicName(text("orders"))]));
-    assert_eq!(harness.tell(&orders).unwrap().1, Some(vec![]), "a pattern of nothing is none");
+    assert_eq!(harness.tell(&orders).unwrap().1, Some(vec![]), "an empty regular expression unsubscribes");
     assert_eq!(harness.tell(&beat("a", 3, Some(&[]))), Ok((4, Some(vec![0, 1]))));
     let mut grown = topic("orders", ORDERS, 3);
     let offset = harness.image.applied_offset + 1;
@@ -248,7 +254,7 @@ fn an_empty_group_changes_its_protocol() {
     let to = harness.to(ApiKey::JoinGroup, 3);
     let refused = |harness: &mut Harness| {
         harness.send(to, classic.clone());
-        let Some(Response::JoinGroup(answer)) = harness.answers.pop() else { panic!("no answer") };
+        let Some(Response::JoinGroup(answer)) = harness.answers.pop() else { panic!("no response") };
         answer.error_code
     };
     assert_eq!(refused(&mut harness), ErrorCode::InconsistentGroupProtocol.code());

@@ -64,7 +64,9 @@ impl Harness {
 
     /// Rejoins as a known member and returns the generation.
     fn rejoin(&mut self, member: &str, owned: &[i32]) -> Result<i32, ErrorCode> {
-        self.ask(&asks(member, owned), 3).expect("nobody is waited for").map(|(_, generation)| generation)
+        self.ask(&asks(member, owned), 3)
+            .expect("the JoinGroup does not wait for other members")
+            .map(|(_, generation)| generation)
     }
 
     /// Sends a SyncGroup and returns the member's assignment, or `None` if that is not yet committed. A
@@ -102,7 +104,7 @@ impl Harness {
             .with_generation_id(generation);
         let to = self.to(ApiKey::Heartbeat, 4);
         self.send(to, request);
-        let Some(Response::Heartbeat(answer)) = self.answers.pop() else { panic!("no answer") };
+        let Some(Response::Heartbeat(answer)) = self.answers.pop() else { panic!("no response") };
         result(answer.error_code)
     }
 
@@ -132,7 +134,7 @@ impl Harness {
 /// id.
 fn classic() -> (Harness, String) {
     let mut harness = Harness::new();
-    assert_eq!(harness.ask(&asks("", &[]), 3), None, "others may come");
+    assert_eq!(harness.ask(&asks("", &[]), 3), None, "waits for the initial rebalance delay");
     harness.pass(3);
     harness.pass(3);
     let (member, generation) = harness.joined().unwrap().unwrap();
@@ -147,7 +149,7 @@ fn mixed() -> (Harness, String) {
     let (mut harness, member) = classic();
     assert_eq!(harness.tell(&join("c")), Ok((2, Some(vec![]))));
     assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
-    assert_eq!(harness.rejoin(&member, &[0, 1]), Ok(1), "it must give one up first");
+    assert_eq!(harness.rejoin(&member, &[0, 1]), Ok(1), "it must revoke one partition first");
     assert_eq!(harness.sync(&member, 1, &[]), Some(Ok(vec![0])));
     assert_eq!(harness.tell(&beat("c", 2, None)), Ok((2, None)));
     assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
@@ -182,13 +184,13 @@ fn removing_the_last_consumer_protocol_member_downgrades_the_group() {
         harness.pass(5);
         let _ = harness.heartbeat(&member, 2);
     }
-    assert_eq!(harness.protocol(), "classic", "its session is over");
+    assert_eq!(harness.protocol(), "classic", "its session has expired");
     let (mut harness, member) = classic();
     harness.tell(&join("c")).unwrap();
     harness.coordinator.groups.config.group_consumer_migration_policy =
         MigrationPolicy { downgrades: false, ..BOTH };
     harness.tell(&beat("c", LEAVE_EPOCH, None)).unwrap();
-    assert_eq!(harness.protocol(), "consumer", "it may not");
+    assert_eq!(harness.protocol(), "consumer", "the policy forbids a downgrade");
     assert_eq!(harness.rejoin(&member, &[]), Ok(3));
     assert_eq!(harness.sync(&member, 3, &[]), Some(Ok(vec![0, 1])), "which is as good");
 }
@@ -245,7 +247,10 @@ fn a_member_with_a_pending_request_is_told_to_rejoin_and_keeps_its_partitions() 
 fn a_classic_member_is_validated_by_the_classic_rules() {
     let (mut harness, member) = mixed();
     let mut with = |change: fn(JoinGroupRequest) -> JoinGroupRequest, version| {
-        harness.ask(&change(asks("", &[])), version).expect("nobody is waited for").map(|_| ())
+        harness
+            .ask(&change(asks("", &[])), version)
+            .expect("the JoinGroup does not wait for other members")
+            .map(|_| ())
     };
     assert_eq!(with(|request| request, 4), Err(ErrorCode::MemberIdRequired));
     assert_eq!(
@@ -261,7 +266,7 @@ fn a_classic_member_is_validated_by_the_classic_rules() {
         |request: JoinGroupRequest| request.with_member_id(text("x")).with_group_instance_id(Some(text("i")));
     assert_eq!(with(unknown, 5), Err(ErrorCode::UnknownMemberId));
     assert_eq!(harness.heartbeat("x", 2), Err(ErrorCode::UnknownMemberId));
-    assert_eq!(harness.heartbeat("c", 2), Err(ErrorCode::UnknownMemberId), "it speaks the other protocol");
+    assert_eq!(harness.heartbeat("c", 2), Err(ErrorCode::UnknownMemberId), "it uses the consumer protocol");
     assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::IllegalGeneration));
     assert_eq!(harness.sync(&member, 3, &[]), Some(Err(ErrorCode::IllegalGeneration)));
     let home = harness.coordinator.groups.home("g", &harness.image).unwrap();
@@ -275,7 +280,7 @@ fn a_classic_member_is_validated_by_the_classic_rules() {
     let request = LeaveGroupRequest::default().with_group_id(GroupId(text("g"))).with_members(vec![leaving]);
     let to = harness.to(ApiKey::LeaveGroup, 5);
     harness.send(to, request);
-    let Some(Response::LeaveGroup(answer)) = harness.answers.pop() else { panic!("no answer") };
+    let Some(Response::LeaveGroup(answer)) = harness.answers.pop() else { panic!("no response") };
     assert_eq!((answer.error_code, answer.members[0].error_code), (NO_ERROR, NO_ERROR));
     assert_eq!(harness.heartbeat(&member, 2), Err(ErrorCode::UnknownMemberId));
 }
@@ -302,7 +307,7 @@ fn a_member_that_does_not_join_or_sync_in_time_is_removed() {
     assert_eq!(
         harness.heartbeat(&member, 2),
         Err(ErrorCode::UnknownMemberId),
-        "its own session time-out counts"
+        "its own session timeout applies"
     );
 }
 
@@ -318,7 +323,7 @@ fn a_static_member_can_rejoin_with_the_other_protocol() {
     harness.follow_all(Some(1));
     harness.synced();
     let now = join("c").with_instance_id(Some(text("i")));
-    assert_eq!(harness.tell(&now), Ok((1, Some(vec![0, 1]))), "it finds everything as it was");
+    assert_eq!(harness.tell(&now), Ok((1, Some(vec![0, 1]))), "it keeps its epoch and assignment");
     assert_eq!(harness.ask(&fixed(asks(&member, &[])), 5), Some(Err(ErrorCode::FencedInstanceId)));
     let (back, generation) = harness.ask(&fixed(asks("", &[])), 5).unwrap().unwrap();
     assert_eq!((generation, harness.protocol().as_str()), (1, "classic"), "it was the last consumer");
@@ -341,7 +346,7 @@ fn a_new_coordinator_continues_the_migration() {
     assert_eq!(
         harness.heartbeat(&member, 2),
         Err(ErrorCode::RebalanceInProgress),
-        "somebody must read the rest"
+        "the remaining partitions must be reassigned"
     );
     assert_eq!(harness.rejoin(&member, &[]), Ok(3));
     let names: Vec<Arc<str>> = harness.coordinator.groups.classic.keys().cloned().collect();

@@ -140,7 +140,7 @@ fn a_task_is_revoked_before_it_is_reassigned_and_keeps_its_stores() {
     assert_eq!(app.told("a", 0, None), (2, Some(share(&[0, 1], &[]))));
     assert_eq!(app.told("b", 0, None), (3, Some(share(&[], &[0]))));
     assert_eq!(app.told("a", 2, None), (2, Some(share(&[0], &[1]))));
-    assert_eq!(app.told("b", 3, None), (3, None), "a has not said that it let go");
+    assert_eq!(app.told("b", 3, None), (3, None), "a has not acknowledged the revocation");
     assert_eq!(app.told("a", 2, Some(share(&[0], &[1]))), (3, None));
     assert_eq!(app.told("b", 3, None), (3, Some(share(&[1], &[0]))));
 }

@@ -110,7 +110,7 @@ fn truncation_at_any_offset_aborts_the_pass_and_survives_a_restart() {
         expected.push((b'n', log.log.log_end_offset()));
         log.write(b"n", 1);
         log.reopen(RecoveryHints::default()).unwrap();
-        assert_eq!(log.records(), expected, "{steps} steps, cut at {to}");
+        assert_eq!(log.records(), expected, "{steps} steps, truncated to {to}");
         assert!(log.log.first_dirty_offset() <= to);
     }
 }

@@ -270,7 +270,7 @@ mod tests {
         ask(&mut fetcher, 1);
         assert!(!fetcher.answered(7));
         assert!(fetcher.answered(1));
-        assert!(!fetcher.answered(1), "a second copy of the same answer");
+        assert!(!fetcher.answered(1), "a duplicate response");
     }
 
     #[test]
@@ -279,11 +279,11 @@ mod tests {
         fetcher.add(A, 3);
         let requested = asked(&mut fetcher, 1);
         assert!(fetcher.is_current(&requested, 10));
-        assert!(!fetcher.is_current(&requested, 9), "the log was cut meanwhile");
+        assert!(!fetcher.is_current(&requested, 9), "the log was truncated meanwhile");
         fetcher.add(A, 4);
         assert!(!fetcher.is_current(&requested, 10), "another leader epoch");
         fetcher.add(A, 3);
-        assert!(!fetcher.is_current(&requested, 10), "another membership of the same epoch");
+        assert!(!fetcher.is_current(&requested, 10), "the partition was re-added in the same epoch");
     }
 
     #[test]
@@ -293,8 +293,8 @@ mod tests {
         let requested = asked(&mut fetcher, 1);
         fetcher.pause(&requested, Instant(50));
         assert_eq!((fetcher.ready(&A, Instant(49)), fetcher.next_ready()), (None, Some(Instant(50))));
-        assert_eq!(changed(&mut fetcher, 49), [A], "the leader is to forget it");
-        assert_eq!(changed(&mut fetcher, 50), [A], "and to hear of it again");
+        assert_eq!(changed(&mut fetcher, 49), [A], "the paused partition leaves the session");
+        assert_eq!(changed(&mut fetcher, 50), [A], "the partition rejoins the session after the backoff");
         assert_eq!(fetcher.ready(&A, Instant(50)), Some(3));
         fetcher.fence(&requested);
         assert_eq!((fetcher.ready(&A, Instant(99)), fetcher.next_ready()), (None, None));

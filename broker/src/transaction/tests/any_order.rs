@@ -159,7 +159,7 @@ impl World {
                 && answer.error_code == NO_ERROR
             {
                 let producer = (answer.producer_id.0, answer.producer_epoch);
-                assert!(self.told.last().is_none_or(|last| *last <= producer), "epochs do not go back");
+                assert!(self.told.last().is_none_or(|last| *last <= producer), "epochs never decrease");
                 self.told.push(producer);
             }
         }

@@ -177,7 +177,7 @@ impl Harness {
         };
         self.send(version, request);
         self.replicate();
-        let [answer] = &self.answers[..] else { panic!("one answer: {:?}", self.answers) };
+        let [answer] = &self.answers[..] else { panic!("expected one response: {:?}", self.answers) };
         match code(answer) {
             NO_ERROR => Ok(answer.clone()),
             code => Err(ErrorCode::try_from_code(code).expect("a known error")),
@@ -231,9 +231,12 @@ impl Harness {
     /// Returns all records in the log. Tests use only the transactional id `t` unless they say otherwise.
     pub fn written(&self) -> Vec<TransactionRecord> {
         let read = |batch: &Bytes| {
-            let batch = batches(batch.clone()).next().expect("it is one").expect("it is whole");
-            let record = batch.records().next().expect("it has one").expect("it is whole");
-            TransactionShard::decode(record.key.expect("it has one"), record.value).expect("readable")
+            let batch =
+                batches(batch.clone()).next().expect("there is a batch").expect("the batch is complete");
+            let record =
+                batch.records().next().expect("the batch has a record").expect("the record is complete");
+            TransactionShard::decode(record.key.expect("the record has a key"), record.value)
+                .expect("readable")
         };
         self.log.batches(0).iter().filter_map(read).collect()
     }

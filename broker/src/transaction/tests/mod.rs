@@ -36,13 +36,17 @@ fn txn_1_only_these_transitions_are_legal() {
 fn txn_1_end_txn_is_rejected_in_the_wrong_state() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
-    assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::InvalidTxnState), "nothing to decide");
+    assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::InvalidTxnState), "no transaction is open");
     harness.transact(producer, &[0], true);
-    assert_eq!(harness.ask(end(producer, false)), Err(ErrorCode::InvalidTxnState), "decided otherwise");
+    assert_eq!(
+        harness.ask(end(producer, false)),
+        Err(ErrorCode::InvalidTxnState),
+        "it has the opposite outcome"
+    );
     assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::ConcurrentTransactions));
     harness.answer_markers(NO_ERROR);
     assert_eq!(harness.ask(end(producer, false)), Err(ErrorCode::InvalidTxnState), "still");
-    assert!(harness.ask(end(producer, true)).is_ok(), "the first answer may have been lost");
+    assert!(harness.ask(end(producer, true)).is_ok(), "the first response may have been lost");
     assert_eq!(harness.states(), [Empty, Ongoing, PrepareCommit, CompleteCommit]);
 }
 
@@ -64,7 +68,7 @@ fn txn_2_one_change_at_a_time_and_a_failed_append_changes_nothing() {
     assert_eq!(harness.answers.len(), 1);
     harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas);
     assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::CoordinatorNotAvailable));
-    assert!(harness.ask(end(producer, false)).is_ok(), "nothing was decided");
+    assert!(harness.ask(end(producer, false)).is_ok(), "the failed EndTxn had no effect");
     assert_eq!(harness.states(), [Empty, Ongoing, PrepareAbort]);
 }
 
@@ -79,10 +83,10 @@ fn txn_3_a_second_producer_fences_the_first() {
         Err(ErrorCode::ConcurrentTransactions),
         "an open transaction is aborted first"
     );
-    assert_eq!(harness.init(None), Err(ErrorCode::ConcurrentTransactions), "its partitions do not know yet");
+    assert_eq!(harness.init(None), Err(ErrorCode::ConcurrentTransactions), "the markers are not written yet");
     harness.answer_markers(NO_ERROR);
     let second = harness.init(None).unwrap();
-    assert_eq!(second, (FIRST_ID, 2), "nobody was told epoch 1");
+    assert_eq!(second, (FIRST_ID, 2), "epoch 1 is used only for fencing");
     assert_eq!(harness.ask(end(first, true)), Err(ErrorCode::ProducerFenced));
     assert_eq!(harness.ask(add(first, &[0])), Err(ErrorCode::ProducerFenced));
     harness.send(1, end(first, true));
@@ -99,13 +103,17 @@ fn txn_3_a_repeated_init_is_recognised_and_a_late_one_fenced() {
     let first = harness.init(None).unwrap();
     let second = harness.init(Some(first)).unwrap();
     assert_eq!(second, (FIRST_ID, 1));
-    assert_eq!(harness.init(Some(first)), Ok(second), "its answer may have been lost");
+    assert_eq!(harness.init(Some(first)), Ok(second), "its response may have been lost");
     let third = harness.init(Some(second)).unwrap();
     assert_eq!(third, (FIRST_ID, 2));
     assert_eq!(harness.init(Some(first)), Err(ErrorCode::ProducerFenced));
     assert_eq!(harness.init(Some((7, 0))), Err(ErrorCode::ProducerFenced), "not its id");
     assert_eq!(harness.init(None), Ok((FIRST_ID, 3)));
-    assert_eq!(harness.init(Some(third)), Err(ErrorCode::ProducerFenced), "somebody else began since");
+    assert_eq!(
+        harness.init(Some(third)),
+        Err(ErrorCode::ProducerFenced),
+        "another producer has initialised since"
+    );
 }
 
 #[test]
@@ -148,9 +156,9 @@ fn txn_4_partitions_are_added_by_the_producer_that_has_the_id() {
     harness.ask(add_offsets((id, epoch))).unwrap();
     let length = harness.log.batches(0).len();
     harness.ask(add((id, epoch), &[1])).unwrap();
-    assert_eq!(harness.log.batches(0).len(), length, "it is known");
+    assert_eq!(harness.log.batches(0).len(), length, "the partition was already added");
     let Some(Observation::TransactionChanged { partitions, .. }) = harness.facts.last() else {
-        panic!("no fact")
+        panic!("no event")
     };
     assert_eq!(*partitions, [TopicPartition::new(OFFSETS_TOPIC, 0), TopicPartition::new("orders", 1)]);
 }
@@ -165,7 +173,7 @@ fn txn_5_the_client_gets_its_response_first_and_markers_are_retried_until_acknow
     let silent = harness.calls.remove(0);
     harness.coordinator.handle_result(silent.id, silent.to, Err(CallError::TimedOut), harness.now);
     assert_eq!(harness.answer_markers(ErrorCode::NotLeaderOrFollower.code()), 1);
-    assert!(harness.calls.is_empty(), "they are left alone for a moment");
+    assert!(harness.calls.is_empty(), "both channels back off");
     assert_eq!(harness.ask(add(producer, &[0])), Err(ErrorCode::ConcurrentTransactions));
     let due = harness.coordinator.next_deadline().expect("it tries again");
     harness.wait(due - harness.now);
@@ -187,11 +195,11 @@ fn txn_5_markers_follow_the_leader_and_end_with_the_topic() {
     };
     harness.image.apply(90, &moved.into(), &mut MetadataDelta::default());
     harness.follow();
-    assert_eq!(harness.calls[0].to, NodeId(3), "the new leader is told at once");
+    assert_eq!(harness.calls[0].to, NodeId(3), "the marker goes to the new leader immediately");
     harness.image.apply(91, &RemoveTopicRecord { topic_id }.into(), &mut MetadataDelta::default());
     harness.follow();
     harness.replicate();
-    assert_eq!(harness.states().last(), Some(&CompleteAbort), "nobody is left who would want to know");
+    assert_eq!(harness.states().last(), Some(&CompleteAbort), "a deleted topic needs no markers");
 }
 
 #[test]
@@ -208,7 +216,7 @@ fn txn_5_completion_is_retried_and_a_fenced_coordinator_stops() {
     harness.transact(producer, &[0], true);
     harness.answer_markers(ErrorCode::TransactionCoordinatorFenced.code());
     harness.wait(Duration::from_secs(1));
-    assert!(harness.calls.is_empty(), "a newer coordinator sees to it");
+    assert!(harness.calls.is_empty(), "a newer coordinator completes it");
 }
 
 #[test]
@@ -217,7 +225,7 @@ fn txn_8_the_next_coordinator_completes_a_prepared_transaction() {
     let producer = harness.init(None).unwrap();
     harness.ask(add(producer, &[0, 1])).unwrap();
     harness.send(4, end(producer, true));
-    assert!(harness.calls.is_empty(), "nobody hears of it before it is committed");
+    assert!(harness.calls.is_empty(), "no marker is sent before the prepare record is committed");
     harness.fail_over();
     assert_eq!(harness.answers.last().map(code), Some(ErrorCode::NotCoordinator.code()));
     assert!(harness.calls.is_empty(), "not even now");
@@ -229,8 +237,8 @@ fn txn_8_the_next_coordinator_completes_a_prepared_transaction() {
     let marker = &request.markers[0];
     assert_eq!((marker.transaction_result, marker.coordinator_epoch), (true, 3));
     assert_eq!(harness.answer_markers(NO_ERROR), 2);
-    assert_eq!(harness.states(), [PrepareCommit, CompleteCommit], "it begins with what it found");
-    assert!(harness.ask(end(producer, true)).is_ok(), "the client asks again");
+    assert_eq!(harness.states(), [PrepareCommit, CompleteCommit], "it starts from the state that it loaded");
+    assert!(harness.ask(end(producer, true)).is_ok(), "the client retries");
 }
 
 #[test]

@@ -105,7 +105,7 @@ fn a_full_cluster_restart_keeps_all_metadata() {
     for number in 0..6 {
         assert!(leader_of(&mut cluster, NodeId(1), &format!("topic-{number}")).is_some(), "topic {number}");
     }
-    assert_eq!(cluster.logs(NodeId(0)), logs, "no log was taken for a stray one");
+    assert_eq!(cluster.logs(NodeId(0)), logs, "no log was treated as a stray");
     create(&mut cluster, 6..8);
     agrees(&cluster);
 }

@@ -137,7 +137,7 @@ fn coordinator(bench: &mut Bench) -> NodeId {
         }
         bench.cluster.run_for(Duration::from_millis(200));
     }
-    panic!("nobody coordinates {GROUP}")
+    panic!("no coordinator for {GROUP}")
 }
 
 #[test]

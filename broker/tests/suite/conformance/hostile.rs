@@ -93,7 +93,7 @@ impl Siege {
         let answer = self.bench.cluster.answer(self.bystander, PATIENCE).expect("the bystander is served");
         let (_, response) = wire::decode_response(ApiKey::Metadata, 12, answer).expect("readable");
         let Response::Metadata(response) = response else { panic!("Metadata") };
-        assert_eq!(response.brokers.len(), 3, "nobody was fenced");
+        assert_eq!(response.brokers.len(), 3, "no broker was fenced");
     }
 }
 
@@ -104,11 +104,11 @@ fn a_frame_truncated_anywhere_is_rejected() {
         for (api_key, version) in all_on(listener) {
             let frame = encode(&sample(&siege.bench, listener, api_key, version), version);
             for cut in 4..frame.len() {
-                let what = format!("{api_key:?} v{version} cut at {cut}");
+                let what = format!("{api_key:?} v{version} truncated at {cut}");
                 siege.shoot(&what, relabelled(frame[..cut].to_vec()));
             }
         }
-        assert_eq!(siege.answered, 0, "{listener:?}: no cut frame is a request");
+        assert_eq!(siege.answered, 0, "{listener:?}: no truncated frame is a valid request");
         siege.ends_well();
     }
 }

@@ -52,13 +52,17 @@ fn kip_107_delete_records_completes_when_every_live_replica_has_deleted_them() {
     let third = (0..3).map(NodeId).find(|n| *n != leader && *n != follower).expect("three nodes");
     bench.cluster.crash(third);
     bench.cluster.run_for(Duration::from_secs(12));
-    assert_eq!(delete(&mut bench, leader, -1, 2), (0, 6), "-1 is the high watermark; the dead do not count");
+    assert_eq!(
+        delete(&mut bench, leader, -1, 2),
+        (0, 6),
+        "-1 means the high watermark, and dead replicas do not count"
+    );
     assert_eq!(earliest(&mut bench), 6);
     bench.cluster.crash(leader);
     bench.cluster.restart(third);
     bench.cluster.run_for(Duration::from_secs(20));
     bench.refresh(follower);
-    assert_eq!(earliest(&mut bench), 6, "whoever leads next begins there, too");
+    assert_eq!(earliest(&mut bench), 6, "the next leader has the same log start offset");
     assert_eq!(bench.produce(batch()), (0, 6));
 }
 
@@ -69,7 +73,7 @@ fn retention_is_first_applied_half_a_minute_after_the_boot() {
     let leader = bench.leader;
     bench.ask(leader, Listener::Client, &alter_config(TOPIC, "retention.ms", "1000"), 1);
     bench.cluster.run_for(Duration::from_secs(15));
-    assert_eq!(earliest(&mut bench), 0, "it is old enough, and nobody has looked");
+    assert_eq!(earliest(&mut bench), 0, "the record has expired, but retention has not run yet");
     bench.cluster.run_for(Duration::from_secs(10));
     assert_eq!(earliest(&mut bench), 1);
 }
@@ -141,5 +145,5 @@ fn kip_516_a_broker_that_missed_a_topics_re_creation_deletes_the_old_log() {
     bench.cluster.crash(leader);
     bench.cluster.run_for(Duration::from_secs(15));
     bench.refresh((0..3).map(NodeId).find(|n| *n != leader).expect("two live"));
-    assert_eq!(bench.produce(batch()), (0, 1), "nobody remembers the old one");
+    assert_eq!(bench.produce(batch()), (0, 1), "the old topic's records are gone");
 }

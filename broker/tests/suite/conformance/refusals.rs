@@ -46,7 +46,7 @@ fn topics() -> Vec<Case> {
         ("10,001 partitions", create(|t| t.with_num_partitions(10_001)), 7, PolicyViolation),
         ("no replica", create(|t| t.with_replication_factor(0)), 7, InvalidReplicationFactor),
         ("more replicas than brokers", create(|t| t.with_replication_factor(4)), 7, InvalidReplicationFactor),
-        ("a replica on nobody", create(created_on(&[0, NOBODY])), 7, InvalidReplicaAssignment),
+        ("a replica on an unknown broker", create(created_on(&[0, NOBODY])), 7, InvalidReplicaAssignment),
         ("two replicas on one broker", create(created_on(&[0, 0])), 7, InvalidReplicaAssignment),
         ("an unknown config", create(|t| t.with_configs(vec![config])), 7, InvalidConfig),
         ("an unknown topic", delete_topics("nowhere", 6), 6, UnknownTopicOrPartition),
@@ -84,13 +84,18 @@ fn partitions() -> Vec<Case> {
         ("two partitions on one assignment", grow_on(3, &[0]), 3, InvalidReplicaAssignment),
         ("another number of replicas", grow_on(2, &[0]), 3, InvalidReplicaAssignment),
         ("an unknown topic moves", reassign("nowhere", Some(&[0, 1, 2])), 0, UnknownTopicOrPartition),
-        ("a move to nobody", reassign(TOPIC, Some(&[0, 1, NOBODY])), 0, InvalidReplicaAssignment),
-        ("a move to nowhere", reassign(TOPIC, Some(&[])), 0, InvalidReplicaAssignment),
+        (
+            "a reassignment to an unknown broker",
+            reassign(TOPIC, Some(&[0, 1, NOBODY])),
+            0,
+            InvalidReplicaAssignment,
+        ),
+        ("a reassignment to no replicas", reassign(TOPIC, Some(&[])), 0, InvalidReplicaAssignment),
         ("fewer replicas where that is forbidden", fewer.into(), 1, InvalidReplicationFactor),
-        ("no move to call off", reassign(TOPIC, None), 0, NoReassignmentInProgress),
+        ("no reassignment to cancel", reassign(TOPIC, None), 0, NoReassignmentInProgress),
         ("an unknown partition elects", elect(0, 9), 2, UnknownTopicOrPartition),
         ("the preferred leader leads", elect(0, 0), 2, ElectionNotNeeded),
-        ("somebody leads", elect(1, 0), 2, ElectionNotNeeded),
+        ("an unclean election while there is a leader", elect(1, 0), 2, ElectionNotNeeded),
         ("a kind of election that does not exist", elect(9, 0), 2, InvalidRequest),
         ("records of an unknown topic", delete_records("nowhere", 0), 2, UnknownTopicOrPartition),
         ("records beyond the end", delete_records(TOPIC, 1_000), 2, OffsetOutOfRange),
@@ -129,16 +134,21 @@ fn settings() -> Vec<Case> {
             InvalidConfig,
         ),
         ("the same config twice", alter(TOPIC_RESOURCE, TOPIC, &[good, good]), 1, InvalidRequest),
-        ("configs of nobody", alter(BROKER_RESOURCE, "77", &[("log.retention.ms", "5")]), 1, InvalidRequest),
+        (
+            "configs of an unknown broker",
+            alter(BROKER_RESOURCE, "77", &[("log.retention.ms", "5")]),
+            1,
+            InvalidRequest,
+        ),
         (
             "a config for the next boot",
             alter(BROKER_RESOURCE, "1", &[("replica.lag.time.max.ms", "5")]),
             1,
             InvalidRequest,
         ),
-        ("nobody goes", unregister.into(), 0, BrokerIdNotRegistered),
+        ("unregistering an unknown broker", unregister.into(), 0, BrokerIdNotRegistered),
         ("an unknown feature", update_features("telepathy", 1, 2), 2, InvalidUpdateVersion),
-        ("a level that nobody knows", update_features("group.version", 99, 2), 2, InvalidUpdateVersion),
+        ("an unsupported feature level", update_features("group.version", 99, 2), 2, InvalidUpdateVersion),
     ]
 }
 
@@ -149,10 +159,10 @@ fn quotas() -> Vec<Case> {
     let one = |what, quota| (what, alter_client_quota(&[client], &[good, quota]), 1, InvalidRequest);
     let of = |what, entity: &[_]| (what, alter_client_quota(entity, &[good]), 1, InvalidRequest);
     vec![
-        of("a quota of nobody", &[]),
+        of("a quota with an empty entity", &[]),
         of("a quota of a client twice", &[client, client]),
         of("a quota of no name", &[("user", Some(""))]),
-        of("a quota of a kind that nobody knows", &[("planet", None)]),
+        of("a quota with an unknown entity type", &[("planet", None)]),
         one("one good quota and one unknown", ("telepathy_rate", 1.0)),
         one("one good quota and one of nothing", ("consumer_byte_rate", 0.0)),
         one("one good quota and one of half a byte", ("consumer_byte_rate", 0.5)),
@@ -171,9 +181,9 @@ fn voters() -> Vec<Case> {
     let remove = |voter| RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(voter);
     let elsewhere = || Some(text("another-cluster"));
     vec![
-        ("who votes already", add(1).into(), 0, DuplicateVoter),
-        ("who does not follow", add(NOBODY).into(), 0, RequestTimedOut),
-        ("who cannot be reached", add(NOBODY).with_listeners(vec![]).into(), 0, InvalidRequest),
+        ("adding an existing voter", add(1).into(), 0, DuplicateVoter),
+        ("adding a voter that is not fetching", add(NOBODY).into(), 0, RequestTimedOut),
+        ("adding a voter without listeners", add(NOBODY).with_listeners(vec![]).into(), 0, InvalidRequest),
         ("a voter without an id", add(-1).into(), 0, InvalidRequest),
         (
             "a voter of another cluster",
@@ -181,7 +191,7 @@ fn voters() -> Vec<Case> {
             0,
             InconsistentClusterId,
         ),
-        ("nobody votes no more", remove(NOBODY).into(), 0, VoterNotFound),
+        ("removing an unknown voter", remove(NOBODY).into(), 0, VoterNotFound),
         ("a removal elsewhere", remove(1).with_cluster_id(elsewhere()).into(), 0, InconsistentClusterId),
     ]
 }

@@ -105,7 +105,7 @@ fn coordinator(bench: &mut Bench, name: &str) -> NodeId {
         }
         bench.cluster.run_for(Duration::from_millis(200));
     }
-    panic!("nobody coordinates {name}")
+    panic!("no coordinator for {name}")
 }
 
 /// Initializes a producer in epoch 0 and returns its id.
@@ -145,7 +145,7 @@ fn a_write_after_the_transaction_ended_is_rejected() {
         let producer = begun(&mut |request| ask(node, request, 5), &name);
         let mut send =
             |sequence| error_of(&ask(leader, produce(&name, producer, sequence, version), version));
-        assert_eq!(send(0), refusal.code(), "nobody has begun");
+        assert_eq!(send(0), refusal.code(), "the transaction has not started");
         ask(node, add(&name, producer, 0), 3);
         let mut send =
             |sequence| error_of(&ask(leader, produce(&name, producer, sequence, version), version));

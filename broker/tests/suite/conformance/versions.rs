@@ -466,7 +466,7 @@ fn features_are_listed_and_changed_in_every_version_that_can_say_so() {
         assert_eq!(
             levels(&mut bench, listener, 3),
             (Some(1), false),
-            "KAFKA-17011: a level of 0 is not sayable"
+            "KAFKA-17011: a minimum level of 0 cannot be sent in this version"
         );
         assert_eq!(levels(&mut bench, listener, 4), (Some(1), true));
     }

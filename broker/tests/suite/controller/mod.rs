@@ -283,7 +283,7 @@ fn happens(world: &mut Option<World>, line: &str) -> Vec<String> {
         *world = Some(start(&c));
         return Vec::new();
     }
-    let world = world.as_mut().expect("a story begins with its controllers");
+    let world = world.as_mut().expect("a script must first create its controllers");
     run(&c, world);
     if line.starts_with(">>") {
         world.commit();

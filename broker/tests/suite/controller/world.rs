@@ -224,7 +224,8 @@ impl World {
         self.commit();
         self.active = Some(id);
         let mut out = Outbox::default();
-        let (controller, _) = self.controllers.get_mut(&id).expect("the story names its controllers first");
+        let (controller, _) =
+            self.controllers.get_mut(&id).expect("the script must first declare its controllers");
         controller.became_leader(epoch, self.now, &mut self.log, &mut out);
         self.note(out);
     }
@@ -287,7 +288,8 @@ impl World {
             ..reply_to(request.api_key(), version, Listener::Controller)
         };
         let mut out = Outbox::default();
-        let (controller, _) = self.controllers.get_mut(&at).expect("the story names its controllers first");
+        let (controller, _) =
+            self.controllers.get_mut(&at).expect("the script must first declare its controllers");
         controller.handle_request(to, request, self.now, &mut self.log, &mut out);
         self.note(out);
     }

@@ -27,7 +27,7 @@ pub(crate) use stories;
 /// Runs a script file and compares the effects line by line. A failure message includes the actual
 /// transcript.
 pub fn play<W: Default>(name: &str, story: &str, happens: fn(&mut W, &str) -> Vec<String>) {
-    assert!(story.lines().any(|line| line.starts_with('>')), "a file without stories");
+    assert!(story.lines().any(|line| line.starts_with('>')), "the script file has no commands");
     let (mut world, mut happened) = (W::default(), Vec::new());
     for line in story.lines() {
         if line.starts_with("story:") {
@@ -45,7 +45,7 @@ pub fn play<W: Default>(name: &str, story: &str, happens: fn(&mut W, &str) -> Ve
     let line = |text: &str| text.lines().nth(at).unwrap_or("(the end)").to_string();
     assert!(
         happened == story,
-        "stories/{name}.txt, line {}:\n  told:     {}\n  happened: {}\n\nWhat happened:\n{happened}",
+        "stories/{name}.txt, line {}:\n  expected: {}\n  actual:   {}\n\nActual transcript:\n{happened}",
         at + 1,
         line(story),
         line(&happened)

@@ -145,7 +145,7 @@ impl Checks {
             Observation::Truncated { to, reason: TruncationReason::Snapshot, .. } => {
                 let chain_before = self.chain_before(*to);
                 let seen = self.nodes.entry(node).or_default();
-                assert!(*to >= seen.high_watermark, "Q-9: node {node} starts anew at {to}");
+                assert!(*to >= seen.high_watermark, "Q-9: node {node} resets its log to {to}");
                 self.installed += 1;
                 seen.log.clear();
                 (seen.log_start, seen.chain_before) = (*to, chain_before);
@@ -154,7 +154,7 @@ impl Checks {
             Observation::LogStartAdvanced { to, .. } => {
                 let chain_before = self.chain_before(*to);
                 let seen = self.nodes.entry(node).or_default();
-                assert!(*to <= seen.high_watermark, "P-8: node {node} forgets what is not committed");
+                assert!(*to <= seen.high_watermark, "P-8: node {node} deletes uncommitted records");
                 seen.log.retain(|link| link.last_offset >= *to);
                 (seen.log_start, seen.chain_before) = (*to, chain_before);
             }
@@ -171,7 +171,7 @@ impl Checks {
                 );
                 seen.log.retain(|link| link.last_offset < *to);
                 seen.flushed = seen.flushed.min(*to);
-                assert_eq!(seen.log_end(), *to, "a cut within a batch");
+                assert_eq!(seen.log_end(), *to, "a truncation within a batch");
             }
             Observation::Flushed { up_to, .. } => self.nodes.entry(node).or_default().flushed = *up_to,
             Observation::HighWatermark { to, leader, .. } => self.high_watermark(node, *to, leader.as_ref()),
@@ -355,7 +355,7 @@ impl Checks {
             assert_eq!((*offset, &last[..]), (batch.last_offset, &value[..]));
             self.confirmed += 1;
         } else {
-            assert!(batch.records.is_empty(), "records that nobody appended");
+            assert!(batch.records.is_empty(), "committed records that were never appended");
         }
     }
 

@@ -304,7 +304,7 @@ impl World {
         let mut rounds = 0;
         while self.now < end {
             rounds += 1;
-            assert!(rounds < 200_000, "the world spins");
+            assert!(rounds < 200_000, "the simulation loops without advancing");
             for node in self.nodes().into_iter().filter(|node| Some(*node) != unsynced) {
                 self.sync(node, None);
             }

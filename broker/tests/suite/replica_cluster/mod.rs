@@ -224,7 +224,7 @@ impl Model {
                 let to = self.calls.accept(asker, ApiKey::Fetch, 17, Listener::Replication);
                 self.act(asker.asked, |b, scope| b.fetch(to, "client", *request, scope));
             }
-            Flight::Request(_, other) => panic!("nobody asks {other:?}"),
+            Flight::Request(_, other) => panic!("unexpected request {other:?}"),
             Flight::Answer(Asker { node, caller, id, asked, .. }, result) => {
                 self.act(node, |b, scope| b.handle_result(caller, id, asked, result, scope));
             }

@@ -100,18 +100,18 @@ impl World {
                 self.boot(&mut out);
             }
             ("log", _) => return vec![self.show_log(&words)],
-            (other, _) => panic!("nobody knows how to {other}"),
+            (other, _) => panic!("unknown script command: {other}"),
         }
         self.note_calls(&out);
         out.list.iter().filter_map(|effect| show::effect(effect, &self.image)).collect()
     }
 
     fn machine(&mut self) -> &mut Machine<ReplicaManager> {
-        self.machine.as_mut().expect("a story begins with `broker`")
+        self.machine.as_mut().expect("a script must begin with `broker`")
     }
 
     fn with(&mut self, out: &mut Outbox, act: impl FnOnce(&mut ReplicaManager, &mut Scope<'_>)) {
-        let machine = self.machine.as_mut().expect("a story begins with `broker`");
+        let machine = self.machine.as_mut().expect("a script must begin with `broker`");
         machine.act(|broker, disk| act(broker, &mut Scope { image: &self.image, now: self.now, disk, out }));
     }
 

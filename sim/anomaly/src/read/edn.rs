@@ -21,13 +21,13 @@ static ENDS_WORD: [bool; 256] = {
 /// An EDN syntax error.
 #[derive(Debug, thiserror::Error)]
 pub enum EdnError {
-    #[error("it ends too soon")]
+    #[error("unexpected end of input")]
     End,
-    #[error("`{0}` closes nothing")]
+    #[error("unmatched `{0}`")]
     Bracket(char),
     #[error("a key of a map has no value")]
     OddMap,
-    #[error("it is nested more than {DEPTH_MAX} deep")]
+    #[error("values are nested more than {DEPTH_MAX} levels deep")]
     Depth,
 }
 

@@ -7,8 +7,8 @@ use super::lines::Reader;
 use super::tape::Tape;
 use crate::History;
 
-const TRUNCATED: &str = "the history is cut off in the middle of what begins here; fetch the whole file, or remove this rest \
-                         (records that were read only later are `unseen` then)";
+const TRUNCATED: &str = "the history is cut off in the entry that begins here; use the complete file, or remove the partial entry \
+                         (records that were only read later are then reported as `unseen`)";
 
 /// An error in parsing a history file.
 #[derive(Debug, thiserror::Error)]
@@ -35,9 +35,10 @@ pub fn read(bytes: &[u8], ignores_times: bool) -> Result<History, HistoryError> 
         let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
         at(
             line,
-            error
-                .error_len()
-                .map_or(TRUNCATED, |_| "this is no UTF-8 text; unpack it, or take Jepsen's history.edn"),
+            error.error_len().map_or(
+                TRUNCATED,
+                |_| "the file is not UTF-8 text; decompress it, or use Jepsen's history.edn",
+            ),
         )
     })?;
     let text = text.trim_start_matches('\u{feff}');
@@ -84,7 +85,7 @@ fn edn(text: &str, reader: &mut Reader) -> Result<(), HistoryError> {
             Err(error) => {
                 return Err(at(
                     edn.line,
-                    format!("this is no EDN: {error}; take history.edn as Jepsen wrote it"),
+                    format!("invalid EDN: {error}; use history.edn as Jepsen wrote it"),
                 ));
             }
         }
@@ -92,7 +93,7 @@ fn edn(text: &str, reader: &mut Reader) -> Result<(), HistoryError> {
     match closing {
         Some(_) => Err(at(
             edn.line,
-            "the history is cut off: its first bracket is never closed; fetch the whole file",
+            "the history is cut off: its first bracket is never closed; use the complete file",
         )),
         None => Ok(()),
     }

@@ -9,8 +9,8 @@ use super::names::Names;
 use super::tape::Item;
 use crate::model::{Event, Function, History, Name, Op, Outcome, Sighting};
 
-const NO_OPERATION: &str = "this is no operation of a history: expected a map with :process, :type and :f (in JSON: p, ty and f); \
-                            of Jepsen's files take history.edn";
+const NO_OPERATION: &str = "not a history operation: expected a map with :process, :type and :f (in JSON: p, ty and f); \
+                            from a Jepsen run, use history.edn";
 
 /// The fields of a line, which may use this project's names or Jepsen's.
 #[derive(Default)]
@@ -83,7 +83,7 @@ impl Reader {
     pub fn line(&mut self, item: Item<'_>, line: usize) -> Result<(), String> {
         let fields = Fields::of(item);
         if fields.version.is_some_and(|version| version.number() != Some(1)) {
-            return Err("this kafkasim reads histories with \"v\":1; take a newer one".into());
+            return Err("this version of kafkasim only reads histories with \"v\":1; use a newer one".into());
         }
         match fields.kind.and_then(Item::text).unwrap_or("op") {
             "op" => self.event(&fields, line)?,
@@ -101,7 +101,7 @@ impl Reader {
         match self.strangers.into_iter().min_by_key(|(_, line)| *line) {
             Some((name, line)) if history.ops.is_empty() => {
                 let what = format!(
-                    "nobody sends or polls, and `{name}` is unknown; only histories of Jepsen's Kafka workload can be judged"
+                    "the history has no sends or polls, and `{name}` is unknown; only histories of Jepsen's Kafka workload can be checked"
                 );
                 Err(HistoryError { line, what })
             }
@@ -112,7 +112,9 @@ impl Reader {
     fn header(&mut self, item: Item<'_>) -> Result<(), &'static str> {
         let history = &mut self.names.history;
         if !history.events.is_empty() {
-            return Err("a header after operations: are these two histories? Judge each by itself");
+            return Err(
+                "a header follows operations; if this file holds two histories, check each separately",
+            );
         }
         let option = |name| item.get("options")?.get(name);
         if let Some(ways) = option("sub_via") {
@@ -144,7 +146,7 @@ impl Reader {
 
     fn retention(&mut self, item: Item<'_>) -> Result<(), &'static str> {
         let told = item.get("key").zip(item.get("log_start").and_then(Item::number));
-        let (key, start) = told.ok_or("a line about retention needs \"key\" and \"log_start\"")?;
+        let (key, start) = told.ok_or("a retention line needs \"key\" and \"log_start\"")?;
         let key = self.names.key(key)?;
         let History { keys, events, .. } = &mut self.names.history;
         if keys[key].log_starts.last().is_none_or(|(_, before)| *before < start) {
@@ -185,7 +187,7 @@ impl Reader {
                 fields.value.into_iter().flat_map(Item::items).filter_map(|one| one.items().next()?.text());
             return match verbs.any(|verb| matches!(verb, "send" | "poll")) {
                 true => Err(format!(
-                    "`{word}` is unknown, and its records would be left out: call it send, poll or txn"
+                    "`{word}` is unknown, so its records would be ignored: call it send, poll or txn"
                 )),
                 false => Ok(()),
             };
@@ -233,7 +235,7 @@ impl Reader {
 
     fn tick(&mut self, time: Option<Item<'_>>, line: usize) -> Result<(), String> {
         let Some(time) = time.filter(|_| !self.ignores_times) else { return Ok(()) };
-        let time = time.number().ok_or("a time must be a whole number: write nanoseconds")?;
+        let time = time.number().ok_or("a timestamp must be an integer number of nanoseconds")?;
         // Jepsen writes -1 if there is no timestamp.
         if time == -1 {
             return Ok(());
@@ -241,7 +243,7 @@ impl Reader {
         match self.clock.replace((time, line)) {
             Some((before, at)) if time < before => Err(format!(
                 "time runs backwards: {time} after {before} in line {at}; take all times from one clock and sort the lines by them, \
-                 or say --ignore-times if the order of the lines is right"
+                 or pass --ignore-times if the order of the lines is right"
             )),
             _ => Ok(()),
         }
@@ -285,8 +287,8 @@ impl Reader {
         if op.invoked.is_some() || !is_same {
             let (name, line) = (history.text(op.process), history.events[begun.last_event()].line);
             return Err(format!(
-                "client {name} still waits for its operation of line {line}: do two clients have one name? Give each its own, or give \
-                 operations of one client that overlap each a \"call\" of its own"
+                "client {name} has not completed its operation of line {line}: give each client a unique name, or give \
+                 each overlapping operation of one client its own \"call\""
             ));
         }
         let is_sent = |seen: Sighting| history.seen(&op.sends).any(|told| told.record == seen.record);
@@ -294,7 +296,7 @@ impl Reader {
         if says_more && !history.seen(&begun.sends).all(is_sent) {
             let line = history.events[begun.last_event()].line;
             return Err(format!(
-                "this ends ok without a value that line {line} was to send: name the same keys and values in both"
+                "this operation ends ok without a value that line {line} was to send: list the same keys and values in both lines"
             ));
         }
         complete(&mut history.ops[number], op);

@@ -6,10 +6,11 @@ use broker::ids::Offset;
 use super::tape::{Item, Token};
 use crate::model::{History, Key, Name, Op, Record, Sighting};
 
-const SEND: &str = "this send has another shape than [send, KEY, OFFSET, VALUE], [send, KEY, [OFFSET, VALUE]] or [send, KEY, VALUE]";
-const POLL: &str = "this poll has another shape than [poll] or [poll, {KEY: [[OFFSET, VALUE], ...]}]";
+const SEND: &str =
+    "malformed send: expected [send, KEY, OFFSET, VALUE], [send, KEY, [OFFSET, VALUE]] or [send, KEY, VALUE]";
+const POLL: &str = "malformed poll: expected [poll] or [poll, {KEY: [[OFFSET, VALUE], ...]}]";
 const MICRO_OPS: &str =
-    "expected a list of [send ...] and [poll ...]; only histories of Jepsen's Kafka workload can be judged";
+    "expected a list of [send ...] and [poll ...]; only histories of Jepsen's Kafka workload can be checked";
 
 /// A history under construction, with the lookup tables for its interned names.
 #[derive(Default)]
@@ -136,7 +137,7 @@ impl Names {
             // Kafka uses -1 for an unknown offset.
             None | Some(Token::Nil | Token::Number(-1)) => None,
             Some(Token::Number(offset @ 0..)) => Some(offset),
-            _ => return Err("an offset must be a whole number from 0 on; write null where it is not known"),
+            _ => return Err("an offset must be a non-negative integer; write null if it is unknown"),
         };
         let value = self.name(value)?;
         if let Some(known) = self.sightings[key].get(&(value, offset)) {

@@ -78,12 +78,12 @@ impl Crashes {
                 replica.lost.as_ref().filter(|lost| lost.has(offset))
             {
                 let medium = if has_new_disk(log, host, model) { "disk" } else { "power" };
-                let what = format!("{} lost offsets {from}..{to} with its {medium}", name());
+                let what = format!("{} lost offsets {from}..{to} in a {medium} loss", name());
                 crashes.lossy.push((host, Responsible { fault: None, event, at, what }));
             } else if let Some(Mistrust { event, at, is_unregistered }) = replica.mistrust {
                 crashes.has_unregistered |= is_unregistered;
                 let why = if is_unregistered { "its unregistration" } else { "an unclean shutdown" };
-                let what = format!("{} is not trusted after {why}", name());
+                let what = format!("{} is not eligible for leadership after {why}", name());
                 crashes.unclean.push((host, Responsible { fault: None, event, at, what }));
             }
         }

@@ -161,7 +161,10 @@ impl Groups {
                 let Some((group, log)) = group().zip(model.log_of(partition)) else { return };
                 let seen = Responsible::event(
                     event,
-                    format!("{} has {partition} again, still paused", model.name(host)),
+                    format!(
+                        "{} is assigned {partition} again, but the partition is still paused",
+                        model.name(host)
+                    ),
                 );
                 let scope = reads(&group, log)
                     .over(self.committed(&(group.clone(), partition.clone()), model)..Offset::MAX);
@@ -268,7 +271,7 @@ impl Groups {
             self.deleted.get(&*partition.topic).filter(|_| matches!(model.told(event), Told::OfOld))
         {
             let what = format!(
-                "{} takes {partition} for the deleted one, and goes back to {offset}",
+                "{} treats the re-created {partition} as the deleted one and rewinds to offset {offset}",
                 model.name(host)
             );
             let again = input_from(group, partition, offset, model)
@@ -285,7 +288,7 @@ impl Groups {
             // (`Metadata.updateLastSeenEpochIfNewer`).
             PositionReason::Committed if model.is_below_old_epoch(partition) => {
                 let what = format!(
-                    "{} begins at {offset}, committed with a leader epoch of the old topic",
+                    "{} starts at offset {offset}, which was committed with a leader epoch of the deleted topic",
                     model.name(host)
                 );
                 let taint = Taint::caused_by(
@@ -322,9 +325,11 @@ impl Groups {
         };
         let what = match reason {
             PositionReason::Reset => format!(
-                "{partition} ends or begins beyond {from}, where group {group} was: it goes on at {offset}"
+                "{partition}: offset {from} of group {group} is out of range, so it resets to offset {offset}"
             ),
-            _ => format!("group {group} has no offset of {partition}: it begins to read at {offset}"),
+            _ => format!(
+                "group {group} has no committed offset for {partition}, so it starts at offset {offset}"
+            ),
         };
         let furthest = resets::furthest(&model.config().groups[&**group], model.log(log), model)
             .map_or(offset, |end| end.min(offset));
@@ -340,8 +345,10 @@ impl Groups {
     fn expire(&self, group: &Arc<str>, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let cause =
             Cause::StateExpired(Expiry::Offsets { minutes: model.config().offsets_retention.as_secs() / 60 });
-        let back =
-            Responsible::event(event, format!("group {group} is back, and its offsets may have expired"));
+        let back = Responsible::event(
+            event,
+            format!("group {group} has members again, and its offsets may have expired"),
+        );
         let earlier = 0..event.event as i64;
         let expired = Taint::caused_by(cause, Subject::Membership(group.clone()).over(earlier.clone()), back);
         for (key, _) in

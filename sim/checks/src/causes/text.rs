@@ -34,8 +34,8 @@ impl Taint {
         let mut text = self.cause.text();
         text.reason += match self.consequence {
             None => "",
-            Some(Consequence::Transactions) => ", and with it transactions",
-            Some(Consequence::OpenTransaction) => ", and with it the end of a transaction",
+            Some(Consequence::Transactions) => ", which also affected transactions",
+            Some(Consequence::OpenTransaction) => ", which left a transaction open",
         };
         text
     }
@@ -48,7 +48,9 @@ impl Cause {
             Cause::CommittedSuffixLost(reason) => loss(*reason),
             Cause::WeakAck(acks) => text(format!("acks={}", number(*acks)), "acks=all"),
             Cause::Retention(rule) => retention(*rule),
-            Cause::DeletedByRequest(Request::Records) => without_remedy("deletion of records by request"),
+            Cause::DeletedByRequest(Request::Records) => {
+                without_remedy("deletion of records by a DeleteRecords request")
+            }
             Cause::DeletedByRequest(Request::External) => {
                 without_remedy("deletion of records by an external client")
             }
@@ -67,13 +69,15 @@ impl Cause {
                 text(format!("{setting} changed while {state}"), "changing it later")
             }
             Cause::Blocked(block) => blocked(block),
-            Cause::MetadataLost { lost: 0, .. } => text("a new disk in the only voter", "a quorum of 3"),
+            Cause::MetadataLost { lost: 0, .. } => {
+                text("the disk of the only voter was replaced", "a quorum of 3")
+            }
             Cause::MetadataLost { lost, controllers } => Text {
-                reason: format!("new disks in {lost} of {controllers} controllers"),
+                reason: format!("the disks of {lost} of {controllers} controllers were replaced"),
                 remedy: (*controllers == 1).then(|| "a quorum of 3".to_owned()),
             },
             Cause::DiskDamaged => without_remedy(
-                "Kafka would serve this damaged batch, since it checks no closed segment; here it is truncated",
+                "Kafka would serve this corrupt batch, because it does not validate closed segments; the simulator truncates it",
             ),
             Cause::QuerySemantics(rule) => query(rule),
         }
@@ -91,13 +95,13 @@ fn number(acks: Acks) -> &'static str {
 fn loss(reason: LossReason) -> Text {
     match reason {
         LossReason::UncleanElection { is_requested: true } => {
-            without_remedy("an unclean election by request")
+            without_remedy("an unclean leader election requested by an operator")
         }
         LossReason::UncleanElection { is_requested: false } => {
             text("unclean.leader.election.enable=true", "unclean.leader.election.enable=false")
         }
         LossReason::MinIsrRaised => text(
-            "min.insync.replicas was raised, and the leader had not heard of it",
+            "min.insync.replicas was raised, but the leader had not yet applied the change",
             "raising it while all replicas are in sync",
         ),
         LossReason::LastInSync { has_lost_disk: true, remedy } => {
@@ -112,7 +116,7 @@ fn loss(reason: LossReason) -> Text {
         LossReason::LastKnownLeader { has_unregistered, is_damaged, remedy } => {
             let events =
                 if has_unregistered { "unclean shutdowns and unregistrations" } else { "unclean shutdowns" };
-            let lost = if is_damaged { "a disk that lost what was synced" } else { "lost something" };
+            let lost = if is_damaged { "a disk that lost synced data" } else { "lost unsynced records" };
             let reason =
                 format!("as many {events} as min.insync.replicas, and the last known leader had {lost}");
             text(reason, loss_remedy(remedy))
@@ -132,7 +136,7 @@ fn all_copies(copies: Copies, replicas: usize, medium: Medium) -> String {
         Medium::Power => "power",
         Medium::Disk => "disk",
         Medium::DiskOrPower => "disk or power",
-        Medium::SyncedData => "power, with a disk that lost what was synced",
+        Medium::SyncedData => "power, with a disk that lost synced data",
     };
     match replicas {
         1 => format!("{enough}, and 1 replica lost its {medium}"),
@@ -143,7 +147,9 @@ fn all_copies(copies: Copies, replicas: usize, medium: Medium) -> String {
 fn loss_remedy(remedy: LossRemedy) -> String {
     match remedy {
         LossRemedy::Flush => "flush.messages=1".to_owned(),
-        LossRemedy::FlushOnReliableDisks => "flush.messages=1 on disks that keep what is synced".to_owned(),
+        LossRemedy::FlushOnReliableDisks => {
+            "flush.messages=1 on disks that do not lose synced data".to_owned()
+        }
         LossRemedy::ChangeLater => "changing it later".to_owned(),
         LossRemedy::EnableElr(KeptBy { min_isr, .. }, copies) => {
             format!("eligible.leader.replicas.version=1 with {min_isr}={copies}")
@@ -169,11 +175,13 @@ fn retention(rule: RetentionRule) -> Text {
 
 fn replaced(topic: &str, carryover: Carryover) -> Text {
     match carryover {
-        Carryover::Offset => without_remedy(format!("{topic} was created again")),
+        Carryover::Offset => without_remedy(format!("{topic} was deleted and re-created")),
         Carryover::LeaderEpoch => {
-            without_remedy(format!("an old leader epoch of {topic}, which was created again"))
+            without_remedy(format!("a stale leader epoch of {topic}, which was deleted and re-created"))
         }
-        Carryover::Assignment => text(format!("{topic} was created again"), "group.protocol=classic"),
+        Carryover::Assignment => {
+            text(format!("{topic} was deleted and re-created"), "group.protocol=classic")
+        }
     }
 }
 
@@ -189,7 +197,7 @@ fn stale(authority: Authority) -> Text {
             "a group without group.instance.id",
         ),
         Authority::UnpersistedMember => text(
-            "group.instance.id, and a coordinator that was lost before it had persisted a new member",
+            "group.instance.id, and a coordinator that failed before it had persisted a new member",
             "a group without group.instance.id",
         ),
     }
@@ -213,7 +221,7 @@ fn reset(trigger: &ResetTrigger) -> Text {
             }
             Cause::SendFailed(failure) => {
                 let failed = failed(failure);
-                Text { reason: format!("new sequences after {}", failed.reason), ..failed }
+                Text { reason: format!("a sequence number reset after {}", failed.reason), ..failed }
             }
             other => other.text(),
         },
@@ -223,9 +231,9 @@ fn reset(trigger: &ResetTrigger) -> Text {
 fn client_setting(setting: &ClientSetting) -> Text {
     match setting {
         ClientSetting::NotIdempotent { why, .. } => not_idempotent(*why),
-        ClientSetting::Resend => {
-            without_remedy("the application sent again what it took for failed, and it was there")
-        }
+        ClientSetting::Resend => without_remedy(
+            "the application resent records whose send had failed, although they had been written",
+        ),
         ClientSetting::OffsetReset { setting, expired_after: None } => {
             text(setting, "auto.offset.reset=earliest")
         }
@@ -234,7 +242,7 @@ fn client_setting(setting: &ClientSetting) -> Text {
             "a longer offsets.retention.minutes",
         ),
         ClientSetting::EarlyCommit => text(
-            "enable.auto.commit=true commits what was polled, and the application was not done with it",
+            "enable.auto.commit=true committed records that were polled but not yet processed",
             "enable.auto.commit=false",
         ),
         ClientSetting::ReadUncommitted => {
@@ -254,7 +262,7 @@ fn not_idempotent(why: NotIdempotent) -> Text {
         NotIdempotent::NoRetries => ("retries=0".to_owned(), "retries=2147483647".to_owned()),
         NotIdempotent::InFlight(count) => (format!("{IN_FLIGHT}={count}"), format!("{IN_FLIGHT}=5")),
     };
-    text(format!("{setting} switches idempotence off"), remedy)
+    text(format!("{setting} disables idempotence"), remedy)
 }
 
 fn failed(SendFailure { error, limit }: &SendFailure) -> Text {
@@ -295,18 +303,18 @@ fn expired(expiry: Expiry) -> Text {
             "a longer producer.id.expiration.ms",
         ),
         Expiry::Tombstone { ms, is_clock_ahead } => {
-            let clock = if is_clock_ahead { " by a clock that is put ahead" } else { "" };
+            let clock = if is_clock_ahead { " on a clock that runs ahead" } else { "" };
             let reason = format!(
-                "tombstones were gone after delete.retention.ms={ms}{clock}, and a reader keeps their keys"
+                "tombstones expired after delete.retention.ms={ms}{clock}, so a consumer still has their keys"
             );
             text(reason, "a longer delete.retention.ms")
         }
         Expiry::Marker => text(
-            "a replica was behind for longer than delete.retention.ms, and missed the end of a transaction",
+            "a replica lagged for longer than delete.retention.ms and missed a transaction marker",
             "a longer delete.retention.ms",
         ),
         Expiry::EpochStart => text(
-            "cleanup.policy=compact removed the beginning of a leader epoch",
+            "cleanup.policy=compact removed the first batch of a leader epoch",
             "a longer min.compaction.lag.ms",
         ),
     }
@@ -327,16 +335,16 @@ fn blocked(block: &Block) -> Text {
 fn query(rule: &QueryRule) -> Text {
     const GRACE: &str = "a longer GRACE PERIOD";
     match rule {
-        QueryRule::Row(Excuse::Late) => text("they came when their windows were closed", GRACE),
+        QueryRule::Row(Excuse::Late) => text("the records arrived after their windows had closed", GRACE),
         QueryRule::Row(Excuse::Reopened) => {
-            text("a restarted task opens closed windows again (KAFKA-9368)", GRACE)
+            text("a restarted task reopens closed windows (KAFKA-9368)", GRACE)
         }
         QueryRule::Row(Excuse::Overtaken) => {
-            text("an inner join by foreign key misses a deletion when a row changes meanwhile", "LEFT JOIN")
+            text("a foreign-key inner join misses a deletion when the row changes concurrently", "LEFT JOIN")
         }
         QueryRule::Row(Excuse::Scattered) => without_remedy("the records of a key are in several partitions"),
         QueryRule::Malformed(relation) => text(
-            format!("they do not fit the columns of {relation}, and are skipped"),
+            format!("the records do not match the columns of {relation} and are skipped"),
             "a producer with `values` of the declared types",
         ),
     }

@@ -54,7 +54,10 @@ fn skipped(
     else {
         return;
     };
-    let summary = format!("offset {first} of {} is skipped: {} comes next", id.partition, offsets.end);
+    let summary = format!(
+        "a consumer skipped offset {first} of {} and continued at offset {}",
+        id.partition, offsets.end
+    );
     // What was deleted later was there when the consumer passed it, so only the other scopes apply.
     let scopes = Scope::of_unread(log, first..end, is_read_committed)
         .into_iter()
@@ -86,8 +89,9 @@ impl ReadsMonotonic {
         for &(offset, _) in records {
             found.compared(1);
             if offset < next {
-                let summary =
-                    format!("offset {offset} of {partition} is delivered where {next} or higher is due");
+                let summary = format!(
+                    "a consumer received offset {offset} of {partition}, expected offset {next} or higher"
+                );
                 found.violation(
                     Violation::seen_at(event, model, model.log_of(partition), summary)
                         .with_offsets(offset, offset + 1),
@@ -127,7 +131,7 @@ impl ReadsMonotonic {
         // A position at the log end offset is valid: the consumer waits for more records.
         if (log.start..=log.committed.end()).contains(&next) {
             let summary = format!(
-                "{partition} is read from {offset} on by auto.offset.reset, and {next}, which was due, is there"
+                "{partition}: auto.offset.reset moved a consumer to offset {offset}, although its position {next} was in range"
             );
             let anomaly = Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(index).at(next - 1)], summary);
             found.anomaly(anomaly.at(index, next..next + 1).since(since).seen_by(Observer::Consumer(host)));
@@ -217,7 +221,7 @@ impl HighWatermarkVisible {
         if last >= *stated {
             let (name, partition) = (model.name(host), &id.partition);
             let summary = format!(
-                "{name} reads {partition} up to {last}, and only offsets below {stated} were ever committed"
+                "{name} read {partition} up to offset {last}, but only offsets below {stated} were ever committed"
             );
             found.violation(
                 Violation::seen_at(event, model, Some(log), summary).with_offsets(*stated, last + 1),
@@ -282,7 +286,10 @@ impl HighWatermarkVisible {
 /// `seen`.
 fn rewind((host, log): (HostId, usize), offsets: Range<Offset>, seen: Offset, model: &Model) -> Anomaly {
     let (name, partition, end) = (model.name(host), &model.log(log).id.partition, offsets.start);
-    let summary = format!("{name} is told that {partition} ends at {end}, after it saw offset {}", seen - 1);
+    let summary = format!(
+        "{name} received end offset {end} for {partition}, although it had already seen offset {}",
+        seen - 1
+    );
     Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(log).over(offsets)], summary)
         .at(log, end..seen)
         .seen_by(Observer::Consumer(host))
@@ -381,7 +388,7 @@ impl OffsetsConsistent {
                 continue;
             }
             let summary = format!(
-                "offset {offset} of {partition} is record {} of producer {} and record {} of producer {}",
+                "clients saw two different records at offset {offset} of {partition}: record {} of producer {} and record {} of producer {}",
                 old.n(),
                 old.producer(),
                 value.n(),
@@ -556,7 +563,7 @@ mod tests {
                 .poll(0, values(1..4))
                 .client(CONSUMER, told(3))
                 .client(PRODUCER, told(1));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held, "each client for itself");
+            assert_eq!(trace.outcome(NAME), CheckResult::Held, "each client is tracked separately");
         }
 
         #[test]

@@ -57,7 +57,7 @@ impl TruncationNoticed {
     fn unnoticed(mark: Mark, host: HostId, first: Offset, index: usize, model: &Model) -> Anomaly {
         let (log, name, next) = (model.log(index), model.name(host), mark.next);
         let summary = format!(
-            "{name} reads on at offset {first} of {}, and what it has read below {next} is another log",
+            "{name} continued at offset {first} of {} without detecting that the records it read below offset {next} were truncated",
             log.id.partition
         );
         let fork = log.forks.iter().find(|fork| fork.holds(next - 1, mark.epoch));

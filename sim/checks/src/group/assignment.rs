@@ -133,7 +133,7 @@ fn shared(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Option<String> {
         let twice = owned.windows(2).find(|pair| pair[0].0 == pair[1].0)?;
         let ((number, one), (_, other)) = (twice[0], twice[1]);
         let partition = TopicPartition::new(topic, number);
-        Some(format!("{partition} belongs to {} and to {}", assignment[one].0, assignment[other].0))
+        Some(format!("{partition} is assigned to both {} and {}", assignment[one].0, assignment[other].0))
     })
 }
 
@@ -144,7 +144,8 @@ fn doubled(group: &str, assignment: &[(Arc<str>, Vec<TopicPartition>)], model: &
     group.members.iter().find_map(|host| {
         let instance = format!("{}-", model.name(*host));
         let places = assignment.iter().filter(|(member, _)| member.starts_with(&instance)).count();
-        (places > 1).then(|| format!("{} has {places} places", model.name(*host)))
+        (places > 1)
+            .then(|| format!("static member {} appears {places} times in the assignment", model.name(*host)))
     })
 }
 
@@ -191,7 +192,7 @@ impl Check for GroupOwners {
             found.anomaly(rewind(
                 group,
                 reported,
-                format!("group {group}, generation {generation}: it comes after generation {last}"),
+                format!("group {group}: generation {generation} was committed after generation {last}, expected a higher one"),
             ));
         }
         if let Some(wrong) = shared(assignment).or_else(|| doubled(group, assignment, model)) {
@@ -224,10 +225,10 @@ pub struct GroupEpochs {
 fn wrong(member: &MemberFact, before: Option<i32>, group_epoch: i32) -> Option<String> {
     let (id, epoch) = (&member.member, member.epoch?);
     if epoch > group_epoch {
-        return Some(format!("{id} is in epoch {epoch}, ahead of the group"));
+        return Some(format!("member {id} has epoch {epoch}, which is above the group epoch"));
     }
     let before = before.filter(|before| epoch >= 0 && epoch < *before)?;
-    Some(format!("{id} falls from epoch {before} to {epoch}"))
+    Some(format!("the epoch of member {id} decreased from {before} to {epoch}"))
 }
 
 impl Check for GroupEpochs {
@@ -254,7 +255,7 @@ impl Check for GroupEpochs {
         let mut wrongs = Vec::new();
         let may_have_joined = *is_all && group_epoch > last;
         if group_epoch < last {
-            wrongs.push(format!("the group falls from epoch {last} to {group_epoch}"));
+            wrongs.push(format!("the group epoch decreased from {last} to {group_epoch}"));
         }
         wrongs.extend(members.iter().filter_map(|member| {
             let is_new = may_have_joined && member.epoch == Some(0);
@@ -336,7 +337,8 @@ impl Check for GroupSingleHolder {
             found.compared(member.partitions.len() as u64);
             for log in &member.partitions {
                 if let Some(other) = holders.claim(&member.member, key(log)) {
-                    let summary = format!("group {group}: {log} is with {other} and with {}", member.member);
+                    let summary =
+                        format!("group {group}: {log} is owned by both {other} and {}", member.member);
                     found.violation(Violation::seen_at(event, model, model.log_of(&log.partition), summary));
                 }
             }
@@ -367,7 +369,7 @@ impl Check for GroupSubscribed {
             found.examined += share.len() as u64;
             if let Some(other) = share.iter().find(|partition| !facts.wants(&partition.topic)) {
                 let summary = format!(
-                    "group {group}, generation {generation}: {member} gets {other}, which nobody wants"
+                    "group {group}, generation {generation}: {member} is assigned {other}, but no member subscribes to that topic"
                 );
                 found.violation(Violation::seen_at(event, model, model.log_of(other), summary));
             }
@@ -463,7 +465,7 @@ mod tests {
         fn kip_345_a_static_member_that_appears_twice_is_rejected() {
             for (is_static, wanted) in [(true, CheckResult::Violated), (false, CheckResult::Held)] {
                 let mut config = group_config();
-                config.groups.get_mut(GROUP).expect("it is there").is_static = is_static;
+                config.groups.get_mut(GROUP).expect("the fixture has the group").is_static = is_static;
                 config.names = vec!["billing-0".to_owned(); CONSUMER as usize + 1];
                 let mut trace = TraceBuilder::started(config);
                 trace.coordinate(0).assigned(1, &["billing-0-x", "-billing-0-y"]);
@@ -512,7 +514,7 @@ mod tests {
             assert_eq!(
                 outcome(&[(2, Some(2)), (3, None), (4, Some(0))]),
                 CheckResult::Held,
-                "it comes again"
+                "the member rejoins"
             );
             assert_eq!(outcome(&[(5, Some(5)), (0, None), (1, Some(1))]), CheckResult::Held, "another group");
         }

@@ -191,7 +191,7 @@ impl Check for CommitsBehindReads {
         found.evaluations += 1;
         if offset > reached && !is_passed_over(group, partition, (*reached, *offset), model) {
             let summary = format!(
-                "group {group} commits {offset} of {partition}; its members have read up to {reached}"
+                "group {group} committed offset {offset} for {partition}, but its members have read only up to offset {reached}"
             );
             let log = model.log_of(partition);
             let scopes = log.into_iter().flat_map(|log| [Subject::Branch(log), Subject::Transactions(log)]);
@@ -319,9 +319,10 @@ impl Check for CommitFencing {
                 held.any(|(log, since)| log.partition == *partition && *since <= generation)
             };
             if generation <= *last && epoch.is_none_or(|epoch| generation < *epoch && !has_it_since()) {
-                let is = epoch.map_or("is no member".to_owned(), |epoch| format!("is in epoch {epoch}"));
+                let is = epoch
+                    .map_or("it is not a member".to_owned(), |epoch| format!("its current epoch is {epoch}"));
                 let summary = format!(
-                    "{member} commits an offset of {partition} for group {group} in epoch {generation}, and {is}"
+                    "group {group}: an offset commit for {partition} from {member} with epoch {generation} was accepted, but {is}"
                 );
                 found.anomaly(rewind(group, self.reported[group], summary).in_log(model.log_of(partition)));
             }
@@ -335,8 +336,8 @@ impl Check for CommitFencing {
             generation > *current || (generation == *current && (may_be_new || members.contains(member)));
         if !is_member {
             let summary = format!(
-                "{member} commits an offset of {partition} for group {group} in generation {generation}; the group is in \
-                 generation {current}"
+                "group {group}: an offset commit for {partition} from {member} with generation {generation} was accepted, but it is \
+                 not from a member of the current generation {current}"
             );
             found.anomaly(rewind(group, self.reported[group], summary).in_log(model.log_of(partition)));
         }
@@ -406,7 +407,7 @@ mod tests {
             let mut trace = TraceBuilder::started(group_config());
             let before = trace.coordinate(0).at();
             trace.accepted("a", 1, 5).saved(5).told(before, None);
-            assert_eq!(trace.outcome(NAME), CheckResult::Held, "asked before anything was committed");
+            assert_eq!(trace.outcome(NAME), CheckResult::Held, "requested before anything was committed");
         }
 
         #[test]
@@ -593,7 +594,8 @@ mod tests {
         /// has offsets 2 and 3, and record 4 follows.
         fn behind_a_marker(commit: i64, is_read_committed: bool) -> CheckResult {
             let mut config = group_config();
-            config.groups.get_mut(GROUP).expect("it is there").is_read_committed = is_read_committed;
+            config.groups.get_mut(GROUP).expect("the fixture has the group").is_read_committed =
+                is_read_committed;
             let mut trace = TraceBuilder::started(config);
             trace.transaction(0, false).transaction(2, true).write(0, &[1, 2], batch(4, 1, 0, 5));
             trace.commit(0, 0, 0, 5).positioned(0).poll(0, values(1..2)).accepted("a", 1, commit);
@@ -618,7 +620,11 @@ mod tests {
 
         #[test]
         fn g_10_a_commit_past_the_next_unread_record_is_rejected() {
-            assert_eq!(behind_a_marker(3, false), CheckResult::Violated, "who reads everything gets 2");
+            assert_eq!(
+                behind_a_marker(3, false),
+                CheckResult::Violated,
+                "a read_uncommitted consumer receives offset 2"
+            );
             assert_eq!(behind_a_marker(5, true), CheckResult::Violated, "4 was not read");
         }
     }
@@ -659,11 +665,11 @@ mod tests {
         #[test]
         fn members_of_this_generation_and_the_next_are_accepted() {
             assert_eq!((outcome("a", 2), outcome("c", 3)), (CheckResult::Held, CheckResult::Held));
-            assert_eq!(outcome("", -1), CheckResult::Vacuous, "nobody's member");
+            assert_eq!(outcome("", -1), CheckResult::Vacuous, "a client outside any group");
             assert_eq!(
                 (outcome("z", -1), outcome("a", -1)),
                 (CheckResult::Vacuous, CheckResult::Violated),
-                "z only assigns"
+                "z uses manual assignment"
             );
         }
 

@@ -32,7 +32,7 @@ impl GroupHandsOver {
             found.evaluations += 1;
             if committed < read {
                 let summary = format!(
-                    "{} gives {partition} up: {committed} is committed, and it was given everything below {read}",
+                    "{} revoked {partition} after committing offset {committed}, but had consumed up to offset {read}",
                     model.name(host)
                 );
                 let violation = Violation::seen_at(event, model, model.log_of(partition), summary);
@@ -111,7 +111,7 @@ impl Check for GroupResumes {
                 if resumes != told {
                     let committed = told.map_or("nothing".to_owned(), |told| told.to_string());
                     let summary = format!(
-                        "{} begins to read {partition} at {offset}; it was told that {committed} is committed",
+                        "{} started to read {partition} at offset {offset}, but OffsetFetch returned {committed}",
                         model.name(host)
                     );
                     found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
@@ -143,7 +143,7 @@ mod tests {
         /// partitions, possibly with another commit in flight.
         fn outcome(committed: i64, at_once: bool, is_saved: bool) -> CheckResult {
             let mut config = group_config();
-            config.groups.get_mut(GROUP).expect("it is there").commits_by_itself = true;
+            config.groups.get_mut(GROUP).expect("the fixture has the group").commits_by_itself = true;
             let mut trace = TraceBuilder::started(config);
             trace.positioned(0).poll(0, values(0..4)).wait(1).saved(committed);
             if at_once {
@@ -165,14 +165,14 @@ mod tests {
                 CheckResult::Vacuous,
                 "that was not the last commit, or it failed"
             );
-            assert_eq!(outcome(3, true, false), CheckResult::Vacuous, "it waited for the last one in vain");
+            assert_eq!(outcome(3, true, false), CheckResult::Vacuous, "the final commit timed out");
         }
 
         #[test]
         fn skipped_offsets_do_not_count_as_read() {
             for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
                 let mut config = group_config();
-                config.groups.get_mut(GROUP).expect("it is there").commits_by_itself = true;
+                config.groups.get_mut(GROUP).expect("the fixture has the group").commits_by_itself = true;
                 let mut trace = TraceBuilder::started(config);
                 trace.positioned(0).poll(0, values(0..4)).positioned(9);
                 if reads_on {

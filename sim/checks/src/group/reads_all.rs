@@ -132,7 +132,7 @@ impl GroupReadsAll {
             let Some(first) = state.first_readable(gap.start, gap.end, is_read_committed) else { continue };
             let summary = match first < read.passed || jump.is_some() {
                 true => format!(
-                    "group {group} has passed offset {} of {partition}, and no member has processed offset {first}",
+                    "group {group} advanced to offset {} of {partition}, but no member processed offset {first}",
                     read.passed.max(gap.end)
                 ),
                 false => format!(
@@ -241,7 +241,7 @@ mod tests {
 
     fn config(change: impl Fn(&mut GroupFacts)) -> JudgeConfig {
         let mut config = group_config();
-        change(config.groups.get_mut(GROUP).expect("it is there"));
+        change(config.groups.get_mut(GROUP).expect("the fixture has the group"));
         config
     }
 
@@ -481,7 +481,7 @@ mod tests {
         trace.operate(DELETE_TOPIC).delete_topic().create(&topic, topic_id, 10);
         trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
         trace.poll(4, values(20..26)).saved(10);
-        assert_eq!(permitted(trace), [unread(4, "orders was created again")]);
+        assert_eq!(permitted(trace), [unread(4, "orders was deleted and re-created")]);
     }
 
     #[test]

@@ -94,7 +94,7 @@ impl Check for GroupKeepsPartitions {
                 for member in members {
                     let Some(taken) = known.update(member, model, found) else { continue };
                     let summary = format!(
-                        "group {group}: {} loses {taken}, which is still in its target",
+                        "group {group}: {} lost {taken}, which is still in its target assignment",
                         member.member
                     );
                     found.violation(Violation::seen_at(event, model, model.log_of(&taken), summary));

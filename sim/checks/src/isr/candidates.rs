@@ -69,7 +69,7 @@ impl UncleanExclusion {
         }
         let place = match () {
             () if state.leader == Some(node) => "leads",
-            () if state.isr.contains(&node) => "is in the isr of",
+            () if state.isr.contains(&node) => "is in the ISR of",
             () if state.elr.contains(&node) => "is an eligible leader replica of",
             () => return None,
         };
@@ -83,8 +83,8 @@ impl UncleanExclusion {
         (!has_all).then(|| {
             let committed = log.committed.end();
             format!(
-                "broker {node} lost its tail and {place} {} with offsets below {end} only, where {committed} are \
-                 committed and the leader's epoch begins at {start}",
+                "broker {node} lost the tail of its log but {place} {} with log end offset {end}; the committed offset is \
+                 {committed} and the leader's epoch starts at {start}",
                 log.id
             )
         })
@@ -257,8 +257,9 @@ impl Check for LeaderComplete {
             return;
         }
         let (name, partition) = (model.name(host), &id.partition);
-        let summary =
-            format!("{name} leads {partition} in epoch {epoch} without the committed offsets {from}..{to}");
+        let summary = format!(
+            "{name} became leader of {partition} in epoch {epoch} without the committed offsets {from}..{to}"
+        );
         let scope = Scope { epoch: Some(fork.epoch), ..Subject::Branch(index).over(from..to) };
         found.anomaly(
             Anomaly::new(AnomalyKind::Lost, [scope], summary).at(index, from..to).of((to - from) as u64),
@@ -398,7 +399,7 @@ mod tests {
                 let mut trace = committed();
                 trace.elect(Some(0), 0, &[0]).cut(1, 2, cut);
                 trace.register_partition(|state| state.elr = nodes(&[1]));
-                assert_eq!(trace.outcome("candidates-complete"), expected, "cut to {cut}");
+                assert_eq!(trace.outcome("candidates-complete"), expected, "truncated to {cut}");
             }
         }
 
@@ -488,7 +489,7 @@ mod tests {
         #[test]
         fn a_loss_by_an_unclean_election_that_the_topic_enables_is_permitted() {
             let mut config = config();
-            config.topics.get_mut("orders").expect("it is there").unclean_elections = true;
+            config.topics.get_mut("orders").expect("the fixture has the topic").unclean_elections = true;
             let mut trace = TraceBuilder::started(config);
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
@@ -577,18 +578,22 @@ mod tests {
             assert_eq!(
                 last_leader_loses(down, false).result,
                 CheckResult::Violated,
-                "somebody else was eligible"
+                "another replica was eligible"
             );
             assert_eq!(
                 last_leader_loses(|_| (), true).result,
                 CheckResult::Violated,
-                "one crash takes nothing"
+                "one crash must lose nothing"
             );
             let back = |trace: &mut TraceBuilder| {
                 down(trace);
                 trace.elect(Some(0), 0, &[0, 1, 2]);
             };
-            assert_eq!(last_leader_loses(back, true).result, CheckResult::Violated, "the first one is over");
+            assert_eq!(
+                last_leader_loses(back, true).result,
+                CheckResult::Violated,
+                "the first crash no longer overlaps"
+            );
         }
 
         #[test]

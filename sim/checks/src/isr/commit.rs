@@ -55,7 +55,7 @@ impl QuorumSuperset {
         let strangers: Vec<i32> =
             candidates(state).filter(|member| !counts(member)).map(|node| node.0).collect();
         (!strangers.is_empty()).then(|| {
-            format!("the controller commits members {strangers:?}, for whom the leader does not wait")
+            format!("the controller committed replicas {strangers:?} as leader candidates, but the leader does not wait for them")
         })
     }
 
@@ -80,14 +80,14 @@ impl QuorumSuperset {
             .map(|node| node.0)
             .collect();
         if !lacking.is_empty() {
-            return Some(format!("the leader's maximal isr {:?} lacks {lacking:?}", ids(&view.maximal_isr)));
+            return Some(format!("the leader's maximal ISR {:?} lacks {lacking:?}", ids(&view.maximal_isr)));
         }
         let leading = self.leading.get(log).filter(|leading| leading.epoch == view.leader_epoch)?;
         let is_more = view.maximal_isr.iter().any(|member| !view.isr.contains(member));
         (is_more && !leading.asked).then(|| {
             let (isr, maximal) = (ids(&view.isr), ids(&view.maximal_isr));
             format!(
-                "the leader's maximal isr is {maximal:?} and its isr {isr:?}, though it asked for no other"
+                "the leader's maximal ISR {maximal:?} differs from its ISR {isr:?}, although it proposed no change"
             )
         })
     }
@@ -216,13 +216,13 @@ impl Check for HighWatermarkOnQuorum {
         let min_isr = view.min_isr.max(planned_min_isr(log, model));
         let summary = if !missing.is_empty() {
             format!(
-                "high watermark of {} moves to {to}, but members {missing:?} of the isr do not have that",
+                "the high watermark of {} advanced to {to}, but ISR members {missing:?} have not reached that offset",
                 log.id
             )
         } else if (view.isr.len() as i64) < i64::from(min_isr) {
             let isr = view.isr.len();
             format!(
-                "high watermark of {} moves to {to} with {isr} in sync and min.insync.replicas={min_isr}",
+                "the high watermark of {} advanced to {to} with {isr} in-sync replicas and min.insync.replicas={min_isr}",
                 log.id
             )
         } else {
@@ -286,7 +286,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
             moved(&mut trace, &[0, 1], &[0, 1, 2]);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "asked for nobody");
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "no ISR change was proposed");
         }
 
         #[test]

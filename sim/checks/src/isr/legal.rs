@@ -65,32 +65,33 @@ fn wrong_isr(model: &Model, now: &PartitionFact) -> Option<String> {
     let fenced = now.isr.iter().find(is_fenced).filter(|_| now.isr.len() > 1);
 
     if let Some(stranger) = stranger {
-        return Some(format!("broker {stranger} is in the isr but is no replica"));
+        return Some(format!("broker {stranger} is in the ISR but is not a replica"));
     }
     if let Some(fenced) = fenced {
-        return Some(format!("fenced broker {fenced} is in the isr"));
+        return Some(format!("fenced broker {fenced} is in the ISR"));
     }
     if now.isr.iter().enumerate().any(|(i, member)| now.isr[..i].contains(member)) {
-        return Some("a broker is in the isr twice".to_owned());
+        return Some("a broker is in the ISR twice".to_owned());
     }
     let leader = now.leader?;
     if is_fenced(&&leader) {
         return Some(format!("leader {leader} is fenced"));
     }
-    (!now.isr.contains(&leader)).then(|| format!("leader {leader} is not in the isr"))
+    (!now.isr.contains(&leader)).then(|| format!("leader {leader} is not in the ISR"))
 }
 
 fn wrong_elr(now: &PartitionFact) -> Option<String> {
     if let Some(stranger) = now.elr.iter().find(|member| !now.replicas.contains(member)) {
-        return Some(format!("broker {stranger} is an eligible leader replica but is no replica"));
+        return Some(format!("broker {stranger} is an eligible leader replica but is not a replica"));
     }
     if let Some(both) = now.elr.iter().find(|member| now.isr.contains(member)) {
-        return Some(format!("broker {both} is in the isr and an eligible leader replica"));
+        return Some(format!("broker {both} is both in the ISR and an eligible leader replica"));
     }
     let min_isr = usize::try_from(now.min_isr).unwrap_or(0).min(now.replicas.len());
     let is_large_enough = !now.isr.is_empty() && now.isr.len() >= min_isr;
-    (is_large_enough && !now.elr.is_empty())
-        .then(|| "eligible leader replicas are kept although the isr is large enough".to_owned())
+    (is_large_enough && !now.elr.is_empty()).then(|| {
+        "there are eligible leader replicas although the ISR has min.insync.replicas members".to_owned()
+    })
 }
 
 fn wrong_step(
@@ -102,12 +103,12 @@ fn wrong_step(
     let before = change.before.as_ref()?;
     if now.leader_epoch < before.leader_epoch || now.partition_epoch <= before.partition_epoch {
         return Some(format!(
-            "epochs (leader, partition) go from ({}, {}) to ({}, {})",
+            "(leader epoch, partition epoch) changed from ({}, {}) to ({}, {}), expected no lower leader epoch and a higher partition epoch",
             before.leader_epoch, before.partition_epoch, now.leader_epoch, now.partition_epoch
         ));
     }
     if now.leader.is_some() && now.leader != before.leader && now.leader_epoch == before.leader_epoch {
-        return Some(format!("the leader changes within epoch {}", now.leader_epoch));
+        return Some(format!("the leader changed within leader epoch {}", now.leader_epoch));
     }
     let is_last_known = |leader: &NodeId| {
         before.last_known_elr == [*leader] && (knows_nobody(before) || forgets_lost(model, before, now))
@@ -119,7 +120,7 @@ fn wrong_step(
     let leader = now.leader.filter(|leader| now.leader != before.leader && !may_lead(leader));
     let is_unclean = change.election == Election::Unclean && !now.leader.as_ref().is_some_and(is_last_known);
     ((leader.is_some() || is_unclean) && !model.may_elect_unclean(&model.log(change.log).id.partition.topic))
-        .then(|| format!("the leader of epoch {} is elected although it may lack records", now.leader_epoch))
+        .then(|| format!("the leader of epoch {} was elected although it may lack records, and unclean leader election is disabled", now.leader_epoch))
 }
 
 /// Returns whether this record completes a reassignment and the old leader proposed the new one for the ISR.
@@ -169,7 +170,10 @@ impl Check for IsrLegal {
         let Some(now) = &log.partition else { return };
         found.compared(now.isr.len() as u64);
         if now.knows_nobody(true) {
-            let summary = format!("{}: the isr is empty, and nobody remembers who may lead", log.id);
+            let summary = format!(
+                "{}: the ISR is empty, and there is no eligible leader replica or last known leader",
+                log.id
+            );
             found.anomaly(
                 Anomaly::new(AnomalyKind::Stalled, [Subject::Log(change.log).whole()], summary)
                     .in_log(change.log),
@@ -321,7 +325,11 @@ mod tests {
 
     #[test]
     fn ctl_7_a_replica_that_is_still_being_added_or_was_not_proposed_may_not_lead() {
-        assert_eq!(reassigned(&[0, 1], |_| ()), CheckResult::Violated, "nobody said that it is in sync");
+        assert_eq!(
+            reassigned(&[0, 1], |_| ()),
+            CheckResult::Violated,
+            "the leader did not propose it for the ISR"
+        );
         let goes_on = |state: &mut PartitionFact| state.removing = nodes(&[1]);
         assert_eq!(reassigned(&[0, 1, 2], goes_on), CheckResult::Violated);
     }
@@ -351,7 +359,7 @@ mod tests {
             assert_eq!(last_leader(Some(away.clone()), &[]), CheckResult::Held);
             assert_eq!(last_leader(Some(away), &[1]), CheckResult::Violated, "it has what was acknowledged");
         }
-        assert_eq!(last_leader(None, &[]), CheckResult::Violated, "broker 1 is at work and has everything");
+        assert_eq!(last_leader(None, &[]), CheckResult::Violated, "broker 1 is running and has every record");
     }
 
     #[test]

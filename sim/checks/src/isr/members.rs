@@ -111,7 +111,7 @@ impl IsrShrinks {
         found.evaluations += over.len() as u64;
         for (member, since) in over.into_iter().filter(|(_, since)| event.at - *since > patience) {
             let summary = format!(
-                "broker {member} stayed in the isr of {} although it got nothing since {since}",
+                "broker {member} stayed in the ISR of {} although it had replicated nothing since {since}",
                 model.log(log).id
             );
             found.violation(Violation::seen_at(event, model, Some(log), summary));
@@ -264,10 +264,7 @@ impl IsrStable {
         }
         let member = often?;
         let times = Self::FREE + 1;
-        Some(format!(
-            "broker {member} leaves the isr of {} for the {times}nd time while nothing is wrong",
-            log.id
-        ))
+        Some(format!("broker {member} left the ISR of {} {times} times while no fault was active", log.id))
     }
 }
 

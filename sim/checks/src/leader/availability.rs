@@ -34,8 +34,8 @@ impl Outage {
 
     fn words(self) -> &'static str {
         match self {
-            Outage::Leaderless => "has no leader",
-            Outage::Unavailable => "takes no writes with acks=all",
+            Outage::Leaderless => "had no leader",
+            Outage::Unavailable => "was unavailable for acks=all writes",
         }
     }
 
@@ -100,13 +100,13 @@ impl Availability {
         (lasted > bound).then(|| {
             let (partition, words) = (&model.log(log).id.partition, Outage::ALL[index].words());
             let (ms, allowed) = (lasted.as_millis(), bound.as_millis());
-            (since, format!("{partition} {words} for {ms} ms ({allowed} ms are allowed)"))
+            (since, format!("{partition} {words} for {ms} ms, expected at most {allowed} ms"))
         })
     }
 }
 
 fn begun(mut violation: Violation, (at, event): (Instant, u64)) -> Violation {
-    violation.steps.push(EvidenceStep::new(event, at, None, "from here on it is out of service".to_owned()));
+    violation.steps.push(EvidenceStep::new(event, at, None, "the partition becomes unavailable".to_owned()));
     sort_by_key(&mut violation.steps, |step| step.event);
     violation
 }
@@ -188,7 +188,7 @@ mod tests {
         let result = trace.verdict(NAME);
         assert_eq!(result.count, 1);
         assert!(
-            result.violations[0].summary.starts_with("orders/0 has no leader for"),
+            result.violations[0].summary.starts_with("orders/0 had no leader for"),
             "{:?}",
             result.violations
         );

@@ -29,7 +29,9 @@ impl EpochsMonotone {
     fn registered(&mut self, broker: NodeId, epoch: BrokerEpoch, found: &mut Findings) -> Option<String> {
         found.evaluations += 1;
         let before = self.brokers.insert(broker, epoch).filter(|before| *before >= epoch)?;
-        Some(format!("broker {broker} registers with epoch {epoch}, after epoch {before}"))
+        Some(format!(
+            "broker {broker} registered with broker epoch {epoch}, expected one above its previous epoch {before}"
+        ))
     }
 
     fn obeys(
@@ -53,14 +55,14 @@ impl EpochsMonotone {
 /// reported.
 fn wrong(before: Epochs, now: Epochs) -> Option<String> {
     if now.0 < before.0 {
-        return Some(format!("leader epoch {} follows {}", now.0, before.0));
+        return Some(format!("the leader epoch decreased to {} from {}", now.0, before.0));
     }
     let (old, new) = (before.1?, now.1?);
     if new < old {
-        return Some(format!("partition epoch {new} follows {old}"));
+        return Some(format!("the partition epoch decreased to {new} from {old}"));
     }
     (now.0 > before.0 && new == old).then(|| {
-        format!("leader epoch {} comes with partition epoch {new}, that of leader epoch {}", now.0, before.0)
+        format!("leader epoch {} has the same partition epoch {new} as leader epoch {}", now.0, before.0)
     })
 }
 
@@ -93,7 +95,7 @@ impl Check for EpochsMonotone {
                     found.evaluations += 1;
                     let old = (before.leader_epoch, Some(before.partition_epoch));
                     let what = wrong(old, (now.leader_epoch, Some(now.partition_epoch)))?;
-                    Some(format!("{}: {what} (committed)", log.id))
+                    Some(format!("{}: {what} in the committed metadata", log.id))
                 }),
             },
             (Observation::BecameLeader { leader_epoch, partition_epoch, .. }, Some(index))
@@ -140,18 +142,22 @@ fn forgets(model: &Model, change: &PartitionStep, now: &PartitionFact) -> Option
         };
         return (now.last_known_elr != expected).then(|| {
             let (known, expected) = (ids(&now.last_known_elr), ids(&expected));
-            format!("has no candidate and remembers {known:?} as its last leader instead of {expected:?}")
+            format!("has no eligible replica and records {known:?} as its last known leader, expected {expected:?}")
         });
     }
     let leader = now
         .leader
         .filter(|leader| before.is_some_and(|b| has_no_candidate(b) && b.last_known_elr.contains(leader)));
     if let Some(leader) = leader.filter(|leader| model.cluster().is_fenced(*leader) != Some(false)) {
-        return Some(format!("elects its last known leader {leader}, which is fenced"));
+        return Some(format!("elected its last known leader {leader}, which is fenced"));
     }
     let is_enough = now.isr.len() as i64 >= i64::from(now.min_isr).min(now.replicas.len() as i64);
-    (now.leader.is_some() && is_enough && !now.last_known_elr.is_empty())
-        .then(|| format!("still remembers {:?} though enough replicas are in sync", ids(&now.last_known_elr)))
+    (now.leader.is_some() && is_enough && !now.last_known_elr.is_empty()).then(|| {
+        format!(
+            "still records {:?} as its last known leader, although enough replicas are in sync",
+            ids(&now.last_known_elr)
+        )
+    })
 }
 
 impl Check for LastKnownLeaderKept {
@@ -201,7 +207,7 @@ impl Check for OneLeader {
             Observation::Appended { role: broker::trace::AppendRole::Leader(epoch), .. } => {
                 let wrong = step.rival.map(|rival| {
                     format!(
-                        "{name} and {} both append as leader of {} in epoch {epoch}",
+                        "{name} and {} both appended as leader of {} in epoch {epoch}",
                         model.name(rival),
                         log.id
                     )
@@ -214,7 +220,7 @@ impl Check for OneLeader {
                 let wrong = is_wrong.then(|| {
                     let leader = committed.map_or("nobody".to_owned(), |node| format!("broker {node}"));
                     format!(
-                        "{name} leads {} in epoch {leader_epoch}, whose committed leader is {leader}",
+                        "{name} became leader of {} in epoch {leader_epoch}, but the committed leader of that epoch is {leader}",
                         log.id
                     )
                 });

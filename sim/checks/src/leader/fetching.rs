@@ -50,7 +50,11 @@ fn targets(model: &Model, log: usize, host: HostId, target: NodeId, epoch: Leade
         return Some(format!("fetches from itself in epoch {epoch}"));
     }
     let leader = model.log(log).leaders.get(&epoch)?;
-    (*leader != target).then(|| format!("fetches from {target} in epoch {epoch}, whose leader is {leader}"))
+    (*leader != target).then(|| {
+        format!(
+            "fetches from broker {target} in epoch {epoch}, but the leader of that epoch is broker {leader}"
+        )
+    })
 }
 
 fn appends(fetcher: &Fetcher, role: AppendRole) -> Option<String> {
@@ -59,12 +63,14 @@ fn appends(fetcher: &Fetcher, role: AppendRole) -> Option<String> {
     }
     match (role, fetcher.target) {
         (AppendRole::Leader(epoch), Some((target, _))) => {
-            Some(format!("appends as leader of epoch {epoch} and still fetches from {target}"))
+            Some(format!("appends as leader of epoch {epoch} but still fetches from broker {target}"))
         }
-        (AppendRole::Follower, None) => Some("appends as a follower and fetches from nobody".to_owned()),
+        (AppendRole::Follower, None) => Some("appends as a follower without an active fetcher".to_owned()),
         (AppendRole::Follower, Some((target, epoch))) if epoch < fetcher.epoch => {
             let obeyed = fetcher.epoch;
-            Some(format!("appends what {target} sent in epoch {epoch}, and obeys epoch {obeyed}"))
+            Some(format!(
+                "appends records fetched from broker {target} in epoch {epoch}, but its current leader epoch is {obeyed}"
+            ))
         }
         _ => None,
     }
@@ -139,12 +145,14 @@ fn differs(meant: &[FetchSessionPartition], made: &[FetchSessionPartition]) -> O
     let missing = meant.iter().find(|one| !has(made, one));
     let surplus = made.iter().find(|one| !has(meant, one));
     let words = |one: &FetchSessionPartition| {
-        format!("{} at {} in epoch {}", one.log.partition, one.fetch_offset, one.leader_epoch)
+        format!("{} at offset {} in epoch {}", one.log.partition, one.fetch_offset, one.leader_epoch)
     };
     let what = match (missing, surplus) {
-        (Some(missing), Some(surplus)) => format!("{} and not {}", words(missing), words(surplus)),
-        (Some(missing), None) => format!("{}, which the leader leaves out", words(missing)),
-        (None, Some(surplus)) => format!("nothing of {}, which the leader adds", words(surplus)),
+        (Some(missing), Some(surplus)) => {
+            format!("{}, but the leader's session has {}", words(missing), words(surplus))
+        }
+        (Some(missing), None) => format!("{}, but the leader's session lacks it", words(missing)),
+        (None, Some(surplus)) => format!("no {}, but the leader's session has it", words(surplus)),
         (None, None) => return None,
     };
     Some(what)
@@ -177,7 +185,7 @@ impl Check for FetchSessionEquivalence {
         found.evaluations += 1;
         if let Some(what) = differs(meant, partitions) {
             let summary = format!(
-                "in fetch {session_epoch} of session {session_id} broker {peer} asks {node} for {what}"
+                "fetch session {session_id}, epoch {session_epoch}: follower {peer} requested from leader {node} {what}"
             );
             found.violation(Violation::seen_at(event, model, None, summary));
         }
@@ -264,7 +272,7 @@ mod tests {
         #[test]
         fn both_ends_that_agree_are_accepted() {
             assert_eq!(outcome(&[5], 4, &[5]), CheckResult::Held);
-            assert_eq!(outcome(&[5], 3, &[4]), CheckResult::Vacuous, "a fetch before it");
+            assert_eq!(outcome(&[5], 3, &[4]), CheckResult::Vacuous, "an earlier fetch");
         }
 
         #[test]

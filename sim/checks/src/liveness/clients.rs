@@ -97,7 +97,10 @@ impl GroupsConverge {
         let facts = &model.config().groups[group];
         let due = read.1.max(self.coordinated_at(group, model)) + facts.work + facts.commit_interval;
         let due = if accepted.0 >= read.0 { due.max(accepted.1) } else { due };
-        let what = format!("group {group} has read {partition} up to {} and committed {committed}", read.0);
+        let what = format!(
+            "group {group} has read {partition} up to offset {} but committed only {committed}",
+            read.0
+        );
         (*committed < read.0).then_some((due, what))
     }
 }
@@ -206,7 +209,9 @@ impl Check for GroupsConverge {
             for (index, log) in partitions(model).filter(|(_, log)| is_theirs(&log.id.partition.topic)) {
                 let partition = &log.id.partition;
                 let owners = readers.get(partition).copied().unwrap_or(0);
-                let what = format!("{partition} is read by {owners} members of group {group}");
+                let what = format!(
+                    "{partition} is assigned to {owners} running members of group {group}, expected 1"
+                );
                 let since = since.max(self.known_at(group, index, model));
                 let group_name = || group.as_str().into();
                 let scopes = || {
@@ -356,7 +361,7 @@ mod tests {
                 (330_000, 300, CheckResult::Violated),
             ] {
                 let mut config = group_config();
-                let facts = config.groups.values_mut().next().expect("there is one");
+                let facts = config.groups.values_mut().next().expect("the fixture has a group");
                 facts.notices_partitions = Duration::from_secs(notices_s);
                 let mut trace = TraceBuilder::with(config);
                 // The member knows of fewer partitions than exist when it gets its first assignment.
@@ -395,7 +400,7 @@ mod tests {
             let now = trace.owns(1, vec![partition()]).poll(0, values(0..3)).at();
             trace.told(now, Some(3));
             let result = trace.verdict_after(60_000, "groups-converge").result;
-            assert_eq!(result, CheckResult::Held, "the answer to the commit was lost");
+            assert_eq!(result, CheckResult::Held, "the response to the commit was lost");
         }
     }
 

@@ -102,7 +102,7 @@ fn judge_one(
 
 /// Returns the anomaly of something that is still wrong this long after the settle phase began at `started`.
 fn stalled(end: &EndOfRun, started: Instant, waited: Duration, scopes: Vec<Scope>, what: &str) -> Anomaly {
-    let summary = format!("{} s after everything was healed: {what}", waited.as_secs());
+    let summary = format!("{} s after all faults healed: {what}", waited.as_secs());
     let begins = Responsible {
         fault: None,
         event: end.event,

@@ -32,7 +32,7 @@ impl Liveness {
                     continue;
                 }
                 let what = format!(
-                    "the consumer on {} has not read {} to its end {}",
+                    "the consumer on {} has not read {} up to its end offset {}",
                     model.name(consumer.host),
                     log.id,
                     offsets.end
@@ -94,14 +94,14 @@ impl Check for Liveness {
             found.anomaly(stalled(end, started, end.at.saturating_since(started), Vec::new(), &what))
         };
         if !end.settled && !end.is_excused {
-            report(format!("the settle phase did not reach its goal ({})", end.reason));
+            report(format!("the cluster did not settle ({})", end.reason));
         }
         for (topic, wanted) in
             model.config().topics.iter().filter(|(topic, _)| !model.is_topic_deleted(topic))
         {
             let exist = model.logs_of(topic).filter(|log| !log.is_deleted && log.partition.is_some()).count();
             if exist < wanted.partitions as usize {
-                report(format!("{exist} of {} partitions of {topic} exist", wanted.partitions));
+                report(format!("only {exist} of {} partitions of {topic} exist", wanted.partitions));
             }
         }
         self.check_consumers(end, started, model, found);
@@ -187,19 +187,19 @@ mod tests {
     fn l_every_unmet_liveness_condition_is_rejected() {
         type Breaks = fn(&mut TraceBuilder);
         let broken: [(&str, &str, Breaks); 8] = [
-            ("isr-full", "no leader that runs", |trace| {
+            ("isr-full", "no running leader", |trace| {
                 trace.elect(None, 1, &[0]);
             }),
-            ("isr-full", "not in its isr", |trace| {
+            ("isr-full", "not in the ISR", |trace| {
                 trace.elect(Some(0), 0, &[0, 1]);
             }),
-            ("replicas-converge", "on broker 2 ends at 2", |trace| {
+            ("replicas-converge", "on broker 2 ends at offset 2", |trace| {
                 trace.write(0, &[1], batch(2, 1, 0, 5)).wait(1_000);
             }),
-            ("replicas-converge", "on broker 2 ends at 2", |trace| {
+            ("replicas-converge", "on broker 2 ends at offset 2", |trace| {
                 trace.write(0, &[1], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
             }),
-            ("replicas-converge", "is committed to 2 of 3", |trace| {
+            ("replicas-converge", "is committed only up to offset 2 of 3", |trace| {
                 trace.write(0, &[1, 2], batch(2, 1, 0, 5)).wait(1_000);
             }),
             ("writes-resolve", "still waits for the outcome", |trace| {
@@ -209,7 +209,7 @@ mod tests {
             ("liveness", "has not read", |trace| {
                 trace.write(0, &[1, 2], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
             }),
-            ("quorum-leader-elected", "nobody leads", |trace| {
+            ("quorum-leader-elected", "has no leader", |trace| {
                 let role = QuorumRole::Unattached;
                 trace.node(CONTROLLER, Observation::QuorumRoleChanged { epoch: 2, role, leader: None });
             }),

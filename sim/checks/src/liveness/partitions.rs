@@ -97,7 +97,7 @@ impl Check for IsrProposalsResolve {
                 let ids: Vec<i32> = open.to.iter().map(|node| node.0).collect();
                 let (name, id) = (model.name(open.host), &model.log(log).id);
                 let what =
-                    format!("{name} still waits for isr {ids:?} of {id}, as leader of epoch {}", open.epoch);
+                    format!("{name}, leader of {id} in epoch {}, still waits for the response to its proposed ISR {ids:?}", open.epoch);
                 let wrong = (!is_committed(log, open)).then_some((open.at, what));
                 Looked { log: Some(log), wrong }
             })
@@ -127,11 +127,11 @@ fn look(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Look
         if chain.contains(due) && (is_in_flight || chain.end() == leader.end()) {
             return Looked::right(Some(index));
         }
-        let how = if chain.end() == leader.end() { "with other content " } else { "" };
+        let how = if chain.end() == leader.end() { "with different content " } else { "" };
         Looked::wrong(
             Some(index),
             format!(
-                "{} on broker {node} ends at {} {how}and at {} on its leader",
+                "{} on broker {node} ends at offset {} {how}and on its leader at offset {}",
                 log.id,
                 chain.end(),
                 leader.end()
@@ -139,7 +139,8 @@ fn look(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Look
         )
     });
     let (committed, end) = (log.committed.end(), due.end());
-    let uncommitted = (committed < end).then(|| format!("{} is committed to {committed} of {end}", log.id));
+    let uncommitted =
+        (committed < end).then(|| format!("{} is committed only up to offset {committed} of {end}", log.id));
     replicas.chain(uncommitted.map(|what| Looked::wrong(Some(index), what))).collect()
 }
 
@@ -164,12 +165,13 @@ pub struct IsrFull;
 fn wrong(log: &LogModel, model: &Model) -> Option<String> {
     let state = log.partition.as_ref()?;
     if state.leader.and_then(|leader| running(model, leader)).is_none() {
-        return Some(format!("{} has no leader that runs", log.id));
+        return Some(format!("{} has no running leader", log.id));
     }
     let is_missing =
         |node: &&broker::ids::NodeId| running(model, **node).is_some() && !state.isr.contains(node);
     let missing: Vec<i32> = state.replicas.iter().filter(is_missing).map(|node| node.0).collect();
-    (!missing.is_empty()).then(|| format!("replicas {missing:?} of {} run and are not in its isr", log.id))
+    (!missing.is_empty())
+        .then(|| format!("replicas {missing:?} of {} are running but not in the ISR", log.id))
 }
 
 impl Check for IsrFull {
@@ -229,8 +231,12 @@ impl Check for ReassignmentCompletes {
             let (adding, removing) = partition
                 .as_ref()
                 .map_or_else(Default::default, |state| (ids(&state.adding), ids(&state.removing)));
-            let wrong =
-                Some((*since, format!("{id} still adds replicas {adding:?} and removes {removing:?}")));
+            let wrong = Some((
+                *since,
+                format!(
+                    "the reassignment of {id} is still adding replicas {adding:?} and removing {removing:?}"
+                ),
+            ));
             judge_one(
                 Looked { log: Some(log), wrong },
                 PATIENCE,
@@ -264,9 +270,9 @@ impl Check for BrokersUnfenced {
             }
             let state = match model.cluster().broker(node) {
                 Some(broker) if broker.is_fenced => "is fenced",
-                _ => "is not registered in its present boot",
+                _ => "has not registered since it last started",
             };
-            Looked::wrong(None, format!("{} runs and {state}", model.name(host)))
+            Looked::wrong(None, format!("{} is running but {state}", model.name(host)))
         });
         judge(looked, end, found);
     }

@@ -38,7 +38,7 @@ impl Check for QuorumLeaderElected {
             quorum_state.role == QuorumRole::Leader && quorum_state.epoch == newest
         };
         let Some(leader) = quorum_states.iter().find(is_leader) else {
-            let what = format!("nobody leads the metadata quorum in its newest epoch {newest}");
+            let what = format!("the metadata quorum has no leader in its newest epoch {newest}");
             return judge([Looked::wrong(None, what)], end, found);
         };
         let looked = voters.iter().filter_map(|host| {
@@ -46,7 +46,7 @@ impl Check for QuorumLeaderElected {
             let is_with_it = quorum_state.epoch == newest && quorum_state.leader == leader.leader;
             let name = model.name(*host);
             let what = format!(
-                "{name} is {:?} in epoch {} of the quorum, not in {newest}",
+                "{name} is {:?} in quorum epoch {}, expected it to follow the leader of epoch {newest}",
                 quorum_state.role, quorum_state.epoch
             );
             Some(Looked { log: None, wrong: (!is_with_it).then_some((quorum_state.since, what)) })
@@ -107,12 +107,13 @@ impl Check for VoterChangesComplete {
         let Some((_, newest)) = known().max_by_key(|(_, known)| known.offset) else { return };
         let ids = |voters: &[NodeId]| voters.iter().map(|voter| voter.0).collect::<Vec<i32>>();
         let committed = model.metadata_log().map_or(0, |(_, log)| log.committed.end());
-        let open = format!("the voters {:?} at {} are not committed", ids(&newest.voters), newest.offset);
+        let open =
+            format!("the voter set {:?} at offset {} is not committed", ids(&newest.voters), newest.offset);
         let mut looked =
             vec![Looked { log: None, wrong: (newest.offset >= committed).then_some((newest.since, open)) }];
         looked.extend(known().map(|(host, known)| {
             let (name, own) = (model.name(*host), ids(&known.voters));
-            let what = format!("{name} takes {own:?} for the voters instead of {:?}", ids(&newest.voters));
+            let what = format!("{name} has the voter set {own:?}, expected {:?}", ids(&newest.voters));
             Looked { log: None, wrong: (known.voters != newest.voters).then_some((newest.since, what)) }
         }));
         judge(looked, end, found);
@@ -164,7 +165,7 @@ impl Check for MetadataConverges {
                 }
                 let name = model.name(host);
                 let what =
-                    format!("{name} knows the metadata up to {known}, and {wanted} were committed long ago");
+                    format!("{name} has metadata only up to offset {known}, although offset {wanted} was committed long before");
                 Looked::wrong(Some(index), what)
             })
             .collect();
@@ -204,7 +205,9 @@ impl Check for QuorumProgress {
         let written = log.replica(leader).map_or(0, |replica| replica.chain.end());
         let committed = log.committed.end();
         let name = model.name(leader);
-        let what = format!("{name} has written the metadata log to {written}, and {committed} are committed");
+        let what = format!(
+            "{name} has appended to the metadata log up to offset {written}, but it is committed only up to {committed}"
+        );
         let since = self.committed_at.unwrap_or(Instant::ZERO);
         let wrong = (written > committed).then_some((since, what));
         judge([Looked { log: Some(index), wrong }], end, found);
@@ -237,8 +240,11 @@ impl Check for ProspectiveLeaves {
         let asking = quorum_states.filter(|(_, quorum_state)| quorum_state.role == QuorumRole::Prospective);
         let mut looked: Vec<Looked> = asking
             .map(|(host, quorum_state)| {
-                let what =
-                    format!("{} still asks for pre-votes in epoch {}", model.name(host), quorum_state.epoch);
+                let what = format!(
+                    "{} is still Prospective (requesting pre-votes) in epoch {}",
+                    model.name(host),
+                    quorum_state.epoch
+                );
                 Looked { log: None, wrong: Some((quorum_state.since, what)) }
             })
             .collect();

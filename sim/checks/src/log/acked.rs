@@ -80,7 +80,7 @@ fn deleted(log: usize, mut gone: Vec<(Key, Run)>, model: &Model, found: &mut Fin
     let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
     let partition = &model.log(log).id.partition;
     let summary = format!(
-        "{records} acknowledged records of {partition} are deleted without a request or a retention rule"
+        "{records} acknowledged records of {partition} were deleted, but no request or retention rule covers them"
     );
     found.anomaly(
         Anomaly::new(kind, [Subject::Log(log).over(from..to)], summary).at(log, from..to).of(records),
@@ -371,7 +371,7 @@ impl Check for AckedWhenCommitted {
         let (end, stated) = (base + values.len() as i64, model.log(index).stated);
         if end > stated {
             let summary = format!(
-                "{partition} is acknowledged up to {}, and only offsets below {stated} were ever committed",
+                "{partition}: an acks=all write was acknowledged up to offset {}, but only offsets below {stated} were ever committed",
                 end - 1
             );
             let violation = Violation::seen_at(event, model, Some(index), summary);
@@ -520,7 +520,8 @@ mod tests {
         fn an_unclean_election_permits_the_loss_only_where_the_topic_enables_it() {
             for (unclean, expected) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
                 let mut config = config();
-                config.topics.get_mut("orders").expect("it is there").unclean_elections = unclean;
+                config.topics.get_mut("orders").expect("the fixture has the topic").unclean_elections =
+                    unclean;
                 let mut trace = TraceBuilder::started(config);
                 trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
                 trace.ack(0, values(1..4)).crash(0, CrashMode::Process);

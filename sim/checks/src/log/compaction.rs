@@ -24,7 +24,7 @@ use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
 /// Returns the violation of a log cleaner that did `what` with the record at `offset`.
 fn misdeed(event: &TraceEvent, model: &Model, log: usize, offset: Offset, what: &str) -> Violation {
     let name = event.host.map_or_else(String::new, |host| model.name(host));
-    let summary = format!("{name} compacts {}, and offset {offset} {what}", model.log(log).id);
+    let summary = format!("{name} compacted {}: offset {offset} {what}", model.log(log).id);
     Violation::seen_at(event, model, Some(log), summary).with_offsets(offset, offset + 1)
 }
 
@@ -76,13 +76,19 @@ impl Check for CompactionKeepsLatest {
                 continue;
             }
             let what = match (standing, record.kind) {
-                _ if pass.to > log.stated => "goes in a pass that reaches above what is committed",
-                (Standing::Latest, RecordKind::Value { .. }) => "goes: the last committed value of its key",
-                (Standing::Latest, RecordKind::Tombstone { key }) if kept.keys.contains(&key) => {
-                    "goes: a tombstone whose key has an older value left"
+                _ if pass.to > log.stated => {
+                    "was removed by a cleaning pass that extends above the high watermark"
                 }
-                (Standing::Undecided, _) => "goes, whose transaction is still open",
-                _ if is_needed => "goes: the marker of a transaction of which records stay",
+                (Standing::Latest, RecordKind::Value { .. }) => {
+                    "was removed, although it is the latest committed value of its key"
+                }
+                (Standing::Latest, RecordKind::Tombstone { key }) if kept.keys.contains(&key) => {
+                    "was removed, although it is a tombstone whose key still has an older value"
+                }
+                (Standing::Undecided, _) => "was removed, although its transaction is still open",
+                _ if is_needed => {
+                    "was removed, although it is the marker of a transaction that still has records"
+                }
                 _ => continue,
             };
             found.violation(misdeed(event, model, index, record.offset, what));
@@ -112,7 +118,7 @@ impl Check for OrderKept {
                 model,
                 index,
                 alien.offset,
-                "is out of order, or another record than it was",
+                "is out of order or differs from the original record",
             ));
         }
     }
@@ -183,7 +189,7 @@ impl TombstonesSeen {
                 .saturating_sub((event.at - *met + model.config().clocks_apart).as_millis() as i64 + 1);
             if early_ms > 0 {
                 let what = format!(
-                    "goes: a tombstone, {early_ms} ms earlier than delete.retention.ms={retention_ms} allows"
+                    "is a tombstone that was removed {early_ms} ms earlier than delete.retention.ms={retention_ms} allows"
                 );
                 found.violation(misdeed(event, model, index, record.offset, &what));
             } else if !model.config().is_open {

@@ -48,9 +48,9 @@ impl Check for LogMatching {
             return;
         }
         let (agrees, why) = match observation {
-            Observation::Appended { .. } => (step.matches_leader, "of its epoch's leader"),
+            Observation::Appended { .. } => (step.matches_leader, "the log of the leader of that epoch"),
             Observation::HighWatermark { .. } => {
-                (agrees_below_high_watermark(log, host), "that is committed")
+                (agrees_below_high_watermark(log, host), "the committed log below its high watermark")
             }
             _ => return,
         };
@@ -58,7 +58,7 @@ impl Check for LogMatching {
         found.compared(1);
         let Some(replica) = log.replica(host).filter(|_| !agrees) else { return };
         let (common, name) = (replica.chain.common_end(&log.committed), model.name(host));
-        let summary = format!("the log of {} on {name} is not the one {why}", log.id);
+        let summary = format!("the log of {} on {name} diverges from {why}", log.id);
         if step.matches_leader.is_none() {
             let offsets = common..replica.high_watermark.min(log.committed.end()).max(common + 1);
             found.anomaly(
@@ -118,9 +118,12 @@ impl Check for TrueHighWatermarkMonotone {
         let committed = log.committed.end();
         let is_applied = log.epoch_start.is_some_and(|start| *to >= start);
         let what = if before.by == now.by && before.epoch == now.epoch && *to < before.mark {
-            format!("falls from {} to {to} within epoch {}", before.mark, now.epoch)
+            format!("decreased from {} to {to} within epoch {}", before.mark, now.epoch)
         } else if is_applied && *to < committed {
-            format!("is {to} in epoch {}, after {committed} were committed", now.epoch)
+            format!(
+                "is {to} in epoch {}, although offsets below {committed} were already committed",
+                now.epoch
+            )
         } else {
             return;
         };
@@ -148,15 +151,18 @@ impl Check for LogBounds {
             Observation::HighWatermark { log, to, log_start, log_end, .. }
             | Observation::LogOpened { log, high_watermark: to, log_start, log_end, .. } => {
                 let is_in = log_start <= to && to <= log_end;
-                let wrong = (!is_in)
-                    .then(|| format!("high watermark {to} of {log} is not in {log_start}..={log_end}"));
+                let wrong = (!is_in).then(|| {
+                    format!(
+                        "high watermark {to} of {log} is outside the log's offsets {log_start}..={log_end}"
+                    )
+                });
                 ((*to, *to), wrong)
             }
             Observation::LogStartAdvanced { log, from, to } => {
                 let replica = step.log.zip(event.host).and_then(|(at, host)| model.log(at).replica(host));
                 let high_watermark = replica.map_or(*to, |replica| replica.high_watermark);
                 let wrong = (*to > high_watermark)
-                    .then(|| format!("{log} begins at {to}, above its high watermark {high_watermark}"));
+                    .then(|| format!("the log start offset of {log} advanced to {to}, above its high watermark {high_watermark}"));
                 ((*from, *to - 1), wrong)
             }
             Observation::Appended { log, batch, .. } => {
@@ -164,13 +170,16 @@ impl Check for LogBounds {
                 let base = batch.base_offset;
                 let wrong = if base != end || batch.last_offset < base {
                     Some(format!(
-                        "batch {base}..={} is appended to {log}, which ends at {end}",
+                        "batch {base}..={} was appended to {log}, whose log end offset is {end}",
                         batch.last_offset
                     ))
                 } else {
                     let newer = epoch.filter(|epoch| *epoch > batch.leader_epoch);
                     newer.map(|newer| {
-                        format!("batch of epoch {} follows epoch {newer} in {log}", batch.leader_epoch)
+                        format!(
+                            "a batch of leader epoch {} was appended after one of epoch {newer} in {log}",
+                            batch.leader_epoch
+                        )
                     })
                 };
                 ((base, batch.last_offset), wrong)

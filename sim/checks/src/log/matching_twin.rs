@@ -148,13 +148,16 @@ fn the_check_and_the_reference_agree_on_faulty_histories() {
         assert_eq!(check, twin, "seed {seed}");
         objections += u32::from(check);
     }
-    assert!((50..400).contains(&objections), "{objections} of 400 histories are bad: nothing is compared");
+    assert!(
+        (50..400).contains(&objections),
+        "{objections} of 400 histories have violations, so the comparison is meaningless"
+    );
 }
 
 #[test]
 fn a_reference_that_compares_rarely_finds_nothing_that_the_check_misses() {
     for seed in 0..200 {
         let (check, twin) = history(seed, 40, 7);
-        assert!(check || !twin, "seed {seed}: only the twin objects");
+        assert!(check || !twin, "seed {seed}: only the reference found a violation");
     }
 }

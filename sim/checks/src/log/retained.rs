@@ -51,7 +51,7 @@ impl Check for RecoveryIsPrefix {
         let end = replica.chain.end();
         let must_have = if reopened.is_power { reopened.flushed } else { reopened.before_end };
         let (what, from, to) = if reopened.common_end < end {
-            ("comes back with other content", reopened.common_end, end)
+            ("has different content after recovery", reopened.common_end, end)
         } else if reopened.same_as_before < must_have {
             let what =
                 if reopened.is_power { "lost synced records" } else { "lost records without a power loss" };
@@ -111,7 +111,7 @@ impl Check for DeletionLegal {
         }
         let committed = if is_known { log.committed.end() } else { log.stated };
         if committed < deletion.to {
-            let expected = format!("and only offsets below {committed} are committed");
+            let expected = format!("but only offsets below {committed} are committed");
             let scopes = vec![Subject::Branch(index).over(committed..deletion.to)];
             found.anomaly(Anomaly {
                 kind: AnomalyKind::Conflict,
@@ -183,7 +183,7 @@ impl Check for OffsetsNeverReused {
         found.compared(1);
         if let Some(index) = step.log.filter(|_| base < gone) {
             let summary = format!(
-                "offset {base} of {} is given out again, after records up to {gone} were removed",
+                "offset {base} of {} was reused after the records below offset {gone} were removed",
                 log.id
             );
             found.anomaly(
@@ -216,7 +216,7 @@ impl Check for RecoveryFindsDamage {
                 if let Some(index) = model.index_of(log).filter(|_| !is_in_open_segment) {
                     let offsets = batch.base_offset..batch.last_offset + 1;
                     let summary = format!(
-                        "the batch at offset {} of {log} is damaged in a closed segment",
+                        "the batch at offset {} of {log} is corrupt in a closed segment",
                         offsets.start
                     );
                     let anomaly = Anomaly::new(
@@ -240,7 +240,7 @@ impl Check for RecoveryFindsDamage {
                         .any(|kept| (kept.base_offset, kept.crc) == (batch.base_offset, batch.crc))
                     {
                         let summary = format!(
-                            "{log} comes back with its damaged batch at offset {}",
+                            "{log} still has the corrupt batch at offset {} after recovery",
                             batch.base_offset
                         );
                         found.violation(
@@ -424,7 +424,7 @@ mod tests {
             }
             let mut trace = written(config(), None);
             trace.advance_start(0, 0, 2);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "nobody asked");
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "no deletion was requested");
         }
 
         #[test]

@@ -268,7 +268,7 @@ mod tests {
     fn a_partition_of_a_dead_member_is_unread_until_its_session_is_over() {
         let session = Duration::from_secs(300);
         let mut config = group_config();
-        let group = config.groups.get_mut(GROUP).expect("it is there");
+        let group = config.groups.get_mut(GROUP).expect("the fixture has the group");
         group.session = ("session.timeout.ms".to_owned(), session);
         group.members.insert(0, HostId(PRODUCER));
         let mut trace = TraceBuilder::started(config);

@@ -450,7 +450,7 @@ mod tests {
         let acked = end.0 - 1_000;
         assert_eq!((failover.first_ack_us, failover.first_read_us), (Some(acked), Some(end.0)));
         let blocked = since(before(4), Some(acked));
-        assert_eq!(failover.unavailable_us, blocked, "the record was handed over before the fault");
+        assert_eq!(failover.unavailable_us, blocked, "the record was sent before the fault");
         assert_eq!(
             (availability.leaderless_us, availability.unwritable_us),
             (3_000, acked - active.0 + 3_000)
@@ -483,7 +483,11 @@ mod tests {
         alive.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1);
         alive.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 1).poll(0, values(1..2)).poll(1, values(2..3));
         let second = alive.at();
-        assert_eq!(taken(alive).0[0].first_read_us, Some(second.0), "the first may be a late word");
+        assert_eq!(
+            taken(alive).0[0].first_read_us,
+            Some(second.0),
+            "the first may be a late response from the old leader"
+        );
     }
 
     #[test]
@@ -577,7 +581,7 @@ mod tests {
         trace.world(0, WorldFact::Paused).wait(2_000).world(0, WorldFact::Resumed);
         let (failovers, availability) = taken(trace);
         assert_eq!((failovers.len(), availability.leaderless_us), (0, 2_001_000));
-        assert_eq!(availability.unwritable_us, 0, "nobody wrote");
+        assert_eq!(availability.unwritable_us, 0, "there were no writes");
     }
 
     #[test]
@@ -635,6 +639,6 @@ mod tests {
         let end = trace.at();
         let (failovers, availability) = taken(trace);
         assert_eq!((failovers.len(), availability.leaderless_us), (0, end.0 - since.0));
-        assert_eq!(availability.unwritable_us, end.0 - since.0 - 1_000, "since somebody writes");
+        assert_eq!(availability.unwritable_us, end.0 - since.0 - 1_000, "measured from the first write");
     }
 }

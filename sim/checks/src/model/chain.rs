@@ -281,7 +281,7 @@ mod tests {
         assert_eq!(b.common_end(&a), 4);
         assert!(!a.contains(&b) && a.contains(&chain(&[(0, 0, 1), (2, 0, 2)])));
         assert_ne!(a.hash_at(8), b.hash_at(8), "a difference below shows above");
-        assert_eq!(a.hash_at(3), None, "not a border");
+        assert_eq!(a.hash_at(3), None, "not a batch boundary");
     }
 
     #[test]
@@ -315,7 +315,7 @@ mod tests {
         assert!(!empty.is_anchored() && !empty.contains(&whole));
         let mut other = empty.clone();
         other.push(&batch(1, 3, 1, 7));
-        assert!(other.contains(&whole), "nobody can tell");
+        assert!(other.contains(&whole), "the logs cannot be compared");
     }
 
     #[test]

@@ -128,7 +128,7 @@ impl Model {
         let how = if election == Election::Unclean { "unclean election: " } else { "" };
         let leader = state.leader.map_or("none".to_owned(), |leader| leader.to_string());
         let isr: Vec<i32> = state.isr.iter().map(|member| member.0).collect();
-        let mut what = format!("{how}{id}: leader {leader}, epoch {}, isr {isr:?}", state.leader_epoch);
+        let mut what = format!("{how}{id}: leader {leader}, epoch {}, ISR {isr:?}", state.leader_epoch);
         for (word, members) in [("elr", &state.elr), ("last known leader", &state.last_known_elr)] {
             if !members.is_empty() {
                 let members: Vec<i32> = members.iter().map(|member| member.0).collect();

@@ -248,7 +248,7 @@ impl Model {
                     return;
                 }
                 let what = format!(
-                    "{} compacts {from}..{to} of {}: {} records go",
+                    "{} compacts {from}..{to} of {} and removes {} records",
                     self.name(host),
                     self.logs[index].id,
                     step.removed.len()

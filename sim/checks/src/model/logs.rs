@@ -283,7 +283,8 @@ impl Model {
             return;
         }
         step.deletion = Some(Deletion { from: std::mem::replace(&mut log.start, to), to, is_by_retention });
-        let what = format!("{} on {} begins at {to}", self.logs[index].id, self.name(host));
+        let what =
+            format!("{} on {}: the log start offset advances to {to}", self.logs[index].id, self.name(host));
         self.tell(event, Some(index), what);
     }
 }

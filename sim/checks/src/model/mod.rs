@@ -481,7 +481,10 @@ impl Model {
                     if *reason == TruncationReason::OutOfRange {
                         self.begins(event, index, host, *to, step);
                     }
-                    let what = format!("{} cuts {log} from {from} to {to} ({reason:?})", self.name(host));
+                    let what = format!(
+                        "{} truncates {log} from offset {from} to {to} ({reason:?})",
+                        self.name(host)
+                    );
                     self.tell(event, Some(index), what);
                 }
             }
@@ -503,7 +506,7 @@ impl Model {
                     self.committed(index, host, *to, view, step);
                     if step.is_current_leader && self.logs[index].is_early(view) {
                         let what =
-                            format!("{} has not heard of a larger min.insync.replicas", self.name(host));
+                            format!("{} has not yet applied a larger min.insync.replicas", self.name(host));
                         self.logs[index].committed_early.get_or_insert(Responsible::event(event, what));
                     }
                     if view.leader_epoch == self.logs[index].newest_epoch {

@@ -13,7 +13,7 @@ use super::Responsible;
 use crate::JudgeConfig;
 
 /// The text that stands in for an error name when a deleted topic has acknowledged a write.
-pub const ACKED_BY_NOBODY: &str = "acknowledged by a topic that is gone";
+pub const ACKED_BY_NOBODY: &str = "acknowledged by a deleted topic";
 
 /// The deletion of a topic, with all its records.
 #[derive(Debug, Clone)]
@@ -244,11 +244,7 @@ mod tests {
     fn an_unrequested_topic_deletion_is_a_violation() {
         let result = deleted(false).verdict("acked-writes-durable");
         assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
-        assert!(
-            result.violations[0].summary.contains("without a request"),
-            "{}",
-            result.violations[0].summary
-        );
+        assert!(result.violations[0].summary.contains("no request"), "{}", result.violations[0].summary);
     }
 
     #[test]

@@ -33,14 +33,17 @@ impl Sequence {
     /// Returns the reason why `batch` may not follow this sequence, or `None` if it may.
     fn refuses(&self, batch: &BatchFact) -> Option<String> {
         if batch.producer_epoch < self.epoch {
-            return Some(format!("epoch {} after epoch {}", batch.producer_epoch, self.epoch));
+            return Some(format!(
+                "producer epoch {} follows the newer epoch {}",
+                batch.producer_epoch, self.epoch
+            ));
         }
         let expected = match batch.producer_epoch > self.epoch {
             true => 0,
             false => self.last.wrapping_add(1) & i32::MAX,
         };
         (batch.base_sequence != expected)
-            .then(|| format!("sequence {} where {expected} is due", batch.base_sequence))
+            .then(|| format!("sequence {}, expected {expected}", batch.base_sequence))
     }
 }
 
@@ -496,7 +499,7 @@ mod tests {
         assert_eq!((result.result, doubled.anomaly), (CheckResult::PermittedLoss, Harm::Doubled));
         assert_eq!(
             (doubled.records, doubled.offsets, doubled.reason.as_str()),
-            (2, (3, 4), "acks=1 switches idempotence off")
+            (2, (3, 4), "acks=1 disables idempotence")
         );
         let mut trace = TraceBuilder::started(loose.clone());
         trace.retry(values(1..3)).hold(0, None, values(1..4)).hold(0, None, values(3..4));

@@ -128,7 +128,7 @@ fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], model: &
         };
         if !is_right {
             let in_log = expected.copied().flatten().map_or("nothing".to_owned(), |state| words(&state));
-            return Some(format!("remembers {}, and its log says {in_log}", words(state)));
+            return Some(format!("has producer state {}, but its log has {in_log}", words(state)));
         }
     }
     let is_stated = |id: ProducerId| stated.iter().any(|state| state.producer_id == id);
@@ -137,7 +137,7 @@ fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], model: &
             && !is_stated(expected.producer_id)
             && !written.may_have_expired(expected, model)
     })?;
-    Some(format!("has forgotten {}", words(&forgotten)))
+    Some(format!("has no producer state for {}", words(&forgotten)))
 }
 
 fn words(state: &ProducerFact) -> String {
@@ -196,7 +196,7 @@ impl Check for ProducerStateIsFold {
                 if let Some(last) = lasts.find(|last| is_gone(last) && !written.may_have_expired(last, model))
                 {
                     let summary = format!(
-                        "{} compacts away {}, its last one ({})",
+                        "{} compacts away {}, which is the producer's last batch ({})",
                         model.name(host),
                         words(&last),
                         model.log(index).id
@@ -261,7 +261,7 @@ impl ProducerIdUnique {
         let end = first + i64::from(size);
         let below = self.blocks.range(..end).next_back().filter(|(_, (other_end, _))| *other_end > first);
         let wrong = below.map(|(other, (other_end, owner))| {
-            format!("ids {first}..{end} go to broker {broker}, and ids {other}..{other_end} went to broker {owner}")
+            format!("producer ids {first}..{end} are allocated to broker {broker}, overlapping ids {other}..{other_end} of broker {owner}")
         });
         self.blocks.insert(first, (end, broker));
         let (low, high) = self.range.unwrap_or((first, end));
@@ -278,8 +278,9 @@ impl ProducerIdUnique {
     ) -> Option<String> {
         found.evaluations += 1;
         let owner = *self.owners.entry(id).or_insert(producer);
-        (owner != producer)
-            .then(|| format!("producers {owner} and {producer} both write with id {id} (offset {offset})"))
+        (owner != producer).then(|| {
+            format!("producers {owner} and {producer} both write with producer id {id} (offset {offset})")
+        })
     }
 }
 
@@ -300,7 +301,9 @@ impl Check for ProducerIdUnique {
                 let Some((low, high)) = self.range else { return };
                 let id = batch.producer_id;
                 let is_known = (low..high).contains(&id);
-                (!is_known).then(|| format!("id {id} is in a log, and ids {low}..{high} were handed out"))
+                (!is_known).then(|| {
+                    format!("producer id {id} is in a log, but only ids {low}..{high} were allocated")
+                })
             }
             Fact::Client(HistoryEvent::Acked {
                 partition,

@@ -25,7 +25,7 @@ pub struct QuorumLogMatching {
 /// Returns a description of the conflict if a node's high watermark contradicts what was committed earlier.
 pub(super) fn contradicts(step: &Step, log: &LogModel, host: HostId) -> Option<&'static str> {
     if step.conflict.is_some() {
-        return Some("a leader commits another history than the one that was committed");
+        return Some("a leader commits records that conflict with already committed ones");
     }
     (agrees_below_high_watermark(log, host) == Some(false))
         .then_some("the log differs from the committed one below its high watermark")
@@ -123,8 +123,11 @@ impl Check for NoTruncationBelowCommit {
         if *to >= mark {
             return;
         }
-        let how =
-            if *reason == TruncationReason::Snapshot { "takes a snapshot up to" } else { "cuts its log to" };
+        let how = if *reason == TruncationReason::Snapshot {
+            "replaces its log with a snapshot that ends at"
+        } else {
+            "truncates its log to"
+        };
         let summary =
             format!("{} {how} {to}, below its high watermark {mark} (metadata log)", model.name(host));
         found.violation(Violation::seen_at(event, model, step.log, summary).with_offsets(*to, mark));
@@ -252,7 +255,12 @@ mod tests {
             trace.node(1, append(AppendRole::Follower, batch(0, 1, 2, 5))).node(1, flushed(1));
             trace.node(2, mark(1, Some(2)));
             let result = trace.verdict("quorum-commit-durable");
-            assert!(result.violations.iter().any(|violation| violation.summary.contains("another history")));
+            assert!(
+                result
+                    .violations
+                    .iter()
+                    .any(|violation| violation.summary.contains("conflict with already committed"))
+            );
         }
 
         #[test]

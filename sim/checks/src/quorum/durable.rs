@@ -112,7 +112,7 @@ pub struct QuorumHighWatermarkMonotone {
 /// Stores `now` in `last`, and returns a description of the violation if it is lower than the previous value.
 fn follows(last: &mut Option<Offset>, now: Offset, what: &str) -> Option<String> {
     let before = last.replace(now).filter(|before| *before > now)?;
-    Some(format!("{what} falls from {before} to {now}"))
+    Some(format!("{what} decreases from {before} to {now}"))
 }
 
 impl Check for QuorumHighWatermarkMonotone {
@@ -139,13 +139,17 @@ impl Check for QuorumHighWatermarkMonotone {
                 if is_exposed {
                     self.exposed = before.max(*to);
                 }
-                own.or_else(|| lower.then(|| format!("it exposes {to}, after a leader exposed {before}")))
+                own.or_else(|| {
+                    lower.then(|| {
+                        format!("it exposes high watermark {to} after an earlier leader exposed {before}")
+                    })
+                })
             }
             Fact::Node(Observation::MetadataCommitted { offset, .. }) => {
-                follows(&mut said.applied, *offset, "the metadata that its controller has applied")
+                follows(&mut said.applied, *offset, "the metadata offset that its controller has applied")
             }
             Fact::Node(Observation::MetadataApplied { offset, .. }) => {
-                follows(&mut said.digested, *offset, "the metadata that it has applied")
+                follows(&mut said.digested, *offset, "the metadata offset that it has applied")
             }
             Fact::Node(_) => return,
             _ => {
@@ -199,8 +203,9 @@ impl Check for SyncedBeforePromised {
         let flushed: Offset = log.replica(host).map_or(0, |replica| replica.flushed);
         if *offset > flushed && self.reported.insert(host) {
             let name = model.name(host);
-            let summary =
-                format!("{name} fetches the metadata log at {offset}, and only {flushed} are on its disk");
+            let summary = format!(
+                "{name} fetches the metadata log at offset {offset}, but has synced it only up to {flushed}"
+            );
             let violation = Violation::seen_at(event, model, Some(index), summary);
             found.violation(violation.with_offsets(flushed, *offset));
         }
@@ -283,7 +288,12 @@ mod tests {
             trace.quorum_append(1, AppendRole::Follower, batch(0, 1, 2, 5));
             trace.quorum_commit(2, 2, 1);
             let result = trace.verdict(NAME);
-            assert!(result.violations.iter().any(|violation| violation.summary.contains("another history")));
+            assert!(
+                result
+                    .violations
+                    .iter()
+                    .any(|violation| violation.summary.contains("conflict with already committed"))
+            );
         }
     }
 

@@ -47,7 +47,7 @@ impl PreVoteQuiet {
         }
         let leads =
             model.quorum_state(host).is_some_and(|quorum_state| quorum_state.role == QuorumRole::Leader);
-        leads.then(|| format!("leads epoch {epoch} and would vote for {candidate}"))
+        leads.then(|| format!("leads epoch {epoch} but grants a pre-vote to {candidate}"))
     }
 
     /// Checks that a node that becomes a candidate in `epoch` had a majority of pre-votes.
@@ -70,7 +70,7 @@ impl PreVoteQuiet {
         };
         let (yes, all) = (voters.iter().filter(said_yes).count(), voters.len());
         (2 * yes <= all)
-            .then(|| format!("raises the epoch to {epoch} although {yes} of {all} voters would vote for it"))
+            .then(|| format!("bumps the epoch to {epoch} with pre-votes from only {yes} of {all} voters"))
     }
 }
 
@@ -121,7 +121,7 @@ impl QuorumRolesLegal {
         let leader = now.leader?;
         let (epoch, known) = self.heard.insert(host, (now.epoch, leader))?;
         (epoch == now.epoch && known != leader && !model.cluster().may_elect_again(epoch))
-            .then(|| format!("takes {known} and then {leader} for the leader of epoch {epoch}"))
+            .then(|| format!("recognizes first {known} and then {leader} as the leader of epoch {epoch}"))
     }
 }
 
@@ -176,7 +176,7 @@ impl Check for QuorumRolesLegal {
         let epoch = now.epoch;
         let twice = self.two_leaders(host, &now, model);
         let what = if !may_vote && !matches!(role, QuorumRole::Unattached | QuorumRole::Follower) {
-            format!("is no voter and becomes {role:?}")
+            format!("is not a voter but becomes {role:?}")
         } else if !names_its_leader(&now, node) {
             let leader = now.leader.map_or("nobody".to_owned(), |leader| leader.to_string());
             format!("becomes {role:?} in epoch {epoch} with {leader} as leader")
@@ -252,7 +252,7 @@ impl SingleActive {
 }
 
 fn begun(mut violation: Violation, since: Instant) -> Violation {
-    let what = "from here on two controllers are active".to_owned();
+    let what = "two controllers are active from here on".to_owned();
     violation.steps.push(EvidenceStep::new(violation.event, since, None, what));
     sort_by_key(&mut violation.steps, |step| step.at);
     violation

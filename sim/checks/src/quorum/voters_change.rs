@@ -28,20 +28,24 @@ fn wrong(
     let came = new.iter().filter(|voter| !old.contains(voter)).count();
     let ids = |voters: &[NodeId]| voters.iter().map(|voter| voter.0).collect::<Vec<i32>>();
     if gone + came > 1 {
-        return Some(format!("the voters change from {:?} to {:?} at once", ids(old), ids(new)));
+        return Some(format!(
+            "the voter set changes from {:?} to {:?} in one step, expected one voter at a time",
+            ids(old),
+            ids(new)
+        ));
     }
     let (_, log) = model.metadata_log()?;
     let replica = log.replica(host)?;
     let mark = replica.high_watermark;
     if gone + came == 1 && old_offset >= mark {
         return Some(format!(
-            "the voters change at {offset} while their change at {old_offset} is not committed"
+            "the voter set changes at offset {offset} before the change at offset {old_offset} is committed"
         ));
     }
     let epoch = model.quorum_state(host)?.epoch;
     let committed = replica.chain.epoch_at(mark - 1);
     (gone + came == 1 && committed != Some(epoch))
-        .then(|| format!("the voters change before anything of epoch {epoch} is committed"))
+        .then(|| format!("the voter set changes before any record of epoch {epoch} is committed"))
 }
 
 impl Check for VotersOneAtATime {

@@ -120,8 +120,9 @@ impl Check for OneVote {
             Observation::VoteGranted { epoch, candidate } => {
                 let key = (host, model.disk(host), *epoch);
                 let known = *self.given.entry(key).or_insert(*candidate);
-                let early = (!self.on_disk.has(host, *epoch, *candidate, model))
-                    .then(|| format!("gives its vote of epoch {epoch} to {candidate} before it is durable"));
+                let early = (!self.on_disk.has(host, *epoch, *candidate, model)).then(|| {
+                    format!("grants its vote for epoch {epoch} to {candidate} before it is durable")
+                });
                 twice(known, *candidate, *epoch).or(early)
             }
             _ => return,
@@ -175,7 +176,7 @@ impl Check for QuorumEpochMonotone {
         let wrong = match observation {
             Observation::QuorumStatePersisted { epoch, .. } => {
                 let fallen = self.on_disk.fallen(host, *epoch, model);
-                fallen.map(|before| format!("writes epoch {epoch} over epoch {before}"))
+                fallen.map(|before| format!("persists epoch {epoch} after the newer epoch {before}"))
             }
             Observation::QuorumRoleChanged { epoch, role, .. } => self.acts(host, *epoch, *role, step, model),
             _ => return,

@@ -120,7 +120,7 @@ fn anomaly(name: &str, facts: &StreamFacts, difference: &Difference, history: &H
     let spans =
         history.spans(difference).into_iter().map(|events| Subject::Results(name.into()).over(events));
     let scopes = rows.into_iter().map(Subject::whole).chain(spans);
-    let anomaly = Anomaly::new(kind, scopes, format!("in {topic} {}", difference.what));
+    let anomaly = Anomaly::new(kind, scopes, format!("{topic}: {}", difference.what));
     anomaly
         .listed_as(TopicPartition::new(topic.clone(), WHOLE_TOPIC))
         .of(difference.surplus.unsigned_abs().max(1))
@@ -207,7 +207,7 @@ impl Check for Refinement {
                 let remedy = "auto.offset.reset=earliest";
                 found.skip(1, "auto.offset.reset lets the application skip input");
                 found.doubts.push(format!(
-                    "the results of {name} cannot be judged, since it may skip input: {remedy} reads all"
+                    "the results of {name} cannot be checked, because it may skip input: use {remedy} to read all of it"
                 ));
                 continue;
             }
@@ -229,7 +229,7 @@ impl Check for Refinement {
                     let (topic, remedy) =
                         (&facts.topology.topics[relation].name, "cleanup.policy=delete with retention.ms=-1");
                     found.skip(1, "input or output of the application was deleted");
-                    found.doubts.push(format!("{topic} cannot be judged, since records that went into it or came out are gone: {remedy} keeps them"));
+                    found.doubts.push(format!("{topic} cannot be checked, because some of its input or output records were deleted: {remedy} keeps them"));
                     continue;
                 }
                 let comparison = compare(&facts.topology, &logs, relation);

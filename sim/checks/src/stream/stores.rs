@@ -69,7 +69,7 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
                         if STANDBY { "standby" } else { "store" },
                     );
                     let summary = format!(
-                        "the {what} of {who} has other rows than {changelog} has committed below offset {offset}"
+                        "the {what} of {who} differs from the committed content of {changelog} below offset {offset}"
                     );
                     let anomaly =
                         Anomaly::new(AnomalyKind::Conflict, [Subject::Store(index).at(*offset)], summary);

@@ -142,7 +142,7 @@ impl Check for TasksBalanced {
             found.compared(instances().count() as u64);
             if most - least > 1 {
                 let summary = format!(
-                    "one instance of {name} has {most} tasks and another {least}, and none is to move"
+                    "one instance of {name} has {most} tasks and another has {least}, and no task is due to move"
                 );
                 found.anomaly(Anomaly::new(
                     AnomalyKind::Stalled,

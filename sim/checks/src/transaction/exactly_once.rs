@@ -183,7 +183,7 @@ impl ExactlyOnce {
             let kind = if is_passed { AnomalyKind::CopyMissing } else { AnomalyKind::NotCopied };
             let (from, to) = (&model.log(*log).id.partition, &model.log(copy.log).id.partition);
             let summary = format!(
-                "the copy that {group} made of offset {offset} of {from}, at {to}:{}, was never delivered",
+                "the output of {group} for offset {offset} of {from}, at {to}:{}, was never delivered",
                 copy.offset
             );
             found.anomaly(
@@ -201,7 +201,7 @@ impl ExactlyOnce {
             for (from, to) in self.sources[source].copied.gaps(first, log.committed.end()) {
                 let Some(first) = log.first_readable(from, to, facts.is_read_committed) else { continue };
                 let summary =
-                    format!("nothing that {group} made of offset {first} of {partition} was ever delivered");
+                    format!("no output of {group} for offset {first} of {partition} was ever delivered");
                 let scopes = Scope::of_unread_by(group, index, first..to, facts.is_read_committed);
                 let anomaly = Anomaly::new(AnomalyKind::NotCopied, scopes, summary).at(index, first..to);
                 found.anomaly(anomaly.of_readable(facts.is_read_committed).since(0));

@@ -31,7 +31,7 @@ pub struct NoAbortedReads {
 /// Returns the anomaly of a reader that has received these offsets of an aborted transaction.
 fn aborted_read(reader: HostId, log: usize, (from, to): (Offset, Offset), model: &Model) -> Anomaly {
     let (name, partition) = (model.name(reader), &model.log(log).id.partition);
-    let summary = format!("{name} was given offset {from} of {partition}, whose transaction was aborted");
+    let summary = format!("{name} received offset {from} of {partition}, whose transaction was aborted");
     let scopes = [Subject::Transactions(log).over(from..to), Subject::Client(reader).whole()];
     Anomaly::new(AnomalyKind::AbortedRead, scopes, summary).at(log, from..to).of((to - from) as u64)
 }

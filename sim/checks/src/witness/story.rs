@@ -230,7 +230,7 @@ impl<'a> Selector<'a> {
             WorldFact::Started { incarnation } if at >= self.window.start && *incarnation > 0 => {
                 let is_hero = self.trace[at].host.is_some_and(|host| self.heroes.contains(&host));
                 if is_hero && self.wants(Kind::Return) && !self.is_told_by_fault(at) {
-                    self.pick(Kind::Return, at, "starts again".to_owned(), StepFacts::default(), None);
+                    self.pick(Kind::Return, at, "restarts".to_owned(), StepFacts::default(), None);
                 }
             }
             WorldFact::DiskLost { bytes, .. }
@@ -289,7 +289,7 @@ impl<'a> Selector<'a> {
 
     fn stopped(&mut self, at: usize, kind: &StopKind) {
         let what = match kind {
-            StopKind::Halt { reason } => format!("ends itself: {reason}"),
+            StopKind::Halt { reason } => format!("halts: {reason}"),
             StopKind::Panic { message } => format!("PANIC {message}"),
             // The fault's own step covers this.
             StopKind::Crash(_) | StopKind::End => return,
@@ -333,7 +333,7 @@ impl<'a> Selector<'a> {
             Observation::SegmentCleaned { from, to, records, .. } if self.wants(Kind::Cleaning) => {
                 let Some(offset) = first.filter(|first| (from..to).contains(&first)) else { return };
                 let fate =
-                    if records.iter().any(|record| record.offset == offset) { "stays" } else { "is gone" };
+                    if records.iter().any(|record| record.offset == offset) { "stays" } else { "is removed" };
                 self.pick(
                     Kind::Cleaning,
                     at,
@@ -370,7 +370,7 @@ impl<'a> Selector<'a> {
         let what = match (kind, observation) {
             (Kind::Append, _) => format!("appends {partition}@{offset} as the leader"),
             (Kind::Commit, _) => format!("the high watermark passes {partition}@{offset}: it is committed"),
-            _ => format!("appends something else at {partition}@{offset}"),
+            _ => format!("appends a different record at {partition}@{offset}"),
         };
         let epoch = match observation {
             Observation::Appended { batch, .. } => Some(batch.leader_epoch),
@@ -392,7 +392,7 @@ impl<'a> Selector<'a> {
         if !is_lost || at < self.window.start || !self.wants(Kind::Lost) {
             return;
         }
-        let what = format!("opens its log of {partition} again: it ends at {log_end}, it ended at {had}");
+        let what = format!("reopens its log of {partition} with log end offset {log_end}, down from {had}");
         let facts = StepFacts {
             high_watermark: Some(*high_watermark),
             log_end: Some(*log_end),

@@ -53,18 +53,18 @@ impl Words<'_> {
     /// Describes a log truncation.
     pub fn cut(&self, from: Offset, to: Offset, reason: TruncationReason) -> String {
         let why = match reason {
-            TruncationReason::DivergingEpoch => "the leader's history differs",
+            TruncationReason::DivergingEpoch => "it diverges from the leader's log",
             TruncationReason::HighWatermark => "to its own high watermark",
             TruncationReason::OutOfRange => "out of the leader's range",
             TruncationReason::Recovery => "torn by a crash",
-            TruncationReason::Snapshot => "a snapshot takes its place",
+            TruncationReason::Snapshot => "replaced by a snapshot",
         };
-        format!("cuts its log from {from} to {to} ({why})")
+        format!("truncates its log from {from} to {to} ({why})")
     }
 
     /// Describes a leader's ISR proposal.
     pub fn proposal(&self, from: &[NodeId], to: &[NodeId]) -> String {
-        format!("asks the controller for isr {} -> {}", ids(from), ids(to))
+        format!("proposes ISR {} -> {} to the controller", ids(from), ids(to))
     }
 
     /// Describes a broker becoming leader or follower.
@@ -87,8 +87,8 @@ impl Words<'_> {
             Observation::QuorumRoleChanged { epoch, role, .. } => {
                 let word = match role {
                     QuorumRole::Leader => "leads the metadata quorum",
-                    QuorumRole::Candidate => "asks for votes",
-                    QuorumRole::Prospective => "asks whether it would be elected",
+                    QuorumRole::Candidate => "requests votes",
+                    QuorumRole::Prospective => "requests pre-votes",
                     QuorumRole::Resigned => "resigns",
                     QuorumRole::Unattached => "knows no leader",
                     QuorumRole::Follower => "follows",
@@ -135,7 +135,7 @@ impl Words<'_> {
                 (what, records.first().map(|(offset, _)| *offset))
             }
             HistoryEvent::Positioned { partition, offset, reason } => {
-                (format!("goes on reading {partition} at {offset} ({reason:?})"), Some(*offset))
+                (format!("resumes reading {partition} at {offset} ({reason:?})"), Some(*offset))
             }
             _ => (String::new(), None),
         }

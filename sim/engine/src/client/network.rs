@@ -46,13 +46,13 @@ pub struct NetworkSettings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Lost {
     /// The connection ended.
-    #[error("disconnected before an answer came")]
+    #[error("disconnected before a response was received")]
     Disconnected,
     /// No response arrived within `request.timeout.ms`.
     #[error("request timed out")]
     TimedOut,
     /// The response could not be decoded or did not match the request.
-    #[error("unreadable answer")]
+    #[error("malformed response")]
     Unreadable,
 }
 

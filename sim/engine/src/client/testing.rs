@@ -281,7 +281,7 @@ impl<C: Client> FakeCluster<C> {
 
     /// Takes the oldest request that is waiting for a response.
     pub(crate) fn next(&mut self) -> Asked {
-        self.asked.pop_front().expect("the client has asked for something")
+        self.asked.pop_front().expect("the client has sent a request")
     }
 
     /// Advances time, firing the client's timers as they become due.

@@ -47,7 +47,7 @@ pub use under_way::UnderWay;
 
 /// The cause of [`HistoryEvent::LeftPaused`], and its remedy.
 pub const STAYS_PAUSED: (&str, &str) =
-    ("librdkafka keeps a partition paused over a rebalance", "resume() when partitions are assigned");
+    ("librdkafka keeps a partition paused across a rebalance", "resume() when partitions are assigned");
 
 /// The id of one record: the producer number in the upper 24 bits and a counter in the lower 40. The producer
 /// number is the workload's number in the plan times [`Value::INCARNATIONS`] plus its incarnation, so a

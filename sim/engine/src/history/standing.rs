@@ -79,7 +79,7 @@ mod tests {
         assert_eq!(hears(true, &[0]), [false, true]);
         hears(false, &[0, 1]);
         hears(false, &[0]);
-        assert_eq!(hears(true, &[0]), [false, false], "somebody was to give it up, that is all");
+        assert_eq!(hears(true, &[0]), [false, false], "the partition was only being revoked");
         hears(false, &[0, 1]);
         assert_eq!(hears(true, &[0]), [false, true], "an older assignment has come back");
     }

@@ -40,18 +40,18 @@ impl fmt::Display for StreamEvent {
             Self::Joined { generation, is_warming } => {
                 write!(
                     f,
-                    "has its tasks of generation {generation}{}",
-                    if *is_warming { "; others warm up" } else { "" }
+                    "receives its task assignment for generation {generation}{}",
+                    if *is_warming { "; warm-up replicas are pending" } else { "" }
                 )
             }
-            Self::Opened { task } => write!(f, "is given task {}", task_name(*task)),
+            Self::Opened { task } => write!(f, "is assigned task {}", task_name(*task)),
             Self::Running { task, restored } => {
                 write!(f, "runs task {}, records restored: {restored}", task_name(*task))
             }
-            Self::Closed { task, is_clean: true } => write!(f, "hands task {} over", task_name(*task)),
+            Self::Closed { task, is_clean: true } => write!(f, "closes task {} cleanly", task_name(*task)),
             Self::Closed { task, is_clean: false } => write!(f, "loses task {}", task_name(*task)),
             Self::RestoredTo { changelog, end, by } => {
-                write!(f, "was told by node {by} that {changelog} ends at {end}")
+                write!(f, "gets end offset {end} of {changelog} from node {by}")
             }
             Self::Holds { changelog, offset, .. } => write!(f, "has restored {changelog} below {offset}"),
         }

@@ -95,7 +95,7 @@ pub fn live(
 
 impl Live<'_> {
     /// Runs the world until it ends or `is_reached` returns true.
-    #[expect(clippy::disallowed_types, reason = "here the wall is the clock")]
+    #[expect(clippy::disallowed_types, reason = "real-time mode follows the wall clock")]
     fn run(&mut self, is_reached: impl Fn(&Core) -> bool) {
         let (began, started) = (self.sim.core.now, std::time::Instant::now());
         while self.sim.core.end.is_none() && !is_reached(&self.sim.core) {
@@ -124,7 +124,9 @@ impl Live<'_> {
         self.run(|core| core.now >= until || !brokers.iter().any(|broker| runs(core, broker)));
         for broker in brokers.iter().filter(|broker| runs(&self.sim.core, broker)) {
             let name = &self.sim.core.hosts[broker.0 as usize].name;
-            tracing::warn!("{name} did not come to shut down: its next start takes it for crashed");
+            tracing::warn!(
+                "{name} did not complete its controlled shutdown: its next start will recover as after a crash"
+            );
         }
     }
 

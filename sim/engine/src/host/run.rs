@@ -106,7 +106,8 @@ impl World {
     fn new(spec: WorldSpec, observer: Box<dyn Observer>) -> Result<World, Box<RunEnd>> {
         if let Some((index, host)) = spec.hosts.iter().enumerate().find(|(i, host)| host.id.0 as usize != *i)
         {
-            let message = format!("host {} ({}) stands at position {index}", host.id.0, host.name);
+            let message =
+                format!("host {} ({}) is at index {index}, which differs from its id", host.id.0, host.name);
             let reason = EndReason::Failed { message };
             let end = RunEnd {
                 observer,

@@ -550,11 +550,11 @@ impl Director {
             let words = report.words.as_ref().map(|words| format!(" ({words})")).unwrap_or_default();
             watch.refusal = match (report.refused.as_deref(), expected) {
                 (got, wanted) if got == wanted => watch.refusal.take(),
-                (Some(got), None) => Some(format!("the cluster refused it: {got}{words}")),
-                (None, Some(wanted)) => Some(format!("it was done, and {wanted} was expected")),
-                (Some(got), Some(wanted)) => {
-                    Some(format!("the cluster refused it: {got}{words}, and {wanted} was expected"))
-                }
+                (Some(got), None) => Some(format!("the cluster rejected the operation: {got}{words}")),
+                (None, Some(wanted)) => Some(format!("the operation succeeded, but {wanted} was expected")),
+                (Some(got), Some(wanted)) => Some(format!(
+                    "the cluster rejected the operation: {got}{words}, but {wanted} was expected"
+                )),
                 (None, None) => None,
             };
             self.last_resolved = Some(now);
@@ -692,7 +692,8 @@ impl Director {
             return Vec::new();
         }
         let at_work = self.plan.faults.iter().enumerate().filter(|(index, _)| self.orders.contains(index));
-        let tasks = at_work.map(|(_, fault)| format!("the operator is still at {}", fault.id));
+        let tasks =
+            at_work.map(|(_, fault)| format!("the admin operation of {} is still in progress", fault.id));
         view.unsettled().into_iter().chain(tasks).collect()
     }
 
@@ -736,12 +737,14 @@ impl Director {
             let missed = unanswered.or(watch.missed).unwrap_or(UnfiredReason::ConditionUnmet);
             let reason = if is_empty { UnfiredReason::NoEffect } else { missed };
             let detail = match reason {
-                _ if is_empty => "it struck and no message that it waits for came by".to_owned(),
+                _ if is_empty => "the fault fired, but no matching message was sent".to_owned(),
                 UnfiredReason::Refused => watch.refusal.clone().unwrap_or_default(),
-                UnfiredReason::Unfinished => "the operator was still at it when the run ended".to_owned(),
-                UnfiredReason::ConditionUnmet => format!("{} never came", fault.trigger),
-                UnfiredReason::NoTarget => "it was due and nobody had the role that it aims at".to_owned(),
-                UnfiredReason::NoEffect => "it was due and changed nothing".to_owned(),
+                UnfiredReason::Unfinished => {
+                    "the admin operation was still in progress when the run ended".to_owned()
+                }
+                UnfiredReason::ConditionUnmet => format!("the trigger never fired: {}", fault.trigger),
+                UnfiredReason::NoTarget => "the fault was due, but no host matched its target".to_owned(),
+                UnfiredReason::NoEffect => "the fault was due, but changed nothing".to_owned(),
             };
             let (kind, trigger) = (fault.verb.word().to_owned(), Some(fault.trigger.to_string()));
             unfired.push(UnfiredFault { id: fault.id.clone(), kind, trigger, reason, detail });

@@ -50,11 +50,11 @@ pub enum PlanError {
     #[error("{controllers} combined controllers do not fit on {brokers} brokers: use mode = \"isolated\"")]
     TooManyControllers { brokers: u32, controllers: u32 },
     /// More replicas than brokers.
-    #[error("topic {topic} wants {wanted} replicas and there are {brokers} brokers")]
+    #[error("topic {topic} has replication factor {wanted}, but there are {brokers} brokers")]
     ReplicationFactor { topic: String, wanted: u32, brokers: u32 },
     /// More replicas than brokers that take new logs.
     #[error(
-        "topic {topic} wants {wanted} replicas, and cordoned.log.dirs leaves {open} brokers a log directory: leave out one of them"
+        "topic {topic} has replication factor {wanted}, but cordoned.log.dirs leaves only {open} brokers a usable log directory: lower the factor or cordon less"
     )]
     Cordoned { topic: String, wanted: u32, open: usize },
     /// An assignment names a broker that the cluster does not have.

@@ -159,7 +159,7 @@ fn a_changed_random_fault_keeps_its_time() {
 #[test]
 fn random_faults_fall_within_the_run_at_the_requested_rate() {
     let strikes: usize = (0..50).map(|seed| plan(&scenario(), seed).faults.len() - 1).sum();
-    assert!((500..700).contains(&strikes), "{strikes} strikes in 50 x 120 s at one in 10 s");
+    assert!((500..700).contains(&strikes), "{strikes} faults in 50 x 120 s at one in 10 s");
     for fault in plan(&scenario(), 1).faults.iter().filter(|fault| fault.is_chaos) {
         assert!(matches!(fault.trigger, PlannedTrigger::At { at_us } if at_us < 120_000_000), "{fault:?}");
     }
@@ -309,7 +309,7 @@ fn an_impossible_plan_is_rejected_with_a_specific_error() {
         Plan::draw_scenario(&scenario, "", Seed(1)).unwrap_err().to_string()
     };
     let error = refuse(|s| s.topics[0].replication_factor = Value::Fixed(4));
-    assert_eq!(error, "topic orders wants 4 replicas and there are 3 brokers");
+    assert_eq!(error, "topic orders has replication factor 4, but there are 3 brokers");
     let error = refuse(|s| s.topics[0].assignment = Some(vec![vec![0, 7]]));
     assert_eq!(error, "topic orders is assigned to broker 7, which this seed's cluster does not have");
     let error = refuse(|s| s.defects = vec!["nonsense".into()]);

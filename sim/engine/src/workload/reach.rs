@@ -17,7 +17,7 @@ pub fn reader_obstacle(plan: &Plan, reader: HostId, config: &ConfigMap) -> Optio
     let way = trip(plan, reader, &plan.brokers()) * 2;
     if timeout <= way {
         let (timeout, way) = (timeout.as_millis(), way.as_millis());
-        let reason = format!("request.timeout.ms={timeout} is over before an answer can be there ({way} ms)");
+        let reason = format!("request.timeout.ms={timeout} expires before a response can arrive ({way} ms)");
         return Some((reason, format!("request.timeout.ms > {way}")));
     }
     // With fetch.min.bytes=1 a fetch returns at once unless there is nothing to read.
@@ -42,7 +42,10 @@ pub fn quorum_obstacle(plan: &Plan) -> Option<Obstacle> {
     let sync = Duration::from_micros(usual_range(&plan.disk.fsync).0);
     if timeout < farthest * TRIPS {
         let reason = told(format!("{} ms from controller to controller", farthest.as_millis()));
-        return Some((reason, format!("a way of {} ms", timeout.as_millis() / u128::from(TRIPS))));
+        return Some((
+            reason,
+            format!("a one-way latency of {} ms", timeout.as_millis() / u128::from(TRIPS)),
+        ));
     }
     (timeout < sync * SYNCS).then(|| {
         let reason = told(format!("disks that sync in {} ms", sync.as_millis()));
@@ -90,7 +93,7 @@ mod tests {
             reader_obstacle(&plan(latency_ms), HostId(0), &config).map(|(reason, _)| reason)
         };
         assert_eq!(told(100, &[("request.timeout.ms", "201")]), None);
-        let wanted = "request.timeout.ms=200 is over before an answer can be there (200 ms)";
+        let wanted = "request.timeout.ms=200 expires before a response can arrive (200 ms)";
         assert_eq!(told(100, &[("request.timeout.ms", "200")]).as_deref(), Some(wanted));
         let wait = ("fetch.max.wait.ms", "40000");
         assert_eq!(told(1, &[wait]), None, "whatever there is comes at once");

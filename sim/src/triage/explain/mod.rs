@@ -130,7 +130,7 @@ impl Inquiry<'_> {
             run.judgement.measurements.availability.values().map(|one| one.unwritable_us).max().unwrap_or(0)
         });
         let is_longer = now > before + before / 4 + NOTICED_US;
-        worst.into_iter().chain(is_longer.then(|| "writes stand still longer".to_owned())).collect()
+        worst.into_iter().chain(is_longer.then(|| "writes are unavailable for longer".to_owned())).collect()
     }
 
     /// Returns all events up to the symptom.
@@ -149,9 +149,9 @@ impl Inquiry<'_> {
     fn step(&self, event: &TraceEvent) -> Step {
         match self.strikes().iter().find(|strike| strike.event == event.event) {
             Some(strike) => struck(strike),
-            None => {
-                Printer::new(&self.outcome.plan, TraceLevel::Debug).step(event).expect("that level tells all")
-            }
+            None => Printer::new(&self.outcome.plan, TraceLevel::Debug)
+                .step(event)
+                .expect("the debug level prints every event"),
         }
     }
 }

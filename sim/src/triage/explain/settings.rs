@@ -84,7 +84,7 @@ impl Settings {
         let replicas = topic.replication_factor + 1;
         let mut words = format!("with replication_factor={replicas}");
         if replicas as usize > plan.first_broker_count() {
-            words += ", on a new broker that no fault names";
+            words += ", on a new broker that no fault targets";
             self.add(&words, "cluster.brokers", replicas);
             self.add(&words, "cluster.controllers", plan.voters().len());
         }

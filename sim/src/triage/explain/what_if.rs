@@ -19,8 +19,11 @@ pub(super) fn faults(inquiry: &Inquiry<'_>) -> Option<Vec<WhatIf>> {
             _ => format!("without {}", strike.what),
         };
         (inquiry.effort.progress)(&change);
-        let index =
-            plan.faults.iter().position(|fault| fault.id == strike.id).expect("what strikes was planned");
+        let index = plan
+            .faults
+            .iter()
+            .position(|fault| fault.id == strike.id)
+            .expect("every fired fault is in the plan");
         let with = inquiry.continued(plan, strike.event - 1, LeftOut::Nothing)?.failed;
         let without = with_the_same_faults(inquiry, plan.clone(), strike.event - 1, LeftOut::Fault(index))?;
         rows.push(WhatIf { event: Some(strike.event), ..row(inquiry, change, with, without) });
@@ -78,7 +81,7 @@ fn row(inquiry: &Inquiry<'_>, change: String, otherwise: u32, mut tally: Tally) 
     let [best, worst] = [tally.failed, tally.failed + tally.void]
         .map(|failed| Effect::of(failed, otherwise, inquiry.effort.runs));
     if tally.void > 0 {
-        tally.instead.insert(format!("in {} a fault never struck, or time ran out", tally.void));
+        tally.instead.insert(format!("in {} a fault never fired, or time ran out", tally.void));
     }
     WhatIf {
         change,

@@ -65,7 +65,7 @@ impl Shrinker {
     pub fn new(parsed: &Parsed, outcome: &Outcome, symptom: &Symptom) -> Shrinker {
         let violated = outcome.judgement.findings.iter().filter(|finding| finding.is_violated());
         let draft = substance(parsed);
-        let (bare, plan) = read(&draft, outcome.plan.seed).expect("a scenario needs no labels");
+        let (bare, plan) = read(&draft, outcome.plan.seed).expect("a scenario is valid without its labels");
         let best = Case { draft, parsed: bare, outcome: run(&plan), symptom: symptom.clone() };
         Shrinker {
             original: best.size(),

@@ -156,8 +156,7 @@ impl Tally {
     fn difference(&self, topic: TopicId, at: Millis, subject: impl FnOnce() -> String) -> Option<Difference> {
         let (found, due) = (self.found, self.found.clamp(self.should, self.may));
         let excuse = (self.must..self.should).contains(&found).then_some(Excuse::Late);
-        let what = (found != due)
-            .then(|| format!("of {} there are {found}, and the query gives {due}", subject()))?;
+        let what = (found != due).then(|| format!("{}: found {found}, expected {due}", subject()))?;
         Some(Difference {
             topic,
             surplus: found - due,
@@ -214,16 +213,16 @@ impl Judge<'_> {
         }
         self.found.examined += by_record.len() as u64;
         for (Record { key, value, timestamp, .. }, tally) in by_record {
-            if let Some(difference) =
-                tally.difference(topic, timestamp, || format!("the record {key}: {value} at {timestamp}"))
-            {
+            if let Some(difference) = tally.difference(topic, timestamp, || {
+                format!("record {key} (value {value}, timestamp {timestamp})")
+            }) {
                 by_time.remove(&timestamp);
                 self.found.differences.push(Difference { key: Some(key.value), ..difference });
             }
         }
-        let others = by_time
-            .iter()
-            .filter_map(|(at, tally)| tally.difference(topic, *at, || format!("records at {at}")));
+        let others = by_time.iter().filter_map(|(at, tally)| {
+            tally.difference(topic, *at, || format!("records with timestamp {at}"))
+        });
         self.found.differences.extend(others);
     }
 
@@ -263,7 +262,8 @@ impl Judge<'_> {
             RowFacts { surplus, excuse: groups.excuse(key), timestamps: timestamps.remove(key) }
         });
         if groups.late > 0 {
-            let (what, excuse) = (format!("{} records were late", groups.late), Some(Excuse::Late));
+            let (what, excuse) =
+                (format!("{} records arrived after the grace period", groups.late), Some(Excuse::Late));
             self.found.differences.push(Difference {
                 topic: query.into,
                 surplus: -groups.late,
@@ -296,11 +296,7 @@ impl Judge<'_> {
             let RowFacts { surplus, excuse, timestamps } = explain(key);
             let excuse =
                 excuse.or((is_foreign && (due.is_null() || surplus > 0)).then_some(Excuse::Overtaken));
-            let what = format!(
-                "the row {key} is {}, and the query gives {}",
-                schema.object(has),
-                schema.object(due)
-            );
+            let what = format!("row {key} is {}, expected {}", schema.object(has), schema.object(due));
             let only_grows = !reads_table && !schema.is_windowed;
             // Late records are reported once as a count, not for each row that lacks them.
             if excuse != Some(Excuse::Late) {

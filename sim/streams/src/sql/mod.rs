@@ -42,14 +42,14 @@ pub fn compile(text: &str, implied: &[Relation]) -> Result<Script, Vec<Mistake>>
         match statement {
             Ok(statement) => compiler.statement(&statement),
             Err(refusal) => {
-                compiler.mistake(refusal.span, refusal.message, "docs/streams.md has the grammar");
+                compiler.mistake(refusal.span, refusal.message, "see docs/streams.md for the grammar");
                 compiler.broken.extend(refusal.name);
             }
         }
     }
     if compiler.mistakes.is_empty() && compiler.script.queries.is_empty() && compiler.script.pulls.is_empty()
     {
-        compiler.mistake(Span::empty(), "there is no query", "add `CREATE TABLE name AS SELECT ...;`");
+        compiler.mistake(Span::empty(), "the script has no query", "add `CREATE TABLE name AS SELECT ...;`");
     }
     compiler.mistakes.sort_by_key(|mistake| mistake.span.start);
     compiler.mistakes.dedup();
@@ -88,7 +88,7 @@ fn suggest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let distance = |other: &&&str| strsim::osa_distance(&name.to_lowercase(), &other.to_lowercase());
     match known.iter().min_by_key(distance) {
         Some(near) if distance(&near) <= name.len().div_ceil(3) => format!("did you mean `{near}`?"),
-        Some(_) => format!("there are: {}", known.join(", ")),
+        Some(_) => format!("expected one of: {}", known.join(", ")),
         None => "declare it first".to_owned(),
     }
 }

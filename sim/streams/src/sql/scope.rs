@@ -71,11 +71,7 @@ impl Compiler<'_> {
     pub(super) fn kind(&mut self, name: &str, span: Span) -> Type {
         let found = TYPES.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
         found.map(|(_, kind)| *kind).unwrap_or_else(|| {
-            self.mistake(
-                span,
-                format!("there is no type `{name}`"),
-                suggest(name, TYPES.map(|(name, _)| name)),
-            );
+            self.mistake(span, format!("unknown type `{name}`"), suggest(name, TYPES.map(|(name, _)| name)));
             Type::Unknown
         })
     }
@@ -92,8 +88,8 @@ impl Scope<'_, '_> {
             Type::Boolean | Type::Unknown => typed,
             other => self.wrong(
                 typed.span,
-                format!("this is {other}, not a condition"),
-                "compare it with something",
+                format!("a condition must be BOOLEAN, not {other}"),
+                "compare it with a value",
             ),
         }
     }
@@ -146,7 +142,7 @@ impl Scope<'_, '_> {
         self.wrong(
             span,
             "this kind of expression is not supported".to_owned(),
-            "docs/streams.md has those that are",
+            "see docs/streams.md for the supported expressions",
         )
     }
 
@@ -160,14 +156,14 @@ impl Scope<'_, '_> {
             (&[&n], _) => Typed { expr: Expr::Column(n), kind: self.columns[n].1.kind, span },
             (&[&n, ..], _) => self.wrong(
                 span,
-                format!("both sides have `{name}`"),
-                format!("say which: `{}.{name}`", self.columns[n].0),
+                format!("column `{name}` is ambiguous"),
+                format!("qualify it, as in `{}.{name}`", self.columns[n].0),
             ),
             ([], "WINDOWSTART") if self.has_windows => bound(Expr::WindowStart),
             ([], "WINDOWEND") if self.has_windows => bound(Expr::WindowEnd),
             ([], _) => {
                 let help = suggest(name, of_it.iter().map(|n| self.columns[*n].1.name.as_str()));
-                self.wrong(span, format!("there is no column `{name}` here"), help)
+                self.wrong(span, format!("unknown column `{name}`"), help)
             }
         }
     }
@@ -178,7 +174,7 @@ impl Scope<'_, '_> {
         let found: Vec<usize> = (0..self.columns.len()).filter(is_of).collect();
         if let Some(of) = of.filter(|_| found.is_empty()) {
             let help = suggest(&of.value, self.columns.iter().map(|(alias, _)| alias.as_str()));
-            self.compiler.mistake(of.span, format!("nothing after FROM is called `{of}`"), help);
+            self.compiler.mistake(of.span, format!("unknown stream, table or alias `{of}`"), help);
         }
         found
     }
@@ -231,8 +227,8 @@ impl Scope<'_, '_> {
                 Typed { expr: Expr::Column(self.columns.len()), kind: Type::Varchar, span }
             }
             _ => {
-                let help = "it takes one array, once, in SELECT of a stream without JOIN or GROUP BY";
-                self.wrong(span, "EXPLODE cannot be used so".to_owned(), help)
+                let help = "EXPLODE takes one array and may appear once, in the SELECT of a stream without JOIN or GROUP BY";
+                self.wrong(span, "EXPLODE is not allowed in this form or position".to_owned(), help)
             }
         }
     }
@@ -244,8 +240,8 @@ impl Scope<'_, '_> {
         }
         let Some(all) = &mut self.aggregates else {
             let help =
-                "an aggregate stands in SELECT or HAVING of a query with GROUP BY, and not in another one";
-            return self.wrong(span, format!("{name} has no group here"), help);
+                "use aggregates only in the SELECT or HAVING of a query with GROUP BY, and do not nest them";
+            return self.wrong(span, format!("aggregate {name} is not allowed here"), help);
         };
         let mut result = |aggregate: Aggregate, kind: Type| {
             let wanted = (aggregate, argument.expr.clone());
@@ -273,7 +269,7 @@ impl Scope<'_, '_> {
         }
         if forms().next().is_none() {
             let known = FUNCTIONS.iter().map(|one| one.name).chain(AGGREGATES.map(|(name, _)| name));
-            return self.wrong(span, format!("there is no function `{name}`"), suggest(name, known));
+            return self.wrong(span, format!("unknown function `{name}`"), suggest(name, known));
         }
         let word = |slot: &Slot| match slot {
             Slot::Is(kind) => kind.to_string(),
@@ -284,8 +280,8 @@ impl Scope<'_, '_> {
         let takes: Vec<_> =
             forms().map(|one| one.takes.iter().map(word).collect::<Vec<_>>().join(", ")).collect();
         let given: Vec<_> = arguments.iter().map(|one| one.kind.to_string()).collect();
-        let help = format!("it takes ({}); CAST changes a type", takes.join(") or ("));
-        self.wrong(span, format!("`{name}` cannot take ({})", given.join(", ")), help)
+        let help = format!("it takes ({}); use CAST to convert an argument", takes.join(") or ("));
+        self.wrong(span, format!("`{name}` does not accept arguments of type ({})", given.join(", ")), help)
     }
 }
 

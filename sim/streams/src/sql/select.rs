@@ -109,8 +109,8 @@ impl<'b> Compiler<'b> {
     fn input(&mut self, source: &Source) -> Option<usize> {
         let found = self.relation(&source.name)?;
         if self.script.relations[found].schema.is_windowed {
-            let help = "as in ksqlDB it can only be asked: SELECT without EMIT";
-            self.mistake(source.name.span, "no query can follow a table with windows", help);
+            let help = "as in ksqlDB, it supports only pull queries: SELECT without EMIT";
+            self.mistake(source.name.span, "a persistent query cannot read a windowed table", help);
         }
         Some(found)
     }
@@ -127,23 +127,28 @@ impl<'b> Compiler<'b> {
         };
         for (clause, is_wrong, message, help) in [
             (windows, !is_grouped, "WINDOW needs GROUP BY", "add it after WHERE"),
-            (windows, reads_table, "a table has no windows", "declare the topic as a STREAM"),
-            (windows, size == 0, "these windows are empty", "give them 1 MILLISECOND at least"),
-            (windows, advance > size, "these windows have gaps", "advance by their size at most"),
+            (windows, reads_table, "WINDOW cannot be applied to a table", "declare the topic as a STREAM"),
+            (windows, size == 0, "the window size is zero", "use at least 1 MILLISECOND"),
+            (
+                windows,
+                advance > size,
+                "ADVANCE BY is larger than the window size",
+                "advance by at most the window size",
+            ),
             (
                 windows,
                 size / MAX_OVERLAP >= advance && size > 0,
-                "a record would be in too many windows",
-                "advance by more",
+                "a record would fall into too many windows",
+                "increase ADVANCE BY",
             ),
             (having, !is_grouped, "HAVING needs GROUP BY", "use WHERE"),
             (
                 partition_by,
                 reads_table || is_grouped,
-                "PARTITION BY is for streams",
-                "GROUP BY gives a table its key",
+                "PARTITION BY is allowed only in a query that produces a stream",
+                "use GROUP BY to set a table's key",
             ),
-            (emit_final, windows.is_none(), "without WINDOW no result is final", "write EMIT CHANGES"),
+            (emit_final, windows.is_none(), "EMIT FINAL needs WINDOW", "write EMIT CHANGES"),
         ] {
             clause.filter(|_| is_wrong).into_iter().for_each(|span| self.mistake(span, message, help));
         }
@@ -276,14 +281,14 @@ impl Scope<'_, '_> {
             (
                 name,
                 relations[0] == relations[1],
-                "nothing can be joined with itself",
+                "a stream or table cannot be joined with itself",
                 "copy it with CREATE ... AS SELECT *",
             ),
             (
                 name,
                 is_table == [true, false],
                 "a table cannot be joined with a stream",
-                "name the stream first",
+                "put the stream on the left side of the join",
             ),
             (
                 name,
@@ -291,12 +296,22 @@ impl Scope<'_, '_> {
                 "a join of streams needs WITHIN",
                 "add `WITHIN 1 MINUTE` before ON",
             ),
-            (name, !are_streams && join.within.is_some(), "WITHIN is for two streams", "leave it out"),
-            (name, is_one_way && join.is_outer[1], "this table is only looked up", "write JOIN or LEFT JOIN"),
+            (
+                name,
+                !are_streams && join.within.is_some(),
+                "WITHIN is allowed only in a stream-stream join",
+                "leave it out",
+            ),
+            (
+                name,
+                is_one_way && join.is_outer[1],
+                "a stream-table or foreign-key join cannot be a RIGHT or FULL join",
+                "write JOIN or LEFT JOIN",
+            ),
             (
                 condition,
                 is_table[1] && join.on[1].is_some(),
-                "the right table is joined by its key",
+                "the right table must be joined on its primary key",
                 "compare with its PRIMARY KEY",
             ),
         ] {
@@ -331,7 +346,7 @@ impl Scope<'_, '_> {
                 _ if one.kind != other.kind && ![one.kind, other.kind].contains(&Type::Unknown) => {
                     self.compiler.mistake(
                         span,
-                        format!("{} is joined with {}", one.kind, other.kind),
+                        format!("the join compares {} with {}", one.kind, other.kind),
                         "CAST one side",
                     );
                     return None;
@@ -341,7 +356,11 @@ impl Scope<'_, '_> {
                 _ => {}
             }
         }
-        self.compiler.mistake(span, "ON needs one `=` between the two sides", "other conditions go to WHERE");
+        self.compiler.mistake(
+            span,
+            "ON needs one `=` between the two sides",
+            "move other conditions to WHERE",
+        );
         None
     }
 
@@ -356,12 +375,16 @@ impl Scope<'_, '_> {
                 _ if reads_table => {
                     self.compiler.mistake(
                         span,
-                        "no row can be taken out of this again",
-                        "over a table there are COUNT, SUM and AVG",
+                        "this aggregate is not supported on a table",
+                        "only COUNT, SUM and AVG can subtract a row when it changes",
                     );
                 }
                 (Aggregate::Earliest | Aggregate::Latest, Some(Windows::Session { .. })) => {
-                    self.compiler.mistake(span, "this is not supported in sessions", "use MIN or MAX");
+                    self.compiler.mistake(
+                        span,
+                        "this aggregate is not supported in session windows",
+                        "use MIN or MAX",
+                    );
                 }
                 _ => {}
             }
@@ -390,7 +413,8 @@ impl Scope<'_, '_> {
             &mut |inner| match (key.iter().position(|part| part.forms.contains(inner)), &*inner) {
                 (Some(n), _) => *inner = Expr::Key((key.len() > 1).then_some(n)),
                 (None, Expr::Column(n)) if is_known => {
-                    let message = format!("`{}` differs within a group", self.columns[*n].1.name);
+                    let message =
+                        format!("column `{}` is neither grouped nor aggregated", self.columns[*n].1.name);
                     self.compiler.mistake(span, message, "add it to GROUP BY, or put it into an aggregate");
                 }
                 _ => {}

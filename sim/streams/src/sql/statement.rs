@@ -43,7 +43,7 @@ impl Compiler<'_> {
         }
         let known = relations.iter().chain(self.implied.iter().filter(is_free));
         let help = suggest(&name.value, known.map(|one| one.name.as_str()));
-        self.mistake(name.span, format!("there is no stream or table `{}`", name.value), help);
+        self.mistake(name.span, format!("unknown stream or table `{}`", name.value), help);
         None
     }
 
@@ -58,11 +58,7 @@ impl Compiler<'_> {
         for ColumnDef { name, kind, is_key } in columns {
             let known = schema.keys.iter().chain(&schema.values).map(|one| one.name.as_str());
             if known.chain(["ROWTIME"]).any(|known| known.eq_ignore_ascii_case(&name.value)) {
-                self.mistake(
-                    name.span,
-                    format!("there is a column `{}` already", name.value),
-                    "rename this one",
-                );
+                self.mistake(name.span, format!("duplicate column `{}`", name.value), "rename this one");
                 continue;
             }
             let column = Column { name: name.value.clone(), kind: self.kind(&kind.0, kind.1) };
@@ -71,7 +67,7 @@ impl Compiler<'_> {
         if head.is_table && schema.keys.is_empty() {
             self.mistake(
                 head.name.span,
-                "a table needs a key",
+                "a table needs a primary key",
                 "write PRIMARY KEY after the type of a column",
             );
         }
@@ -82,10 +78,10 @@ impl Compiler<'_> {
         if head.is_table != selected.is_table {
             let kind = if selected.is_table { "TABLE" } else { "STREAM" };
             let or =
-                if head.is_table { ", add GROUP BY, or declare what it reads with CREATE TABLE" } else { "" };
+                if head.is_table { ", add GROUP BY, or declare its source with CREATE TABLE" } else { "" };
             self.mistake(
                 head.name.span,
-                format!("this query gives a {}", kind.to_lowercase()),
+                format!("this query produces a {}", kind.to_lowercase()),
                 format!("write CREATE {kind}{or}"),
             );
         }
@@ -114,13 +110,17 @@ impl Compiler<'_> {
             keys.chain(schema.values.iter().map(|one| one.kind.to_string())).collect::<Vec<_>>().join(", ")
         });
         if target.is_table || selected.is_table {
-            self.mistake(name.span, "INSERT INTO is for streams", "write CREATE TABLE ... AS SELECT");
+            self.mistake(
+                name.span,
+                "INSERT INTO is supported only for streams",
+                "write CREATE TABLE ... AS SELECT",
+            );
         } else if self.reads(&selected.query, into) {
-            self.mistake(name.span, "this query would read what it writes", "insert into another stream");
+            self.mistake(name.span, "this query would read its own output", "insert into another stream");
         } else if has != gets {
             self.mistake(
                 name.span,
-                format!("`{name}` has ({has}), the query gives ({gets})"),
+                format!("`{name}` has columns ({has}), but the query produces ({gets})"),
                 "select the same types in that order",
             );
         } else {
@@ -157,7 +157,7 @@ impl Compiler<'_> {
             if !PROPERTIES.contains(&name.as_str()) {
                 self.mistake(
                     property.span,
-                    format!("there is no property `{property}`"),
+                    format!("unknown property `{property}`"),
                     suggest(&name, PROPERTIES),
                 );
             } else if let Err(help) = set(&mut relation, &name, value) {
@@ -170,13 +170,21 @@ impl Compiler<'_> {
                 && name.chars().all(|one| one.is_ascii_alphanumeric() || "._-".contains(one))
         };
         if others.iter().any(|other| other.name.eq_ignore_ascii_case(&relation.name)) {
-            self.mistake(span, format!("there is a `{}` already", relation.name), "rename this one");
+            self.mistake(
+                span,
+                format!("a stream or table named `{}` already exists", relation.name),
+                "rename this one",
+            );
         } else if let Some(other) = others.iter().find(|other| other.topic == relation.topic) {
-            self.mistake(span, format!("`{}` has the same topic", other.name), "use that, or INSERT INTO it");
+            self.mistake(
+                span,
+                format!("`{}` already uses the same topic", other.name),
+                "use that, or INSERT INTO it",
+            );
         } else if !is_legal(&relation.name) || !is_legal(&relation.topic) {
             self.mistake(
                 span,
-                "no topic can have this name",
+                "this is not a valid topic name",
                 "use up to 100 of a-z, A-Z, 0-9, `.`, `_` and `-`",
             );
         }
@@ -202,10 +210,10 @@ fn set(relation: &mut Relation, name: &str, value: &str) -> Result<(), String> {
             None => return Err(suggest(value, FORMATS.map(|(name, _)| name))),
             Some(_) if name == "KEY_FORMAT" => {}
             Some((_, Format::Kafka)) if schema.values.len() != 1 => {
-                return Err("that is for one value column".to_owned());
+                return Err("the KAFKA format needs exactly one value column".to_owned());
             }
             Some((_, Format::Delimited)) if schema.values.iter().any(|one| one.kind == Type::Array) => {
-                return Err("arrays need JSON".to_owned());
+                return Err("array columns need the JSON format".to_owned());
             }
             Some((_, format)) => schema.format = *format,
         },

@@ -122,7 +122,7 @@ pub(super) fn parse(text: &str) -> Vec<Parsed<Statement>> {
         let mut reader = Reader { parser, last: tokens.last()?.span, name: None };
         Some(match tokens.len() {
             ..=MAX_TOKENS => reader.statement(),
-            _ => Err(reader.refuse(format!("a statement has at most {MAX_TOKENS} words and signs"))),
+            _ => Err(reader.refuse(format!("this statement has more than {MAX_TOKENS} tokens"))),
         })
     };
     tokens.split(|one| one.token == Token::SemiColon).filter_map(statement).collect()
@@ -145,7 +145,9 @@ impl Reader {
         } else if self.eat("SET 'auto.offset.reset' = 'earliest'") {
             Statement::AsItIs
         } else if self.sees("SET") {
-            return Err(self.refuse("settings stand in the `config` of a [[stream]]".to_owned()));
+            return Err(
+                self.refuse("SET is not supported: put settings in the `config` of a [[stream]]".to_owned())
+            );
         } else {
             return self.expected("CREATE, INSERT INTO or SELECT");
         };
@@ -197,8 +199,10 @@ impl Reader {
         let items = self.list(Self::item)?;
         self.expect("FROM")?;
         let (from, join) = (self.source()?, self.join()?);
-        let second = self
-            .refuse("a query has one join: give the first one a name with CREATE, and join that".to_owned());
+        let second = self.refuse(
+            "a query can have only one join: name the first join's result with CREATE, and join that"
+                .to_owned(),
+        );
         if self.join()?.is_some() {
             return Err(second);
         }
@@ -298,7 +302,7 @@ impl Reader {
     }
 
     fn duration(&mut self) -> Parsed<Millis> {
-        let too_long = self.refuse("this is longer than any time".to_owned());
+        let too_long = self.refuse("this duration is too long".to_owned());
         let Ok(number) = self.parser.peek_token().to_string().parse::<Millis>() else {
             return self.expected("a whole number");
         };

@@ -103,23 +103,23 @@ fn every_error_is_reported_once_with_its_location() {
         SELECT x FROM b; SELECT (n + ) FROM s; SELECT n FROM s JOIN t ON s.n = t.n; SELECT MAX(n), LENN(k) FROM t GROUP BY k;
         CREATE TABLE c (x DATE) WITH (value_format='avro'); INSERT INTO s SELECT * FROM s; SELECT * FROM ss";
     let expected = [
-        "[a] this query gives a table",
-        "[nn] there is no column `nn` here",
+        "[a] this query produces a table",
+        "[nn] unknown column `nn`",
         "[SUM] SUM takes a number, not VARCHAR",
-        "[n] `n` differs within a group",
-        "[n + 1] this is BIGINT, not a condition",
-        "[FINAL] without WINDOW no result is final",
+        "[n] column `n` is neither grouped nor aggregated",
+        "[n + 1] a condition must be BOOLEAN, not BIGINT",
+        "[FINAL] EMIT FINAL needs WINDOW",
         "[WEEK] expected MILLISECONDS, SECONDS, MINUTES, HOURS or DAYS, found `WEEK`",
         "[)] expected an expression, found )",
-        "[n] both sides have `n`",
-        "[s.n = t.n] the right table is joined by its key",
-        "[MAX] no row can be taken out of this again",
-        "[LENN] there is no function `LENN`",
-        "[c] a table needs a key",
-        "[DATE] there is no type `DATE`",
+        "[n] column `n` is ambiguous",
+        "[s.n = t.n] the right table must be joined on its primary key",
+        "[MAX] this aggregate is not supported on a table",
+        "[LENN] unknown function `LENN`",
+        "[c] a table needs a primary key",
+        "[DATE] unknown type `DATE`",
         "['avro'] VALUE_FORMAT cannot be `avro`",
-        "[s] this query would read what it writes",
-        "[ss] there is no stream or table `ss`",
+        "[s] this query would read its own output",
+        "[ss] unknown stream or table `ss`",
     ];
     assert_eq!(mistakes(sql), expected);
 }
@@ -147,7 +147,7 @@ fn joined_topics_must_be_copartitioned_unless_one_is_repartitioned() {
     };
     assert_eq!(
         partitions("s.k"),
-        Err((1, "s (2) and t (3) are joined, and differ in partitions".to_owned()))
+        Err((1, "joined topics s (2) and t (3) have different partition counts".to_owned()))
     );
     assert_eq!(partitions("w"), Ok(vec![2, 3, 2, 3, 3]));
 }

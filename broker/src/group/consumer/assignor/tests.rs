@@ -26,7 +26,7 @@ fn ask(assignor: &str, (wishes, topics): &Group, before: &[Assignment]) -> Vec<A
     };
     let candidates: Vec<Candidate<'_>> = wanted.iter().enumerate().map(candidate).collect();
     let shares = assign(assignor, &candidates);
-    assert_eq!(shares, assign(assignor, &candidates), "the same question has the same answer");
+    assert_eq!(shares, assign(assignor, &candidates), "the assignor is deterministic");
     shares.into_iter().map(Cow::into_owned).collect()
 }
 
@@ -46,7 +46,7 @@ fn check_legal((wishes, topics): &Group, shares: &[Assignment]) -> Result<(), Te
     let all: usize = shares.iter().map(Assignment::len).sum();
     let there = |topic: &usize| wishes.iter().any(|bits| bits & (1 << topic) != 0);
     let wanted: i32 = (0..topics.len()).filter(there).map(|topic| topics[topic]).sum();
-    prop_assert_eq!(all, wanted as usize, "and nothing that does not exist");
+    prop_assert_eq!(all, wanted as usize, "no partition is assigned that does not exist");
     Ok(())
 }
 
@@ -90,7 +90,7 @@ proptest! {
                     _ => check_range(group, shares)?,
                 }
             }
-            prop_assert_eq!(&ask(assignor, &after, &second), &second, "what is even stays");
+            prop_assert_eq!(&ask(assignor, &after, &second), &second, "a balanced assignment does not change");
         }
     }
 

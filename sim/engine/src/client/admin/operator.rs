@@ -366,7 +366,7 @@ mod tests {
         cluster.hang_up(&asked);
         cluster.pass_ms(2_000);
         let asked = cluster.next();
-        assert_ne!(asked.broker, silent, "somebody else is asked");
+        assert_ne!(asked.broker, silent, "another broker is tried");
         deleted(&mut cluster, &asked, ErrorCode::UnknownTopicOrPartition.code());
         cluster.pass_ms(100);
         assert!(matches!(cluster.next().request, Request::CreateTopics(_)));
@@ -438,7 +438,7 @@ mod tests {
         let steps = vec![AdminStep::DeleteRecords { topic: TOPIC.to_owned(), partition: 9, before: 40 }];
         cluster.input(AdminTask { fault: "purge".to_owned(), n: 1, steps }.to_input());
         cluster.pass_ms(8_000);
-        assert!(ended(&cluster).is_empty(), "it may be news that has not come yet");
+        assert!(ended(&cluster).is_empty(), "the metadata may still be stale");
         cluster.pass_ms(8_000);
         assert_eq!(ended(&cluster), [("purge".to_owned(), Some("UNKNOWN_TOPIC_OR_PARTITION".to_owned()))]);
     }

@@ -335,7 +335,7 @@ fn a_response_to_an_outdated_request_is_ignored() {
     // While the fetch is parked the consumer learns of a newer leader.
     cluster.act(|consumer, _, _| consumer.positions.get_mut(&0).unwrap().on_leader((NodeId(3), 2)));
     deliver(&mut cluster, &from_old_leader, records(2, 4, 1), 4);
-    assert_eq!(polled(&cluster).len(), 2, "the deposed leader's records are not delivered");
+    assert_eq!(polled(&cluster).len(), 2, "the stale leader's records are not delivered");
 }
 
 /// Returns a consumer that read offsets 0 and 1 and was then redirected by the leader, broker 1, to broker 2.

@@ -54,7 +54,7 @@ fn consumer(configs: &[(&str, &str)], instance: Option<&str>) -> GroupConsumer {
 fn next<C: Client>(cluster: &mut FakeCluster<C>, is_it: fn(&Request) -> bool) -> Asked {
     let waiting: Vec<&Request> = cluster.asked.iter().map(|asked| &asked.request).collect();
     let Some(at) = waiting.iter().position(|request| is_it(request)) else {
-        panic!("not asked; there are {waiting:?}")
+        panic!("no such request; pending: {waiting:?}")
     };
     cluster.asked.remove(at).expect("it is there")
 }
@@ -104,7 +104,7 @@ fn synced<C: Client>(cluster: &mut FakeCluster<C>, share: Option<&[i32]>) {
     let asked = next(cluster, |request| matches!(request, Request::SyncGroup(_)));
     let Request::SyncGroup(request) = &asked.request else { panic!("{:?}", asked.request) };
     let own = request.assignments.iter().find(|share| share.member_id.as_str() == "m");
-    let own = own.expect("its own share").assignment.clone();
+    let own = own.expect("the leader assigns to itself").assignment.clone();
     let share = share.map_or(own, |share| assignment(&partitions(share)));
     cluster.answer(&asked, SyncGroupResponse::default().with_assignment(share));
 }
@@ -382,7 +382,7 @@ fn kip_62_a_member_that_does_not_poll_leaves_the_group() {
     assert!(!cluster.asked.iter().any(|asked| LEAVE(&asked.request)));
     cluster.pass_ms(100);
     next(&mut cluster, LEAVE);
-    assert!(revocations(&cluster).is_empty(), "the application will hear of it when it polls");
+    assert!(revocations(&cluster).is_empty(), "the application is notified at its next poll");
     cluster.client.1 = 0;
     cluster.input(Input::TimerDue);
     assert_eq!(revocations(&cluster), [true]);

@@ -31,7 +31,7 @@ pub enum SendError {
     #[error("topic not present in metadata")]
     NoMetadata,
     /// `buffer.memory` is exhausted.
-    #[error("no room left in buffer.memory")]
+    #[error("buffer.memory is exhausted")]
     BufferFull,
     /// The record can never fit into a request, so retrying is useless.
     #[error("record of {size} bytes exceeds the limit of {max}")]

@@ -14,7 +14,7 @@ fn random_faults_respect_the_limits() {
     story.wait(11);
     assert_eq!(story.fired().len(), 1, "max_down is one of three");
     assert_eq!(story.director.skipped(), 1);
-    assert_eq!(story.director.unfired(&story.view), [], "a skipped strike is not a missed one");
+    assert_eq!(story.director.unfired(&story.view), [], "a skipped fault is not reported as unfired");
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn a_random_crash_spares_the_second_while_the_first_may_have_lost_something() {
         story.wait(2);
         (story.fired().len(), story.director.skipped())
     };
-    assert_eq!(strikes(CrashMode::Process, CrashMode::Process), (2, 0), "nobody has lost anything");
+    assert_eq!(strikes(CrashMode::Process, CrashMode::Process), (2, 0), "no data was lost");
     assert_eq!(strikes(CrashMode::Power, CrashMode::Process), (1, 1), "min.insync.replicas is 2");
     assert_eq!(strikes(CrashMode::Process, CrashMode::Power), (1, 1), "whichever comes first");
 }
@@ -148,7 +148,7 @@ fn a_cluster_settles_only_when_every_broker_is_registered_since_its_boot() {
     story.tell(Some(HostId(0)), Fact::World(WorldFact::Started { incarnation: 1 }));
     story.wait(10);
     assert_eq!(story.phases().last(), Some(&"settle"));
-    assert!(!story.world.is_ended, "the metadata speaks of its last life");
+    assert!(!story.world.is_ended, "the metadata describes its previous incarnation");
     assert!(story.view.unsettled().iter().any(|line| line.contains("not registered")));
     registers(&mut story, 2);
     story.has_controller();

@@ -76,7 +76,7 @@ fn a_refusal_leaves_the_fault_without_effect_unless_it_was_expected() {
     let wanted =
         [("plain", refused), ("accepted", refused), ("other", refused), ("slow", UnfiredReason::Unfinished)];
     assert_eq!(said, wanted);
-    assert!(unfired[1].detail.contains("was done"), "{}", unfired[1].detail);
+    assert!(unfired[1].detail.contains("operation succeeded"), "{}", unfired[1].detail);
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn a_rejection_is_reported_with_the_error_message() {
     let event = HistoryEvent::Operated { fault: "plain".to_owned(), n: 1, refused, words };
     story.tell(Some(HostId(0)), Fact::Client(event));
     let unfired = story.director.unfired(&story.view);
-    assert_eq!(unfired[0].detail, "the cluster refused it: INVALID_REQUEST (Not that one.)");
+    assert_eq!(unfired[0].detail, "the cluster rejected the operation: INVALID_REQUEST (Not that one.)");
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn a_condition_that_comes_too_late_leaves_the_fault_unfired() {
     assert_eq!(story.fired(), []);
     let unfired = story.director.unfired(&story.view);
     assert_eq!(unfired[0].reason, UnfiredReason::ConditionUnmet);
-    assert_eq!(unfired[0].detail, "when isr_size(orders/0) < 3 never came");
+    assert_eq!(unfired[0].detail, "the trigger never fired: when isr_size(orders/0) < 3");
 }
 
 #[test]

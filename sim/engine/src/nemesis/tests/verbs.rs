@@ -186,7 +186,7 @@ fn a_rolling_restart_waits_for_each_broker_to_be_back_in_service() {
         let host = Some(HostId(broker as u32));
         story.tell(host, Fact::World(WorldFact::Started { incarnation: 1 }));
         story.wait(20);
-        assert_eq!(down(&story), None, "nobody else before it is back");
+        assert_eq!(down(&story), None, "no other broker stops before this one is back");
         is_known(&mut story, broker as i32, true);
         is_known(&mut story, broker as i32, false);
         story.wait(4);

@@ -195,7 +195,7 @@ impl ClusterView {
                     ));
                 }
                 Some(_) if self.led(partition).is_none() => {
-                    lines.push(format!("the leader of {partition} has not taken over"));
+                    lines.push(format!("the elected leader of {partition} has not become leader yet"));
                 }
                 Some(_) if ends.0 != ends.1 => {
                     lines.push(format!(
@@ -204,13 +204,13 @@ impl ClusterView {
                     ));
                 }
                 Some(_) if ends.1.is_some_and(|end| self.has_yet_to_cut(partition, end)) => {
-                    lines.push(format!("a follower of {partition} has more than its leader"));
+                    lines.push(format!("a follower of {partition} has a longer log than its leader"));
                 }
                 Some(_) => {}
             }
         }
         for host in self.under_way(blocked) {
-            lines.push(format!("{} has not finished what it writes", self.name(host)));
+            lines.push(format!("{} still has writes in flight", self.name(host)));
         }
         lines.extend(self.incomplete(blocked).map(|id| format!("transaction {id} is not complete")));
         for (host, partition) in self.readers.iter().filter(|(host, _)| !blocked.clients.contains(host)) {

@@ -230,7 +230,7 @@ fn a_zombie_aborts() {
     let asked = asked_for_offsets(&mut cluster);
     answer_offsets(&mut cluster, &asked, ErrorCode::IllegalGeneration.code());
     assert_eq!(cluster.client.transaction(), Some(TransactionStage::Failed));
-    assert!(cluster.asked.is_empty(), "the application has the say");
+    assert!(cluster.asked.is_empty(), "the application decides whether to abort");
     cluster.act(|producer, now, out| producer.abort(now, out));
     assert!(!ended(&mut cluster, NO_ERROR));
     assert_eq!(outcomes(&cluster), [Some(false)]);
@@ -266,7 +266,7 @@ fn a_fenced_producer_restarts_with_a_new_epoch() {
     produced(&mut cluster, NO_ERROR);
     assert!(ended(&mut cluster, ErrorCode::ProducerFenced.code()));
     assert_eq!(cluster.client.transaction(), Some(TransactionStage::Fenced));
-    assert_eq!(outcomes(&cluster), [None], "an earlier question may have come through");
+    assert_eq!(outcomes(&cluster), [None], "an earlier attempt may have succeeded");
     let refused = cluster.act(|producer, now, out| {
         producer.begin(out);
         producer.send(now, &topic(), None, b"12345678", Value(2), out)
