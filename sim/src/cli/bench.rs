@@ -1,14 +1,40 @@
-//! `kafkasim bench`: measures figures and prints them.
+//! `kafkasim dev bench`: runs the benchmarks.
 
+use clap::Args;
 use reports::BenchReport;
 use reports::model::{Figure, Limit};
 
-use super::args::BenchArgs;
+use super::args::Format;
 use super::screen::Screen;
 use super::{Exit, Failure};
 use crate::bench::{FIGURES, one_run_of};
 
-/// Measures what was asked for and prints it.
+const HELP: &str = "\
+Speeds are per second of CPU time.
+
+Example:
+  kafkasim dev bench --format json";
+
+/// The arguments of `dev bench`.
+#[derive(Debug, Args)]
+#[command(after_help = HELP)]
+pub struct BenchArgs {
+    /// Run only the benchmarks whose name contains this text.
+    #[arg(long, value_name = "TEXT")]
+    only: Option<String>,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    format: Format,
+    /// Former spelling of `--format json`.
+    #[arg(long, hide = true, conflicts_with = "format")]
+    json: bool,
+    /// Run one seed of this workload, print the peak memory use and exit. The memory benchmarks start a
+    /// child process with this option.
+    #[arg(long, hide = true, value_name = "SCENE")]
+    one_run_of: Option<String>,
+}
+
+/// Runs the selected benchmarks and prints their results.
 pub fn bench(args: &BenchArgs, screen: &Screen) -> Result<Exit, Failure> {
     if let Some(scene) = &args.one_run_of {
         return screen.print(&format!("{}\n", one_run_of(scene)?));
@@ -17,8 +43,8 @@ pub fn bench(args: &BenchArgs, screen: &Screen) -> Result<Exit, Failure> {
     let rows: Vec<_> = FIGURES.iter().filter(|row| wanted(row.name)).collect();
     if rows.is_empty() {
         let names: Vec<&str> = FIGURES.iter().map(|row| row.name).collect();
-        let sentence = format!("nothing selected: the figures are {}", names.join(", "));
-        return Err(Failure::new(Exit::NothingSelected, sentence));
+        let message = format!("nothing selected: the benchmarks are {}", names.join(", "));
+        return Err(Failure::new(Exit::NothingSelected, message));
     }
     let mut figures = Vec::new();
     for row in rows {
@@ -26,7 +52,7 @@ pub fn bench(args: &BenchArgs, screen: &Screen) -> Result<Exit, Failure> {
         figures.push(row.measure()?);
     }
     let report = BenchReport::new(figures);
-    if args.json {
+    if args.json || args.format == Format::Json {
         screen.print_document(&report)
     } else {
         screen.print(&report.figures.iter().map(line).collect::<String>())
@@ -37,9 +63,9 @@ fn line(figure: &Figure) -> String {
     let bar = match (figure.bar, figure.reaches_bar()) {
         (Some(bar), Some(is_reached)) => {
             let sign = if bar.limit == Limit::AtLeast { ">=" } else { "<=" };
-            format!("bar {sign} {}: {}", bar.value, if is_reached { "reached" } else { "MISSED" })
+            format!("target {sign} {}: {}", bar.value, if is_reached { "reached" } else { "MISSED" })
         }
-        _ => "no bar".to_owned(),
+        _ => "no target".to_owned(),
     };
     format!("{:<28} {:>14} {:<11} {bar}\n    {}\n", figure.name, figure.value, figure.unit, figure.definition)
 }

@@ -1,58 +1,102 @@
-//! `kafkasim certify`: every kind of trouble, at every distinct moment of a run.
+//! `kafkasim certify`: injects each fault type at every distinct state of a run.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use broker::time::Duration;
+use clap::Args;
 use reports::json::Document;
 use reports::model::{Certificate, scenario_key};
 
-use super::args::{CertifyArgs, Format};
+use super::args::{Format, Jobs, Selection};
 use super::screen::Screen;
 use super::tally::{Tally, Tried};
-use super::{Exit, Failure, finds, interrupt, select};
+use super::{Exit, Failure, finds, interrupt};
 use crate::explore::{Crew, Inquiry, Means, Merging, Moments, Region, TroubleKind, With};
 use crate::seed::Seed;
 
-/// Between the names of two troubles.
+const HELP: &str = "\
+Writes a certificate with the worst result of each fault type. An anomaly that the configuration permits \
+is a result, not a failure (exit code 0). After Ctrl-C, repeat the command to resume.
+
+Examples:
+  kafkasim certify quickstart
+  kafkasim certify quickstart --set topic.orders.config.min.insync.replicas=1 --expect certificate.json";
+
+/// The arguments of `certify`.
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
+pub struct CertifyArgs {
+    #[command(flatten)]
+    selection: Selection,
+    /// Inject only the fault types whose name contains this text (repeatable).
+    #[arg(long, value_name = "TEXT")]
+    only: Vec<String>,
+    /// Also inject every pair of faults: the second in each distinct state that occurs while the first is
+    /// active. This needs many runs; limit them with --only and --time.
+    #[arg(long)]
+    twice: bool,
+    /// Inject faults within at most this much simulated time. The search ends earlier when no new states
+    /// occur.
+    #[arg(long, value_name = "T", default_value = "30s")]
+    window: String,
+    /// The duration of each fault [default: 1.25 times broker.session.timeout.ms].
+    #[arg(long, value_name = "T")]
+    outage: Option<String>,
+    /// Stop after about this much CPU time per job, e.g. `5m`. Incomplete results are marked.
+    #[arg(long, alias = "budget", value_name = "T")]
+    time: Option<String>,
+    /// Compare with this earlier certificate, and exit with 1 if any result is worse.
+    #[arg(long, value_name = "FILE")]
+    expect: Option<PathBuf>,
+    #[command(flatten)]
+    jobs: Jobs,
+    /// Write the certificate, and scenarios that reproduce its results, to `<DIR>/<scenario>/`.
+    #[arg(long, value_name = "DIR", default_value = "kafkasim-out/certify")]
+    out: PathBuf,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    format: Format,
+}
+
+/// The separator between the names of two fault types in a pair.
 const THEN: &str = ", then ";
 
-/// The line of the one run that the file itself makes.
+/// The name of the certificate line for the unmodified scenario.
 const AS_WRITTEN: &str = "the file's faults as written";
 
-/// The line that it belongs to, and one trouble that befalls one machine; `None`: the file as it is.
+/// The index of a certificate line, and one fault with one target. `None` runs the unmodified scenario.
 type Task = (usize, Option<Inquiry>);
 
-/// Tries everything, prints what came of it and compares it with an earlier certificate, if there is one.
+/// Runs all tasks, prints the certificate and compares it with the one of `--expect`.
 pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let selection = &args.selection;
-    let origin = select::scenario(&selection.scenario, selection.variant.as_deref(), &selection.set)?;
+    let (origin, seed) = args.selection.choice()?.load()?;
     let scenario = &origin.parsed.scenario;
     let out = args.out.join(scenario_key(&scenario.name, scenario.variant.as_deref()));
-    let expected = args.expect.as_deref().map(|path| earlier(path, args, &out)).transpose()?;
+    let expected = args.expect.as_deref().map(|path| expected_certificate(path, args, &out)).transpose()?;
     let window = length("--window", &args.window)?;
     let outage = args.outage.as_deref().map(|text| length("--outage", text)).transpose()?;
     if scenario.producers.is_empty() {
-        let sentence = "nothing is written in this scenario, so nothing can be lost: add a [[producer]]";
-        return Err(Failure::new(Exit::Inconclusive, sentence));
+        let message = "this scenario writes no records, so none can be lost: add a [[producer]]";
+        return Err(Failure::new(Exit::Inconclusive, message));
     }
-    let seed = Seed(args.seed.unwrap_or_else(|| select::own_seed(&origin)));
+    let seed = Seed(seed);
     let region = Region::of(&origin.parsed).map_err(Failure::explore)?.with_outage(outage);
     let outage = region.outage(seed).map_err(Failure::explore)?;
-    let troubles = region.troubles(seed).map_err(Failure::explore)?;
+    let fault_types = region.troubles(seed).map_err(Failure::explore)?;
     let has_faults = region.has_faults(seed).map_err(Failure::explore)?;
-    let kinds = kinds(args, &troubles, has_faults)?;
+    let kinds = kinds(args, &fault_types, has_faults)?;
     let tasks = tasks(args, window, &kinds)?;
     finds::prepare(&out)?;
 
     let file = origin.parsed.to_toml(|_| true);
-    let question = blake3::hash(format!("{file} {seed} {outage:?} {tasks:?}").as_bytes()).to_hex();
-    let bookmark = out.join(format!("interrupted-{}-{}.json", region.id(), &question[..12]));
-    let tried = try_all(&region, seed, &tasks, args.jobs.count(), &bookmark)?;
+    let digest = blake3::hash(format!("{file} {seed} {outage:?} {tasks:?}").as_bytes()).to_hex();
+    let checkpoint = out.join(format!("interrupted-{}-{}.json", region.id(), &digest[..12]));
+    let tried = run_tasks(&region, seed, &tasks, args.jobs.count(), &checkpoint)?;
     let is_interrupted = tried.len() < tasks.len();
     let mut tallies: Vec<Tally> =
         kinds.iter().map(|one| Tally::new(&one.name, one.count, one.is_own)).collect();
-    tasks[tried.len()..].iter().for_each(|(line, _)| tallies[*line].lacks("interrupted"));
+    tasks[tried.len()..].iter().for_each(|(line, _)| tallies[*line].mark_incomplete("interrupted"));
     for ((line, inquiry), tried) in tasks.iter().zip(tried) {
         tallies[*line].add(inquiry.as_ref(), tried);
     }
@@ -78,30 +122,28 @@ pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
 
 fn length(option: &str, text: &str) -> Result<Duration, Failure> {
     match finds::duration_us(option, text)? {
-        ..1_000 => {
-            Err(Failure::new(Exit::Usage, format!("{option} {text}: nothing happens in less than 1ms")))
-        }
+        ..1_000 => Err(Failure::new(Exit::Usage, format!("{option} {text}: expected at least 1ms"))),
         us => Ok(Duration::from_micros(us)),
     }
 }
 
-/// One task after the other, from where Ctrl-C has left a bookmark, until all are done or it comes again.
-fn try_all(
+/// Runs the tasks until all are done or Ctrl-C is pressed. Resumes from the checkpoint, if there is one.
+fn run_tasks(
     region: &Region,
     seed: Seed,
     tasks: &[Task],
     jobs: usize,
-    bookmark: &Path,
+    checkpoint: &Path,
 ) -> Result<Vec<Tried>, Failure> {
-    let mut tried: Vec<Tried> = finds::resume(bookmark).unwrap_or_default();
+    let mut tried: Vec<Tried> = finds::load_checkpoint(checkpoint).unwrap_or_default();
     tried.truncate(tasks.len());
     let rest = &tasks[tried.len()..];
     if !tried.is_empty() {
         eprintln!(
-            "kafkasim: going on after {} of {} troubles, from {}",
+            "kafkasim: resuming after {} of {} faults, from {}",
             tried.len(),
             tasks.len(),
-            bookmark.display()
+            checkpoint.display()
         );
     }
     let work = |index: usize| {
@@ -121,56 +163,56 @@ fn try_all(
             Ok(one) => tried.push(one),
             Err(error) => failure = Some(Failure::new(Exit::Internal, error)),
         }
-        eprintln!("kafkasim: {} of {} troubles", tried.len(), tasks.len());
+        eprintln!("kafkasim: {} of {} faults", tried.len(), tasks.len());
     })
     .map_err(Failure::explore)?;
     if let Some(failure) = failure {
         return Err(failure);
     }
-    finds::leave(bookmark, (tried.len() < tasks.len()).then_some(&tried))?;
+    finds::save_checkpoint(checkpoint, (tried.len() < tasks.len()).then_some(&tried))?;
     Ok(tried)
 }
 
-/// The lines that are asked for of the certificate in this file.
-fn earlier(path: &Path, args: &CertifyArgs, out: &Path) -> Result<Certificate, Failure> {
+/// Reads the certificate of `--expect`, and keeps the lines that `--only` selects.
+fn expected_certificate(path: &Path, args: &CertifyArgs, out: &Path) -> Result<Certificate, Failure> {
     let failed = |exit, error: &str| Failure::new(exit, format!("--expect {}: {error}", path.display()));
     let text = std::fs::read_to_string(path).map_err(|error| failed(Exit::Io, &error.to_string()))?;
-    let mut earlier: Certificate =
+    let mut expected: Certificate =
         reports::json::read(&text).map_err(|error| failed(Exit::Io, &error.to_string()))?;
     if path.canonicalize().ok() == out.join(Certificate::FILE_NAME).canonicalize().ok() {
         return Err(failed(Exit::Usage, "the new certificate would replace it; copy it elsewhere first"));
     }
-    earlier.lines.retain(|line| is_wanted(args, &line.trouble));
-    match earlier.lines.is_empty() {
-        true => Err(failed(Exit::NothingSelected, "it has no line that is asked for now")),
-        false => Ok(earlier),
+    expected.lines.retain(|line| is_wanted(args, &line.trouble));
+    match expected.lines.is_empty() {
+        true => Err(failed(Exit::NothingSelected, "none of its lines matches --only")),
+        false => Ok(expected),
     }
 }
 
-fn is_wanted(args: &CertifyArgs, trouble: &str) -> bool {
+fn is_wanted(args: &CertifyArgs, line_name: &str) -> bool {
     let is_named = |name: &str| args.only.iter().any(|only| name.contains(only.as_str()));
-    args.only.is_empty() || trouble.split(THEN).all(is_named)
+    args.only.is_empty() || line_name.split(THEN).all(is_named)
 }
 
-/// What one line is about.
+/// The fault type, or pair of fault types, of one certificate line.
 #[derive(Debug, Clone)]
 struct Kind {
     name: String,
-    /// Its place among the troubles; `None`: the file as it is.
+    /// The index of the fault type, or `None` for the unmodified scenario.
     kind: Option<usize>,
     count: usize,
     is_own: bool,
     with: Vec<With>,
 }
 
-/// The lines of the certificate.
-fn kinds(args: &CertifyArgs, troubles: &[TroubleKind], has_faults: bool) -> Result<Vec<Kind>, Failure> {
-    let alone = |(kind, trouble): (usize, &TroubleKind)| {
-        let TroubleKind { name, count, is_own, moves_leaders } = trouble.clone();
+/// Returns the lines that the certificate will have.
+fn kinds(args: &CertifyArgs, fault_types: &[TroubleKind], has_faults: bool) -> Result<Vec<Kind>, Failure> {
+    let alone = |(kind, fault_type): (usize, &TroubleKind)| {
+        let TroubleKind { name, count, is_own, moves_leaders } = fault_type.clone();
         let with = if moves_leaders { vec![With::Alone, With::Lateness] } else { vec![With::Alone] };
         Kind { name, kind: Some(kind), count, is_own, with }
     };
-    let mut kinds: Vec<Kind> = troubles.iter().enumerate().map(alone).collect();
+    let mut kinds: Vec<Kind> = fault_types.iter().enumerate().map(alone).collect();
     let with = vec![With::Alone];
     kinds.extend(has_faults.then(|| Kind {
         name: AS_WRITTEN.to_owned(),
@@ -181,8 +223,9 @@ fn kinds(args: &CertifyArgs, troubles: &[TroubleKind], has_faults: bool) -> Resu
     }));
     if let Some(only) = args.only.iter().find(|only| kinds.iter().all(|kind| !kind.name.contains(*only))) {
         let names: Vec<&str> = kinds.iter().map(|kind| kind.name.as_str()).collect();
-        let sentence = format!("--only {only} selects nothing; there are: {}", names.join(", "));
-        return Err(Failure::new(Exit::NothingSelected, sentence));
+        let message =
+            format!("--only {only} matches no fault type; the fault types are: {}", names.join(", "));
+        return Err(Failure::new(Exit::NothingSelected, message));
     }
     kinds.retain(|kind| is_wanted(args, &kind.name));
     let pair = |first: &Kind, second: &Kind| {
@@ -195,11 +238,11 @@ fn kinds(args: &CertifyArgs, troubles: &[TroubleKind], has_faults: bool) -> Resu
     Ok(kinds.iter().cloned().chain(pairs).collect())
 }
 
-/// What is to be done for them.
+/// Returns the tasks for all lines.
 fn tasks(args: &CertifyArgs, window: Duration, kinds: &[Kind]) -> Result<Vec<Task>, Failure> {
-    // Each task gets an equal part of it.
+    // Each task gets an equal share of the time limit.
     let count: usize = kinds.iter().map(|kind| kind.count * kind.with.len()).sum();
-    let budget_us = args.budget.as_deref().map(|text| finds::duration_us("--budget", text)).transpose()?;
+    let budget_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
     let budget_us =
         budget_us.map(|budget| budget.saturating_mul(args.jobs.count() as u64) / count.max(1) as u64);
     let mut tasks = Vec::new();
@@ -214,7 +257,8 @@ fn tasks(args: &CertifyArgs, window: Duration, kinds: &[Kind]) -> Result<Vec<Tas
     Ok(tasks)
 }
 
-/// A violation, or whatever is weaker than it was, is unexpected; what was not tried to the end says nothing.
+/// Returns the exit code. A violation or a result worse than expected fails; an incomplete certificate
+/// is inconclusive.
 fn conclude(certificate: &Certificate, weaker: &[String]) -> Exit {
     if !weaker.is_empty() || certificate.lines.iter().any(|line| line.violation.is_some()) {
         return Exit::Unexpected;

@@ -1,4 +1,4 @@
-//! `kafkasim check`: judges what the clients of a real cluster were told.
+//! `kafkasim check`: checks a client history from a real cluster for anomalies.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -12,46 +12,55 @@ use super::screen::Screen;
 use super::{Exit, Failure};
 use crate::anomaly::{self, Anomaly, History};
 
-/// `check`.
+const HELP: &str = "\
+Examples:
+  kafkasim check history.jsonl
+  kafkasim check store/latest/history.edn --tolerate unseen --format json";
+
+/// The arguments of `check`.
 #[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
 pub struct CheckArgs {
-    /// Our JSON lines, or the history.edn of Jepsen's Kafka workload; `-` is standard input.
+    /// A history in kafkasim's JSON lines format, or the history.edn of Jepsen's Kafka workload; `-`
+    /// reads standard input.
     history: PathBuf,
-    /// How readers got their partitions; after `subscribe` they may move between two polls [default: as the history shows].
+    /// How consumers got their partitions; with `subscribe`, partitions may move between two polls
+    /// [default: inferred from the history].
     #[arg(long, value_name = "HOW", value_delimiter = ',', value_parser = ["assign", "subscribe"])]
     sub_via: Vec<String>,
-    /// The order of a log is a dependency between its writers; G1c is tolerated then, as by Jepsen.
+    /// Treat the log order as a write-write dependency between transactions. G1c is then tolerated, as
+    /// in Jepsen.
     #[arg(long)]
     ww_deps: bool,
-    /// Readers had isolation.level=read_uncommitted.
+    /// Assume that consumers used isolation.level=read_uncommitted.
     #[arg(long)]
     read_uncommitted: bool,
-    /// Trust the order of the lines, whatever their times say.
+    /// Order operations by their position in the file, not by their timestamps.
     #[arg(long)]
     ignore_times: bool,
-    /// Find only what Jepsen's checker finds, and weigh it as that does.
+    /// Report only the anomalies that Jepsen's checker finds, with the same severity.
     #[arg(long)]
     jepsen_compat: bool,
     #[command(flatten)]
-    answer: AnswerArgs,
+    verdict: VerdictArgs,
 }
 
-/// How the verdict on a history is found and told.
+/// The options for checking a history and printing the verdict.
 #[derive(Debug, Args)]
-pub struct AnswerArgs {
-    /// Anomalies that are reported and fail nothing.
+pub struct VerdictArgs {
+    /// Report these anomalies without failing (comma-separated).
     #[arg(long, value_name = "NAME", value_delimiter = ',', hide_possible_values = true)]
     #[arg(value_parser = PossibleValuesParser::new(Anomaly::ALL.iter().map(|anomaly| anomaly.name())))]
     tolerate: Vec<String>,
-    /// How the result is printed.
+    /// The output format.
     #[arg(long, value_enum, default_value_t = Format::Human)]
     format: Format,
-    /// Show more witnesses, also of what is tolerated.
+    /// Print more examples of each anomaly, including tolerated ones.
     #[arg(short = 'v', long)]
     verbose: bool,
 }
 
-/// Reads a history, judges it and prints the verdict.
+/// Reads a history, checks it and prints the verdict.
 pub fn check(args: &CheckArgs, screen: &Screen) -> Result<Exit, Failure> {
     let mut history = load(&args.history, args.ignore_times || args.jepsen_compat)?;
     let options = &mut history.options;
@@ -61,10 +70,10 @@ pub fn check(args: &CheckArgs, screen: &Screen) -> Result<Exit, Failure> {
     options.has_ww_deps |= args.ww_deps;
     options.reads_uncommitted |= args.read_uncommitted;
     options.is_jepsen_compatible = args.jepsen_compat;
-    args.answer.print(&args.answer.judge(history, &args.history), screen)
+    args.verdict.print(&args.verdict.check(history, &args.history), screen)
 }
 
-/// The history in a file.
+/// Reads a history from a file, or from standard input if the path is `-`.
 pub fn load(path: &Path, ignores_times: bool) -> Result<History, Failure> {
     let mut piped = Vec::new();
     let bytes = if path == "-" {
@@ -78,15 +87,15 @@ pub fn load(path: &Path, ignores_times: bool) -> Result<History, Failure> {
         .map_err(|error| Failure::new(Exit::ScenarioInvalid, format!("{name}:{error}")))
 }
 
-impl AnswerArgs {
-    /// The report on the history that was read from `path`.
-    pub fn judge(&self, mut history: History, path: &Path) -> HistoryReport {
+impl VerdictArgs {
+    /// Checks the history that was read from `path` and returns the report.
+    pub fn check(&self, mut history: History, path: &Path) -> HistoryReport {
         let is_named = |anomaly: &Anomaly| self.tolerate.iter().any(|name| name == anomaly.name());
         history.options.tolerated = Anomaly::ALL.iter().copied().filter(is_named).collect();
         anomaly::judge(&history, &path.display().to_string())
     }
 
-    /// Prints a report; gives the exit code of its verdict.
+    /// Prints the report and returns the exit code of its verdict.
     pub fn print(&self, report: &HistoryReport, screen: &Screen) -> Result<Exit, Failure> {
         match self.format {
             Format::Json => screen.print_document(report)?,

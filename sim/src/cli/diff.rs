@@ -1,19 +1,45 @@
-//! `kafkasim diff`: where two runs part, why, and what comes of it.
+//! `kafkasim diff`: shows where two runs diverge, why, and how their results differ.
 
-use std::path::Path;
-
+use clap::Args;
 use reports::Report;
 
-use super::args::{Again, DiffArgs, Format};
+use super::args::{Format, Modifiers};
 use super::screen::Screen;
-use super::{Exit, Failure, again, select};
+use super::select::{self, Choice};
+use super::{Exit, Failure, source};
 use crate::report::{Origin, report};
 use crate::run::Outcome;
 use crate::triage;
 
-/// Runs both and compares them. As `diff(1)`: exit code 1 if they differ.
+const HELP: &str = "\
+Prints the first event that differs, its cause, and the differences in the results. Exits with 1 if the \
+runs differ.
+
+Examples:
+  kafkasim diff replaced-disk replaced-disk@two-in-sync
+  kafkasim diff quickstart:1 quickstart:2
+  kafkasim diff quickstart quickstart --set fault.0.for=5s";
+
+/// The arguments of `diff`.
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
+pub struct DiffArgs {
+    /// The first run: a `report.json`, or `SCENARIO[@VARIANT][:SEED]`.
+    a: String,
+    /// The second run, in the same form.
+    b: String,
+    /// Override a value of the second run's scenario (repeatable).
+    #[arg(long = "set", value_name = "PATH=VALUE")]
+    set: Vec<String>,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    format: Format,
+}
+
+/// Executes both runs and compares them. Like `diff(1)`, exits with 1 if they differ.
 pub fn diff(args: &DiffArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let runs = [run(&meant(&args.a))?, run(&Again { set: args.set.clone(), ..meant(&args.b) })?];
+    let [a, b] = [&args.a, &args.b].map(|text| Choice::parse(text, &Modifiers::default()));
+    let runs = [run(&a?)?, run(&Choice { set: args.set.clone(), ..b? })?];
     let diff = triage::diff(runs.each_ref().map(|(origin, outcome, report)| (origin, outcome, report)));
     match args.format {
         Format::Json => screen.print_document(&diff)?,
@@ -22,25 +48,9 @@ pub fn diff(args: &DiffArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(if diff.is_same() { Exit::AsExpected } else { Exit::Unexpected })
 }
 
-fn run(again: &Again) -> Result<(Origin, Outcome, Report), Failure> {
-    let (origin, seed, old) = again::find_whole(again)?;
+fn run(choice: &Choice) -> Result<(Origin, Outcome, Report), Failure> {
+    let (origin, seed, old) = source::find_whole(choice)?;
     let outcome = triage::traced(&select::plan(&origin, seed)?);
     let report = old.unwrap_or_else(|| report(&outcome, &origin));
     Ok((origin, outcome, report))
-}
-
-/// `SCENARIO[@VARIANT][:SEED]`, or a report. A file may have both signs in its name.
-fn meant(text: &str) -> Again {
-    fn split(text: &str, sign: char) -> Option<(&str, &str)> {
-        text.rsplit_once(sign).filter(|(_, last)| !last.contains('/') && !Path::new(text).is_file())
-    }
-    let seeded = split(text, ':').and_then(|(rest, seed)| Some((rest, seed.parse().ok()?)));
-    let rest = seeded.map_or(text, |(rest, _)| rest);
-    let varied = split(rest, '@');
-    Again {
-        source: varied.map_or(rest, |(source, _)| source).to_owned(),
-        seed: seeded.map(|(_, seed)| seed),
-        variant: varied.map(|(_, variant)| variant.to_owned()),
-        set: Vec::new(),
-    }
 }

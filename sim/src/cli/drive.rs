@@ -1,4 +1,4 @@
-//! `kafkasim drive`: a scenario's clients against a real cluster; their history is judged.
+//! `kafkasim drive`: runs a scenario's clients against a real cluster and checks their history.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -11,45 +11,54 @@ use reports::write::{write_atomically, write_document};
 use scenarios::model::{Micros, PhaseEnd, PhaseKind};
 
 use super::args::Selection;
-use super::check::{AnswerArgs, load};
+use super::check::{VerdictArgs, load};
 use super::screen::Screen;
 use super::{Exit, Failure, finds, interrupt, select};
 use crate::drive::{DriveError, Site, needs_hook, refusals};
 use crate::plan::Plan;
 use crate::remote::parse_address;
 
-/// `drive`.
+const HELP: &str = "\
+Records the history of the clients and checks it for anomalies. Your --on-fault command injects the \
+faults.
+
+Examples:
+  kafkasim drive quickstart --bootstrap localhost:9092 --no-faults --time 10s
+  kafkasim drive quickstart --bootstrap localhost:9092 --on-fault ./fault.sh";
+
+/// The arguments of `drive`.
 #[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
 pub struct DriveArgs {
     #[command(flatten)]
     selection: Selection,
-    /// A PLAINTEXT listener of the cluster. The run makes topics and groups of its own there, named kafkasim-*.
+    /// A PLAINTEXT listener of the cluster. The run creates its own topics and groups, named
+    /// `kafkasim-*`.
     #[arg(long, required = true, value_name = "HOST:PORT", value_delimiter = ',', value_parser = parse_address)]
     bootstrap: Vec<Address>,
-    /// A shell command that carries out each fault. It finds $KAFKASIM_ACTION (strike, undo), $KAFKASIM_VERB (crash, pause, ...) and
-    /// $KAFKASIM_NODES (their node.id); more in docs/real-clusters.md.
+    /// A shell command that injects each fault. It gets $KAFKASIM_ACTION (`strike` to inject, `undo` to
+    /// heal), $KAFKASIM_VERB (`crash`, `pause`, ...) and $KAFKASIM_NODES (the node.id of each target).
     #[arg(long, value_name = "COMMAND")]
     on_fault: Option<String>,
-    /// Leave out the scenario's faults.
+    /// Skip the scenario's faults.
     #[arg(long, conflicts_with = "on_fault")]
     no_faults: bool,
-    /// How long clients write, e.g. `30s`; phases share it equally [default: as the scenario says].
+    /// How long clients produce, e.g. `30s`, divided equally among the phases [default: the scenario's
+    /// duration].
     #[arg(long, value_name = "T")]
     time: Option<String>,
-    /// Decides keys, sizes and random targets [default: the scenario's own, else 1].
-    #[arg(long, value_name = "N")]
-    seed: Option<u64>,
-    /// Where history.jsonl and its report go [default: a new directory in kafkasim-out/drive].
+    /// Write history.jsonl and the report to this directory [default: a new directory in
+    /// kafkasim-out/drive].
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Leave the run's topics in the cluster, as after a FAIL.
+    /// Do not delete the run's topics. They are always kept after a FAIL.
     #[arg(long)]
     keep_topics: bool,
     #[command(flatten)]
-    answer: AnswerArgs,
+    verdict: VerdictArgs,
 }
 
-/// Drives, judges, cleans up and prints the verdict.
+/// Runs the clients, checks their history, deletes the topics and prints the verdict.
 pub fn drive(args: &DriveArgs, screen: &Screen) -> Result<Exit, Failure> {
     let mut site = Site::find(plan(args)?, args.bootstrap.clone())?;
     let out = args
@@ -60,26 +69,25 @@ pub fn drive(args: &DriveArgs, screen: &Screen) -> Result<Exit, Failure> {
     let report = site.create_topics().map_err(Failure::from).and_then(|()| {
         let path = write_atomically(&out, "history.jsonl", &[])?;
         let mut file = File::create(&path).map_err(DriveError::History)?;
-        eprintln!("kafkasim: writing to topics {}*; brokers, network and disks are the cluster's, not the scenario's", site.prefix);
+        eprintln!("kafkasim: producing to topics {}*; the scenario's broker, network and disk settings do not apply", site.prefix);
         crate::drive::drive(&mut site, args.on_fault.as_deref(), &mut file, interrupted)?;
-        Ok(args.answer.judge(load(&path, false)?, &path))
+        Ok(args.verdict.check(load(&path, false)?, &path))
     });
     if args.keep_topics || report.as_ref().is_ok_and(|report| report.verdict == Verdict::Violation) {
-        eprintln!("kafkasim: topics {}* are left for you to look at", site.prefix);
+        eprintln!("kafkasim: keeping topics {}* for inspection", site.prefix);
     } else if let Err(error) = site.clean() {
-        eprintln!("kafkasim: topics {}* are left: {error}", site.prefix);
+        eprintln!("kafkasim: failed to delete topics {}*: {error}", site.prefix);
     }
     let report = report?;
     write_document(&out, &report)?;
-    let exit = args.answer.print(&report, screen)?;
+    let exit = args.verdict.print(&report, screen)?;
     Ok(if interrupted.load(Ordering::Relaxed) { Exit::Interrupted } else { exit })
 }
 
-/// The plan, if it can be driven.
+/// Returns the plan, or fails if it cannot run against a real cluster.
 fn plan(args: &DriveArgs) -> Result<Plan, Failure> {
-    let selection = &args.selection;
-    let origin = select::scenario(&selection.scenario, selection.variant.as_deref(), &selection.set)?;
-    let mut plan = select::plan(&origin, args.seed.unwrap_or_else(|| select::own_seed(&origin)))?;
+    let (origin, seed) = args.selection.choice()?.load()?;
+    let mut plan = select::plan(&origin, seed)?;
     plan.faults.retain(|_| !args.no_faults);
     if let Some(time) = &args.time {
         plan.phases.retain(|phase| phase.kind == PhaseKind::Run);
@@ -91,7 +99,7 @@ fn plan(args: &DriveArgs) -> Result<Plan, Failure> {
     if !refusals.is_empty() {
         return Err(Failure::new(
             Exit::ScenarioInvalid,
-            format!("{} cannot be driven:\n  {}", origin.path, refusals.join("\n  ")),
+            format!("{} cannot run against a real cluster:\n  {}", origin.path, refusals.join("\n  ")),
         ));
     }
     match plan.faults.iter().find(|fault| args.on_fault.is_none() && needs_hook(&fault.verb)) {
@@ -99,7 +107,7 @@ fn plan(args: &DriveArgs) -> Result<Plan, Failure> {
             let (id, verb) = (&fault.id, fault.verb.word());
             Err(Failure::new(
                 Exit::Usage,
-                format!("who carries out fault {id} ({verb})? Give --on-fault COMMAND, or say --no-faults"),
+                format!("fault {id} ({verb}) needs --on-fault COMMAND; or skip faults with --no-faults"),
             ))
         }
         None => Ok(plan),

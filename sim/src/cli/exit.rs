@@ -1,40 +1,41 @@
-//! Every exit code, in one place. They are a promise: scripts and CI systems rely on them.
+//! The exit codes. They are stable, because scripts and CI systems depend on them.
 //!
-//! Codes of verdicts stay below 126 (a shell uses the codes from there for its own); 64 and up follow `sysexits.h`.
+//! Verdict codes stay below 126, where the shell's own codes start. Codes from 64 follow `sysexits.h`.
 
 use std::fmt;
 
-/// Why the process ends. When several apply, the first of `INTERNAL > NONDETERMINISM > UNEXPECTED > INCONCLUSIVE` wins. An
-/// interruption outweighs what the runs so far found: a part of a suite is no verdict on the suite.
+/// The reason that the process exits. If several apply, the precedence is `Internal` > `Nondeterminism`
+/// > `Unexpected` > `Inconclusive`. An interruption overrides the verdicts so far, because an incomplete
+/// suite has no verdict.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exit {
-    /// Everything as expected.
+    /// All results are as expected.
     #[default]
     AsExpected,
-    /// An unexpected violation, or an expected one that is absent.
+    /// An unexpected violation occurred, or an expected one did not.
     Unexpected,
-    /// A fault never fired, a goal was never reached, a budget ran out.
+    /// A fault never fired, a goal was not reached, or a limit was hit.
     Inconclusive,
     /// The same binary, scenario and seed gave two different runs.
     Nondeterminism,
     /// Nothing was selected to run.
     NothingSelected,
-    /// The shards that are to be merged are not one whole suite.
+    /// The shards to merge do not form one complete suite.
     Incomplete,
-    /// The command line makes no sense.
+    /// The command line is invalid.
     Usage,
     /// The scenario file is invalid.
     ScenarioInvalid,
     /// A file or directory could not be read or written.
     Io,
-    /// A bug of kafkasim, or a panic outside of an asserted invariant.
+    /// A bug in kafkasim, such as a panic that is not an asserted broker invariant.
     Internal,
-    /// Ctrl-C: what was done so far is reported.
+    /// Interrupted by Ctrl-C; partial results are reported.
     Interrupted,
 }
 
 impl Exit {
-    /// Every code, in numerical order.
+    /// All exit codes, in numerical order.
     pub const ALL: [Exit; 11] = [
         Exit::AsExpected,
         Exit::Unexpected,
@@ -49,7 +50,7 @@ impl Exit {
         Exit::Interrupted,
     ];
 
-    /// The process exit code.
+    /// Returns the process exit code.
     pub fn code(self) -> u8 {
         match self {
             Exit::AsExpected => 0,
@@ -66,31 +67,33 @@ impl Exit {
         }
     }
 
-    /// What the code means, for the help text.
+    /// Returns the description of the code for the help.
     pub fn meaning(self) -> &'static str {
         match self {
-            Exit::AsExpected => "everything as expected",
-            Exit::Unexpected => "an unexpected violation, or an expected one that is absent",
+            Exit::AsExpected => "all results are as expected",
+            Exit::Unexpected => "an unexpected violation occurred, or an expected one did not",
             Exit::Inconclusive => {
-                "inconclusive: a fault never fired, a goal was not reached, a budget ran out"
+                "inconclusive: a fault never fired, a goal was not reached, or a limit was hit"
             }
             Exit::Nondeterminism => "nondeterminism: the same seed gave two different runs",
-            Exit::NothingSelected => "nothing selected to run",
-            Exit::Incomplete => "a merge has a hole: a shard or seed is missing, doubled or foreign",
-            Exit::Usage => "usage: the command line makes no sense",
+            Exit::NothingSelected => "nothing was selected to run",
+            Exit::Incomplete => {
+                "incomplete merge: a shard or seed is missing, duplicated or from another suite"
+            }
+            Exit::Usage => "the command line is invalid",
             Exit::ScenarioInvalid => "the scenario file is invalid",
-            Exit::Internal => "a bug of kafkasim itself",
+            Exit::Internal => "internal error: a bug in kafkasim",
             Exit::Io => "a file or directory could not be read or written",
             Exit::Interrupted => "interrupted; partial results are written",
         }
     }
 
-    /// The exit for a code found in a report.
+    /// Returns the variant for a code from a report, or `Internal` if the code is unknown.
     pub fn of_code(code: i32) -> Exit {
         Exit::ALL.into_iter().find(|e| i32::from(e.code()) == code).unwrap_or(Exit::Internal)
     }
 
-    /// How bad: the worst of several runs decides.
+    /// Returns the severity, which decides the exit code of several runs.
     fn rank(self) -> u8 {
         match self {
             Exit::AsExpected => 0,
@@ -106,12 +109,12 @@ impl Exit {
         }
     }
 
-    /// The exit of two things done together.
+    /// Returns the more severe of two exit codes.
     pub fn and(self, other: Exit) -> Exit {
         if other.rank() > self.rank() { other } else { self }
     }
 
-    /// The table for `--help`.
+    /// Renders the table of exit codes for `--help`.
     pub fn table() -> String {
         let rows = Exit::ALL.map(|e| format!("  {:>3}  {}", e.code(), e.meaning()));
         format!("Exit codes:\n{}", rows.join("\n"))
@@ -129,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_worst_wins() {
+    fn the_most_severe_code_wins() {
         assert_eq!(Exit::Inconclusive.and(Exit::Unexpected), Exit::Unexpected);
         assert_eq!(Exit::Nondeterminism.and(Exit::Unexpected), Exit::Nondeterminism);
         assert_eq!(Exit::Internal.and(Exit::Nondeterminism), Exit::Internal);
@@ -143,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_report_should_hold_is_an_internal_error() {
+    fn an_unknown_code_is_an_internal_error() {
         assert_eq!(Exit::of_code(3), Exit::Nondeterminism);
         assert_eq!(Exit::of_code(70), Exit::Internal);
         assert_eq!(Exit::of_code(99), Exit::Internal);

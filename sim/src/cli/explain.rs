@@ -1,43 +1,77 @@
-//! `kafkasim explain`: why a run went wrong.
+//! `kafkasim explain`: shows what caused a failure and what would have prevented it.
 
-use super::again::RedRun;
-use super::args::{ExplainArgs, Format};
+use clap::Args;
+
+use super::args::{Format, Jobs, PageArgs, SymptomArgs};
 use super::progress::Status;
 use super::screen::Screen;
+use super::source::FailingRun;
 use super::{Exit, Failure, interrupt, page};
 use crate::report::report;
 use crate::triage::{self, Effort};
 
-/// Continues the run in many ways, and prints what came of them.
+const HELP: &str = "\
+Prints the events that led to the failure. Then it repeats the run from different times, with one \
+setting changed, and without each fault, to measure when the failure became inevitable and what prevents \
+it.
+
+Examples:
+  kafkasim explain replaced-disk
+  kafkasim explain recipes/P01-acks-one --runs 50 --html why.html";
+
+/// The arguments of `explain`.
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
+pub struct ExplainArgs {
+    #[command(flatten)]
+    symptom: SymptomArgs,
+    /// Number of runs for each starting time, changed setting and removed fault.
+    #[arg(long, value_name = "N", default_value_t = 20)]
+    #[arg(value_parser = clap::value_parser!(u32).range(4..=100_000))]
+    runs: u32,
+    #[command(flatten)]
+    jobs: Jobs,
+    #[command(flatten)]
+    page: PageArgs,
+    /// Also print the changes that do not prevent the failure.
+    #[arg(short = 'v', long)]
+    verbose: bool,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    format: Format,
+}
+
+/// Repeats the failing run with variations and prints the explanation.
 pub fn explain(args: &ExplainArgs, screen: &Screen) -> Result<Exit, Failure> {
     page::prepare("--html", args.page.html.as_deref())?;
-    let red = match RedRun::find(&args.red, "explain")? {
-        Ok(red) => red,
+    let failing = match FailingRun::find(&args.symptom, "explain")? {
+        Ok(failing) => failing,
         Err(why) if args.format == Format::Json => {
             return Err(Failure::new(Exit::Inconclusive, why.trim_end()));
         }
         Err(why) => return screen.print(&why).and(Ok(Exit::Inconclusive)),
     };
     let status = Status::start();
-    let progress = |words: &str| status.tell(words);
+    let progress = |message: &str| status.set(message);
     let effort = Effort {
         runs: args.runs,
         workers: args.jobs.count(),
         interrupted: interrupt::listen(),
         progress: &progress,
     };
-    let explanation = triage::explain(&red.origin, &red.outcome, &red.symptom, &effort);
+    let explanation = triage::explain(&failing.origin, &failing.outcome, &failing.symptom, &effort);
     drop(status);
     let Some(explanation) = explanation else {
         return Err(Failure::new(
             Exit::Interrupted,
-            "interrupted; it takes less time after `kafkasim shrink` or with fewer --runs",
+            "interrupted; for a faster result, run `kafkasim shrink` first or lower --runs",
         ));
     };
     if let Some((file, recording)) =
-        args.page.html.as_ref().and_then(|file| Some((file, page::recording(&red.outcome)?)))
+        args.page.html.as_ref().and_then(|file| Some((file, page::recording(&failing.outcome)?)))
     {
-        let (report, about) = (report(&red.outcome, &red.origin), &red.origin.parsed.scenario.about);
+        let (report, about) =
+            (report(&failing.outcome, &failing.origin), &failing.origin.parsed.scenario.about);
         let html = reports::page::run(&report, &recording, about, Some(&explanation));
         page::show(&args.page, &page::write(file, &html)?)?;
     }

@@ -1,122 +1,186 @@
-//! `kafkasim explore`: short sequences of moves, as many as there is time for.
+//! `kafkasim explore`: searches for failures by injecting short fault sequences. Without a scenario it
+//! runs the soak test of `soak.rs`.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
+use clap::Args;
 use reports::model::scenario_key;
 use reports::render::counted;
 use serde::{Deserialize, Serialize};
 
-use super::args::ExploreArgs;
-use super::finds::{self, Finds};
+use super::args::{Jobs, Modifiers, RUN_NAME};
+use super::finds::{self, Findings};
 use super::progress::LINE_EVERY_US;
 use super::screen::Screen;
-use super::{Exit, Failure, interrupt, select};
+use super::select::Choice;
+use super::soak::{self, PlanKind};
+use super::{Exit, Failure, interrupt};
 use crate::bench::Stopwatch;
 use crate::explore::{Crew, Leaf, Means, Region, Ways};
 use crate::seed::Seed;
 
-/// If neither a number of runs nor a time is given.
+const HELP: &str = "\
+With a scenario, searches for data loss by injecting short fault sequences during state transitions; \
+after Ctrl-C, repeat the command to resume. Without a scenario, runs a soak test of random clusters, \
+workloads and faults. Each distinct failure is saved as a scenario file that reproduces it.
+
+Examples:
+  kafkasim explore quickstart --time 5m
+  kafkasim explore recipes/P01-acks-one --runs 1000
+  kafkasim explore --time 10m
+  kafkasim explore --kind safe --runs 1000 --first 5000";
+
+/// The arguments of `explore`.
+#[derive(Debug, Args)]
+#[command(after_help = HELP)]
+#[command(mut_arg("set", |arg| arg.requires("scenario")))]
+#[command(mut_arg("variant", |arg| arg.requires("scenario")))]
+#[command(mut_arg("seed", |arg| arg.requires("scenario")))]
+pub struct ExploreArgs {
+    /// A scenario file, or a name from `kafkasim list scenarios`. SEED is the first seed [default: random
+    /// scenarios].
+    #[arg(value_name = RUN_NAME)]
+    scenario: Option<String>,
+    #[command(flatten)]
+    modifiers: Modifiers,
+    /// Stop after this many runs; with a scenario there may be a few more [default: no limit with --time,
+    /// else 1000 with a scenario and 500 without].
+    #[arg(long, alias = "plans", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    pub runs: Option<u64>,
+    /// Start no run after this much wall-clock time, e.g. `10m`.
+    #[arg(long, value_name = "T")]
+    pub time: Option<String>,
+    /// The first of the consecutive seeds that the search uses [default: 1].
+    #[arg(long, value_name = "SEED")]
+    first: Option<u64>,
+    /// Without a scenario: generate only this kind of random scenario [default: both, alternating].
+    #[arg(long, value_enum, conflicts_with = "scenario")]
+    pub kind: Option<PlanKind>,
+    #[command(flatten)]
+    pub jobs: Jobs,
+    /// Write the scenarios that reproduce failures to this directory; with a scenario, to
+    /// `<DIR>/<scenario>/` [default: kafkasim-out/explore, or kafkasim-out/soak without a scenario].
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+}
+
+/// The number of runs if neither `--runs` nor `--time` is given.
 const RUNS: u64 = 1_000;
 
-/// Continues runs until there were enough, time is up or Ctrl-C comes. Each new find leaves a file that shows it again.
+/// The default of `--first`.
+const FIRST_SEED: u64 = 1;
+
+/// Searches until the run limit, the time limit or Ctrl-C. Saves a scenario file for each distinct
+/// failure.
 pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let selection = &args.selection;
-    let origin = select::scenario(&selection.scenario, selection.variant.as_deref(), &selection.set)?;
+    let out = |default| args.out.as_deref().unwrap_or(Path::new(default));
+    let Some(name) = &args.scenario else {
+        return soak::soak(args, args.first.unwrap_or(FIRST_SEED), out("kafkasim-out/soak"), screen);
+    };
+    let choice = Choice::parse(name, &args.modifiers)?;
+    if args.first.is_some() {
+        choice.reject_seed("--first")?;
+    }
+    let first = args.first.or(choice.seed).unwrap_or(FIRST_SEED);
+    let (origin, _) = choice.load()?;
     let region = Region::of(&origin.parsed).map_err(Failure::explore)?;
-    // What cannot be explored is refused here, not by each worker.
-    region.troubles(Seed(args.first)).map_err(Failure::explore)?;
+    // Reject an unsuitable scenario once, instead of in each worker.
+    region.troubles(Seed(first)).map_err(Failure::explore)?;
     let scenario = &origin.parsed.scenario;
-    let out = args.out.join(scenario_key(&scenario.name, scenario.variant.as_deref()));
+    let out = out("kafkasim-out/explore").join(scenario_key(&scenario.name, scenario.variant.as_deref()));
     finds::prepare(&out)?;
-    let bookmark = out.join(format!("interrupted-{}-{}.json", region.id(), args.first));
-    let mut search = Search::resume(&bookmark).unwrap_or_else(Search::new);
-    let is_interrupted = search.go_on(&region, args, &out, screen)?;
-    finds::leave(&bookmark, is_interrupted.then_some(&search))?;
+    let checkpoint = out.join(format!("interrupted-{}-{first}.json", region.id()));
+    let mut search = Search::resume(&checkpoint).unwrap_or_else(Search::new);
+    let is_interrupted = search.run(&region, args, first, &out, screen)?;
+    finds::save_checkpoint(&checkpoint, is_interrupted.then_some(&search))?;
     let exit = if is_interrupted { search.found.exit().and(Exit::Interrupted) } else { search.found.exit() };
     screen.print(&search.found.to_string())?;
     Ok(exit)
 }
 
-/// How far a search has come.
+/// The progress of a search, which is saved on Ctrl-C.
 #[derive(Serialize, Deserialize)]
 struct Search {
-    /// Starts whose runs are all counted.
+    /// The number of seeds whose runs are all counted.
     starts: u64,
-    /// Time on the wall, in microseconds.
+    /// The elapsed wall-clock time, in microseconds.
     spent_us: u64,
-    /// Those in which a move was made.
+    /// Digests of the cluster states in which a fault was injected.
     states: BTreeSet<u64>,
-    /// The least distance to a loss of any of them.
+    /// The fewest further events that any of these states needed to lose committed records.
     nearest: Option<u32>,
-    found: Finds,
+    found: Findings,
 }
 
 impl Search {
     fn new() -> Search {
-        let found = Finds::of("runs", "PERMITTED");
+        let found = Findings::new("PERMITTED");
         Search { starts: 0, spent_us: 0, states: BTreeSet::new(), nearest: None, found }
     }
 
-    /// The one that Ctrl-C has left here.
-    fn resume(bookmark: &Path) -> Option<Search> {
-        let search: Search = finds::resume(bookmark)?;
-        eprintln!("kafkasim: going on after {} runs, from {}", search.found.runs, bookmark.display());
+    /// Loads the search that an interrupted command saved, if there is one.
+    fn resume(checkpoint: &Path) -> Option<Search> {
+        let search: Search = finds::load_checkpoint(checkpoint)?;
+        eprintln!("kafkasim: resuming after {} runs, from {}", search.found.runs, checkpoint.display());
         Some(search)
     }
 
-    /// Counts one start after the other, whichever worker has made it. `true`: Ctrl-C has ended it.
-    fn go_on(
+    /// Runs seeds on the workers and records their results in seed order. Returns whether Ctrl-C ended
+    /// the search.
+    fn run(
         &mut self,
         region: &Region,
         args: &ExploreArgs,
+        first: u64,
         out: &Path,
         screen: &Screen,
     ) -> Result<bool, Failure> {
         let limit_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
         let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
-        let (first, before_us, clock) =
-            (args.first.wrapping_add(self.starts), self.spent_us, Stopwatch::start());
+        let (next, before_us, clock) = (first.wrapping_add(self.starts), self.spent_us, Stopwatch::start());
         let walk = |start: usize| {
-            let grown = region.walk(Seed(first.wrapping_add(start as u64)), Ways::USUAL, Means::BEST);
+            let grown = region.walk(Seed(next.wrapping_add(start as u64)), Ways::USUAL, Means::BEST);
             grown.map(|grown| grown.leaves).map_err(|error| error.to_string())
         };
         let crew = Crew::new(usize::MAX, args.jobs.count(), walk).map_err(Failure::explore)?;
         let interrupted = interrupt::listen();
-        let (is_done, mut noted) = (Cell::new(self.found.runs >= runs), Ok(()));
+        let (is_done, mut recorded) = (Cell::new(self.found.runs >= runs), Ok(()));
         let is_late = || limit_us.is_some_and(|limit| before_us + clock.wall_us() >= limit);
         let is_over = || is_done.get() || is_late() || interrupted.load(Ordering::Relaxed);
-        let mut told = (before_us, self.states.len());
+        let mut reported = (before_us, self.states.len());
         crew.hear(is_over, |leaves: Result<Vec<Leaf>, String>| {
             let leaves = leaves.map_err(|error| Failure::new(Exit::Internal, error));
-            noted = leaves.and_then(|leaves| self.note(&leaves, region, args.first, out, screen));
-            is_done.set(noted.is_err() || self.found.runs >= runs);
+            recorded = leaves.and_then(|leaves| self.record(&leaves, region, first, out, screen));
+            is_done.set(recorded.is_err() || self.found.runs >= runs);
             self.spent_us = before_us + clock.wall_us();
-            if told.0 == before_us || self.spent_us >= told.0 + LINE_EVERY_US || is_done.get() {
-                eprintln!("kafkasim: {}", self.progress(told));
-                told = (self.spent_us, self.states.len());
+            if reported.0 == before_us || self.spent_us >= reported.0 + LINE_EVERY_US || is_done.get() {
+                eprintln!("kafkasim: {}", self.progress(reported));
+                reported = (self.spent_us, self.states.len());
             }
         })
         .map_err(Failure::explore)?;
-        noted.map(|()| interrupted.load(Ordering::Relaxed))
+        recorded.map(|()| interrupted.load(Ordering::Relaxed))
     }
 
-    /// In one line; the last one was told at that time, of so many states.
+    /// Returns a progress line. The argument is the time and the number of states at the previous line.
     fn progress(&self, (then_us, known): (u64, usize)) -> String {
-        let (runs, states, finds) = (self.found.runs, self.states.len(), self.found.len());
+        let (runs, states, failures) = (self.found.runs, self.states.len(), self.found.len());
         let rate = (states - known) as u64 * 1_000_000 / (self.spent_us - then_us).max(1);
-        let nearest =
-            self.nearest.map(|steps| format!("least distance to a loss {steps}, ")).unwrap_or_default();
+        let nearest = self
+            .nearest
+            .map(|steps| format!("closest to data loss: {}, ", counted(steps.into(), "step")))
+            .unwrap_or_default();
         format!(
-            "{runs} runs, {states} states ({rate} new a second), {nearest}{}",
-            counted(finds as u64, "find")
+            "{runs} runs, {states} states ({rate} new per second), {nearest}{}",
+            counted(failures as u64, "distinct failure")
         )
     }
 
-    /// Counts the runs of one start, and keeps what is new.
-    fn note(
+    /// Records the runs of one seed, and saves a scenario for each new failure or permitted anomaly.
+    fn record(
         &mut self,
         leaves: &[Leaf],
         region: &Region,
@@ -130,14 +194,14 @@ impl Search {
             self.states.extend(&leaf.moves.states);
             self.nearest = self.nearest.into_iter().chain(leaf.moves.nearest).min();
             let name = format!("{seed}-{n}");
-            // What a setting permits is told at the end, and has a file too.
+            // Permitted anomalies get a file too, but are printed only in the final summary.
             let find = leaf.find.as_ref().filter(|find| find.check != "permitted");
             let path = || out.join(format!("{name}.toml")).display().to_string();
-            let news = self.found.add(find, &leaf.permitted, path);
+            let novelty = self.found.add(find, &leaf.permitted, path);
             let text = || region.file(&name, Seed(seed), &leaf.moves);
-            match find.filter(|_| news.is_find) {
-                Some(find) => finds::keep(out, &name, find, &text(), screen)?,
-                None if news.is_permitted => {
+            match find.filter(|_| novelty.has_new_failure) {
+                Some(find) => finds::save_failure(out, &name, find, &text(), screen)?,
+                None if novelty.has_new_anomaly => {
                     _ = finds::write(out, &name, &leaf.permitted.join("; "), &text())?
                 }
                 None => {}

@@ -1,4 +1,4 @@
-//! Why a command could not do what it was asked for.
+//! The error type of commands.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use scenarios::shipped::FindError;
 use scenarios::{LoadError, Report};
 
 use super::Exit;
-use super::args::START;
+use super::command::START;
 use super::screen::Screen;
 use crate::bench::BenchError;
 use crate::explore::{ExploreError, GroundError};
@@ -16,38 +16,38 @@ use crate::serve::ServeError;
 use crate::suite::SuiteError;
 use crate::sweep::SweepError;
 
-/// An exit code, and what to tell the user.
+/// The error that ends a command: an exit code and a message for the user.
 #[derive(Debug)]
 pub struct Failure {
     /// The exit code.
     pub exit: Exit,
-    what: What,
+    detail: Detail,
 }
 
 #[derive(Debug)]
-enum What {
-    Sentence(String),
-    /// Findings about scenario files.
-    Findings(Vec<Report>),
+enum Detail {
+    Message(String),
+    /// Diagnostics for scenario files.
+    Diagnostics(Vec<Report>),
 }
 
 impl Failure {
-    /// One sentence.
-    pub fn new(exit: Exit, sentence: impl Into<String>) -> Failure {
-        Failure { exit, what: What::Sentence(sentence.into()) }
+    /// Creates a failure with a plain message.
+    pub fn new(exit: Exit, message: impl Into<String>) -> Failure {
+        Failure { exit, detail: Detail::Message(message.into()) }
     }
 
-    /// Mistakes in scenario files (exit code 65).
+    /// Creates a failure for errors in scenario files (exit code 65).
     pub fn findings(reports: Vec<Report>) -> Failure {
-        Failure { exit: Exit::ScenarioInvalid, what: What::Findings(reports) }
+        Failure { exit: Exit::ScenarioInvalid, detail: Detail::Diagnostics(reports) }
     }
 
-    /// A plan that cannot be made of this scenario and seed (exit code 65).
+    /// Creates a failure for a scenario and seed that give no valid plan (exit code 65).
     pub fn plan(file: &str, error: &PlanError) -> Failure {
         Failure::new(Exit::ScenarioInvalid, format!("{file}: {error}"))
     }
 
-    /// A scenario whose cluster cannot be explored, or a system that does not let us.
+    /// Creates a failure for a scenario that cannot be explored, or for a worker process that failed.
     pub fn explore(error: impl Into<ExploreError>) -> Failure {
         match error.into() {
             ExploreError::Ground(GroundError::Scenario(report)) => Failure::findings(vec![report]),
@@ -56,18 +56,18 @@ impl Failure {
         }
     }
 
-    /// To standard error.
+    /// Prints the failure to standard error.
     pub fn print(&self, screen: &Screen) {
-        match &self.what {
-            What::Sentence(sentence) => eprintln!("kafkasim: {sentence}"),
-            What::Findings(reports) => {
+        match &self.detail {
+            Detail::Message(message) => eprintln!("kafkasim: {message}"),
+            Detail::Diagnostics(reports) => {
                 for report in reports {
                     eprint!("{}", screen.findings(report));
                 }
                 let count: usize = reports.iter().map(Report::error_count).sum();
                 let plural = if count == 1 { "" } else { "s" };
                 let names: Vec<&str> = reports.iter().map(|report| report.name.as_str()).collect();
-                eprintln!("kafkasim: {count} mistake{plural} in {}", names.join(", "));
+                eprintln!("kafkasim: {count} error{plural} in {}", names.join(", "));
             }
         }
     }
@@ -75,9 +75,9 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.what {
-            What::Sentence(sentence) => f.write_str(sentence),
-            What::Findings(reports) => reports.iter().try_for_each(|report| report.fmt(f)),
+        match &self.detail {
+            Detail::Message(message) => f.write_str(message),
+            Detail::Diagnostics(reports) => reports.iter().try_for_each(|report| report.fmt(f)),
         }
     }
 }
@@ -123,7 +123,7 @@ impl From<SuiteError> for Failure {
 impl From<SweepError> for Failure {
     fn from(error: SweepError) -> Failure {
         match error {
-            SweepError::Usage(sentence) => Failure::new(Exit::Usage, sentence),
+            SweepError::Usage(message) => Failure::new(Exit::Usage, message),
             SweepError::Scenario(report) => Failure::findings(vec![report]),
         }
     }

@@ -1,10 +1,11 @@
-//! What came of many runs, each kind of find once.
+//! Counts and saves the distinct failures and permitted anomalies of a search.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use broker::collections::sort_by_key;
+use reports::render::counted;
 use reports::write::WriteError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -14,50 +15,50 @@ use super::{Exit, Failure, until};
 use crate::run::Until;
 use crate::soak::Find;
 
-/// So many reasons of permitted anomalies are told: a long search meets thousands, which differ in their numbers.
+/// The maximum number of reasons for permitted anomalies in the summary. A long search finds thousands
+/// that differ only in their numbers.
 const REASONS_SHOWN: usize = 30;
 
-/// What came of all runs.
+/// The aggregated results of all runs of a search.
 #[derive(Default, Serialize, Deserialize)]
-pub struct Finds {
-    /// What one of them is called.
-    pub unit: String,
-    /// The first word if nothing is wrong, and a setting permits something.
+pub struct Findings {
+    /// The verdict to print if there are permitted anomalies but no failures.
     permitted_word: String,
     pub runs: u64,
-    /// Those in which something was permitted.
+    /// The number of runs with a permitted anomaly.
     #[serde(default)]
     harmed: u64,
-    /// How often each find came, by what is the same in it, and where first.
+    /// For each distinct failure: the number of runs, and the name of the first.
     causes: BTreeMap<String, (u64, String)>,
-    /// In how many runs each anomaly was permitted, by its reason, and where first.
+    /// For each reason for a permitted anomaly: the number of runs, and the name of the first.
     permitted: BTreeMap<String, (u64, String)>,
 }
 
-impl Finds {
-    /// Nothing yet.
-    pub fn of(unit: &str, permitted_word: &str) -> Finds {
-        Finds { unit: unit.to_owned(), permitted_word: permitted_word.to_owned(), ..Finds::default() }
+impl Findings {
+    /// Creates empty results.
+    pub fn new(permitted_word: &str) -> Findings {
+        Findings { permitted_word: permitted_word.to_owned(), ..Findings::default() }
     }
 
-    /// Counts a run; says what is new about it. `name`: where it can be seen again.
-    pub fn add(&mut self, find: Option<&Find>, permitted: &[String], name: impl Fn() -> String) -> News {
+    /// Records a run and returns what is new in it. `name` returns the name under which it can be
+    /// reproduced.
+    pub fn add(&mut self, find: Option<&Find>, permitted: &[String], name: impl Fn() -> String) -> Novelty {
         self.runs += 1;
         self.harmed += u64::from(!permitted.is_empty());
-        let mut news = News::default();
+        let mut novelty = Novelty::default();
         for reason in permitted {
             let (count, _) = self.permitted.entry(reason.clone()).or_insert_with(|| (0, name()));
             *count += 1;
-            news.is_permitted |= *count == 1;
+            novelty.has_new_anomaly |= *count == 1;
         }
-        let Some(find) = find else { return news };
+        let Some(find) = find else { return novelty };
         let (count, _) = self.causes.entry(find.cause()).or_insert_with(|| (0, name()));
         *count += 1;
-        news.is_find = *count == 1;
-        news
+        novelty.has_new_failure = *count == 1;
+        novelty
     }
 
-    /// What so many runs and finds are worth.
+    /// Returns the exit code of the search.
     pub fn exit(&self) -> Exit {
         match (self.runs, self.len()) {
             (0, _) => Exit::Inconclusive,
@@ -66,13 +67,13 @@ impl Finds {
         }
     }
 
-    /// Different ones so far.
+    /// Returns the number of distinct failures.
     pub fn len(&self) -> usize {
         self.causes.len()
     }
 }
 
-impl std::fmt::Display for Finds {
+impl std::fmt::Display for Findings {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let bad: u64 = self.causes.values().map(|(count, _)| count).sum();
         let word = match bad {
@@ -83,16 +84,16 @@ impl std::fmt::Display for Finds {
         };
         let allowed = match word {
             "PERMITTED" => {
-                format!("; {} with harm to records that a setting or a request allows", self.harmed)
+                format!("; {} with anomalies that the configuration or an admin request permits", self.harmed)
             }
             _ => String::new(),
         };
-        writeln!(f, "{word}  {} {}, {bad} remarkable{allowed}", self.runs, self.unit)?;
+        writeln!(f, "{word}  {}, {bad} failed{allowed}", counted(self.runs, "run"))?;
         for (cause, (count, first)) in &self.causes {
             writeln!(f, "  {count:>6}  {cause}  (first: {first})")?;
         }
         if !self.permitted.is_empty() {
-            writeln!(f, "\npermitted, in so many {}", self.unit)?;
+            writeln!(f, "\npermitted anomalies, with the number of runs")?;
         }
         let mut shown: Vec<_> = self.permitted.iter().collect();
         sort_by_key(&mut shown, |(_, (count, _))| Reverse(*count));
@@ -102,62 +103,62 @@ impl std::fmt::Display for Finds {
             writeln!(f, "  {count:>6}  {reason}  (first: {first})")?;
         }
         if rare > 0 {
-            writeln!(f, "  and {rare} reasons that came less often")?;
+            writeln!(f, "  and {rare} less frequent reasons")?;
         }
         Ok(())
     }
 }
 
-/// What nobody had seen before.
+/// Whether a run had a failure or a permitted anomaly that no earlier run had.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct News {
-    pub is_find: bool,
-    pub is_permitted: bool,
+pub struct Novelty {
+    pub has_new_failure: bool,
+    pub has_new_anomaly: bool,
 }
 
-/// The time that an option gives, in microseconds.
+/// Parses the duration that was given for `option`, in microseconds.
 pub fn duration_us(option: &str, text: &str) -> Result<u64, Failure> {
     match until::parse(option, text) {
         Ok(Until::Time(time)) => Ok(time.as_micros()),
         _ => {
-            let sentence = format!("{option} {text}: expected a time such as 90s, 10m or 2h");
-            Err(Failure::new(Exit::Usage, sentence))
+            let message = format!("{option} {text}: expected a time such as 90s, 10m or 2h");
+            Err(Failure::new(Exit::Usage, message))
         }
     }
 }
 
-/// Makes the directory for finds.
+/// Creates the output directory.
 pub fn prepare(out: &Path) -> Result<(), Failure> {
     std::fs::create_dir_all(out).map_err(|source| failed(out, source))
 }
 
-/// What Ctrl-C has left in this file, if anything.
-pub fn resume<T: DeserializeOwned>(bookmark: &Path) -> Option<T> {
-    serde_json::from_slice(&std::fs::read(bookmark).ok()?).ok()
+/// Loads the progress that an interrupted command saved, if there is any.
+pub fn load_checkpoint<T: DeserializeOwned>(checkpoint: &Path) -> Option<T> {
+    serde_json::from_slice(&std::fs::read(checkpoint).ok()?).ok()
 }
 
-/// Leaves how far work has come for the same command to go on; with `None` it is done.
-pub fn leave<T: Serialize>(bookmark: &Path, so_far: Option<&T>) -> Result<(), Failure> {
-    let Some(so_far) = so_far else {
-        // Mostly there is none.
-        let _ = std::fs::remove_file(bookmark);
+/// Saves the progress, so that the same command can resume. With `None`, deletes the checkpoint.
+pub fn save_checkpoint<T: Serialize>(checkpoint: &Path, progress: Option<&T>) -> Result<(), Failure> {
+    let Some(progress) = progress else {
+        // The file usually does not exist.
+        let _ = std::fs::remove_file(checkpoint);
         return Ok(());
     };
-    let write = || std::fs::write(bookmark, serde_json::to_vec(so_far)?);
-    write().map_err(|error| Failure::new(Exit::Io, format!("{}: {error}", bookmark.display())))?;
-    eprintln!("kafkasim: the same command goes on from here");
+    let write = || std::fs::write(checkpoint, serde_json::to_vec(progress)?);
+    write().map_err(|error| Failure::new(Exit::Io, format!("{}: {error}", checkpoint.display())))?;
+    eprintln!("kafkasim: repeat the command to resume");
     Ok(())
 }
 
-/// Writes a scenario where `kafkasim run` finds it, and says so.
-pub fn keep(out: &Path, name: &str, find: &Find, text: &str, screen: &Screen) -> Result<(), Failure> {
+/// Writes the scenario that reproduces a failure, and prints the command that runs it.
+pub fn save_failure(out: &Path, name: &str, find: &Find, text: &str, screen: &Screen) -> Result<(), Failure> {
     let about = format!("{}: {}", find.check, find.summary);
     let path = write(out, name, &about, text)?;
     screen.print(&format!("{about}\n    kafkasim run {}\n", path.display()))?;
     Ok(())
 }
 
-/// Writes a scenario; `about`: what it shows, in one sentence.
+/// Writes a scenario file, with `about` as a comment in its first line.
 pub fn write(out: &Path, name: &str, about: &str, text: &str) -> Result<PathBuf, Failure> {
     let path = out.join(format!("{name}.toml"));
     let text = format!("# {}\n{text}", about.replace('\n', " "));
@@ -174,14 +175,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_many_reasons_the_frequent_ones_are_told() {
-        let mut finds = Finds::of("plans", "PASS");
+    fn only_the_most_frequent_reasons_are_listed() {
+        let mut finds = Findings::new("PASS");
         for number in (0..40).chain([39]) {
             finds.add(None, &[format!("lost: reason {number:02}")], || format!("any-{number}"));
         }
         let text = finds.to_string();
         assert!(
-            text.ends_with("2  lost: reason 39  (first: any-39)\n  and 10 reasons that came less often\n"),
+            text.ends_with("2  lost: reason 39  (first: any-39)\n  and 10 less frequent reasons\n"),
             "{text}"
         );
     }

@@ -1,4 +1,4 @@
-//! `kafkasim init`: a scenario from the files of a real cluster, or from the cluster itself.
+//! `kafkasim init`: creates a scenario from a real cluster or its configuration files.
 
 use std::path::{Path, PathBuf};
 
@@ -12,36 +12,45 @@ use crate::init::{Survey, from_cluster, from_files, questions, scenario};
 use crate::language::LANGUAGE;
 use crate::remote::parse_address;
 
-/// `init`.
+const HELP: &str = "\
+Reads .properties files or queries a running cluster. The scenario has five variants, each with a common \
+fault.
+
+Examples:
+  kafkasim init --from server.properties --from producer.properties
+  kafkasim init --bootstrap localhost:9092 --topic orders";
+
+/// The arguments of `init`.
 #[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
 pub struct InitArgs {
-    /// The .properties of a broker, a controller, a producer or a consumer (repeatable).
+    /// Read the .properties file of a broker, controller, producer or consumer (repeatable).
     #[arg(long, value_name = "FILE", num_args = 1..)]
     from: Vec<PathBuf>,
-    /// Ask a running cluster, over a PLAINTEXT listener. Nothing there is changed.
+    /// Query a running cluster through a PLAINTEXT listener. The cluster is not modified.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = parse_address)]
     bootstrap: Vec<Address>,
-    /// Only these topics; the questions are about the first (repeatable).
+    /// Include only these topics; the variants target the first (repeatable).
     #[arg(long, value_name = "NAME")]
     topic: Vec<String>,
-    /// How many brokers there are, if not each has its file.
+    /// Number of brokers, if there is not one file per broker.
     #[arg(long, value_name = "N", conflicts_with = "bootstrap", value_parser = clap::value_parser!(u16).range(1..=1000))]
     brokers: Option<u16>,
-    /// The scenario that is written.
+    /// Write the scenario to this file.
     #[arg(short, long, value_name = "FILE", default_value = "my-cluster.toml")]
     out: PathBuf,
-    /// Replace it if it exists.
+    /// Overwrite the file if it exists.
     #[arg(long)]
     force: bool,
 }
 
-/// Writes the scenario, and says what is not in it and what to ask.
+/// Writes the scenario, then prints what it omits and the command for each variant.
 pub fn init(args: &InitArgs, screen: &Screen) -> Result<Exit, Failure> {
     let file = args.out.display().to_string();
     if args.out.exists() && !args.force {
         return Err(Failure::new(
             Exit::Io,
-            format!("{file} exists; name another with --out, or say --force"),
+            format!("{file} already exists; choose another file with --out, or overwrite it with --force"),
         ));
     }
     let survey = survey(args)?;
@@ -58,7 +67,7 @@ pub fn init(args: &InitArgs, screen: &Screen) -> Result<Exit, Failure> {
     let mut out = format!("wrote {file}\n");
     out.extend(survey.remarks().iter().map(|remark| format!("  - {remark}\n")));
     for question in questions(&survey) {
-        out += &format!("\n{}\n  kafkasim run {file} --variant {}\n", question.asks, question.name);
+        out += &format!("\n{}\n  kafkasim run {file}@{}\n", question.asks, question.name);
     }
     screen.print(&out)
 }
@@ -78,7 +87,7 @@ fn survey(args: &InitArgs) -> Result<Survey, Failure> {
         _ => {
             return Err(Failure::new(
                 Exit::Usage,
-                "brokers come either --from server.properties or from --bootstrap HOST:PORT: give one of the two",
+                "expected exactly one source of broker configs: --from server.properties or --bootstrap HOST:PORT",
             ));
         }
     }

@@ -1,4 +1,4 @@
-//! Ctrl-C.
+//! Ctrl-C handling.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -6,30 +6,32 @@ use super::Exit;
 
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
-/// From now on the first Ctrl-C sets the flag, so that no run is begun any more and what is done is reported; the second
-/// ends the process at once.
+/// Installs a Ctrl-C handler and returns its flag. The first Ctrl-C sets the flag, so that the command
+/// starts no more runs and reports partial results. The second exits immediately.
 pub fn listen() -> &'static AtomicBool {
     let handler = || {
         if INTERRUPTED.swap(true, Ordering::Relaxed) {
             std::process::exit(i32::from(Exit::Interrupted.code()));
         }
-        eprintln!("kafkasim: interrupted; runs under way come to their end (again: stop at once)");
+        eprintln!("kafkasim: interrupted; waiting for the runs in progress (press Ctrl-C again to exit now)");
     };
     if let Err(error) = ctrlc::set_handler(handler) {
-        eprintln!("kafkasim: Ctrl-C will not leave partial results: {error}");
+        eprintln!(
+            "kafkasim: failed to install the Ctrl-C handler, so Ctrl-C will discard partial results: {error}"
+        );
     }
     &INTERRUPTED
 }
 
-/// From now on Ctrl-C ends the process with one sentence: a part of one run is no result. Gives back the flag, which
-/// nobody sets.
+/// Installs a Ctrl-C handler that exits immediately, because a partial run has no result. Returns
+/// `flag`, which is never set.
 pub fn stop_at_once(flag: &AtomicBool) -> &AtomicBool {
     let handler = || {
-        eprintln!("kafkasim: interrupted; a part of a run is no result, so no report is written");
+        eprintln!("kafkasim: interrupted; no report is written for an incomplete run");
         std::process::exit(i32::from(Exit::Interrupted.code()));
     };
     if let Err(error) = ctrlc::set_handler(handler) {
-        eprintln!("kafkasim: Ctrl-C will end the process without a word: {error}");
+        eprintln!("kafkasim: failed to install the Ctrl-C handler: {error}");
     }
     flag
 }

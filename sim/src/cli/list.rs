@@ -1,14 +1,15 @@
-//! `kafkasim list`: what exists, as a table or as one JSON document.
+//! `kafkasim list`: prints a reference table as text or JSON.
 
 use broker::collections::tree;
 use broker::defects::Defect;
+use clap::{Args, ValueEnum};
 use scenarios::catalogue::{ConfigSpec, Effect, Section};
 use scenarios::model::ExpectedVerdict;
 use scenarios::shipped::ScenarioFile;
 use scenarios::{Overrides, names};
 use serde::Serialize;
 
-use super::args::{Format, ListArgs, Listable};
+use super::args::Format;
 use super::screen::Screen;
 use super::{Exit, Failure, select};
 use crate::check::{CHECKS, CheckKind};
@@ -16,9 +17,45 @@ use crate::client::StreamsConfig;
 use crate::language::LANGUAGE;
 use crate::nemesis::POINTS;
 
-/// Prints one list.
+const HELP: &str = "\
+Examples:
+  kafkasim list scenarios
+  kafkasim list configs --format json";
+
+/// The arguments of `list`.
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
+pub struct ListArgs {
+    /// The table to print.
+    #[arg(value_enum)]
+    table: Listable,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    format: Format,
+}
+
+/// A table that `list` prints.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Listable {
+    /// Built-in and local scenarios, with their variants.
+    Scenarios,
+    /// The properties that are checked, with their sources.
+    Checks,
+    /// The faults that a scenario can inject, and their triggers.
+    Faults,
+    /// The node events that can trigger a fault (`on`).
+    Points,
+    /// The known bugs that a scenario can enable.
+    Defects,
+    /// Kafka configs, with their default, unit and effect in the simulator.
+    Configs,
+    /// The responses that differ from Apache Kafka's, with the reasons.
+    Differences,
+}
+
+/// Prints the selected table.
 pub fn list(args: &ListArgs, screen: &Screen) -> Result<Exit, Failure> {
-    match args.what {
+    match args.table {
         Listable::Scenarios => show("scenarios", &scenario_rows()?, args.format, screen),
         Listable::Checks => show("checks", &check_rows(), args.format, screen),
         Listable::Faults => show("faults", &fault_rows(), args.format, screen),
@@ -29,11 +66,11 @@ pub fn list(args: &ListArgs, screen: &Screen) -> Result<Exit, Failure> {
     }
 }
 
-/// One row, for people: a head of short cells and a sentence below or beside it.
+/// A row of a text table: aligned cells, followed by a description.
 trait Row: Serialize {
-    /// The short cells.
+    /// Returns the cells that are aligned in columns.
     fn cells(&self) -> Vec<String>;
-    /// The sentence.
+    /// Returns the description.
     fn about(&self) -> String;
 }
 
@@ -64,7 +101,7 @@ struct DifferenceRow {
     difference: &'static str,
 }
 
-/// The table by which `sim/interop/run kafka` judges, too.
+/// Returns the known differences from Apache Kafka. `sim/interop/run kafka` reads the same file.
 fn difference_rows() -> Vec<DifferenceRow> {
     let lines = include_str!("../../../docs/differences.tsv").lines().filter(|line| !line.starts_with('#'));
     let cells = lines.map(|line| line.split('\t'));
@@ -127,20 +164,20 @@ impl Row for ScenarioRow {
     fn about(&self) -> String {
         let words: Vec<&str> = self.about.split_whitespace().collect();
         let text = words.join(" ");
-        // The first sentence: the whole story is in the file.
+        // Only the first sentence fits in a table.
         text.split_once(". ").map_or(text.clone(), |(first, _)| format!("{first}."))
     }
 }
 
 #[derive(Debug, Serialize)]
-struct CheckRow {
-    name: &'static str,
-    kind: &'static str,
-    claim: &'static str,
-    source: &'static str,
+pub(super) struct CheckRow {
+    pub name: &'static str,
+    pub kind: &'static str,
+    pub claim: &'static str,
+    pub source: &'static str,
 }
 
-fn check_rows() -> Vec<CheckRow> {
+pub(super) fn check_rows() -> Vec<CheckRow> {
     let row = |row: &crate::check::CheckRow| CheckRow {
         name: row.name,
         kind: match row.kind {
@@ -165,14 +202,14 @@ impl Row for CheckRow {
 }
 
 #[derive(Debug, Serialize)]
-struct FaultRow {
-    kind: &'static str,
-    name: &'static str,
-    about: String,
+pub(super) struct FaultRow {
+    pub kind: &'static str,
+    pub name: &'static str,
+    pub about: String,
 }
 
-/// Verbs, triggers and random faults: what a `[[fault]]` and `[chaos]` are made of.
-fn fault_rows() -> Vec<FaultRow> {
+/// Returns the actions and triggers of `[[fault]]` and the random fault types of `[chaos]`.
+pub(super) fn fault_rows() -> Vec<FaultRow> {
     let row = |kind| {
         move |(name, about): (&'static str, &'static str)| FaultRow { kind, name, about: about.to_owned() }
     };
@@ -184,7 +221,8 @@ fn fault_rows() -> Vec<FaultRow> {
 
 impl Row for FaultRow {
     fn cells(&self) -> Vec<String> {
-        vec![self.kind.to_owned(), self.name.to_owned()]
+        let kind = if self.kind == "verb" { "action" } else { self.kind };
+        vec![kind.to_owned(), self.name.to_owned()]
     }
 
     fn about(&self) -> String {
@@ -193,12 +231,12 @@ impl Row for FaultRow {
 }
 
 #[derive(Debug, Serialize)]
-struct PointRow {
-    name: &'static str,
-    about: &'static str,
+pub(super) struct PointRow {
+    pub name: &'static str,
+    pub about: &'static str,
 }
 
-fn point_rows() -> Vec<PointRow> {
+pub(super) fn point_rows() -> Vec<PointRow> {
     POINTS.iter().map(|(name, about)| PointRow { name, about }).collect()
 }
 
@@ -235,13 +273,13 @@ impl Row for DefectRow {
 }
 
 #[derive(Debug, Serialize)]
-struct ConfigRow {
-    section: &'static str,
+pub(super) struct ConfigRow {
+    pub section: &'static str,
     #[serde(flatten)]
-    config: ConfigSpec,
+    pub config: ConfigSpec,
 }
 
-fn config_rows() -> Vec<ConfigRow> {
+pub(super) fn config_rows() -> Vec<ConfigRow> {
     // Brokers and controllers share one list.
     let sections = Section::ALL.into_iter().filter(|section| *section != Section::Controller);
     let rows = sections.flat_map(|section| {
@@ -261,7 +299,7 @@ impl Row for ConfigRow {
     fn cells(&self) -> Vec<String> {
         let effect = match self.config.effect {
             Effect::Modelled => "modelled".to_owned(),
-            Effect::Served => "in serve".to_owned(),
+            Effect::Served => "serve only".to_owned(),
             Effect::NoEffect => "no effect".to_owned(),
             Effect::OwnedByLayout(key) => format!("see {key}"),
         };
@@ -281,7 +319,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_check_says_what_it_claims_and_where_that_comes_from() {
+    fn every_check_has_a_property_and_a_source() {
         let rows = check_rows();
         assert!(!rows.is_empty());
         assert!(rows.iter().all(|row| !row.claim.is_empty() && !row.source.is_empty()));

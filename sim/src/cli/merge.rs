@@ -1,4 +1,4 @@
-//! `kafkasim merge`: the shards of a suite as one report.
+//! `kafkasim merge`: merges the shards of a suite into one report.
 
 use std::path::PathBuf;
 
@@ -9,17 +9,24 @@ use super::screen::Screen;
 use super::{Exit, Failure};
 use crate::suite::{self, Merged, Times};
 
-/// `merge`.
+const HELP: &str = "\
+Exits with 5 if a shard or seed is missing or duplicated, or comes from a different suite or build.
+
+Example:
+  kafkasim merge kafkasim-out --junit junit.xml";
+
+/// The arguments of `merge`.
 #[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
 pub struct MergeArgs {
-    /// The --out of each shard, or a directory above them.
+    /// The --out directory of each shard, or a directory that contains them.
     #[arg(required = true, value_name = "DIR")]
     dirs: Vec<PathBuf>,
     #[command(flatten)]
     publish: Publish,
 }
 
-/// Writes and prints what the suite would have on one machine.
+/// Writes and prints the report that the suite would have produced on one machine.
 pub fn merge(args: &MergeArgs, screen: &Screen) -> Result<Exit, Failure> {
     let out = &args.publish.out;
     args.publish.prepare()?;

@@ -1,4 +1,4 @@
-//! `replay --at`: the cluster at one moment of a run, and with `--step` at those before and after it.
+//! `replay --at` and `--step`: prints the state of the cluster at a point in a run.
 
 use std::io::BufRead;
 
@@ -8,15 +8,15 @@ use super::screen::Screen;
 use super::{Failure, until};
 use crate::run::Until;
 
-/// Prints the cluster at a moment. `steps`: standard input says where to look next.
-pub fn look(recording: &Recording, at: Until, steps: bool, screen: &Screen) -> Result<(), Failure> {
+/// Prints the state of the cluster at `at`. With `steps`, reads further positions from standard input.
+pub fn print_state(recording: &Recording, at: Until, steps: bool, screen: &Screen) -> Result<(), Failure> {
     let mut moment = find(recording, at);
     screen.print(&reports::render::moment(recording, moment, &screen.style))?;
     let lines = std::io::stdin().lock().lines().map_while(Result::ok);
     let mut lines = steps.then_some(lines).into_iter().flatten();
     loop {
         if steps {
-            eprint!("Enter: on, b: back, 18.4s or 53212: there, q: end > ");
+            eprint!("Enter: next, b: back, a time (18.4s) or an event (53212): jump, q: quit > ");
         }
         let Some(line) = lines.next() else { return Ok(()) };
         moment = match line.trim() {

@@ -1,4 +1,4 @@
-//! `kafkasim museum`: plants every known defect, historic or written to test a check. Each must be caught.
+//! `kafkasim dev museum`: enables each known defect and verifies that a check detects it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -6,11 +6,12 @@ use std::sync::atomic::AtomicBool;
 
 use broker::collections::sort;
 use broker::defects::Defect;
+use clap::Args;
 use reports::model::{Explored, MuseumPiece, MuseumReport, Outcome as Word};
 use scenarios::load::Overrides;
 use scenarios::shipped::ScenarioFile;
 
-use super::args::{Format, MuseumArgs};
+use super::args::{Format, Jobs, SeedRange};
 use super::screen::Screen;
 use super::{Exit, Failure, interrupt, select};
 use crate::bench::Stopwatch;
@@ -20,18 +21,51 @@ use crate::report::Origin;
 use crate::run::{Campaign, RunOptions, Stage, campaign, median, simulate, suite};
 use crate::seed::Seed;
 
+const HELP: &str = "\
+Enables each known bug (defect) in turn. The defect's directed scenario must fail with it and pass \
+without it. Campaigns then measure how soon a random search finds the defect.
+
+Examples:
+  kafkasim dev museum --campaigns 0
+  kafkasim dev museum --only R06 --format json";
+
+/// The arguments of `dev museum`.
+#[derive(Debug, Args)]
+#[command(after_help = HELP)]
+pub struct MuseumArgs {
+    /// Number of random-search campaigns for each defect; 0 runs only the directed scenarios.
+    #[arg(long, value_name = "N", default_value_t = 20)]
+    campaigns: u64,
+    /// Maximum number of seeds in a campaign.
+    #[arg(long, value_name = "N", default_value_t = 100)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    seed_limit: u64,
+    /// Run each directed scenario and its control variant with these seeds, both ends included.
+    #[arg(long, value_name = "A..B", default_value = "1..20")]
+    seeds: SeedRange,
+    /// Select the defects whose id starts with this text or whose name contains it.
+    #[arg(long, value_name = "TEXT")]
+    only: Option<String>,
+    #[command(flatten)]
+    jobs: Jobs,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    format: Format,
+}
+
 /// The variant of a directed scenario that has the defect switched off.
 const CONTROL: &str = "control";
-/// A defect that the first campaigns do not reach is given up: the others would say the same for much CPU time.
-const TRIAL: u64 = 3;
-/// The files with the clusters on which moves are made, whatever is planted there.
-const GROUND: &str = "ground-";
-/// A campaign of moves gives up after so much CPU time, in microseconds.
-const HUNT_US: u64 = 60_000_000;
-/// Campaigns do not share seeds.
+/// The number of initial campaigns. If none of them finds the defect, the rest are skipped to save CPU
+/// time.
+const INITIAL_CAMPAIGNS: u64 = 3;
+/// The name prefix of the base scenarios for `explore` campaigns.
+const BASE_PREFIX: &str = "ground-";
+/// The CPU time limit of an `explore` campaign, in microseconds.
+const EXPLORE_LIMIT_US: u64 = 60_000_000;
+/// The distance between the first seeds of two campaigns, so that they share no seed.
 const SEEDS_APART: u64 = 1_000_000;
 
-/// Plants every defect that was asked for and prints what came of it.
+/// Tests the selected defects and prints the results.
 pub fn museum(args: &MuseumArgs, screen: &Screen) -> Result<Exit, Failure> {
     let is_wanted = |defect: &Defect| match &args.only {
         None => true,
@@ -42,8 +76,8 @@ pub fn museum(args: &MuseumArgs, screen: &Screen) -> Result<Exit, Failure> {
     };
     let defects: Vec<Defect> = Defect::ALL.iter().copied().filter(is_wanted).collect();
     if defects.is_empty() {
-        let sentence = "nothing selected: `kafkasim list defects` shows ids and names".to_owned();
-        return Err(Failure::new(Exit::NothingSelected, sentence));
+        let message = "nothing selected: no defect matches --only; see `kafkasim list defects`".to_owned();
+        return Err(Failure::new(Exit::NothingSelected, message));
     }
     let in_museum = |file: ScenarioFile| {
         Some(ScenarioFile { name: file.name.strip_prefix("museum/")?.to_owned(), path: file.path })
@@ -53,7 +87,7 @@ pub fn museum(args: &MuseumArgs, screen: &Screen) -> Result<Exit, Failure> {
     let mut pieces = Vec::new();
     for defect in defects {
         eprintln!("kafkasim: {} {}", defect.id(), defect.name());
-        pieces.push(museum.piece(defect)?);
+        pieces.push(museum.test_defect(defect)?);
         if museum.is_interrupted() {
             eprintln!("kafkasim: interrupted");
             return Ok(Exit::Interrupted);
@@ -68,7 +102,7 @@ pub fn museum(args: &MuseumArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(if is_whole { Exit::AsExpected } else { Exit::Unexpected })
 }
 
-/// The shipped directory, and how much is asked for.
+/// The scenarios of `scenarios/museum/` and the options for testing defects.
 struct Museum<'a> {
     files: Vec<ScenarioFile>,
     args: &'a MuseumArgs,
@@ -80,29 +114,29 @@ impl Museum<'_> {
         self.interrupted.load(std::sync::atomic::Ordering::Relaxed)
     }
 
-    /// Everything about one defect.
-    fn piece(&self, defect: Defect) -> Result<MuseumPiece, Failure> {
-        let mut piece = MuseumPiece {
+    /// Runs the directed scenario and the campaigns of one defect.
+    fn test_defect(&self, defect: Defect) -> Result<MuseumPiece, Failure> {
+        let mut result = MuseumPiece {
             defect: defect.id().to_owned(),
             name: defect.name().to_owned(),
             ..MuseumPiece::default()
         };
-        let directed = self.files.iter().find(|file| is_piece(&file.name, defect));
+        let directed = self.files.iter().find(|file| is_directed_scenario(&file.name, defect));
         if let Some(file) = directed {
-            piece.scenario = Some(format!("museum/{}", file.name));
+            result.scenario = Some(format!("museum/{}", file.name));
             let origin = select::load(&file.path, &Overrides::default())?;
-            piece.first_check.clone_from(&origin.parsed.scenario.expect.check);
+            result.first_check.clone_from(&origin.parsed.scenario.expect.check);
             let control = Overrides { variant: Some(CONTROL.to_owned()), set: Vec::new() };
-            piece.directed_red = self.is_as_expected(&origin)?;
-            piece.control_green = self.is_as_expected(&select::load(&file.path, &control)?)?;
+            result.directed_red = self.is_as_expected(&origin)?;
+            result.control_green = self.is_as_expected(&select::load(&file.path, &control)?)?;
         }
         if self.args.campaigns > 0 && !self.is_interrupted() {
-            self.reach(defect, &mut piece)?;
+            self.run_campaigns(defect, &mut result)?;
         }
-        Ok(piece)
+        Ok(result)
     }
 
-    /// Is a scenario as expected on every seed?
+    /// Returns whether the scenario ends as expected on every seed.
     fn is_as_expected(&self, origin: &Origin) -> Result<bool, Failure> {
         let plans =
             self.args.seeds.seeds().map(|seed| select::plan(origin, seed)).collect::<Result<Vec<_>, _>>()?;
@@ -114,49 +148,50 @@ impl Museum<'_> {
         Ok(results.into_iter().all(|is_right| is_right == Some(true)))
     }
 
-    /// Campaigns of random faults with the defect on.
-    fn reach(&self, defect: Defect, piece: &mut MuseumPiece) -> Result<(), Failure> {
+    /// Runs the campaigns of random faults, then those of `explore`, with the defect enabled.
+    fn run_campaigns(&self, defect: Defect, result: &mut MuseumPiece) -> Result<(), Failure> {
         let path = Path::new(select::SHIPPED).join(swarm(defect));
         let planted = ("defects".to_owned(), format!("[\"{}\"]", defect.id()));
         let origin = Arc::new(select::load(&path, &Overrides { variant: None, set: vec![planted] })?);
         select::plan(&origin, 1)?;
         let clock = Stopwatch::start();
-        let mut campaigns = self.campaigns(&origin, 0..TRIAL.min(self.args.campaigns));
+        let mut campaigns = self.campaigns(&origin, 0..INITIAL_CAMPAIGNS.min(self.args.campaigns));
         if campaigns.iter().any(|campaign| campaign.red_by.is_some()) {
-            campaigns.extend(self.campaigns(&origin, TRIAL..self.args.campaigns));
+            campaigns.extend(self.campaigns(&origin, INITIAL_CAMPAIGNS..self.args.campaigns));
         }
-        summarise(&campaigns, clock.cpu_us(), piece);
-        piece.explored = Some(self.explore(defect)?);
+        summarise(&campaigns, clock.cpu_us(), result);
+        result.explored = Some(self.explore(defect)?);
         Ok(())
     }
 
-    /// Campaigns of short sequences of moves with the defect on.
+    /// Runs the `explore` campaigns with the defect enabled.
     fn explore(&self, defect: Defect) -> Result<Explored, Failure> {
         let planted = ("defects".to_owned(), format!("[\"{}\"]", defect.id()));
         let planted = Overrides { variant: None, set: vec![planted] };
-        let grounds = self.files.iter().filter(|file| file.name.starts_with(GROUND));
+        let bases = self.files.iter().filter(|file| file.name.starts_with(BASE_PREFIX));
         let region = |file: &ScenarioFile| {
             let origin = select::load(&file.path, &planted)?;
             Region::of(&origin.parsed).map_err(Failure::explore)
         };
-        let regions = grounds.map(region).collect::<Result<Vec<Region>, Failure>>()?;
-        let mut hunts: Vec<Hunt> = Vec::new();
-        // As with random faults, the first ones decide whether there are more.
-        for numbers in [0..TRIAL.min(self.args.campaigns), TRIAL..self.args.campaigns] {
-            if !hunts.is_empty() && hunts.iter().all(|hunt| hunt.red_by.is_none()) {
+        let regions = bases.map(region).collect::<Result<Vec<Region>, Failure>>()?;
+        let mut searches: Vec<Hunt> = Vec::new();
+        // As with random faults, continue only if an initial campaign found the defect.
+        for numbers in [0..INITIAL_CAMPAIGNS.min(self.args.campaigns), INITIAL_CAMPAIGNS..self.args.campaigns]
+        {
+            if !searches.is_empty() && searches.iter().all(|search| search.red_by.is_none()) {
                 break;
             }
             let one = |index: usize| {
                 let first = Seed((numbers.start + index as u64) * SEEDS_APART + 1);
-                hunt(&regions, first, HUNT_US, Means::BEST).map_err(|error| error.to_string())
+                hunt(&regions, first, EXPLORE_LIMIT_US, Means::BEST).map_err(|error| error.to_string())
             };
             let count = numbers.end.saturating_sub(numbers.start) as usize;
             let crew = Crew::new(count, self.args.jobs.count(), one).map_err(Failure::explore)?;
             let mut failure = None;
             crew.hear(
                 || self.is_interrupted(),
-                |hunt: Result<Hunt, String>| match hunt {
-                    Ok(hunt) => hunts.push(hunt),
+                |search: Result<Hunt, String>| match search {
+                    Ok(search) => searches.push(search),
                     Err(error) => failure = Some(Failure::new(Exit::Internal, error)),
                 },
             )
@@ -165,14 +200,15 @@ impl Museum<'_> {
                 return Err(failure);
             }
         }
-        let of_red = |what: fn(&Hunt) -> u64| {
-            median(hunts.iter().map(|hunt| hunt.red_by.is_some().then(|| what(hunt))))
+        let median_to_failure = |what: fn(&Hunt) -> u64| {
+            median(searches.iter().map(|search| search.red_by.is_some().then(|| what(search))))
         };
         Ok(Explored {
-            red: hunts.iter().filter(|hunt| hunt.red_by.is_some()).count() as u64,
-            run: hunts.len() as u64,
-            runs_to_red_median: of_red(|hunt| hunt.runs),
-            cpu_s_to_red_median: of_red(|hunt| hunt.cpu_us / 1_000).map(|ms| ms as f64 / 1_000.0),
+            red: searches.iter().filter(|search| search.red_by.is_some()).count() as u64,
+            run: searches.len() as u64,
+            runs_to_red_median: median_to_failure(|search| search.runs),
+            cpu_s_to_red_median: median_to_failure(|search| search.cpu_us / 1_000)
+                .map(|ms| ms as f64 / 1_000.0),
         })
     }
 
@@ -180,7 +216,7 @@ impl Museum<'_> {
         let first = numbers.start;
         let run = |index: usize| {
             let from = (first + index as u64) * SEEDS_APART + 1;
-            // The first plan was drawn before: a scenario that cannot be planned was refused there.
+            // The caller has already rejected a scenario that gives no valid plan.
             let plans =
                 (from..from + self.args.seed_limit).filter_map(|seed| select::plan(origin, seed).ok());
             campaign(plans.take_while(|_: &Plan| !self.is_interrupted()), &Stage::kafka())
@@ -190,12 +226,12 @@ impl Museum<'_> {
     }
 }
 
-/// Is this file the directed scenario of the defect: `R06-no-maximal-isr`?
-fn is_piece(file: &str, defect: Defect) -> bool {
+/// Returns whether a file, such as `R06-no-maximal-isr`, is the directed scenario of the defect.
+fn is_directed_scenario(file: &str, defect: Defect) -> bool {
     file.split_once('-').is_some_and(|(id, _)| id.eq_ignore_ascii_case(defect.id()))
 }
 
-/// The shipped file with the random faults that can reach it.
+/// Returns the shipped scenario whose random faults can trigger the defect.
 fn swarm(defect: Defect) -> String {
     match defect.id().starts_with('W') {
         true => "chaos/streams.toml".to_owned(),
@@ -203,8 +239,7 @@ fn swarm(defect: Defect) -> String {
     }
 }
 
-/// Which of the museum's own that is: of those who coordinate groups, of transactions, of groups, of the
-/// metadata quorum, or of what is replicated by it.
+/// Returns the subsystem of the defect, which selects one of the `museum/swarm-*.toml` scenarios.
 fn family(defect: Defect) -> &'static str {
     if matches!(defect, Defect::RemoveEpochsAfterAdd | Defect::UnloadAfterLoad) {
         return "coordinators";
@@ -229,22 +264,23 @@ fn family(defect: Defect) -> &'static str {
     if defect.id() < "K12" && defect.id().starts_with('K') { "quorum" } else { "replication" }
 }
 
-fn summarise(campaigns: &[Campaign], cpu_us: u64, piece: &mut MuseumPiece) {
+fn summarise(campaigns: &[Campaign], cpu_us: u64, result: &mut MuseumPiece) {
     let events: u64 = campaigns.iter().map(|campaign| campaign.events).sum();
-    let is_red = |campaign: &&Campaign| campaign.red_by.is_some();
-    piece.campaigns_run = campaigns.len() as u64;
-    piece.campaigns_red = campaigns.iter().filter(is_red).count() as u64;
-    piece.seeds_to_red_median =
+    let is_failing = |campaign: &&Campaign| campaign.red_by.is_some();
+    result.campaigns_run = campaigns.len() as u64;
+    result.campaigns_red = campaigns.iter().filter(is_failing).count() as u64;
+    result.seeds_to_red_median =
         median(campaigns.iter().map(|campaign| campaign.red_by.is_some().then_some(campaign.seeds)));
-    let to_red =
+    let events_to_failure =
         median(campaigns.iter().map(|campaign| campaign.red_by.is_some().then_some(campaign.events)));
-    let cpu_ms = |red: u64| (u128::from(red) * u128::from(cpu_us) / u128::from(events.max(1)) / 1_000) as f64;
-    piece.cpu_s_to_red_median = to_red.map(|red| cpu_ms(red) / 1_000.0);
+    let cpu_ms =
+        |part: u64| (u128::from(part) * u128::from(cpu_us) / u128::from(events.max(1)) / 1_000) as f64;
+    result.cpu_s_to_red_median = events_to_failure.map(|part| cpu_ms(part) / 1_000.0);
     let mut firsts: Vec<&String> = campaigns.iter().filter_map(|campaign| campaign.red_by.as_ref()).collect();
     sort(&mut firsts);
     let most = firsts.chunk_by(|a, b| a == b).max_by_key(|same| same.len());
     if let Some(check) = most.and_then(|same| same.first()) {
-        piece.first_check = Some((*check).clone());
+        result.first_check = Some((*check).clone());
     }
 }
 
@@ -254,13 +290,13 @@ mod tests {
 
     #[test]
     fn a_file_belongs_to_one_defect() {
-        assert!(is_piece("R12b-fenced-last-known-leader", Defect::FencedLastKnownLeader));
-        assert!(!is_piece("R12b-fenced-last-known-leader", Defect::UncleanBrokerStaysEligible));
-        assert!(!is_piece("swarm-quorum", Defect::VoteNotDurable));
+        assert!(is_directed_scenario("R12b-fenced-last-known-leader", Defect::FencedLastKnownLeader));
+        assert!(!is_directed_scenario("R12b-fenced-last-known-leader", Defect::UncleanBrokerStaysEligible));
+        assert!(!is_directed_scenario("swarm-quorum", Defect::VoteNotDurable));
     }
 
     #[test]
-    fn families() {
+    fn each_defect_has_a_subsystem() {
         assert_eq!(family(Defect::TruncateToHighWatermark), "replication");
         assert_eq!(family(Defect::FetchOfNonVoterRefused), "quorum");
         assert_eq!(family(Defect::ConcurrentVoterChanges), "quorum");
@@ -271,19 +307,19 @@ mod tests {
     }
 
     #[test]
-    fn cpu_time_is_shared_out_by_events() {
+    fn cpu_time_is_attributed_in_proportion_to_events() {
         let campaign =
-            |seeds, events, red: Option<&str>| Campaign { seeds, events, red_by: red.map(str::to_owned) };
+            |seeds, events, check: Option<&str>| Campaign { seeds, events, red_by: check.map(str::to_owned) };
         let campaigns = [
             campaign(2, 100, Some("b")),
             campaign(9, 600, None),
             campaign(4, 300, Some("a")),
             campaign(3, 200, Some("a")),
         ];
-        let mut piece = MuseumPiece::default();
-        summarise(&campaigns, 12_000_000, &mut piece);
-        assert_eq!((piece.campaigns_red, piece.campaigns_run), (3, 4));
-        assert_eq!((piece.seeds_to_red_median, piece.cpu_s_to_red_median), (Some(4), Some(3.0)));
-        assert_eq!(piece.first_check.as_deref(), Some("a"));
+        let mut result = MuseumPiece::default();
+        summarise(&campaigns, 12_000_000, &mut result);
+        assert_eq!((result.campaigns_red, result.campaigns_run), (3, 4));
+        assert_eq!((result.seeds_to_red_median, result.cpu_s_to_red_median), (Some(4), Some(3.0)));
+        assert_eq!(result.first_check.as_deref(), Some("a"));
     }
 }

@@ -1,4 +1,4 @@
-//! `--html`: the page about a run or a suite.
+//! `--html`: writes and opens the HTML report of a run or a suite.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -7,36 +7,37 @@ use reports::json::{self, Document};
 use reports::page::Recording;
 use reports::{Report, SuiteReport, write};
 
-use super::args::{Again, PageArgs};
+use super::args::PageArgs;
 use super::{Exit, Failure};
 use crate::page::record;
 use crate::report::{Printer, TraceLevel};
 use crate::run::Outcome;
 
-/// Finds out before anything runs whether what an option asks for will have a place.
+/// Verifies, before anything runs, that the output file of `option` is not a directory, a scenario or a
+/// report.
 pub fn prepare(option: &str, file: Option<&Path>) -> Result<(), Failure> {
     let Some(file) = file else { return Ok(()) };
     let is_ours = |text: String| {
         file.extension().is_some_and(|end| end == "toml") || text.starts_with("{\n  \"schema\": \"kafkasim.")
     };
     let why = if file.is_dir() || file.file_name().is_none() {
-        "that is a directory; name a file"
+        "expected a file, but this is a directory"
     } else if file.is_file() && std::fs::read_to_string(file).is_ok_and(is_ours) {
-        "that is a scenario or a report, and would be overwritten; name another file"
+        "a scenario or a report would be overwritten; choose another file"
     } else {
         return Ok(());
     };
     Err(Failure::new(Exit::Usage, format!("{option} {}: {why}", file.display())))
 }
 
-/// What the page of a run shows; `None` without a trace.
+/// Returns the data for the HTML page of a run, or `None` if the run has no trace.
 pub fn recording(outcome: &Outcome) -> Option<Recording> {
     let mut printer = Printer::new(&outcome.plan, TraceLevel::Info);
     let trace = outcome.trace.as_deref()?;
     Some(record(&outcome.plan, trace, |event| printer.words(event)))
 }
 
-/// Writes the page of a run, if it is asked for.
+/// Writes the HTML page of a run, if `--html` is given.
 pub fn of_run(
     args: &PageArgs,
     report: &Report,
@@ -51,7 +52,7 @@ pub fn of_run(
     }
 }
 
-/// Writes the page of a suite, if it is asked for. `out`: where its reports are.
+/// Writes the HTML page of a suite, if `--html` is given. `out` is the directory of its reports.
 pub fn of_suite(args: &PageArgs, suite: &SuiteReport, out: &Path) -> Result<(), Failure> {
     match &args.html {
         Some(file) => show(args, &write(file, &reports::page::suite(suite, &out.display().to_string()))?),
@@ -59,13 +60,14 @@ pub fn of_suite(args: &PageArgs, suite: &SuiteReport, out: &Path) -> Result<(), 
     }
 }
 
-/// The page of a suite that was, if the source is its `suite.json`. Its runs are not run again.
-pub fn of_old_suite(args: &PageArgs, again: &Again) -> Result<Option<Exit>, Failure> {
-    let source = Path::new(&again.source);
+/// Writes the HTML page of a finished suite without repeating its runs. Returns `None` unless `--html`
+/// is given and `name` is a `suite.json`.
+pub fn of_finished_suite(args: &PageArgs, name: &str) -> Result<Option<Exit>, Failure> {
+    let source = Path::new(name);
     if args.html.is_none() || source.file_name().is_none_or(|name| name != SuiteReport::FILE_NAME) {
         return Ok(None);
     }
-    let io = |error: String| Failure::new(Exit::Io, format!("{}: {error}", again.source));
+    let io = |error: String| Failure::new(Exit::Io, format!("{name}: {error}"));
     let text = std::fs::read_to_string(source).map_err(|error| io(error.to_string()))?;
     let suite: SuiteReport = json::read(&text).map_err(|error| io(error.to_string()))?;
     let out = source.ancestors().nth(if suite.shard.is_some() { 2 } else { 1 });
@@ -73,14 +75,14 @@ pub fn of_old_suite(args: &PageArgs, again: &Again) -> Result<Option<Exit>, Fail
     Ok(Some(Exit::AsExpected))
 }
 
-/// Writes a file, whole or not at all.
+/// Writes a file atomically.
 pub fn write(file: &Path, text: &str) -> Result<PathBuf, Failure> {
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     Ok(write::write_atomically(folder, &name, text.as_bytes())?)
 }
 
-/// Opens it, if that is asked for. Whoever has no browser can still take the file elsewhere.
+/// Opens the page in a browser, if `--open` is given. A missing browser is only a warning.
 pub fn show(args: &PageArgs, file: &Path) -> Result<(), Failure> {
     if !args.open {
         return Ok(());
@@ -92,7 +94,7 @@ pub fn show(args: &PageArgs, file: &Path) -> Result<(), Failure> {
     };
     let started = Command::new(program).arg(file).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
     if let Err(error) = started {
-        eprintln!("kafkasim: failed to show {} with {program}: {error}; open it yourself", file.display());
+        eprintln!("kafkasim: failed to open {} with {program}: {error}", file.display());
     }
     Ok(())
 }

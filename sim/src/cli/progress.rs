@@ -1,4 +1,4 @@
-//! How far it is, on standard error: a bar and a line for each worker on a terminal, else the same lines now and then.
+//! Progress on standard error: a bar with a line per worker on a terminal, periodic lines otherwise.
 
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -8,16 +8,16 @@ use std::time::Duration;
 use crate::bench::Stopwatch;
 use indicatif::{ProgressBar, ProgressStyle};
 
-/// Between two lines where there is no terminal.
+/// The interval between progress lines if standard error is not a terminal.
 pub const LINE_EVERY_US: u64 = 5_000_000;
 
-/// Between two pictures on a terminal.
+/// The interval between redraws on a terminal.
 const DRAW_EVERY_US: u64 = 200_000;
 
-/// A run is called slow from here on: most take less than a second.
+/// The duration from which a run is marked as slow. Most take less than a second.
 const SLOW_US: u64 = 10_000_000;
 
-/// What is being done, where nobody knows how much is left. Goes away when it is dropped.
+/// A status line for work of unknown length. It is cleared when dropped.
 pub struct Status {
     line: ProgressBar,
     clock: Stopwatch,
@@ -25,92 +25,92 @@ pub struct Status {
 }
 
 impl Status {
-    /// Shows nothing yet.
+    /// Creates an empty status line.
     pub fn start() -> Status {
         let line = ProgressBar::new_spinner().with_finish(indicatif::ProgressFinish::AndClear);
         Status { line, clock: Stopwatch::start(), last_line_us: Mutex::new(0) }
     }
 
-    /// This is what is being done now.
-    pub fn tell(&self, words: &str) {
-        self.line.set_message(words.to_owned());
-        let mut last = self.last_line_us.lock().expect("nobody panics while holding it");
+    /// Replaces the status message.
+    pub fn set(&self, message: &str) {
+        self.line.set_message(message.to_owned());
+        let mut last = self.last_line_us.lock().expect("the lock is not poisoned");
         if self.line.is_hidden() && self.clock.wall_us() >= *last + LINE_EVERY_US {
             *last = self.clock.wall_us();
-            eprintln!("kafkasim: {words}");
+            eprintln!("kafkasim: {message}");
         }
     }
 }
 
-/// Progress over a number of runs. Shared by workers.
+/// The progress of a known number of runs, shared by the workers.
 #[derive(Debug)]
 pub struct Progress {
     clock: Stopwatch,
     state: Arc<Mutex<State>>,
-    /// Shows the state, also while no run ends, until the sender is dropped.
-    teller: Option<(Sender<()>, JoinHandle<()>)>,
+    /// The thread that displays the state periodically, until the sender is dropped.
+    display_thread: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
 #[derive(Debug, Default)]
 struct State {
     total: usize,
     done: usize,
-    bad: usize,
-    /// What each worker runs, and since when.
+    unexpected: usize,
+    /// The name and start time of each worker's current run.
     workers: Vec<Option<(String, u64)>>,
-    /// How long it took, and its name.
+    /// The duration and the name of the slowest run.
     slowest: (u64, String),
 }
 
-/// A run that is under way, until this is dropped.
+/// A guard that shows a run as in progress until it is dropped.
 #[derive(Debug)]
-pub struct UnderWay<'a> {
+pub struct ActiveRun<'a> {
     progress: &'a Progress,
     worker: usize,
 }
 
 impl Progress {
-    /// Begins. A single run shows nothing.
+    /// Starts displaying progress, unless there is only one run.
     pub fn start(total: usize) -> Progress {
         let (clock, state) = (Stopwatch::start(), Arc::new(Mutex::new(State { total, ..State::default() })));
-        let teller = (total > 1).then(|| {
+        let display_thread = (total > 1).then(|| {
             let ((stop, stopped), state) = (mpsc::channel(), state.clone());
             let bar = ProgressBar::new(total as u64);
             if bar.is_hidden() {
                 eprintln!("kafkasim: 0/{total} runs");
             }
-            (stop, std::thread::spawn(move || tell(&state, clock, &bar, &stopped)))
+            (stop, std::thread::spawn(move || display(&state, clock, &bar, &stopped)))
         });
-        Progress { clock, state, teller }
+        Progress { clock, state, display_thread }
     }
 
-    /// A worker begins the run of this name.
-    pub fn begin(&self, name: String) -> UnderWay<'_> {
+    /// Records the start of the run with this name.
+    pub fn begin(&self, name: String) -> ActiveRun<'_> {
         let workers = &mut lock(&self.state).workers;
         let worker = workers.iter().position(Option::is_none).unwrap_or(workers.len());
         workers.resize(workers.len().max(worker + 1), None);
         workers[worker] = Some((name, self.clock.wall_us()));
-        UnderWay { progress: self, worker }
+        ActiveRun { progress: self, worker }
     }
 
-    /// One more run is done.
+    /// Counts a finished run.
     pub fn done(&self, is_as_expected: bool) {
         let mut state = lock(&self.state);
         state.done += 1;
-        state.bad += usize::from(!is_as_expected);
+        state.unexpected += usize::from(!is_as_expected);
     }
 
-    /// The end: the bar goes away.
+    /// Stops displaying progress and clears the bar.
     pub fn finish(self) {
-        if let Some((stop, teller)) = self.teller {
+        if let Some((stop, display_thread)) = self.display_thread {
             drop(stop);
-            // Results count, whatever became of their progress.
-            let _ = teller.join();
+            // A failure of the progress display must not discard the results.
+            let _ = display_thread.join();
         }
     }
 }
 
-impl Drop for UnderWay<'_> {
+impl Drop for ActiveRun<'_> {
     fn drop(&mut self) {
         let mut state = lock(&self.progress.state);
         if let Some((name, since_us)) = state.workers[self.worker].take() {
@@ -121,9 +121,9 @@ impl Drop for UnderWay<'_> {
 }
 
 impl State {
-    /// A line for all, and one for each worker that is busy.
+    /// Renders a summary line and a line for each busy worker.
     fn lines(&self, now_us: u64) -> String {
-        let mut text = format!("{}/{} runs, {} not as expected", self.done, self.total, self.bad);
+        let mut text = format!("{}/{} runs, {} not as expected", self.done, self.total, self.unexpected);
         for (worker, run) in (1..).zip(&self.workers) {
             let Some((name, since_us)) = run else { continue };
             let took_us = now_us.saturating_sub(*since_us);
@@ -134,14 +134,14 @@ impl State {
     }
 }
 
-fn tell(state: &Mutex<State>, clock: Stopwatch, bar: &ProgressBar, stopped: &mpsc::Receiver<()>) {
+fn display(state: &Mutex<State>, clock: Stopwatch, bar: &ProgressBar, stopped: &mpsc::Receiver<()>) {
     if let Ok(style) = ProgressStyle::with_template("{bar:20} {elapsed} (eta {eta})  {msg}") {
         bar.set_style(style);
     }
     let pause = Duration::from_micros(if bar.is_hidden() { LINE_EVERY_US } else { DRAW_EVERY_US });
-    let mut goes_on = true;
-    while goes_on {
-        goes_on = stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout);
+    let mut is_running = true;
+    while is_running {
+        is_running = stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout);
         let lines = lock(state).lines(clock.wall_us());
         if bar.is_hidden() {
             eprintln!("kafkasim: {lines}");
@@ -151,12 +151,12 @@ fn tell(state: &Mutex<State>, clock: Stopwatch, bar: &ProgressBar, stopped: &mps
     }
     bar.finish_and_clear();
     if let (took_us @ SLOW_US.., name) = &lock(state).slowest {
-        eprintln!("kafkasim: the slowest was {name}, with {}s", took_us / 1_000_000);
+        eprintln!("kafkasim: slowest run: {name} ({}s)", took_us / 1_000_000);
     }
 }
 
 fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
-    state.lock().expect("nobody panics while holding it")
+    state.lock().expect("the lock is not poisoned")
 }
 
 #[cfg(test)]
@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_worker_keeps_its_line_and_what_is_slow_is_called_so() {
+    fn a_worker_keeps_its_line_and_slow_runs_are_marked() {
         let progress = Progress::start(1);
         let (first, _second) = (progress.begin("a".to_owned()), progress.begin("b".to_owned()));
         drop(first);

@@ -1,15 +1,36 @@
-//! `kafkasim promises`: what a configuration promises, before anything runs.
+//! `kafkasim promises`: prints the guarantees of a configuration without running it.
 
-use super::args::{Format, PromisesArgs};
+use broker::collections::tree;
+use clap::Args;
+
+use super::args::{Format, Selection};
 use super::screen::Screen;
 use super::{Exit, Failure, select};
-use broker::collections::tree;
 
-/// Derives the promises of a scenario's configuration and prints them. Whatever a seed draws is drawn with the scenario's own.
+const HELP: &str = "\
+Derives the guarantees of each topic and consumer group from the configuration. For a fault that puts \
+records at risk, it names the setting responsible.
+
+Examples:
+  kafkasim promises scenarios/quickstart.toml
+  kafkasim promises quickstart --set topic.orders.config.min.insync.replicas=1";
+
+/// The arguments of `promises`.
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
+pub struct PromisesArgs {
+    #[command(flatten)]
+    selection: Selection,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    format: Format,
+}
+
+/// Derives the guarantees of a scenario's configuration and prints them. The seed decides any randomized
+/// values.
 pub fn promises(args: &PromisesArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let selection = &args.selection;
-    let origin = select::scenario(&selection.scenario, selection.variant.as_deref(), &selection.set)?;
-    let promises = crate::promises::promises(&select::plan(&origin, select::own_seed(&origin))?);
+    let (origin, seed) = args.selection.choice()?.load()?;
+    let promises = crate::promises::promises(&select::plan(&origin, seed)?);
     match args.format {
         Format::Json => screen.print(&reports::json::to_canonical_json(&tree([("promises", promises)]))),
         Format::Human => screen.print(&reports::render::promises(&promises, &screen.style)),

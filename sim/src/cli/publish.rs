@@ -1,4 +1,4 @@
-//! The report of a suite, to everybody who has asked: terminal, page, JUnit, GitHub.
+//! Outputs the report of a suite: terminal, HTML, JUnit and GitHub Actions.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -15,27 +15,29 @@ use super::screen::Screen;
 use super::{Exit, Failure, page};
 use crate::suite::{self, Entry, Head};
 
-/// Where the report of a suite goes.
+/// The output options of a suite.
 #[derive(Debug, Args)]
 pub struct Publish {
-    /// Where reports go.
+    /// Write reports to this directory.
     #[arg(long, value_name = "DIR", default_value = "kafkasim-out")]
     pub out: PathBuf,
-    /// How the result is printed.
+    /// The output format.
     #[arg(long, value_enum, default_value_t = Format::Human)]
     pub format: Format,
     #[command(flatten)]
     pub page: PageArgs,
-    /// Write JUnit XML too: a case for each scenario, variant and seed.
+    /// Also write JUnit XML, with a test case for each scenario, variant and seed.
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
-    /// For GitHub Actions: annotate scenario files, and add to $GITHUB_STEP_SUMMARY (without it: summary.md beside suite.json).
+    /// Annotate scenario files in GitHub Actions, and append a summary to $GITHUB_STEP_SUMMARY (if
+    /// unset, write summary.md next to suite.json).
     #[arg(long)]
     pub github: bool,
 }
 
 impl Publish {
-    /// Finds out before anything runs whether the files will have a place. An old JUnit file goes: a CI would take it for this run's.
+    /// Validates the output files before anything runs. Deletes an old JUnit file, which a CI system
+    /// would treat as the result of this run.
     pub(super) fn prepare(&self) -> Result<(), Failure> {
         page::prepare("--html", self.page.html.as_deref())?;
         page::prepare("--junit", self.junit.as_deref())?;
@@ -47,7 +49,7 @@ impl Publish {
         Ok(())
     }
 
-    /// Writes `suite.json` and whatever else is asked for, prints the result, and gives the exit code.
+    /// Writes `suite.json` and the other requested outputs, prints the result and returns the exit code.
     pub(super) fn suite(
         &self,
         head: &Head,
@@ -77,15 +79,19 @@ impl Publish {
         Ok(exit(&suite))
     }
 
-    /// Mistakes of scenario files, each on its line, if GitHub is to be told.
-    pub(super) fn mistakes(&self, files: &[scenarios::Report], screen: &Screen) -> Result<(), Failure> {
+    /// With `--github`, annotates each error in the scenario files at its line.
+    pub(super) fn annotate_errors(
+        &self,
+        files: &[scenarios::Report],
+        screen: &Screen,
+    ) -> Result<(), Failure> {
         for file in files.iter().filter(|_| self.github) {
             let path = folder() + file.name.trim_start_matches("./");
-            for mistake in file.diagnostics.iter().filter(|one| one.severity == Severity::Error) {
-                let line = mistake.labels.first().and_then(|(place, _)| place.line_in(&file.source));
-                let message = format!("{}\n{}", mistake.message, mistake.help.as_deref().unwrap_or_default());
+            for error in file.diagnostics.iter().filter(|one| one.severity == Severity::Error) {
+                let line = error.labels.first().and_then(|(place, _)| place.line_in(&file.source));
+                let message = format!("{}\n{}", error.message, error.help.as_deref().unwrap_or_default());
                 self.annotate(
-                    &github::annotation(&path, line.unwrap_or(1), mistake.code, message.trim_end()),
+                    &github::annotation(&path, line.unwrap_or(1), error.code, message.trim_end()),
                     screen,
                 )?;
             }
@@ -93,7 +99,8 @@ impl Publish {
         Ok(())
     }
 
-    /// The runner listens to both streams, and JSON has standard output to itself.
+    /// Prints workflow commands. The runner reads both streams, so with JSON output they go to standard
+    /// error.
     fn annotate(&self, commands: &str, screen: &Screen) -> Result<(), Failure> {
         match self.format {
             Format::Json => eprint!("{commands}"),
@@ -108,14 +115,14 @@ fn exit(suite: &SuiteReport) -> Exit {
     if suite.complete { exit } else { exit.and(Exit::Interrupted) }
 }
 
-/// From the root of the repository to the working directory, each part with a `/`.
+/// Returns the working directory relative to the repository root, with a `/` after each component.
 fn folder() -> String {
     let here = std::env::current_dir().unwrap_or_default();
     let below = std::env::var_os("GITHUB_WORKSPACE").and_then(|root| here.strip_prefix(root).ok());
     below.into_iter().flatten().map(|part| format!("{}/", part.display())).collect()
 }
 
-/// Other commands of the step may have written there before.
+/// Appends to the step summary, which other commands of the step may already have written to.
 fn summarise(markdown: &str, dir: &Path) -> Result<(), WriteError> {
     let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from) else {
         return write::write_atomically(dir, "summary.md", markdown.as_bytes()).map(drop);
@@ -132,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_part_of_a_suite_is_interrupted_whatever_it_found() {
+    fn an_incomplete_suite_exits_as_interrupted() {
         let of = |is_complete, outcome, exit_code| {
             let item = SuiteItem { exit_code, outcome, ..SuiteItem::new("a", None, Seed(1)) };
             suite::report(&Head::default(), is_complete, vec![item])

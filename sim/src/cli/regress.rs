@@ -1,40 +1,94 @@
-//! `kafkasim regress`: keeps what was found, says which still show it, and puts the others away.
+//! Regression scenarios: `shrink --save`, `suite --regressions`, and their former spelling `regress`.
 
 use std::path::{Path, PathBuf};
 
+use clap::{Args, Subcommand};
 use reports::render::counted;
 use scenarios::{Overrides, shipped};
 
-use super::again::RedRun;
-use super::args::{RedArgs, RegressArgs, RegressCommand, ShrinkBudget};
+use super::args::{Jobs, SymptomArgs};
 use super::progress::Progress;
 use super::screen::Screen;
+use super::shrink::ShrinkBudget;
+use super::source::FailingRun;
 use super::{Exit, Failure, interrupt, page, select, shrink};
 use crate::run::suite::spread;
 use crate::seed::Seed;
 use crate::triage::{Standing, regression};
 
-/// Does one of the three.
+/// The default directory of regression scenarios.
+pub const DIR: &str = "scenarios/regressions";
+
+/// The arguments of the hidden `regress` command.
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true)]
+pub struct RegressArgs {
+    #[command(subcommand)]
+    command: RegressCommand,
+    /// The directory of regression scenarios.
+    #[arg(long, global = true, value_name = "DIR", default_value = DIR)]
+    dir: PathBuf,
+}
+
+/// A subcommand of `regress`.
+#[derive(Debug, Subcommand)]
+enum RegressCommand {
+    /// Former spelling of `shrink --save NAME`.
+    #[command(arg_required_else_help = true)]
+    Add {
+        #[command(flatten)]
+        symptom: SymptomArgs,
+        /// The file name, after its number [default: the name of the failing check].
+        #[arg(long, value_parser = file_stem)]
+        name: Option<String>,
+        #[command(flatten)]
+        budget: ShrinkBudget,
+    },
+    /// Former spelling of `suite --regressions`.
+    Run {
+        #[command(flatten)]
+        jobs: Jobs,
+    },
+    /// Former spelling of `suite --regressions --prune`.
+    Prune {
+        #[command(flatten)]
+        jobs: Jobs,
+        /// Move the pruned files to this directory.
+        #[arg(long, value_name = "DIR", default_value = "kafkasim-out/pruned")]
+        out: PathBuf,
+    },
+}
+
+/// Parses the name of a regression scenario.
+pub fn file_stem(text: &str) -> Result<String, &'static str> {
+    let is_plain = !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+    is_plain.then(|| text.to_owned()).ok_or("expected letters, digits, - and _, such as lost-after-restart")
+}
+
+/// Executes a subcommand of `regress`.
 pub fn regress(args: &RegressArgs, screen: &Screen) -> Result<Exit, Failure> {
     match &args.command {
-        RegressCommand::Add { red, name, budget } => add(&args.dir, red, name.as_deref(), budget, screen),
-        RegressCommand::Run { jobs } => run(&standings(&args.dir, jobs.count())?, screen),
-        RegressCommand::Prune { jobs, out } => prune(&standings(&args.dir, jobs.count())?, out, screen),
+        RegressCommand::Add { symptom, name, budget } => {
+            save(&args.dir, symptom, name.as_deref(), budget, screen)
+        }
+        RegressCommand::Run { jobs } => run(&args.dir, *jobs, screen),
+        RegressCommand::Prune { jobs, out } => prune(&args.dir, *jobs, out, screen),
     }
 }
 
-fn add(
+/// Shrinks a failing run and saves it in `dir` as a scenario that expects the failure.
+pub fn save(
     dir: &Path,
-    red: &RedArgs,
+    symptom: &SymptomArgs,
     name: Option<&str>,
     budget: &ShrinkBudget,
     screen: &Screen,
 ) -> Result<Exit, Failure> {
-    let red = match RedRun::find(red, "keep")? {
-        Ok(red) => red,
+    let failing = match FailingRun::find(symptom, "save")? {
+        Ok(failing) => failing,
         Err(why) => return screen.print(&why).and(Ok(Exit::Inconclusive)),
     };
-    let (shrinker, _, exit) = shrink::cut_down(&red, budget, screen)?;
+    let (shrinker, _, exit) = shrink::minimize(&failing, budget, screen)?;
     if exit == Exit::Interrupted {
         return Ok(exit);
     }
@@ -43,15 +97,15 @@ fn add(
     let name = format!(
         "{:03}-{}",
         numbers.max().map_or(1, |last| u64::from(last) + 1),
-        name.unwrap_or(red.symptom.check)
+        name.unwrap_or(failing.symptom.check)
     );
     let text = regression(&shrinker, &format!("regressions/{name}"));
     let is_same = |other: String| other.lines().skip(2).eq(text.lines().skip(2));
     match known.iter().find(|file| std::fs::read_to_string(&file.path).is_ok_and(is_same)) {
-        Some(same) => screen.print(&format!("  it is kept already, as {}\n", same.path.display())),
+        Some(same) => screen.print(&format!("  already saved as {}\n", same.path.display())),
         None => {
             let file = page::write(&dir.join(format!("{name}.toml")), &text)?;
-            screen.print(&format!("  kept as {}\n", file.display()))
+            screen.print(&format!("  saved as {}\n", file.display()))
         }
     }
 }
@@ -59,8 +113,11 @@ fn add(
 fn standings(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, Standing)>, Failure> {
     let files = if dir.exists() { shipped::files(dir)? } else { Vec::new() };
     if files.is_empty() {
-        let sentence = format!("no scenario file below {}: `kafkasim regress add` makes one", dir.display());
-        return Err(Failure::new(Exit::NothingSelected, sentence));
+        let message = format!(
+            "no scenario files in {}; create one with `kafkasim shrink RUN --save NAME`",
+            dir.display()
+        );
+        return Err(Failure::new(Exit::NothingSelected, message));
     }
     let origins = files.iter().map(|file| select::load(&file.path, &Overrides::default()));
     let origins = origins.collect::<Result<Vec<_>, _>>()?;
@@ -68,7 +125,7 @@ fn standings(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, Standing)>, Failur
     let standings = spread(files.len(), jobs, interrupt::listen(), |n| {
         let _shown = progress.begin(files[n].name.clone());
         let standing = Standing::of(&origins[n].parsed, Seed(select::own_seed(&origins[n])));
-        progress.done(standing.as_ref().is_ok_and(is_well));
+        progress.done(standing.as_ref().is_ok_and(is_passing));
         Ok((files[n].path.clone(), standing.map_err(|error| Failure::plan(&origins[n].path, &error))?))
     });
     progress.finish();
@@ -76,40 +133,44 @@ fn standings(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, Standing)>, Failur
     standings.into_iter().map(|standing| standing.unwrap_or_else(interrupted)).collect()
 }
 
-fn is_well(standing: &Standing) -> bool {
+fn is_passing(standing: &Standing) -> bool {
     !matches!(standing, Standing::Gone | Standing::Broken(_))
 }
 
-fn run(standings: &[(PathBuf, Standing)], screen: &Screen) -> Result<Exit, Failure> {
-    let well = standings.iter().filter(|(_, standing)| is_well(standing)).count();
+/// Runs the regression scenarios in `dir` and prints which still reproduce their failure.
+pub fn run(dir: &Path, jobs: Jobs, screen: &Screen) -> Result<Exit, Failure> {
+    let standings = &standings(dir, jobs.count())?;
+    let passing = standings.iter().filter(|(_, standing)| is_passing(standing)).count();
     let (word, exit) =
-        if well == standings.len() { ("PASS", Exit::AsExpected) } else { ("FAIL", Exit::Unexpected) };
+        if passing == standings.len() { ("PASS", Exit::AsExpected) } else { ("FAIL", Exit::Unexpected) };
     let mut text =
-        format!("{word}: {well} of {} as expected\n", counted(standings.len() as u64, "regression"));
+        format!("{word}: {passing} of {} as expected\n", counted(standings.len() as u64, "regression"));
     for (file, standing) in standings {
         let (word, more) = match standing {
             Standing::Holds => ("holds", String::new()),
             Standing::Shows => ("shows", String::new()),
             Standing::Moved(seed) => {
-                ("moved", format!(": only on another seed now; write seed = \"{seed}\""))
+                ("moved", format!(": reproduces only with another seed; set seed = \"{seed}\""))
             }
-            Standing::Gone => ("GONE", format!(": none of {} seeds shows it", Standing::SEEDS)),
+            Standing::Gone => ("GONE", format!(": none of {} seeds reproduces it", Standing::SEEDS)),
             Standing::Broken(why) => ("BROKEN", format!(": {why}")),
         };
         text += &format!("  {word:<6}  {}{more}\n", file.display());
     }
     if standings.iter().any(|(_, standing)| *standing == Standing::Gone) {
-        text += "\nWhat is gone because it is mended guards the mend without its [expect] and [checks].\n\
-                 `kafkasim regress prune` puts the others away.\n";
+        text += "\nIf a failure is gone because it was fixed, remove [expect] and [checks] to test the fix.\n\
+                 `kafkasim suite --regressions --prune` moves the other GONE files away.\n";
     }
     screen.print(&text).and(Ok(exit))
 }
 
-fn prune(standings: &[(PathBuf, Standing)], out: &Path, screen: &Screen) -> Result<Exit, Failure> {
+/// Moves the regression scenarios that no longer reproduce their failure from `dir` to `out`.
+pub fn prune(dir: &Path, jobs: Jobs, out: &Path, screen: &Screen) -> Result<Exit, Failure> {
+    let standings = standings(dir, jobs.count())?;
     let mut left = standings.len() as u64;
     for (file, _) in standings.iter().filter(|(_, standing)| *standing == Standing::Gone) {
         let failed = |error| Failure::new(Exit::Io, format!("failed to move {}: {error}", file.display()));
-        let place = shrink::free_place(out, &file.file_stem().unwrap_or_default().to_string_lossy());
+        let place = shrink::unused_path(out, &file.file_stem().unwrap_or_default().to_string_lossy());
         page::write(&place, &std::fs::read_to_string(file).map_err(failed)?)?;
         std::fs::remove_file(file).map_err(failed)?;
         screen.print(&format!("moved {} to {}\n", file.display(), place.display()))?;

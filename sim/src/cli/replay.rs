@@ -1,22 +1,63 @@
-//! `kafkasim replay`: a run again, from its report or from a scenario and a seed. Writes no file.
+//! `kafkasim replay`: repeats a run from its report, or from a scenario and a seed. It writes no report.
 
+use std::path::PathBuf;
+
+use clap::Args;
 use reports::Report;
 
-use super::args::{Format, ReplayArgs};
+use super::args::{Format, PageArgs, RunSource};
 use super::screen::Screen;
-use super::{Exit, Failure, again, moment, page, select, until, work};
+use super::{Exit, Failure, moment, page, select, source, until, work};
 use crate::report::{Printer, TraceLevel, report};
 use crate::run::{RunOptions, Stage, Until, simulate_and_explain};
 
-/// Runs again, prints the trace and the report.
+const HELP: &str = "\
+Examples:
+  kafkasim replay kafkasim-out/quickstart/seed-1/report.json
+  kafkasim replay quickstart:1 --until 12s --trace debug
+  kafkasim replay quickstart --at 18.33s
+  kafkasim replay kafkasim-out/suite.json --html suite.html";
+
+/// The arguments of `replay`.
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
+pub struct ReplayArgs {
+    #[command(flatten)]
+    run: RunSource,
+    /// Stop at a simulated time (`12s`) or at an event number (`151002`).
+    #[arg(long, value_name = "T|EVENT")]
+    until: Option<String>,
+    /// Print the state of the cluster at a simulated time (`18.33s`) or after an event (`53212`).
+    #[arg(long, value_name = "T|EVENT", conflicts_with_all = ["trace", "format"])]
+    at: Option<String>,
+    /// Step forward and backward from --at, interactively.
+    #[arg(long, requires = "at")]
+    step: bool,
+    /// The level of detail of the trace.
+    #[arg(long, value_enum, value_name = "LEVEL", default_value_t = TraceLevel::Info)]
+    trace: TraceLevel,
+    #[command(flatten)]
+    page: PageArgs,
+    /// Also write the trace in the Chrome trace format, for viewers such as ui.perfetto.dev.
+    #[arg(long, value_name = "FILE")]
+    perfetto: Option<PathBuf>,
+    /// Also print every check, failover and consumer group.
+    #[arg(short = 'v', long)]
+    verbose: bool,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    format: Format,
+}
+
+/// Repeats the run and prints its trace and its result.
 pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     page::prepare("--html", args.page.html.as_deref())?;
     page::prepare("--perfetto", args.perfetto.as_deref())?;
     let at = args.at.as_deref().map(|text| until::parse("--at", text)).transpose()?;
-    if let Some(exit) = page::of_old_suite(&args.page, &args.again)? {
+    if let Some(exit) = page::of_finished_suite(&args.page, &args.run.source)? {
         return Ok(exit);
     }
-    let (mut origin, seed, old) = again::find(&args.again)?;
+    let (mut origin, seed, old) = source::find(&args.run.choice()?)?;
     origin.until = args.until.clone().or(origin.until);
     let stop = origin.until.as_deref().map(|text| until::parse("--until", text)).transpose()?;
     let plan = select::plan(&origin, seed)?;
@@ -25,7 +66,7 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     let options =
         RunOptions { until: stop, trace_until: is_kept.then_some(u64::MAX), ..RunOptions::default() };
     let outcome = simulate_and_explain(&plan, &Stage::kafka(), options);
-    let mut new = work::coherent(report(&outcome, &origin));
+    let mut new = work::verify_consistency(report(&outcome, &origin));
     if args.until.is_none()
         && let Some(old) = &old
     {
@@ -38,17 +79,17 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
         page::write(file, &reports::page::perfetto(&new, recording))?;
     }
     if let (Some(at), Some(recording)) = (at, &recording) {
-        moment::look(recording, at, args.step, screen)?;
+        moment::print_state(recording, at, args.step, screen)?;
         return Ok(Exit::of_code(i32::from(new.exit_code)));
     }
     if args.format == Format::Json {
         screen.print_document(&new)?;
     } else {
-        let facts = outcome.trace.iter().flatten();
-        // The step of the moment may have said more: the moment asked for is the last line.
+        let events = outcome.trace.iter().flatten();
+        // The last step may have produced later events; end the trace at the requested one.
         let last = if let Some(Until::Event(event)) = stop { event } else { u64::MAX };
         let mut printer = Printer::new(&plan, args.trace);
-        let shown = facts.take_while(|event| event.event <= last);
+        let shown = events.take_while(|event| event.event <= last);
         let mut text: String = shown.filter_map(|event| printer.line(event)).collect();
         if !text.is_empty() {
             text.push('\n');
@@ -59,26 +100,27 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(Exit::of_code(i32::from(new.exit_code)))
 }
 
-/// Reports whether the replay is the run of the report. Different runs of one plan by one build are nondeterminism.
+/// Reports whether the replay matches the report. A mismatch with the same plan and build is
+/// nondeterminism.
 fn compare(old: &Report, new: &mut Report) {
     if old.fingerprint == new.fingerprint {
-        eprintln!("kafkasim: the same run as in the report (fingerprint {})", new.fingerprint.last);
+        eprintln!("kafkasim: the run matches the report (fingerprint {})", new.fingerprint.last);
         return;
     }
     let difference = format!(
-        "another run than in the report (fingerprint {}, expected {})",
+        "the run differs from the report (fingerprint {}, expected {})",
         new.fingerprint.last, old.fingerprint.last
     );
     if old.tool != new.tool {
         return eprintln!("kafkasim: {difference}: replay it with the build that wrote the report");
     }
     if old.plan_digest != new.plan_digest {
-        return eprintln!("kafkasim: {difference}: replay it with the scenario as it was");
+        return eprintln!("kafkasim: {difference}: replay it with the original scenario file");
     }
-    let sentence = format!(
+    let message = format!(
         "{difference}, with the same plan and sources: nondeterminism (see `kafkasim run --determinism-check`)"
     );
-    eprintln!("kafkasim: {sentence}");
-    new.warnings.push(sentence);
+    eprintln!("kafkasim: {message}");
+    new.warnings.push(message);
     new.exit_code = work::worst([new.exit_code, Exit::Nondeterminism.code()]);
 }

@@ -1,25 +1,69 @@
-//! `kafkasim run`: one scenario, one seed or a range.
+//! `kafkasim run`: runs one scenario with one seed or a range of seeds.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use clap::Args;
 use reports::Report;
 use reports::json::Document;
 
-use super::args::{Format, RunArgs};
+use super::args::{Format, Jobs, PageArgs, SeedRange, Selection};
 use super::publish::Publish;
 use super::screen::Screen;
 use super::work::{self, Batch, Item};
-use super::{Exit, Failure, interrupt, page, select, until};
+use super::{Exit, Failure, impact, interrupt, page, until};
 use crate::report::tool;
 use crate::run::RunOptions;
 use crate::suite::{Head, keys_digest};
 
-/// Runs, writes reports, prints the report of the one seed or the suite report of the range.
+const HELP: &str = "\
+Examples:
+  kafkasim run scenarios/quickstart.toml
+  kafkasim run quickstart --seeds 1..20
+  kafkasim run recipes/P05-unclean-election@safe:7 --format json";
+
+/// The arguments of `run`.
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
+pub struct RunArgs {
+    #[command(flatten)]
+    selection: Selection,
+    /// Run these seeds, both ends included, and summarize anomalies and unavailability.
+    #[arg(long, value_name = "A..B")]
+    seeds: Option<SeedRange>,
+    /// Stop at this simulated time, e.g. `12s`.
+    #[arg(long, value_name = "T")]
+    until: Option<String>,
+    /// Write reports to `<DIR>/<scenario>[@variant]/seed-<N>/`.
+    #[arg(long, value_name = "DIR", default_value = "kafkasim-out")]
+    out: PathBuf,
+    /// The output format.
+    #[arg(long, value_enum, default_value_t = Format::Human)]
+    format: Format,
+    #[command(flatten)]
+    page: PageArgs,
+    /// Also print every check, failover and consumer group.
+    #[arg(short = 'v', long)]
+    verbose: bool,
+    /// Run every seed twice, and print the first event at which the two runs differ.
+    #[arg(long)]
+    determinism_check: bool,
+    #[command(flatten)]
+    jobs: Jobs,
+    /// Plan faults but do not inject them, which must make every run inconclusive.
+    #[arg(long, hide = true)]
+    inert_faults: bool,
+}
+
+/// Runs the scenario, writes the reports, and prints the result of the seed or a summary of the range.
 pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let stop = args.until.as_deref().map(|text| until::parse("--until", text)).transpose()?;
-    let selection = &args.selection;
-    let mut origin = select::scenario(&selection.scenario, selection.variant.as_deref(), &selection.set)?;
+    let choice = args.selection.choice()?;
+    if args.seeds.is_some() {
+        choice.reject_seed("--seeds")?;
+    }
+    let (mut origin, seed) = choice.load()?;
     origin.until.clone_from(&args.until);
     let origin = Arc::new(origin);
     page::prepare("--html", args.page.html.as_deref())?;
@@ -40,11 +84,11 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
         interrupted: if args.seeds.is_some() { interrupt::listen() } else { interrupt::stop_at_once(&never) },
     };
     let Some(range) = args.seeds else {
-        let seed = args.seed.unwrap_or_else(|| select::own_seed(&origin));
         return one(&batch, Item::new(&origin, seed)?, args, screen);
     };
     let items = range.seeds().map(|seed| Item::new(&origin, seed)).collect::<Result<Vec<_>, _>>()?;
-    let entries: Vec<_> = batch.run(&items, false)?.into_iter().flatten().map(|done| done.entry).collect();
+    let results = batch.run(&items, false)?.into_iter().flatten();
+    let (entries, impacts): (Vec<_>, Vec<_>) = results.map(|done| (done.entry, done.impact)).unzip();
     let keys: Vec<String> = items.iter().map(work::key).collect();
     let head =
         Head { tool: tool(), plan_digest: keys_digest(keys.iter().map(String::as_str)), ..Head::default() };
@@ -55,14 +99,18 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
         junit: None,
         github: false,
     };
-    publish.suite(&head, entries.len() == items.len(), entries, screen)
+    let exit = publish.suite(&head, entries.len() == items.len(), entries, screen)?;
+    if args.format == Format::Human {
+        screen.print(&impact::summary(&impacts))?;
+    }
+    Ok(exit)
 }
 
 fn one(batch: &Batch<'_>, item: Item, args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let about = item.origin.parsed.scenario.about.clone();
     let results = batch.run(&[item], true)?;
     let done = results.into_iter().flatten().find_map(|done| Some((done.report?, done.recording)));
-    let (report, recording) = done.expect("nothing interrupts a single run, and its report is kept");
+    let (report, recording) = done.expect("a single run always completes and keeps its report");
     page::of_run(&args.page, &report, recording.as_ref(), &about)?;
     match args.format {
         Format::Json => screen.print_document(&report)?,

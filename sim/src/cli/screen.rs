@@ -1,24 +1,32 @@
-//! Standard output, colours, width.
+//! Standard output, colors and line width.
 
 use std::io::{ErrorKind, IsTerminal, Write};
 
+use clap::ValueEnum;
 use reports::json::Document;
 use reports::render::Style;
 
-use super::args::Colour;
 use super::{Exit, Failure};
 
-/// What is known about the terminal.
+/// The values of `--color`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Colour {
+    Auto,
+    Always,
+    Never,
+}
+
+/// The output settings of the terminal.
 #[derive(Debug, Clone, Copy)]
 pub struct Screen {
-    /// How reports are laid out.
+    /// The layout of reports.
     pub style: Style,
-    /// Colours on standard error.
+    /// Whether standard error gets colors.
     has_colour_on_errors: bool,
 }
 
 impl Screen {
-    /// Looks at the terminal. `NO_COLOR` (no-color.org) counts only where the choice is ours.
+    /// Detects the terminal's settings. `NO_COLOR` (no-color.org) applies only with `--color auto`.
     pub fn new(colour: Colour) -> Screen {
         let may = |is_terminal: bool| match colour {
             Colour::Always => true,
@@ -33,12 +41,12 @@ impl Screen {
         }
     }
 
-    /// How a report is laid out, with all details or without.
+    /// Returns the layout of a report, with or without details.
     pub fn style(&self, has_details: bool) -> Style {
         Style { has_details, ..self.style }
     }
 
-    /// Writes text to standard output. A reader who has seen enough (`| head`) is no error.
+    /// Writes text to standard output. A closed pipe (`| head`) is not an error.
     pub fn print(&self, text: &str) -> Result<Exit, Failure> {
         let mut out = std::io::stdout().lock();
         match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
@@ -54,7 +62,7 @@ impl Screen {
         self.print(&document.to_json())
     }
 
-    /// Findings about a scenario file, for standard error.
+    /// Renders the diagnostics of a scenario file for standard error.
     pub fn findings(&self, report: &scenarios::Report) -> String {
         if self.has_colour_on_errors {
             report.render_colored(self.style.width)

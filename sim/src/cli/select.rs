@@ -1,4 +1,4 @@
-//! From a name on the command line to a scenario and a plan.
+//! Resolves `SCENARIO[@VARIANT][:SEED]` to a scenario and a plan.
 
 use std::path::{Path, PathBuf};
 
@@ -7,6 +7,7 @@ use scenarios::Parsed;
 use scenarios::load::{LoadError, Overrides};
 use scenarios::shipped::{self, ScenarioFile};
 
+use super::args::{Modifiers, Selection};
 use super::{Exit, Failure, built_in};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
@@ -16,13 +17,82 @@ use crate::seed::Seed;
 /// The directory in which scenario names are looked up, on disk and among the built-in scenarios.
 pub const SHIPPED: &str = "scenarios";
 
-/// The seed of a run that names none, nor does its scenario.
+/// The seed to use if neither the command line nor the scenario gives one.
 const DEFAULT_SEED: u64 = 1;
 
-/// Finds and reads the scenario that is meant, with variant and overrides applied.
-pub fn scenario(name: &str, variant: Option<&str>, set: &[String]) -> Result<Origin, Failure> {
-    let overrides = Overrides { variant: variant.map(str::to_owned), set: pairs(set)? };
-    load(&find(name)?, &overrides)
+/// A scenario with the variant, seed and overrides that the command line gives for it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Choice {
+    /// A path or a scenario name.
+    pub source: String,
+    pub variant: Option<String>,
+    pub seed: Option<u64>,
+    /// The values of `--set`.
+    pub set: Vec<String>,
+}
+
+impl Choice {
+    /// Parses `SCENARIO[@VARIANT][:SEED]` and adds the options. The path of an existing file is never
+    /// split, even if it contains `@` or `:`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the seed is not a number, or if an option repeats the variant or the seed.
+    pub fn parse(text: &str, modifiers: &Modifiers) -> Result<Choice, Failure> {
+        let usage = |problem: &str| Failure::new(Exit::Usage, format!("{text}: {problem}"));
+        let (rest, seed) = split_suffix(text, ':');
+        let (source, variant) = split_suffix(rest, '@');
+        let seed = seed.map(str::parse::<u64>).transpose().map_err(|_| {
+            usage("expected SCENARIO[@VARIANT][:SEED] with a number as SEED, such as quickstart:7")
+        })?;
+        if variant.is_some() && modifiers.variant.is_some() {
+            return Err(usage("the variant is given twice; remove --variant"));
+        }
+        if seed.is_some() && modifiers.seed.is_some() {
+            return Err(usage("the seed is given twice; remove --seed"));
+        }
+        Ok(Choice {
+            source: source.to_owned(),
+            variant: variant.map(str::to_owned).or_else(|| modifiers.variant.clone()),
+            seed: seed.or(modifiers.seed),
+            set: modifiers.set.clone(),
+        })
+    }
+
+    /// Finds and parses the scenario, and applies the variant and the overrides. Returns it with the
+    /// seed: the chosen one, or the scenario's default.
+    pub fn load(&self) -> Result<(Origin, u64), Failure> {
+        let overrides = Overrides { variant: self.variant.clone(), set: pairs(&self.set)? };
+        let origin = load(&find(&self.source)?, &overrides)?;
+        let seed = self.seed.unwrap_or_else(|| own_seed(&origin));
+        Ok((origin, seed))
+    }
+
+    /// Fails if a seed was chosen, because `option` selects the seeds too.
+    pub fn reject_seed(&self, option: &str) -> Result<(), Failure> {
+        let Some(seed) = self.seed else { return Ok(()) };
+        Err(Failure::new(Exit::Usage, format!("seed {seed} conflicts with {option}; use one of them")))
+    }
+}
+
+impl Selection {
+    /// Returns the scenario, variant and seed that the arguments name. See [`Choice::parse`].
+    pub fn choice(&self) -> Result<Choice, Failure> {
+        Choice::parse(&self.scenario, &self.modifiers)
+    }
+}
+
+/// Splits `text` at the last `separator`, unless that is part of a path.
+fn split_suffix(text: &str, separator: char) -> (&str, Option<&str>) {
+    let is_path = |suffix: &str| suffix.contains('/') || has_extension(suffix) || Path::new(text).is_file();
+    match text.rsplit_once(separator) {
+        Some((rest, suffix)) if !is_path(suffix) => (rest, Some(suffix)),
+        _ => (text, None),
+    }
+}
+
+fn has_extension(name: &str) -> bool {
+    name.ends_with(".toml") || name.ends_with(".json")
 }
 
 /// Returns the path for a command-line argument, which is either a path or a scenario name.
@@ -32,7 +102,7 @@ fn find(name: &str) -> Result<PathBuf, Failure> {
         eprintln!("kafkasim: no file {name} here: using the built-in scenario");
     }
     // A missing path gets the error of the operating system when it is opened.
-    if path.is_file() || name.ends_with(".toml") || name.ends_with(".json") {
+    if path.is_file() || has_extension(name) {
         return Ok(path.to_owned());
     }
     let found = shipped::find(&[&local_files()?, &built_in::files(Path::new(SHIPPED))], name)?;
@@ -82,13 +152,13 @@ pub fn load(path: &Path, overrides: &Overrides) -> Result<Origin, Failure> {
     Ok(Origin::new(parse(path, overrides)?, &directory()?))
 }
 
-/// The working directory: reports tell paths relative to it.
+/// Returns the working directory, to which the paths in reports are relative.
 pub fn directory() -> Result<PathBuf, Failure> {
     std::env::current_dir()
         .map_err(|error| Failure::new(Exit::Io, format!("failed to find the working directory: {error}")))
 }
 
-/// What `--set` was given.
+/// Splits the values of `--set` into paths and values.
 pub fn pairs(set: &[String]) -> Result<Vec<(String, String)>, Failure> {
     set.iter().map(|text| pair(text)).collect()
 }
@@ -102,12 +172,12 @@ fn pair(text: &str) -> Result<(String, String), Failure> {
     Ok((path.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// The seed if none is given: the scenario's own, else 1.
+/// Returns the scenario's `seed`, or 1 if it has none.
 pub fn own_seed(origin: &Origin) -> u64 {
     origin.parsed.scenario.seed.unwrap_or(DEFAULT_SEED)
 }
 
-/// The plan of a scenario and a seed.
+/// Builds the plan for a scenario and a seed.
 pub fn plan(origin: &Origin, seed: u64) -> Result<Plan, Failure> {
     Plan::draw(&origin.parsed, Seed(seed)).map_err(|error| Failure::plan(&origin.path, &error))
 }
@@ -117,7 +187,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_may_hold_an_equals_sign() {
+    fn a_run_name_is_split_into_scenario_variant_and_seed() {
+        for (text, source, variant, seed) in [
+            ("a/b", "a/b", None, None),
+            ("a/b@safe", "a/b", Some("safe"), None),
+            ("a.toml:7", "a.toml", None, Some(7)),
+            ("a.toml@safe:7", "a.toml", Some("safe"), Some(7)),
+            ("out/a@safe/seed-1/report.json", "out/a@safe/seed-1/report.json", None, None),
+            ("a@12:30.toml", "a@12:30.toml", None, None),
+        ] {
+            let choice = Choice::parse(text, &Modifiers::default()).unwrap();
+            assert_eq!(
+                (choice.source.as_str(), choice.variant.as_deref(), choice.seed),
+                (source, variant, seed)
+            );
+        }
+    }
+
+    #[test]
+    fn a_malformed_or_repeated_part_of_a_run_name_is_a_usage_error() {
+        let both = Modifiers { variant: Some("safe".to_owned()), seed: Some(1), set: Vec::new() };
+        for text in ["a:x", "a:", "a:7@safe", "a:7", "a@safe"] {
+            assert_eq!(Choice::parse(text, &both).unwrap_err().exit, Exit::Usage, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_value_may_contain_an_equals_sign() {
         assert_eq!(pair("a.b=c=d").unwrap(), ("a.b".to_owned(), "c=d".to_owned()));
         assert_eq!(pair("a.b").unwrap_err().exit, Exit::Usage);
         assert_eq!(pair("=b").unwrap_err().exit, Exit::Usage);

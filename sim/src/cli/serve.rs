@@ -1,41 +1,102 @@
-//! `kafkasim serve`: a cluster for clients from outside, until Ctrl-C.
+//! `kafkasim serve`: serves a simulated cluster to real Kafka clients until Ctrl-C.
 
 use std::net::IpAddr;
+use std::path::PathBuf;
 
+use clap::{Args, ValueEnum};
 use scenarios::load::Overrides;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
-use super::args::{ServeArgs, SpeedLimit};
+use super::args::{Modifiers, PageArgs, RUN_NAME};
 use super::screen::Screen;
-use super::work::coherent;
+use super::select::Choice;
+use super::work::verify_consistency;
 use super::{Exit, Failure, page, select};
 use crate::language::LANGUAGE;
 use crate::plan::{HostId, Plan};
 use crate::report::{Origin, report};
 use crate::serve::{Cluster, PLAIN, Place, unlimit};
 
-/// Serves until Ctrl-C, then says what the checks found.
+const HELP: &str = "\
+Runs in real time, injects the faults of the scenario, and prints the results of the checks on Ctrl-C. \
+Without --data-dir, records stay in memory until retention deletes them, so limit log.retention.bytes \
+and log.segment.bytes in long sessions. With --html, the whole trace stays in memory.
+
+Examples:
+  kafkasim serve
+  kafkasim serve --data-dir data
+  kafkasim serve failover/leader-crash --port 19092 --out kafkasim-out";
+
+/// The arguments of `serve`.
+#[derive(Debug, Args)]
+#[command(after_help = HELP)]
+#[command(mut_arg("variant", |arg| arg.requires("scenario")))]
+#[command(mut_arg("seed", |arg| arg.requires("scenario")))]
+pub struct ServeArgs {
+    /// A scenario file, or a name from `kafkasim list scenarios` [default: three brokers and no faults].
+    #[arg(value_name = RUN_NAME)]
+    scenario: Option<String>,
+    #[command(flatten)]
+    modifiers: Modifiers,
+    /// Number of brokers.
+    #[arg(long, value_name = "N")]
+    brokers: Option<u32>,
+    /// The port of the first broker; the others use the following ports. 0 selects free ports.
+    #[arg(long, value_name = "PORT", default_value_t = 9092)]
+    port: u16,
+    /// The address to listen on. There is no authentication or authorization.
+    #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
+    bind: String,
+    /// The host name that brokers advertise to clients [default: the address of --bind].
+    #[arg(long, value_name = "HOST")]
+    advertise: Option<String>,
+    /// Store the logs in this directory instead of in memory. They are recovered at the next start.
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+    /// The simulated latency of the brokers' network and disks.
+    #[arg(long, value_enum, value_name = "LIMIT", default_value_t = SpeedLimit::Scenario)]
+    speed_limit: SpeedLimit,
+    /// Also write report.json to this directory.
+    #[arg(long, alias = "report", value_name = "DIR")]
+    out: Option<PathBuf>,
+    #[command(flatten)]
+    page: PageArgs,
+}
+
+/// The latency of the network and the disks of a served cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum SpeedLimit {
+    /// The scenario's latencies; by default 0.4 ms between brokers and 1 ms for an fsync.
+    Scenario,
+    /// No added latency, except from faults.
+    None,
+}
+
+/// Serves until Ctrl-C, then prints the results of the checks.
 pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
     start_logging();
     page::prepare("--html", args.page.html.as_deref())?;
-    let origin = origin(args)?;
-    let (plan, outside) = plan(args, &origin)?;
+    let (origin, seed) = origin(args)?;
+    let (plan, outside) = plan(args, &origin, seed)?;
     let cluster = Cluster::open(plan, outside, place(args))?;
     if let Some(bound) = cluster.bound() {
-        tell_who_can_connect(bound);
+        print_exposure(bound);
     }
     if let Err(error) = ctrlc::set_handler(cluster.stopper()) {
-        eprintln!("kafkasim: Ctrl-C will end the process without a report: {error}");
+        eprintln!("kafkasim: failed to install the Ctrl-C handler, so there will be no report: {error}");
     }
     let servers = cluster.servers();
     screen.print(&format!("bootstrap.servers={}\n", servers.join(",")))?;
-    eprintln!("kafkasim: {} brokers; Ctrl-C ends them and prints the report", servers.len());
+    eprintln!(
+        "kafkasim: serving {}; press Ctrl-C to stop and print the report",
+        reports::render::counted(servers.len() as u64, "broker")
+    );
     let outcome = cluster.run(args.page.html.is_some())?;
-    let report = coherent(report(&outcome, &origin));
+    let report = verify_consistency(report(&outcome, &origin));
     let about = &origin.parsed.scenario.about;
     page::of_run(&args.page, &report, page::recording(&outcome).as_ref(), about)?;
-    if let Some(dir) = &args.report {
+    if let Some(dir) = &args.out {
         reports::write::write_document(dir, &report)?;
     }
     screen.print(&reports::render::run(&report, &screen.style))?;
@@ -47,28 +108,36 @@ fn place(args: &ServeArgs) -> Place<'_> {
     Place { bind, port: *port, advertise: advertise.as_deref(), data_dir: data_dir.as_deref() }
 }
 
-/// What brokers log goes to standard error: warnings, or what `RUST_LOG` asks for.
+/// Sends broker logs to standard error, at the level of `RUST_LOG` (default: warnings).
 fn start_logging() {
-    let filter = std::env::var("RUST_LOG").ok().and_then(|asked| asked.parse().ok());
+    let filter = std::env::var("RUST_LOG").ok().and_then(|value| value.parse().ok());
     let filter = filter.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN));
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
-    // Somebody who has set up logging before keeps it.
+    // Keep a subscriber that is already installed.
     let _ = tracing_subscriber::registry().with(lines).with(filter).try_init();
 }
 
-fn origin(args: &ServeArgs) -> Result<Origin, Failure> {
-    let set: Vec<String> = args.brokers.into_iter().flat_map(sized).chain(args.set.iter().cloned()).collect();
+fn origin(args: &ServeArgs) -> Result<(Origin, u64), Failure> {
+    let set: Vec<String> = args
+        .brokers
+        .into_iter()
+        .flat_map(broker_count_overrides)
+        .chain(args.modifiers.set.iter().cloned())
+        .collect();
     if let Some(scenario) = &args.scenario {
-        return select::scenario(scenario, args.variant.as_deref(), &set);
+        return Choice { set, ..Choice::parse(scenario, &args.modifiers)? }.load();
     }
     let overrides = Overrides { variant: None, set: select::pairs(&set)? };
     let parsed = LANGUAGE.parse_with("serve.toml", PLAIN, &overrides);
     let parsed = parsed.map_err(|report| Failure::findings(vec![report]))?;
-    Ok(Origin::new(parsed, &select::directory()?))
+    let origin = Origin::new(parsed, &select::directory()?);
+    let seed = select::own_seed(&origin);
+    Ok((origin, seed))
 }
 
-/// What `--brokers` means: topics that make themselves cannot have more replicas than there are brokers.
-fn sized(brokers: u32) -> [String; 5] {
+/// Returns the overrides for `--brokers`. Auto-created topics cannot have more replicas than there are
+/// brokers.
+fn broker_count_overrides(brokers: u32) -> [String; 5] {
     let replicas = brokers.min(3);
     [
         format!("cluster.brokers={brokers}"),
@@ -79,20 +148,20 @@ fn sized(brokers: u32) -> [String; 5] {
     ]
 }
 
-fn plan(args: &ServeArgs, origin: &Origin) -> Result<(Plan, HostId), Failure> {
-    let mut plan = select::plan(origin, select::own_seed(origin))?;
+fn plan(args: &ServeArgs, origin: &Origin, seed: u64) -> Result<(Plan, HostId), Failure> {
+    let mut plan = select::plan(origin, seed)?;
     if args.speed_limit == SpeedLimit::None {
         unlimit(&mut plan);
     }
     Ok(plan.opened())
 }
 
-/// Nobody has to say who he is here.
-fn tell_who_can_connect(bound: IpAddr) {
+/// Prints which hosts can connect, because there is no authentication.
+fn print_exposure(bound: IpAddr) {
     if bound.is_loopback() {
-        eprintln!("kafkasim: only this machine can connect; --bind lets others in");
+        eprintln!("kafkasim: accepting local connections only; use --bind to accept remote ones");
     } else {
-        eprintln!("kafkasim: open to everybody who reaches {bound}: there are no passwords here");
+        eprintln!("kafkasim: warning: listening on {bound} without authentication");
     }
 }
 
@@ -102,14 +171,14 @@ mod tests {
     use scenarios::model::{Distribution, Micros};
 
     use super::*;
-    use crate::cli::args::{Cli, Command};
+    use crate::cli::command::{Cli, Command};
 
-    /// What a frame and a sync take.
+    /// Returns the latencies of a network frame, a disk write and an fsync.
     fn latencies(speed_limit: &str) -> [Distribution; 3] {
         let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/quickstart.toml");
-        let words = ["kafkasim", "serve", scenario, "--speed-limit", speed_limit];
-        let Command::Serve(args) = Cli::parse_from(words).command else { panic!("it is `serve`") };
-        let (plan, _) = plan(&args, &origin(&args).unwrap()).unwrap();
+        let arguments = ["kafkasim", "serve", scenario, "--speed-limit", speed_limit];
+        let Command::Serve(args) = Cli::parse_from(arguments).command else { panic!("expected `serve`") };
+        let (plan, _) = plan(&args, &origin(&args).unwrap().0, 1).unwrap();
         [plan.network.latency, plan.disk.write, plan.disk.fsync]
     }
 

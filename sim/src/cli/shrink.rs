@@ -1,50 +1,93 @@
-//! `kafkasim shrink`: a scenario that shows something, cut down to what is needed for it.
+//! `kafkasim shrink`: reduces a failing run to a minimal scenario.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
+use clap::Args;
 use reports::render::{counted, headline};
 
-use super::again::RedRun;
-use super::args::{ShrinkArgs, ShrinkBudget};
+use super::args::SymptomArgs;
 use super::progress::Status;
 use super::screen::Screen;
-use super::{Exit, Failure, finds, interrupt, page};
+use super::source::FailingRun;
+use super::{Exit, Failure, finds, interrupt, page, regress};
 use crate::bench::Stopwatch;
 use crate::triage::{Shrinker, Size};
 
-/// Shrinks, and prints what is left.
+const HELP: &str = "\
+Removes parts of the scenario for as long as the same failure still occurs.
+
+Examples:
+  kafkasim shrink kafkasim-out/replaced-disk/seed-1/report.json
+  kafkasim shrink museum/swarm-replication --set 'defects=[\"R01\"]' --time 1m
+  kafkasim shrink replaced-disk --save new-disk";
+
+/// The arguments of `shrink`.
+#[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
+pub struct ShrinkArgs {
+    #[command(flatten)]
+    symptom: SymptomArgs,
+    #[command(flatten)]
+    budget: ShrinkBudget,
+    /// Save the result as a regression scenario `<number>-<NAME>.toml` that expects the failure. Run
+    /// these with `kafkasim suite --regressions`.
+    #[arg(long, value_name = "NAME", value_parser = regress::file_stem)]
+    save: Option<String>,
+    /// The directory of regression scenarios, for --save.
+    #[arg(long, value_name = "DIR", default_value = regress::DIR, requires = "save")]
+    save_dir: PathBuf,
+}
+
+/// The limits of shrinking, and its output directory.
+#[derive(Debug, Args)]
+pub struct ShrinkBudget {
+    /// Run at most this many candidate scenarios [default: no limit].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    runs: Option<u64>,
+    /// Start no run after this much wall-clock time, e.g. `10m`.
+    #[arg(long, value_name = "T")]
+    time: Option<String>,
+    /// Write the smallest scenario so far to `<DIR>/<scenario>.toml`, numbered if that file exists.
+    #[arg(long, value_name = "DIR", default_value = "kafkasim-out/shrunk")]
+    out: PathBuf,
+}
+
+/// Shrinks the run, then prints the resulting scenario or saves it as a regression.
 pub fn shrink(args: &ShrinkArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let red = match RedRun::find(&args.red, "cut down")? {
-        Ok(red) => red,
+    if let Some(name) = &args.save {
+        return regress::save(&args.save_dir, &args.symptom, Some(name), &args.budget, screen);
+    }
+    let failing = match FailingRun::find(&args.symptom, "shrink")? {
+        Ok(failing) => failing,
         Err(why) => return screen.print(&why).and(Ok(Exit::Inconclusive)),
     };
-    let (shrinker, file, exit) = cut_down(&red, &args.budget, screen)?;
+    let (shrinker, file, exit) = minimize(&failing, &args.budget, screen)?;
     let file = file.display();
     screen.print(&format!(
-        "\n{}\n  again   kafkasim run {file}\n  why     kafkasim explain {file}\n",
+        "\n{}\n  reproduce  kafkasim run {file}\n  explain    kafkasim explain {file}\n",
         shrinker.file()
     ))?;
     Ok(exit)
 }
 
-/// Shrinks until nothing is left to try, the budget is used up or Ctrl-C comes, and says how far it got. The smallest file so far is
-/// always on disk.
-pub fn cut_down(
-    red: &RedRun,
+/// Shrinks until no candidate is left, a limit is reached or Ctrl-C is pressed, and prints the size
+/// reached. The smallest scenario so far is always on disk.
+pub fn minimize(
+    failing: &FailingRun,
     budget: &ShrinkBudget,
     screen: &Screen,
 ) -> Result<(Shrinker, PathBuf, Exit), Failure> {
     let limit_us = budget.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
     let (clock, interrupted, status) = (Stopwatch::start(), interrupt::listen(), Status::start());
-    let name = &red.origin.parsed.scenario.name;
-    let file = free_place(&budget.out, name);
-    let mut shrinker = Shrinker::new(&red.origin.parsed, &red.outcome, &red.symptom);
+    let name = &failing.origin.parsed.scenario.name;
+    let file = unused_path(&budget.out, name);
+    let mut shrinker = Shrinker::new(&failing.origin.parsed, &failing.outcome, &failing.symptom);
     let mut on_disk = String::new();
     shrinker.shrink(&mut |shrinker| {
-        status.tell(&sizes(shrinker));
+        status.set(&sizes(shrinker));
         let was = std::mem::replace(&mut on_disk, shrinker.file());
-        // What cannot be written is tried once more below, and told there.
+        // A failed write stops shrinking. It is retried and reported below.
         (was == on_disk || page::write(&file, &on_disk).is_ok())
             && !interrupted.load(Ordering::Relaxed)
             && budget.runs.is_none_or(|runs| shrinker.runs < runs)
@@ -56,11 +99,11 @@ pub fn cut_down(
     let mut text = headline(symptom.verdict(), &symptom.sentence(), &screen.style);
     text += &format!("  {}\n", sizes(&shrinker));
     if !shrinker.is_done {
-        text += &format!("  stopped early; it goes on with: kafkasim shrink {}\n", file.display());
+        text += &format!("  stopped early; continue with: kafkasim shrink {}\n", file.display());
     }
     for (other, scenario) in shrinker.others() {
-        let file = page::write(&free_place(&budget.out, &format!("{name}-{}", other.check)), &scenario)?;
-        text += &format!("  another find, {}: kafkasim run {}\n", other.check, file.display());
+        let file = page::write(&unused_path(&budget.out, &format!("{name}-{}", other.check)), &scenario)?;
+        text += &format!("  also found a failure of {}: kafkasim run {}\n", other.check, file.display());
     }
     screen.print(&text)?;
     Ok((
@@ -70,19 +113,21 @@ pub fn cut_down(
     ))
 }
 
-/// `<dir>/<name>.toml`, with a number if that is taken: it may be another find, or the file that is being shrunk.
-pub fn free_place(dir: &Path, name: &str) -> PathBuf {
+/// Returns `<dir>/<name>.toml`, numbered if that file exists: it may hold another failure, or be the
+/// file that is being shrunk.
+pub fn unused_path(dir: &Path, name: &str) -> PathBuf {
     let numbered = (2_u64..).map(|n| format!("{name}-{n}.toml"));
     let mut places = [format!("{name}.toml")].into_iter().chain(numbered).map(|file| dir.join(file));
-    places.find(|place| !place.exists()).expect("there is no last number")
+    places.find(|place| !place.exists()).expect("some number is unused")
 }
 
 fn sizes(shrinker: &Shrinker) -> String {
-    let words = |size: Size| format!("{} and {} events", counted(size.faults as u64, "fault"), size.events);
+    let describe =
+        |size: Size| format!("{} and {} events", counted(size.faults as u64, "fault"), size.events);
     format!(
         "{} -> {}, in {}",
-        words(shrinker.original),
-        words(shrinker.size()),
+        describe(shrinker.original),
+        describe(shrinker.size()),
         counted(shrinker.runs, "run")
     )
 }

@@ -1,60 +1,80 @@
-//! `kafkasim soak`: random plans, as many as there is time for.
+//! `kafkasim explore` without a scenario: a soak test of random clusters, workloads and faults.
 
+use std::path::Path;
 use std::sync::atomic::Ordering;
 
-use super::args::{PlanKind, SoakArgs};
-use super::finds::{self, Finds};
+use clap::ValueEnum;
+use reports::render::counted;
+
+use super::explore::ExploreArgs;
+use super::finds::{self, Findings};
 use super::screen::Screen;
 use super::{Exit, Failure, interrupt};
 use crate::bench::Stopwatch;
 use crate::run::suite;
 use crate::soak::{self, Kind, Trial};
 
-/// If neither a number of plans nor a time is given.
-const PLANS: u64 = 500;
-/// Plans between two looks at what was found. Finds are told in the order of plans, whatever the workers do.
-const ROUND: u64 = 32;
+/// The number of runs if neither `--runs` nor `--time` is given.
+const RUNS: u64 = 500;
+/// The number of runs in a batch. Failures are reported after each batch, in seed order, so the output
+/// does not depend on the number of workers.
+const BATCH: u64 = 32;
 
-/// Runs plans until there were enough, time is up or Ctrl-C comes. Each new find leaves a file that shows it again.
-pub fn soak(args: &SoakArgs, screen: &Screen) -> Result<Exit, Failure> {
-    finds::prepare(&args.out)?;
+/// A kind of random scenario.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum PlanKind {
+    /// A safe configuration, with faults that it must survive.
+    Safe,
+    /// Any configuration and any faults; every anomaly must be permitted by a setting.
+    Any,
+}
+
+/// Runs random scenarios until the run limit, the time limit or Ctrl-C. Saves a scenario file for each
+/// distinct failure.
+pub fn soak(args: &ExploreArgs, first: u64, out: &Path, screen: &Screen) -> Result<Exit, Failure> {
+    finds::prepare(out)?;
     let limit_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
-    let plans = args.plans.unwrap_or(if limit_us.is_some() { u64::MAX } else { PLANS });
+    let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
     let (clock, interrupted) = (Stopwatch::start(), interrupt::listen());
     let is_over =
         || interrupted.load(Ordering::Relaxed) || limit_us.is_some_and(|limit| clock.wall_us() >= limit);
-    let (mut found, mut begun, mut exit) = (Finds::of("plans", "PASS"), 0, Exit::AsExpected);
-    while begun < plans && !is_over() {
-        let count = ROUND.min(plans - begun);
+    let (mut found, mut begun, mut exit) = (Findings::new("PASS"), 0, Exit::AsExpected);
+    while begun < runs && !is_over() {
+        let count = BATCH.min(runs - begun);
         let one = |index: usize| {
-            let (kind, seed) = plan(args, begun + index as u64);
+            let (kind, seed) = plan(args.kind, first, begun + index as u64);
             (!is_over()).then(|| Trial::run(kind, seed))
         };
         let trials = suite::spread(count as usize, args.jobs.count(), interrupted, one);
         for trial in trials.into_iter().flatten().flatten() {
-            let trial = trial
-                .map_err(|error| Failure::new(Exit::Internal, format!("the generator is wrong: {error}")))?;
+            let trial = trial.map_err(|error| {
+                Failure::new(Exit::Internal, format!("generated an invalid scenario: {error}"))
+            })?;
             exit = exit.and(Exit::of_code(i32::from(trial.exit_code)));
             let name = format!("{}-{}", trial.kind, trial.seed);
-            let news = found.add(trial.find.as_ref(), &trial.permitted, || name.clone());
-            if let Some(find) = trial.find.filter(|_| news.is_find) {
+            let novelty = found.add(trial.find.as_ref(), &trial.permitted, || name.clone());
+            if let Some(find) = trial.find.filter(|_| novelty.has_new_failure) {
                 let text = soak::file(trial.kind, trial.seed);
-                finds::keep(&args.out, &name, &find, &text, screen)?;
+                finds::save_failure(out, &name, &find, &text, screen)?;
             }
         }
         begun += count;
-        eprintln!("kafkasim: {} plans, {} finds", found.runs, found.len());
+        eprintln!(
+            "kafkasim: {}, {}",
+            counted(found.runs, "run"),
+            counted(found.len() as u64, "distinct failure")
+        );
     }
     screen.print(&found.to_string())?;
     let exit = exit.and(found.exit());
     Ok(if interrupted.load(Ordering::Relaxed) { exit.and(Exit::Interrupted) } else { exit })
 }
 
-/// The n-th plan: of both kinds in turn, if none was asked for.
-fn plan(args: &SoakArgs, n: u64) -> (Kind, u64) {
-    match args.kind {
-        Some(PlanKind::Safe) => (Kind::Safe, args.first + n),
-        Some(PlanKind::Any) => (Kind::Any, args.first + n),
-        None => ([Kind::Safe, Kind::Any][n as usize % 2], args.first + n / 2),
+/// Returns the kind and the seed of the n-th run. The kinds alternate unless `kind` selects one.
+fn plan(kind: Option<PlanKind>, first: u64, n: u64) -> (Kind, u64) {
+    match kind {
+        Some(PlanKind::Safe) => (Kind::Safe, first + n),
+        Some(PlanKind::Any) => (Kind::Any, first + n),
+        None => ([Kind::Safe, Kind::Any][n as usize % 2], first + n / 2),
     }
 }

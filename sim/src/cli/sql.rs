@@ -1,4 +1,4 @@
-//! `kafkasim sql`: runs statements on files, without a cluster.
+//! `kafkasim sql`: runs ksqlDB statements on records in files, without a cluster.
 
 use std::path::{Path, PathBuf};
 
@@ -17,26 +17,34 @@ use super::screen::Screen;
 use super::{Exit, Failure};
 use crate::language::sql_finding;
 
-/// `sql`.
+const HELP: &str = "\
+Evaluates the statements as Kafka Streams would.
+
+Example:
+  kafkasim sql 'SELECT shop, SUM(amount) FROM orders GROUP BY shop' --topic-file orders.jsonl";
+
+/// The arguments of `sql`.
 #[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
 pub struct SqlArgs {
-    /// Statements in ksqlDB's dialect. A topic that they do not declare is a stream with ROWKEY and the fields of its records, or
-    /// ROWVAL if they are plain text.
+    /// Statements in ksqlDB's dialect. An undeclared topic is a stream with the column ROWKEY and a
+    /// column for each JSON field, or ROWVAL if its values are plain text.
     #[arg(allow_hyphen_values = true)]
     pub statements: String,
-    /// JSON lines: values, or {"topic", "key", "value", "timestamp"}; the topic is by default the name of the file. Several
-    /// files are merged by timestamp (repeatable).
+    /// A file of JSON lines, each a value or an object with "topic", "key", "value" and "timestamp". The
+    /// topic defaults to the file name. Several files are merged by timestamp (repeatable).
     #[arg(long, value_name = "FILE", required = true)]
     pub topic_file: Vec<PathBuf>,
-    /// Stop after so many records: tables answer as they stand then.
+    /// Stop after this many input records; pull queries see the tables at that point.
     #[arg(long, value_name = "N")]
     pub until: Option<usize>,
-    /// How the result is printed: human, or json with a line for each record.
+    /// The output format: `human`, or `json` for one line per record.
     #[arg(long, value_enum, hide_possible_values = true, default_value_t = Format::Human)]
     pub format: Format,
 }
 
-/// What may stand beside the value of a record. A line with any other field is a value itself.
+/// The fields of an object that describes a whole record. An object with any other field is a record's
+/// value.
 const ENVELOPE: [&str; 8] = ["topic", "key", "value", "timestamp", "partition", "offset", "headers", "n"];
 
 /// One record of a file.
@@ -49,21 +57,22 @@ struct Line {
     time: i64,
 }
 
-/// A record of a topic, after the input with this number (from 1).
+/// An output record, with the number of the input record that caused it (from 1) and its topic.
 type Written = (usize, TopicId, Record);
 
-/// Prints every record that queries write, and the answers of pull queries instead of what only leads to them.
+/// Prints the records that the queries write and the results of pull queries. If there are pull queries,
+/// intermediate topics are omitted.
 pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
     let mut lines = Vec::new();
     for path in &args.topic_file {
         lines.extend(read(path)?);
     }
     sort_by_key(&mut lines, |line| line.time);
-    let script = streams::sql::compile(&args.statements, &implied(&lines)).map_err(|mistakes| {
+    let script = streams::sql::compile(&args.statements, &implied(&lines)).map_err(|errors| {
         Failure::findings(vec![Report::new(
             "sql",
             &args.statements,
-            mistakes.into_iter().map(sql_finding).collect(),
+            errors.into_iter().map(sql_finding).collect(),
         )])
     })?;
     let topology = Topology::new("sql", script);
@@ -81,13 +90,16 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
         let Some(topic) = topology.find(&line.topic) else { continue };
         let results = driver.pipe(topic, line.raw);
         if results.is_empty() {
-            eprintln!("kafkasim: {}: skipped, it does not fit the columns of {}", line.place, line.topic);
+            eprintln!(
+                "kafkasim: {}: skipped a record that does not match the columns of {}",
+                line.place, line.topic
+            );
         }
         let declared = results.into_iter().filter(|(topic, _)| *topic < topology.script.relations.len());
         written.extend(declared.map(|(topic, record)| (n, topic, record)));
     }
     screen.print(
-        &(changes(&topology, &written, args.format) + &answers(&topology.script, &written, args.format)),
+        &(changes(&topology, &written, args.format) + &pull_results(&topology.script, &written, args.format)),
     )
 }
 
@@ -101,8 +113,8 @@ fn read(path: &Path) -> Result<Vec<Line>, Failure> {
     let line = |(n, line): (usize, &str)| {
         let place = format!("{}:{n}", path.display());
         let refuse = |why: &str| Failure::new(Exit::ScenarioInvalid, format!("{place}: {why}"));
-        let json: Json = serde_json::from_str(line)
-            .map_err(|_| refuse("this is no JSON; write one record on each line"))?;
+        let json: Json =
+            serde_json::from_str(line).map_err(|_| refuse("invalid JSON; expected one record per line"))?;
         let is_whole =
             json.get("value").is_some() && ["key", "topic"].iter().any(|field| json.get(field).is_some());
         let own_time = json.get("timestamp").and_then(Json::as_u64).unwrap_or(0);
@@ -111,7 +123,7 @@ fn read(path: &Path) -> Result<Vec<Line>, Failure> {
         let record = if is_whole { json } else { json!({ "value": json, "timestamp": own_time }) };
         let timestamp = record.get("timestamp").map_or(Some(0), Json::as_i64).filter(|at| *at >= 0);
         let timestamp =
-            timestamp.ok_or_else(|| refuse("a timestamp is a number of milliseconds since 1970"))?;
+            timestamp.ok_or_else(|| refuse("expected a timestamp in milliseconds since the Unix epoch"))?;
         time = timestamp.max(time);
         let raw = Raw { key: bytes(&record["key"]), value: bytes(&record["value"]), timestamp };
         Ok(Line { place, topic: record["topic"].as_str().unwrap_or(&name).to_owned(), raw, time })
@@ -119,7 +131,7 @@ fn read(path: &Path) -> Result<Vec<Line>, Failure> {
     (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()).map(line).collect()
 }
 
-/// A stream for each topic, with a column for each field that any of its records has.
+/// Infers a stream for each topic, with a column for each field that occurs in its records.
 fn implied(lines: &[Line]) -> Vec<Relation> {
     let mut topics = VecMap::<&String, Vec<Column>>::new();
     for line in lines {
@@ -197,7 +209,7 @@ fn changes(topology: &Topology, written: &[Written], format: Format) -> String {
     sinks.map(section).collect()
 }
 
-fn answers(script: &Script, written: &[Written], format: Format) -> String {
+fn pull_results(script: &Script, written: &[Written], format: Format) -> String {
     let sections = script.pulls.iter().map(|pull| {
         let rows = pull.answer(
             script,

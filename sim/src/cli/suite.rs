@@ -1,7 +1,7 @@
-//! `kafkasim suite`: every scenario of a directory, all variants, over a range of seeds.
+//! `kafkasim suite`: runs every scenario in a directory, with all variants, over a range of seeds.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
@@ -13,64 +13,105 @@ use super::args::{Jobs, SeedRange};
 use super::publish::Publish;
 use super::screen::Screen;
 use super::work::{Batch, Item};
-use super::{Exit, Failure, interrupt, select};
+use super::{Exit, Failure, interrupt, regress, select};
 use crate::report::Origin;
 use crate::run::RunOptions;
 use crate::suite::{Earlier, Entry, Journal, Roster, Times, build, shard};
 
-/// Below the options.
-pub const HELP: &str = "\
+const HELP: &str = "\
+An interrupted or killed suite resumes when you repeat the command.
+
 Examples:
   kafkasim suite ./scenarios --seeds 1..3 --junit junit.xml
   kafkasim suite ./scenarios --seeds 1..100 --shard 3/16
   kafkasim suite ./scenarios --changed-since kafkasim-out/suite.json
+  kafkasim suite --regressions";
 
-A suite that was stopped, by whatever, goes on where it was with the same command.";
-
-/// Every shard lists all runs of its suite; more would not fit into memory.
+/// The maximum number of runs in a suite. Every shard holds the list of all runs in memory.
 const RUNS_MAX: u128 = 10_000_000;
 
-/// `suite`.
+/// The arguments of `suite`.
 #[derive(Debug, Args)]
+#[command(after_help = HELP)]
 pub struct SuiteArgs {
-    /// The directory with scenario files. If `scenarios` or a directory below it does not exist, the
-    /// built-in scenarios of that path run; `./scenarios` always means the directory on disk.
-    #[arg(default_value = "scenarios")]
-    dir: PathBuf,
-    /// Seeds for each scenario, both ends included [default: the scenario's own, else 1].
+    /// The directory of scenario files. If `scenarios` or a directory below it does not exist, the
+    /// built-in scenarios of that path run; `./scenarios` always means the directory on disk [default:
+    /// scenarios, or scenarios/regressions with --regressions].
+    dir: Option<PathBuf>,
+    /// Run each scenario with these seeds, both ends included [default: the scenario's `seed`, or 1].
     #[arg(long, value_name = "A..B")]
     seeds: Option<SeedRange>,
     #[command(flatten)]
     jobs: Jobs,
-    /// Run only the M-th of N parts of equal work, for `kafkasim merge`; `auto/N` asks Slurm, Kubernetes or GitLab for M.
+    /// Run only shard M of N, balanced by duration; combine the results with `kafkasim merge`. `auto/N`
+    /// takes M from Slurm, Kubernetes or GitLab.
     #[arg(long, value_name = "M/N", value_parser = |text: &str| shard::parse(text, |name| std::env::var(name).ok()))]
     shard: Option<Shard>,
-    /// How long each scenario takes; the same for all shards [default: times.json in --out, if it is there].
+    /// The duration of each scenario, for balancing shards; all shards need the same file [default:
+    /// times.json in --out, if it exists].
     #[arg(long, value_name = "FILE")]
     times: Option<PathBuf>,
-    /// Run only what could be answered differently than in this suite.json; the other answers are taken over, red ones too.
+    /// Reuse the results in this suite.json, including failures, for runs whose file, options and binary
+    /// are unchanged.
     #[arg(long, value_name = "REPORT")]
     changed_since: Option<PathBuf>,
     #[command(flatten)]
     publish: Publish,
-    /// Run every item twice and compare the fingerprints.
+    /// Execute every run twice and compare the fingerprints.
     #[arg(long)]
     determinism_check: bool,
-    /// Faults are planned but never delivered: every run with faults must then be inconclusive.
+    /// Plan faults but do not inject them, which must make every run with faults inconclusive.
     #[arg(long, hide = true)]
     inert_faults: bool,
+    /// Report which regression scenarios (see `shrink --save`) still reproduce their failure, on their
+    /// own seed or on another.
+    #[arg(long, conflicts_with_all = NOT_FOR_REGRESSIONS)]
+    regressions: bool,
+    /// With --regressions: move the scenarios that no longer reproduce their failure to `pruned/` in
+    /// --out. Scenarios that expect a pass or violate a check stay.
+    #[arg(long, requires = "regressions", conflicts_with_all = NOT_FOR_REGRESSIONS)]
+    prune: bool,
 }
 
-/// Runs what is not answered yet, writes reports and `suite.json`, prints the suite report.
+/// The options that have no meaning with `--regressions`.
+const NOT_FOR_REGRESSIONS: [&str; 10] = [
+    "seeds",
+    "shard",
+    "times",
+    "changed_since",
+    "format",
+    "html",
+    "junit",
+    "github",
+    "determinism_check",
+    "inert_faults",
+];
+
+impl SuiteArgs {
+    fn dir(&self) -> &Path {
+        let default = if self.regressions { regress::DIR } else { select::SHIPPED };
+        self.dir.as_deref().unwrap_or(Path::new(default))
+    }
+}
+
+/// Executes the runs that have no result yet, writes their reports and `suite.json`, and prints the
+/// summary.
 pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     let out = &args.publish.out;
+    if args.prune {
+        return regress::prune(args.dir(), args.jobs, &out.join("pruned"), screen);
+    }
+    if args.regressions {
+        return regress::run(args.dir(), args.jobs, screen);
+    }
     Journal::retire(out, args.shard)?;
     args.publish.prepare()?;
     let times = args.times.as_deref().map_or_else(|| Times::of_last_run(out), Times::read)?;
     let roster = roster(args, origins(args, screen)?, &times)?;
     let unchanged = args.changed_since.as_deref().map(Earlier::of_report).transpose()?.unwrap_or_default();
     let (journal, done) = Journal::open(out, &roster.head)?;
-    let (mut entries, items) = take_over(args, &roster, &journal, Earlier::of_journal(done, out), unchanged)?;
+    let (mut entries, items) =
+        reuse_results(args, &roster, &journal, Earlier::of_journal(done, out), unchanged)?;
     let batch = Batch {
         options: RunOptions { inert_faults: args.inert_faults, ..RunOptions::default() },
         is_compared: args.determinism_check,
@@ -88,7 +129,7 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     if is_complete {
         journal.end()?;
     } else {
-        eprintln!("kafkasim: the same command goes on from here");
+        eprintln!("kafkasim: repeat the command to resume");
     }
     Ok(exit)
 }
@@ -97,9 +138,9 @@ fn roster(args: &SuiteArgs, origins: Vec<Arc<Origin>>, times: &Times) -> Result<
     let count =
         origins.len() as u128 * args.seeds.map_or(1, |seeds| u128::from(seeds.last - seeds.first) + 1);
     if count > RUNS_MAX {
-        let sentence =
-            format!("--seeds: that is {count} runs, and a suite has at most {RUNS_MAX}; name fewer");
-        return Err(Failure::new(Exit::Usage, sentence));
+        let message =
+            format!("--seeds: {count} runs exceed the limit of {RUNS_MAX} per suite; use fewer seeds");
+        return Err(Failure::new(Exit::Usage, message));
     }
     let with_seeds = |origin: Arc<Origin>| {
         let own = select::own_seed(&origin);
@@ -110,8 +151,8 @@ fn roster(args: &SuiteArgs, origins: Vec<Arc<Origin>>, times: &Times) -> Result<
     Ok(Roster::new(&scenarios, (&build()?, &options), args.shard, times))
 }
 
-/// What is answered already, and what is left to run.
-fn take_over(
+/// Returns the results that can be reused, and the runs that remain.
+fn reuse_results(
     args: &SuiteArgs,
     roster: &Roster,
     journal: &Journal,
@@ -135,7 +176,7 @@ fn take_over(
     }
     let total = roster.runs.len();
     if resumed > 0 {
-        eprintln!("kafkasim: going on where it was stopped: {resumed} of {total} runs are done");
+        eprintln!("kafkasim: resuming: {resumed} of {total} runs are done");
     }
     if let Some(report) = &args.changed_since {
         let (same, rest) = (entries.len() - resumed, total - resumed);
@@ -147,10 +188,10 @@ fn take_over(
     Ok((entries, items))
 }
 
-/// The scenario files. Results of the last time are none, although they may be below the same directory.
+/// Returns the scenario files, excluding the output directory if it is inside the scenario directory.
 fn files(args: &SuiteArgs) -> Result<Vec<ScenarioFile>, Failure> {
-    let mut files = select::files(&args.dir)?;
-    if let (Ok(dir), Ok(out)) = (args.dir.canonicalize(), args.publish.out.canonicalize())
+    let mut files = select::files(args.dir())?;
+    if let (Ok(dir), Ok(out)) = (args.dir().canonicalize(), args.publish.out.canonicalize())
         && !dir.starts_with(&out)
     {
         files.retain(|file| !file.path.canonicalize().is_ok_and(|path| path.starts_with(&out)));
@@ -158,40 +199,40 @@ fn files(args: &SuiteArgs) -> Result<Vec<ScenarioFile>, Failure> {
     Ok(files)
 }
 
-/// Every scenario of the directory, each alone and with each of its variants. All mistakes of all files are told at
-/// once, before anything runs.
+/// Parses every scenario and each of its variants. Reports the errors of all files together, before
+/// anything runs.
 fn origins(args: &SuiteArgs, screen: &Screen) -> Result<Vec<Arc<Origin>>, Failure> {
     let files = files(args)?;
     if files.is_empty() {
-        let sentence = format!("nothing selected: no scenario file below {}", args.dir.display());
-        return Err(Failure::new(Exit::NothingSelected, sentence));
+        let message = format!("nothing selected: no scenario files in {}", args.dir().display());
+        return Err(Failure::new(Exit::NothingSelected, message));
     }
     let directory = select::directory()?;
-    let (mut origins, mut mistakes) = (Vec::new(), Vec::new());
+    let (mut origins, mut errors) = (Vec::new(), Vec::new());
     let mut names: BTreeMap<String, String> = BTreeMap::new();
     for file in files {
         match select::parse(&file.path, &Overrides::default()) {
-            Err(scenarios::LoadError::Invalid(report)) => mistakes.push(report),
+            Err(scenarios::LoadError::Invalid(report)) => errors.push(report),
             Err(error) => return Err(error.into()),
             Ok(parsed) => {
                 let place = parsed.file_name.clone();
                 if let Some(other) = names.insert(parsed.scenario.name.clone(), place.clone()) {
                     let name = &parsed.scenario.name;
-                    let sentence = format!(
-                        "{other} and {place} are both called {name}: reports would share a directory"
+                    let message = format!(
+                        "{other} and {place} are both named {name}, so their reports would share a directory"
                     );
-                    return Err(Failure::new(Exit::ScenarioInvalid, sentence));
+                    return Err(Failure::new(Exit::ScenarioInvalid, message));
                 }
                 for variant in &parsed.scenario.variants {
                     match parsed.apply_variant(&variant.name) {
                         Ok(changed) => origins.push(Arc::new(Origin::new(changed, &directory))),
-                        Err(report) => mistakes.push(report),
+                        Err(report) => errors.push(report),
                     }
                 }
                 origins.push(Arc::new(Origin::new(parsed, &directory)));
             }
         }
     }
-    args.publish.mistakes(&mistakes, screen)?;
-    if mistakes.is_empty() { Ok(origins) } else { Err(Failure::findings(mistakes)) }
+    args.publish.annotate_errors(&errors, screen)?;
+    if errors.is_empty() { Ok(origins) } else { Err(Failure::findings(errors)) }
 }

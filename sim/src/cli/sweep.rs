@@ -1,51 +1,58 @@
-//! `kafkasim sweep`: configurations compared on equal seeds.
+//! `kafkasim sweep`: compares configurations on the same seeds.
 
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use reports::{render, write};
 
-use super::args::{Jobs, PageArgs, SeedRange};
+use super::args::{Jobs, Modifiers, PageArgs, SeedRange};
 use super::progress::Progress;
 use super::screen::Screen;
+use super::select::Choice;
 use super::{Exit, Failure, finds, interrupt, page, select, work};
 use crate::bench::Stopwatch;
 use crate::run::suite::spread;
 use crate::sweep::{Grid, Sample, axes};
 
-/// Below the options.
-pub const HELP: &str = "\
+const HELP: &str = "\
+Runs every combination of the values with the same seeds, and marks the combinations that another one \
+beats. An anomaly that the configuration permits is a result, not a failure (exit code 0).
+
 Examples:
   kafkasim sweep sweeps/durability --html durability.html
-  kafkasim sweep quickstart --set controller.config.broker.session.timeout.ms=3000,9000 --set cluster.controllers=3,5
-  kafkasim sweep replaced-disk --set variant=two-in-sync,old-disk-first --seeds 1..1000 --budget 1m";
+  kafkasim sweep quickstart --set controller.config.broker.session.timeout.ms=3000,9000
+  kafkasim sweep replaced-disk --set variant=two-in-sync,old-disk-first --seeds 1..1000 --time 1m";
 
-/// If neither the command nor the file says how many.
+/// The number of seeds if neither the command line nor the scenario gives one.
 const SEEDS: u32 = 20;
 
-/// `sweep`.
+/// The arguments of `sweep`.
 #[derive(Debug, Args)]
+#[command(arg_required_else_help = true, after_help = HELP)]
 pub struct SweepArgs {
-    /// A scenario file, or the name of a shipped one such as `sweeps/durability`.
+    /// A scenario file, or a name from `kafkasim list scenarios` such as `sweeps/durability`.
+    #[arg(value_name = "SCENARIO[@VARIANT]")]
     scenario: String,
-    /// Begin with this variant of the scenario.
-    #[arg(long)]
+    /// Former spelling of `@VARIANT`.
+    #[arg(long, hide = true)]
     variant: Option<String>,
-    /// Try each of these values, besides what the file's [sweep.matrix] varies (repeatable).
+    /// Try each of these values, in addition to the scenario's `[sweep.matrix]` (repeatable).
     #[arg(long = "set", value_name = "PATH=A,B,C")]
     set: Vec<String>,
-    /// Seeds of every cell, both ends included [default: as many as the file's [sweep] says, else 1..20].
+    /// Run each combination with these seeds, both ends included [default: `seeds` in the scenario's
+    /// `[sweep]`, or 1..20].
     #[arg(long, value_name = "A..B")]
     seeds: Option<SeedRange>,
-    /// No run is begun after so much time, e.g. `10m`: fewer seeds then, and if that is not enough, a random sample of the cells.
-    #[arg(long, value_name = "T")]
-    budget: Option<String>,
+    /// Start no run after this much wall-clock time, e.g. `10m`. The sweep then covers fewer seeds or,
+    /// if necessary, a random sample of the combinations.
+    #[arg(long, alias = "budget", value_name = "T")]
+    time: Option<String>,
     #[command(flatten)]
     jobs: Jobs,
-    /// Where sweep.json and sweep.csv go: `<DIR>/<scenario>/`.
+    /// Write sweep.json and sweep.csv to `<DIR>/<scenario>/`.
     #[arg(long, value_name = "DIR", default_value = "kafkasim-out")]
     out: PathBuf,
-    /// How the result is printed.
+    /// The output format.
     #[arg(long, value_enum, default_value_t = TableFormat::Human)]
     format: TableFormat,
     #[command(flatten)]
@@ -54,20 +61,26 @@ pub struct SweepArgs {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum TableFormat {
-    /// For people.
+    /// Text for the terminal.
     Human,
-    /// Exactly one JSON document, with the numbers of every seed.
+    /// One JSON document, with the measurements of every seed.
     Json,
-    /// A row for each cell.
+    /// One row per combination.
     Csv,
 }
 
-/// Runs the grid, or as much of it as there is time for; writes and prints the table.
+/// Runs the combinations within the time limit, then writes and prints the table.
 pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let budget_us = args.budget.as_deref().map(|text| finds::duration_us("--budget", text)).transpose()?;
-    let base = select::scenario(&args.scenario, args.variant.as_deref(), &[])?;
+    let budget_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
+    let modifiers = Modifiers { variant: args.variant.clone(), ..Modifiers::default() };
+    let choice = Choice::parse(&args.scenario, &modifiers)?;
+    if args.seeds.is_some() {
+        choice.reject_seed("--seeds")?;
+    }
+    let range = args.seeds.or(choice.seed.map(|seed| SeedRange { first: seed, last: seed }));
+    let (base, _) = choice.load()?;
     let scenario = &base.parsed.scenario;
-    let seeds = args.seeds.map_or(1..=u64::from(scenario.sweep.seeds.unwrap_or(SEEDS)), SeedRange::seeds);
+    let seeds = range.map_or(1..=u64::from(scenario.sweep.seeds.unwrap_or(SEEDS)), SeedRange::seeds);
     let grid = Grid::new(&base, axes(scenario, &select::pairs(&args.set)?)?, seeds)?;
     let dir = args.out.join(&scenario.name);
     page::prepare("--html", args.page.html.as_deref())?;
@@ -94,7 +107,8 @@ pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(exit)
 }
 
-/// The first runs of the grid, at least one unless Ctrl-C comes.
+/// Executes the runs of the grid in order until the time limit. At least one runs, unless Ctrl-C is
+/// pressed.
 fn run(grid: &Grid, workers: usize, budget_us: Option<u64>) -> (Vec<Sample>, Exit) {
     let (clock, interrupted) = (Stopwatch::start(), interrupt::listen());
     let progress = Progress::start(grid.runs());

@@ -1,4 +1,4 @@
-//! What the runs of one trouble come to: a line of a certificate.
+//! Aggregates the runs of one fault type into a line of a certificate.
 
 use std::path::{Path, PathBuf};
 
@@ -9,17 +9,17 @@ use super::{Failure, finds};
 use crate::explore::{Inquiry, Leaf, Moments, Region};
 use crate::seed::Seed;
 
-/// What came of one inquiry.
+/// The runs of one task, and the statistics of its injection points.
 pub type Tried = (Vec<Leaf>, Moments);
 
-/// A line as far as it has got, and the runs that show the worst of each.
+/// A certificate line under construction, with the worst run for each measure.
 #[derive(Default)]
 pub struct Tally {
     line: CertificateLine,
-    /// It is about a fault of the file.
+    /// Whether the fault is one of the scenario's own.
     is_own: bool,
-    /// In some run the trouble did something.
-    has_struck: bool,
+    /// Whether the fault took effect in any run.
+    took_effect: bool,
     violated: Option<Leaf>,
     slowest: Option<Leaf>,
     internal: Option<Leaf>,
@@ -27,50 +27,51 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// That of a trouble of which there are so many.
+    /// Creates the tally of a fault type that has `count` targets.
     pub fn new(name: &str, count: usize, is_own: bool) -> Tally {
         let line =
             CertificateLine { trouble: name.to_owned(), is_complete: true, ..CertificateLine::default() };
         let mut tally = Tally { line, is_own, ..Tally::default() };
         if count == 0 {
-            tally.lacks("it names whom another fault has struck");
+            tally.mark_incomplete("its target depends on another fault");
         }
         tally
     }
 
-    /// Something is missing, for this reason.
-    pub fn lacks(&mut self, why: &str) {
+    /// Marks the line as incomplete. The first reason is kept.
+    pub fn mark_incomplete(&mut self, why: &str) {
         self.line.is_complete = false;
         self.line.gap.get_or_insert_with(|| why.to_owned());
     }
 
-    /// Counts what came of an inquiry; without one, of the file as it is.
+    /// Adds the runs of a task. `inquiry` is `None` for the unmodified scenario.
     pub fn add(&mut self, inquiry: Option<&Inquiry>, (leaves, moments): Tried) {
-        // Where less was done the trouble did not come: in the last run, and where brokers were only late.
+        // Runs with fewer actions did not get the fault: the last run, and those that only delayed
+        // metadata.
         let tried =
             leaves.iter().filter(|leaf| inquiry.is_none_or(|one| leaf.moves.count == one.with.moves()));
-        self.has_struck |= tried.clone().any(|leaf| !leaf.is_idle);
+        self.took_effect |= tried.clone().any(|leaf| !leaf.is_idle);
         self.line.tried += tried.clone().count() as u64;
         self.line.joined += tried.filter(|leaf| leaf.moves.is_cut).count() as u64;
         self.line.merged += moments.merged;
         self.line.span_us = self.line.span_us.max(moments.span_us);
         match inquiry.filter(|_| moments.is_cut) {
             Some(one) if u128::from(moments.span_us) >= one.window.as_micros() => {
-                self.lacks("--window is too short")
+                self.mark_incomplete("--window is too short")
             }
-            Some(_) => self.lacks("--budget is spent"),
+            Some(_) => self.mark_incomplete("--time limit reached"),
             None => {}
         }
-        // What was cut has no file that ends as it would have; it counts if something was violated by then.
+        // A run that ended early has no final result, so it counts only if it had already failed.
         leaves
             .into_iter()
             .filter(|leaf| !leaf.moves.is_cut || leaf.find.is_some())
-            .for_each(|leaf| self.weigh(leaf));
+            .for_each(|leaf| self.record_worst(leaf));
     }
 
-    fn weigh(&mut self, leaf: Leaf) {
+    fn record_worst(&mut self, leaf: Leaf) {
         if leaf.find.as_ref().is_some_and(|find| find.check == "inconclusive") {
-            self.lacks("a run proves nothing");
+            self.mark_incomplete("a run was inconclusive");
         }
         let line = &mut self.line;
         if leaf.standstill_us > line.standstill_us {
@@ -95,11 +96,12 @@ impl Tally {
         }
     }
 
-    /// The line, with its files written.
+    /// Writes the scenarios that reproduce the worst runs, and returns the finished line.
     pub fn close(mut self, out: &Path, region: &Region, seed: Seed) -> Result<CertificateLine, Failure> {
-        if self.line.tried > 0 && !self.has_struck {
+        if self.line.tried > 0 && !self.took_effect {
             self.line.gap.get_or_insert_with(|| "it never took effect".to_owned());
-            // That a producer without answers loses none is an answer; the file's own fault was meant to do something.
+            // A generic fault may have nothing to affect, such as a lost response with acks=0. A fault
+            // of the scenario is meant to take effect.
             self.line.is_complete &= !self.is_own;
         }
         let violated = self.violated.map(|leaf| ("violated".to_owned(), leaf));
@@ -118,7 +120,7 @@ impl Tally {
     }
 }
 
-/// The words of a text, as the name of a scenario.
+/// Converts a text to a scenario name: lowercase words joined by hyphens.
 fn slug(text: &str) -> String {
     let text = text.replace('\'', "").to_ascii_lowercase();
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());

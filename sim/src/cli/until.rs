@@ -1,4 +1,4 @@
-//! `--until`, `--at`: a simulated time or an event number.
+//! Parses the values of `--until` and `--at`: a simulated time or an event number.
 
 use broker::time::Instant;
 
@@ -8,8 +8,11 @@ use crate::run::Until;
 const UNITS: [(&str, u64); 5] =
     [("us", 1), ("ms", 1_000), ("s", 1_000_000), ("m", 60_000_000), ("h", 3_600_000_000)];
 
-/// Reads `12s`, `49.6s`, `250ms` or an event number such as `151002`. Errors: a usage failure that says what is possible, for
-/// this option.
+/// Parses a time such as `12s`, `49.6s` or `250ms`, or an event number such as `151002`.
+///
+/// # Errors
+///
+/// Returns a usage error that names `option` and the accepted forms.
 pub fn parse(option: &str, text: &str) -> Result<Until, Failure> {
     let is_number = !text.is_empty() && text.chars().all(|c| c.is_ascii_digit());
     let read = if is_number { text.parse().ok().map(Until::Event) } else { time(text).map(Until::Time) };
@@ -26,7 +29,7 @@ fn time(text: &str) -> Option<Instant> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
     let digits =
         |text: &str| (!text.is_empty() && text.len() <= 12).then(|| text.parse::<u64>().ok()).flatten();
-    // A fraction of a microsecond is cut off.
+    // Fractions of a microsecond are truncated.
     let part = digits(fraction)?.checked_mul(size)? / 10_u64.pow(fraction.len() as u32);
     digits(whole)?.checked_mul(size)?.checked_add(part).map(Instant)
 }
@@ -36,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_and_events() {
+    fn times_and_event_numbers_are_parsed() {
         for (text, wanted) in [
             ("12s", Until::Time(Instant(12_000_000))),
             ("49.6s", Until::Time(Instant(49_600_000))),

@@ -8,6 +8,7 @@ use reports::model::{EndReason, Host, Report, RunMeta};
 use reports::page::Recording;
 use reports::write;
 
+use super::impact::Impact;
 use super::progress::Progress;
 use super::{Exit, Failure, page, select};
 use crate::bench::Stopwatch;
@@ -17,55 +18,61 @@ use crate::run::determinism::{self, Comparison, Divergence};
 use crate::run::{Outcome, RunOptions, Stage, simulate_and_explain, suite};
 use crate::suite::{Entry, Journal};
 
-/// One thing to run.
+/// One run of a batch.
 #[derive(Debug, Clone)]
 pub struct Item {
-    /// Its scenario.
+    /// The scenario.
     pub origin: Arc<Origin>,
-    /// Its plan.
+    /// The plan built from the scenario and the seed.
     pub plan: Plan,
-    /// Of all that its answer depends on, if another suite may take the answer over.
+    /// The digest of all inputs of the run, if a later suite may reuse its result.
     pub input_digest: Option<String>,
 }
 
 impl Item {
-    /// A scenario with a seed.
+    /// Creates the run of a scenario with a seed.
     pub fn new(origin: &Arc<Origin>, seed: u64) -> Result<Item, Failure> {
         Ok(Item { plan: select::plan(origin, seed)?, origin: origin.clone(), input_digest: None })
     }
 }
 
-/// How a batch is run.
+/// The settings for executing a batch of runs.
 #[derive(Debug, Clone, Copy)]
 pub struct Batch<'a> {
-    /// How each plan is run.
+    /// The options of each run.
     pub options: RunOptions,
-    /// Run each plan twice and compare first.
+    /// Whether to run each plan twice first and compare the runs (`--determinism-check`).
     pub is_compared: bool,
-    /// How many at once.
+    /// The number of parallel workers.
     pub workers: usize,
-    /// Where reports go.
+    /// The output directory for reports.
     pub out: &'a Path,
-    /// Is told of each run once its report is written.
+    /// The journal that records each run after its report is written.
     pub journal: Option<&'a Journal>,
-    /// Set by Ctrl-C.
+    /// The flag that Ctrl-C sets.
     pub interrupted: &'a AtomicBool,
 }
 
-/// What is left of one run.
+/// The result of one run.
 #[derive(Debug, Clone)]
 pub struct Done {
-    /// For the suite's report.
+    /// The run's entry in the suite report.
     pub entry: Entry,
-    /// The report, if it was asked for.
+    /// The anomalies and the unavailability of the run.
+    pub impact: Impact,
+    /// The full report, if the caller requested it.
     pub report: Option<Report>,
-    /// What its page shows, if there is a trace.
+    /// The data for the HTML page, if the run has a trace.
     pub recording: Option<Recording>,
 }
 
 impl Batch<'_> {
-    /// Runs all items; results in their order, `None` for what an interruption prevented. `keeps_reports`: reports stay
-    /// in memory too. Errors: a report could not be written (the rest is not run).
+    /// Runs all items and returns their results in order, with `None` for those skipped after Ctrl-C.
+    /// With `keeps_reports`, the results include the full reports.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a report cannot be written. The remaining items are not run.
     pub fn run(&self, items: &[Item], keeps_reports: bool) -> Result<Vec<Option<Done>>, Failure> {
         self.prepare(items)?;
         let progress = Progress::start(items.len());
@@ -83,20 +90,20 @@ impl Batch<'_> {
                 }
                 Err(error) => {
                     has_failed.store(true, Ordering::Relaxed);
-                    failure.lock().expect("nobody panics while holding it").get_or_insert(error);
+                    failure.lock().expect("the lock is not poisoned").get_or_insert(error);
                     None
                 }
             }
         };
         let results = suite::spread(items.len(), self.workers, self.interrupted, work);
         progress.finish();
-        match failure.into_inner().expect("nobody panics while holding it") {
+        match failure.into_inner().expect("the lock is not poisoned") {
             Some(failure) => Err(failure),
             None => Ok(results.into_iter().map(Option::flatten).collect()),
         }
     }
 
-    /// Finds out before hours of work whether the results will have a place.
+    /// Validates the report paths and creates the output directory before anything runs.
     fn prepare(&self, items: &[Item]) -> Result<(), Failure> {
         for item in items {
             let scenario = &item.origin.parsed.scenario;
@@ -113,7 +120,7 @@ impl Batch<'_> {
 
     fn one(&self, item: &Item, keeps_report: bool) -> Result<Done, Failure> {
         let clock = Stopwatch::start();
-        let (outcome, report) = self.judged(item);
+        let (outcome, report) = self.simulate(item);
         let dir = write::run_dir(self.out, &report.scenario, report.seed)?;
         let (_, digest) = write::write_document(&dir, &report)?;
         write::write_document(&dir, &self.meta(&clock))?;
@@ -125,18 +132,23 @@ impl Batch<'_> {
             journal.add(&entry)?;
         }
         let recording = keeps_report.then(|| page::recording(&outcome)).flatten();
-        Ok(Done { entry, report: keeps_report.then_some(report), recording })
+        Ok(Done { entry, impact: Impact::of(&report), report: keeps_report.then_some(report), recording })
     }
 
-    fn judged(&self, item: &Item) -> (Outcome, Report) {
+    fn simulate(&self, item: &Item) -> (Outcome, Report) {
         let stage = Stage::kafka();
         let comparison = self.is_compared.then(|| determinism::check(&item.plan, &stage, self.options));
         let outcome = simulate_and_explain(&item.plan, &stage, self.options);
-        let mut report = coherent(report(&outcome, &item.origin));
+        let mut report = verify_consistency(report(&outcome, &item.origin));
         match comparison {
-            Some(Comparison::Differs(divergence)) => differs(&mut report, describe(&divergence)),
+            Some(Comparison::Differs(divergence)) => {
+                mark_nondeterministic(&mut report, describe(&divergence))
+            }
             Some(Comparison::Same { fingerprint }) if fingerprint != outcome.fingerprint => {
-                differs(&mut report, "a third run differs from two equal ones".to_owned());
+                mark_nondeterministic(
+                    &mut report,
+                    "the first two runs matched, but a third did not".to_owned(),
+                );
             }
             _ => {}
         }
@@ -146,7 +158,8 @@ impl Batch<'_> {
     fn meta(&self, clock: &Stopwatch) -> RunMeta {
         RunMeta {
             wall_us: clock.wall_us(),
-            // The process has one CPU clock: with several workers it says nothing about one run.
+            // CPU time is measured per process, so with several workers it cannot be attributed to one
+            // run.
             cpu_us: if self.workers <= 1 { clock.cpu_us() } else { 0 },
             host: Host { os: std::env::consts::OS.to_owned(), arch: std::env::consts::ARCH.to_owned() },
             rustc: env!("CARGO_PKG_RUST_VERSION").to_owned(),
@@ -157,27 +170,27 @@ impl Batch<'_> {
     }
 }
 
-/// A report that contradicts itself is an internal error; it says so itself, and is written all the same.
-pub fn coherent(mut report: Report) -> Report {
+/// Marks an inconsistent report as an internal error, with a warning for each inconsistency.
+pub fn verify_consistency(mut report: Report) -> Report {
     let contradictions = report.contradictions();
     if !contradictions.is_empty() {
         report.exit_code = Exit::Internal.code();
         for contradiction in contradictions {
-            let sentence = format!("internal error, the report contradicts itself: {contradiction}");
-            eprintln!("kafkasim: {}: {sentence}", report.key());
-            report.warnings.push(sentence);
+            let message = format!("internal error, the report is inconsistent: {contradiction}");
+            eprintln!("kafkasim: {}: {message}", report.key());
+            report.warnings.push(message);
         }
     }
     report
 }
 
-fn differs(report: &mut Report, how: String) {
+fn mark_nondeterministic(report: &mut Report, how: String) {
     eprintln!("kafkasim: {}: two runs of this plan differ: {how}", report.key());
     report.exit_code = worst([report.exit_code, Exit::Nondeterminism.code()]);
     report.warnings.push(format!("two runs of this plan differ: {how}"));
 }
 
-/// The worst of these exit codes of runs.
+/// Returns the most severe of these exit codes.
 pub fn worst(codes: impl IntoIterator<Item = u8>) -> u8 {
     crate::run::worst_exit_code(codes)
 }
@@ -185,10 +198,10 @@ pub fn worst(codes: impl IntoIterator<Item = u8>) -> u8 {
 fn describe(divergence: &Divergence) -> String {
     let line = |line: &Option<crate::run::EventLine>| match line {
         Some(line) => format!("event {} at {} us on {}: {}", line.event, line.at.0, line.host, line.what),
-        None => "nothing, it was over".to_owned(),
+        None => "the end of the run".to_owned(),
     };
     match &divergence.first {
-        Some([one, other]) => format!("one saw {}; the other saw {}", line(one), line(other)),
+        Some([one, other]) => format!("one had {}; the other had {}", line(one), line(other)),
         None => format!(
             "fingerprints {} and {}, equal up to event {}",
             divergence.fingerprints[0], divergence.fingerprints[1], divergence.agree_up_to
@@ -196,7 +209,7 @@ fn describe(divergence: &Divergence) -> String {
     }
 }
 
-/// `<scenario>[@variant]/seed-<N>`.
+/// Returns `<scenario>[@variant]/seed-<N>`.
 pub fn key(item: &Item) -> String {
     let scenario = &item.origin.parsed.scenario;
     let variant = scenario.variant.as_ref().map(|variant| format!("@{variant}")).unwrap_or_default();
@@ -222,22 +235,22 @@ mod tests {
     }
 
     #[test]
-    fn a_report_that_contradicts_itself_is_an_internal_error() {
-        assert_eq!(coherent(a_report()).exit_code, Exit::Inconclusive.code());
+    fn an_inconsistent_report_is_an_internal_error() {
+        assert_eq!(verify_consistency(a_report()).exit_code, Exit::Inconclusive.code());
         let mut report = a_report();
         report.verdict = Verdict::Pass;
-        let report = coherent(report);
+        let report = verify_consistency(report);
         assert_eq!(report.exit_code, Exit::Internal.code());
         assert!(report.warnings.iter().any(|warning| warning.starts_with("internal error")), "{report:?}");
     }
 
     #[test]
-    fn two_runs_that_differ_are_nondeterminism_unless_it_is_worse() {
+    fn nondeterminism_does_not_hide_an_internal_error() {
         let mut report = a_report();
-        differs(&mut report, "one saw more".to_owned());
+        mark_nondeterministic(&mut report, "one saw more".to_owned());
         assert_eq!(report.exit_code, Exit::Nondeterminism.code());
         report.exit_code = Exit::Internal.code();
-        differs(&mut report, "one saw more".to_owned());
+        mark_nondeterministic(&mut report, "one saw more".to_owned());
         assert_eq!(report.exit_code, Exit::Internal.code());
     }
 }

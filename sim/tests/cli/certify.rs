@@ -6,25 +6,25 @@ use super::support::{TINY, directory, kafkasim};
 
 const QUICK: &str = "[broker.config]\nbroker.session.timeout.ms = 900\nbroker.heartbeat.interval.ms = 150";
 
-/// One copy, and a producer that gives up after three seconds.
+/// A scenario with one replica, and a producer whose sends expire after three seconds.
 const OWN: &str = r#"format = 1
 name = "own"
 cluster = { brokers = 1, controllers = 1, mode = "isolated" }
 topic = [{ name = "orders" }]
 producer = [{ topic = "orders", rate = "5/s", config = { request.timeout.ms = 1000, delivery.timeout.ms = 3000 } }]"#;
 
-/// All the time went into preparation.
+/// The time limit expires before the first run starts.
 #[test]
-fn nothing_that_was_run_proves_nothing() {
+fn a_search_without_runs_is_inconclusive() {
     let dir = directory(&[]);
-    for command in ["explore quickstart --time 0s", "soak --time 0s"] {
+    for command in ["explore quickstart --time 0s", "explore --time 0s"] {
         let ended = kafkasim(dir.path(), &command.split(' ').collect::<Vec<_>>());
         assert!(ended.code == Some(2) && ended.out.starts_with("INCONCLUSIVE  0 "), "{command}: {ended:?}");
     }
 }
 
 #[test]
-fn whatever_is_weaker_than_before_is_1() {
+fn a_result_worse_than_the_expected_certificate_exits_with_1() {
     let dir = directory(&[("tiny.toml", &format!("{TINY}\n{QUICK}"))]);
     let certify = |only: &str, more: &[&str]| {
         kafkasim(dir.path(), &[&["certify", "tiny.toml", "--only", only, "--format", "json"], more].concat())
@@ -39,7 +39,7 @@ fn whatever_is_weaker_than_before_is_1() {
     assert!(shown.out.starts_with(&format!("PERMITTED: {lost} record")), "{lost}: {shown:?}");
 
     let own = format!("kafkasim-out/certify/{}/certificate.json", certificate.scenario);
-    assert_eq!(certify("of all", &["--expect", &own]).code, Some(64), "it would be written over");
+    assert_eq!(certify("of all", &["--expect", &own]).code, Some(64), "it would be overwritten");
     let again = |only, certificate: &Certificate| {
         std::fs::write(dir.path().join("expected.json"), reports::json::to_canonical_json(certificate))
             .unwrap();
@@ -54,10 +54,10 @@ fn whatever_is_weaker_than_before_is_1() {
 }
 
 #[test]
-fn twice_means_every_pair_and_a_budget_says_how_far_it_got() {
+fn twice_tries_every_pair_and_a_time_limit_marks_lines_incomplete() {
     let dir = directory(&[("tiny.toml", &format!("{TINY}\n{QUICK}"))]);
     let only = ["--only", "answer", "--only", "of all"];
-    let rest = ["--twice", "--budget", "1ms", "--format", "json"];
+    let rest = ["--twice", "--time", "1ms", "--format", "json"];
     let ended = kafkasim(dir.path(), &[&["certify", "tiny.toml"], &only[..], &rest].concat());
     let certificate: Certificate = reports::json::read(&ended.out).unwrap();
     let names: Vec<&str> = certificate.lines.iter().map(|line| line.trouble.as_str()).collect();
@@ -66,7 +66,7 @@ fn twice_means_every_pair_and_a_budget_says_how_far_it_got() {
     assert!(ended.code == Some(2) && certificate.lines.iter().all(|line| !line.is_complete), "{ended:?}");
 }
 
-/// The certificate of the file's own faults, which are these.
+/// Certifies a scenario with these faults, and returns the exit code and the lines for those faults.
 fn own(faults: &str) -> (Option<i32>, Vec<CertificateLine>) {
     let dir = directory(&[("own.toml", &format!("fault = [{faults}]\n{OWN}\n{QUICK}"))]);
     let ended = kafkasim(
@@ -81,25 +81,25 @@ fn own(faults: &str) -> (Option<i32>, Vec<CertificateLine>) {
 }
 
 #[test]
-fn a_fault_of_the_file_lasts_as_long_as_it_says() {
+fn a_fault_of_the_scenario_keeps_its_duration() {
     let (_, lines) = own(r#"{ at = "1s", partition = { isolate = "clients" }, for = "6s" }"#);
     assert!(lines.iter().all(|line| line.harm.contains_key(&Anomaly::Failed)), "{lines:?}");
 }
 
 #[test]
-fn what_cannot_strike_alone_is_not_tried_and_the_file_as_written_is() {
+fn a_dependent_fault_runs_only_in_the_unmodified_scenario() {
     let (code, lines) = own(r#"{ at = "1s", pause = { target = "broker(0)", as = "one" }, for = "1ms" },
         { at = "2s", crash = { target = "$one", mode = "wipe" }, for = "1s" }"#);
     let [wipe, written] = &lines[..] else { panic!("{lines:?}") };
     assert_eq!(
         (code, wipe.tried, wipe.gap.as_deref()),
-        (Some(2), 0, Some("it names whom another fault has struck"))
+        (Some(2), 0, Some("its target depends on another fault"))
     );
     assert!(written.tried == 1 && written.harm.contains_key(&Anomaly::Lost), "{written:?}");
 }
 
 #[test]
-fn a_fault_that_does_nothing_certifies_nothing() {
+fn a_fault_without_effect_is_inconclusive() {
     let text = format!("{OWN}\n{QUICK}\n[[fault]]\nat = \"1s\"\nhold = {{ message = \"EndTxn request\" }}");
     let dir = directory(&[("own.toml", &text)]);
     let ended = kafkasim(dir.path(), &["certify", "own.toml", "--only", "hold"]);
@@ -111,7 +111,7 @@ fn a_fault_that_does_nothing_certifies_nothing() {
 }
 
 #[test]
-fn where_nothing_is_written_nothing_is_certified() {
+fn a_scenario_without_a_producer_is_inconclusive() {
     let dir = directory(&[("idle.toml", "format = 1\nname = \"idle\"\n[[topic]]\nname = \"orders\"")]);
     let ended = kafkasim(dir.path(), &["certify", "idle.toml"]);
     assert!(ended.code == Some(2) && ended.err.contains("add a [[producer]]"), "{ended:?}");
@@ -119,7 +119,7 @@ fn where_nothing_is_written_nothing_is_certified() {
 
 #[cfg(unix)]
 #[test]
-fn after_ctrl_c_the_same_command_goes_on() {
+fn the_same_command_resumes_after_ctrl_c() {
     use std::io::{BufRead, BufReader};
     use std::process::{Command, Stdio};
 
@@ -128,10 +128,13 @@ fn after_ctrl_c_the_same_command_goes_on() {
     let mut first = super::support::command(dir.path(), &arguments);
     let mut child = first.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let mut progress = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
-    progress.find(|line| line.ends_with(" troubles")).unwrap();
+    progress.find(|line| line.ends_with(" faults")).unwrap();
     assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
     assert_eq!(child.wait().unwrap().code(), Some(130));
-    let [resumed, anew] = [(); 2].map(|()| kafkasim(dir.path(), &arguments));
-    assert!(resumed.err.contains("going on after") && !anew.err.contains("going on"), "{resumed:?} {anew:?}");
-    assert_eq!(resumed.out, anew.out);
+    let [resumed, fresh] = [(); 2].map(|()| kafkasim(dir.path(), &arguments));
+    assert!(
+        resumed.err.contains("resuming after") && !fresh.err.contains("resuming"),
+        "{resumed:?} {fresh:?}"
+    );
+    assert_eq!(resumed.out, fresh.out);
 }

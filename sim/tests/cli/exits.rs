@@ -1,4 +1,4 @@
-//! Every exit code that a user can meet.
+//! The exit codes of the binary.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
@@ -25,7 +25,7 @@ fn an_expected_violation_that_is_absent_is_1() {
 }
 
 #[test]
-fn faults_that_do_nothing_are_2() {
+fn faults_without_effect_are_2() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let ended = kafkasim(dir.path(), &["run", "tiny.toml", "--inert-faults"]);
     assert_eq!(ended.code, Some(2), "{ended:?}");
@@ -33,16 +33,16 @@ fn faults_that_do_nothing_are_2() {
 }
 
 #[test]
-fn a_suite_without_faults_that_strike_is_2() {
+fn a_suite_whose_faults_have_no_effect_is_2() {
     let dir = directory(&[("s/tiny.toml", TINY)]);
     let ended = kafkasim(dir.path(), &["suite", "s", "--seeds", "1..2", "--inert-faults"]);
     assert_eq!(ended.code, Some(2), "{ended:?}");
 }
 
 #[test]
-fn a_run_that_was_cut_short_is_2() {
+fn a_run_that_is_stopped_early_is_2() {
     let dir = directory(&[("tiny.toml", TINY)]);
-    // Before its fault, and while it settles.
+    // Stop before the fault, and while the cluster settles.
     for until in ["3s", "9s"] {
         let ended = kafkasim(dir.path(), &["run", "tiny.toml", "--until", until]);
         assert_eq!(ended.code, Some(2), "{ended:?}");
@@ -50,7 +50,7 @@ fn a_run_that_was_cut_short_is_2() {
 }
 
 #[test]
-fn a_topic_for_which_no_log_directory_is_open_is_65() {
+fn a_topic_with_only_cordoned_log_directories_is_65() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let ended =
         kafkasim(dir.path(), &["run", "tiny.toml", "--set", r#"broker.config.cordoned.log.dirs="*""#]);
@@ -64,11 +64,11 @@ fn nothing_selected_is_4() {
     let ended = kafkasim(dir.path(), &["suite", "empty"]);
     assert_eq!(ended.code, Some(4), "{ended:?}");
     assert!(ended.err.contains("nothing selected"), "{ended:?}");
-    assert_eq!(kafkasim(dir.path(), &["bench", "--only", "no such figure"]).code, Some(4));
+    assert_eq!(kafkasim(dir.path(), &["dev", "bench", "--only", "no such figure"]).code, Some(4));
 }
 
 #[test]
-fn a_command_line_that_makes_no_sense_is_64() {
+fn an_invalid_command_line_is_64() {
     let dir = directory(&[("tiny.toml", TINY)]);
     for arguments in [
         &[][..],
@@ -87,7 +87,7 @@ fn a_command_line_that_makes_no_sense_is_64() {
 }
 
 #[test]
-fn whoever_does_not_know_what_to_type_is_told_where_to_begin() {
+fn help_and_typos_suggest_first_commands() {
     for (arguments, hint) in [
         (&[][..], "Usage: kafkasim"),
         (&["--help"], "Exit codes"),
@@ -96,13 +96,16 @@ fn whoever_does_not_know_what_to_type_is_told_where_to_begin() {
         (&["run", "replaced-dsk"], "did you mean `replaced-disk`?"),
     ] {
         let ended = kafkasim(&root(), arguments);
-        let told = format!("{}{}", ended.out, ended.err);
-        assert!(told.contains("kafkasim run replaced-disk") && told.contains(hint), "{arguments:?}: {told}");
+        let output = format!("{}{}", ended.out, ended.err);
+        assert!(
+            output.contains("kafkasim run replaced-disk") && output.contains(hint),
+            "{arguments:?}: {output}"
+        );
     }
 }
 
 #[test]
-fn shells_learn_every_command() {
+fn completion_scripts_list_the_commands() {
     let dir = directory(&[]);
     for shell in ["bash", "zsh", "fish"] {
         let ended = kafkasim(dir.path(), &["completions", shell]);
@@ -119,12 +122,12 @@ fn help_and_version_are_0() {
 }
 
 #[test]
-fn ten_mistakes_are_listed_and_are_65() {
+fn ten_errors_are_listed_and_are_65() {
     let text = read(&root(), "scenarios/tests/rejects/01-ten-mistakes.toml");
     let dir = directory(&[("ten.toml", &text)]);
     let ended = kafkasim(dir.path(), &["run", "ten.toml"]);
     assert_eq!(ended.code, Some(65), "{ended:?}");
-    assert!(ended.err.contains("10 mistakes in ten.toml"), "{}", ended.err);
+    assert!(ended.err.contains("10 errors in ten.toml"), "{}", ended.err);
     assert!(ended.err.contains("did you mean"), "{}", ended.err);
     assert!(!dir.path().join("kafkasim-out").exists(), "nothing ran, so nothing is written");
 }
@@ -139,7 +142,7 @@ fn an_unknown_variant_is_65_and_an_unknown_path_too() {
 }
 
 #[test]
-fn a_suite_tells_the_mistakes_of_all_files_before_it_runs() {
+fn a_suite_reports_the_errors_of_all_files_before_it_runs() {
     let dir = directory(&[
         ("s/a.toml", "format = 1\nname = \"a\"\nx = 1\n"),
         ("s/b.toml", "format = 1\nname = \"b\"\ny = 1\n"),
@@ -152,7 +155,7 @@ fn a_suite_tells_the_mistakes_of_all_files_before_it_runs() {
 }
 
 #[test]
-fn what_cannot_be_read_is_74_in_one_sentence() {
+fn an_unreadable_path_is_74_with_a_one_line_message() {
     let dir = directory(&[]);
     for arguments in [
         ["run", "missing.toml"],
@@ -174,7 +177,7 @@ fn a_misspelled_scenario_name_is_74_with_a_suggestion() {
 }
 
 #[test]
-fn the_exit_code_tells_also_where_nobody_listens_to_complaints() {
+fn the_exit_code_is_kept_if_standard_error_is_closed() {
     let dir = directory(&[("tiny.toml", TINY)]);
     for (arguments, code) in [(&["run", "tiny.toml", "--set", "cluster.brokers=0"][..], 65), (&["run"], 64)] {
         let (reader, closed) = std::io::pipe().unwrap();
@@ -198,7 +201,7 @@ fn an_output_directory_that_is_a_file_is_74_and_stays_a_file() {
 }
 
 #[test]
-fn an_interrupted_suite_is_130_and_tells_what_it_did() {
+fn an_interrupted_suite_is_130_and_writes_partial_results() {
     let dir = directory(&[("s/tiny.toml", TINY)]);
     let mut child = command(dir.path(), &["suite", "s", "--seeds", "1..10000"])
         .stdout(Stdio::piped())
@@ -206,7 +209,7 @@ fn an_interrupted_suite_is_130_and_tells_what_it_did() {
         .spawn()
         .expect("the binary starts");
     let mut progress = BufReader::new(child.stderr.take().unwrap());
-    // The first line comes when Ctrl-C is listened to.
+    // The first progress line is printed after the Ctrl-C handler is installed.
     let mut line = String::new();
     progress.read_line(&mut line).unwrap();
     assert_eq!(line, "kafkasim: 0/10000 runs\n");
@@ -237,7 +240,7 @@ fn an_interrupted_run_is_130_and_says_that_there_is_no_report() {
         .stderr(Stdio::piped())
         .spawn()
         .expect("the binary starts");
-    // The directory is made after Ctrl-C is listened to, before the run.
+    // The directory is created after the Ctrl-C handler is installed and before the run starts.
     let out = dir.path().join("kafkasim-out");
     while !out.exists() && child.try_wait().unwrap().is_none() {
         std::thread::yield_now();
@@ -247,5 +250,5 @@ fn an_interrupted_run_is_130_and_says_that_there_is_no_report() {
     let ended = child.wait_with_output().unwrap();
     let err = String::from_utf8(ended.stderr).unwrap();
     assert_eq!(ended.status.code(), Some(130), "{err}");
-    assert_eq!(err, "kafkasim: interrupted; a part of a run is no result, so no report is written\n");
+    assert_eq!(err, "kafkasim: interrupted; no report is written for an incomplete run\n");
 }

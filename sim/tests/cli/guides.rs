@@ -6,10 +6,11 @@ use std::process::Command;
 use clap::Parser;
 use tempfile::TempDir;
 
-use super::suite::{ends, red};
+use super::suite::{ends, failing};
 use super::support::{Ended, TINY, directory, read, root};
 
-/// Runs the commands of a page, in an empty directory. Each ends with 0, unless its line says `# exit code N`.
+/// Runs the commands of a page in an empty directory. Each must exit with 0, unless its line ends with
+/// `# exit code N`.
 pub fn follow(page: &str) -> (TempDir, Vec<Ended>) {
     let dir = directory(&[]);
     let run = |line: &str| {
@@ -30,7 +31,7 @@ fn bash(dir: &Path, script: &str) -> Ended {
 }
 
 #[test]
-fn the_first_ten_minutes_in_a_ci() {
+fn the_commands_of_the_ci_guide_work() {
     let (dir, all) = follow("docs/ci/README.md");
     let [whole, unchanged, _, refused, _, merged] = &all[..] else { panic!("{all:?}") };
     assert_eq!([&unchanged.out, &merged.out], [&whole.out; 2]);
@@ -39,23 +40,23 @@ fn the_first_ten_minutes_in_a_ci() {
 }
 
 #[test]
-fn workflow_files_say_what_the_command_line_understands() {
+fn the_commands_in_workflow_files_parse() {
     for (file, count) in [("github.yml", 3), ("gitlab.yml", 3), ("kubernetes.yml", 2)] {
         let text =
             read(&root().join("docs/ci"), file).replace("run: ", "").replace("auto/", "1/").replace('"', "");
-        let told = [
+        let variables = [
             ("$SHARD", "1/4"),
             ("$CI_NODE_TOTAL", "4"),
             ("${GITHUB_RUN_NUMBER}", "7"),
             ("${CI_PIPELINE_IID}", "7"),
         ];
-        let text = told.iter().fold(text, |text, (name, value)| text.replace(name, value));
+        let text = variables.iter().fold(text, |text, (name, value)| text.replace(name, value));
         let lines = text.lines().map(|line| line.trim_start_matches([' ', '-']));
         let commands: Vec<&str> = lines.filter(|line| line.starts_with("kafkasim ")).collect();
         assert_eq!(commands.len(), count, "{file}");
         for line in commands {
             let words = line.split(' ').take_while(|word| *word != "||");
-            sim::cli::args::Cli::try_parse_from(words).unwrap_or_else(|error| panic!("{line}: {error}"));
+            sim::cli::Cli::try_parse_from(words).unwrap_or_else(|error| panic!("{line}: {error}"));
         }
     }
 }
@@ -77,8 +78,8 @@ fn a_slurm_array_is_merged() {
 }
 
 #[test]
-fn a_find_outlives_its_job() {
-    let dir = directory(&[("kafkasim-out/soak/1.toml", &red()), ("kafkasim-out/explore/1.toml", TINY)]);
+fn the_corpus_script_keeps_failures_between_jobs() {
+    let dir = directory(&[("kafkasim-out/soak/1.toml", &failing()), ("kafkasim-out/explore/1.toml", TINY)]);
     let ended = bash(dir.path(), "corpus.sh restore store && corpus.sh save store && corpus.sh save store");
     assert_eq!(ended.code, Some(0), "{ended:?}");
     let ended = bash(dir.path(), "rm -r kafkasim-out && corpus.sh restore store");

@@ -8,8 +8,8 @@ use tempfile::TempDir;
 use super::support::{Ended, TINY, directory, kafkasim, read, root};
 
 /// README commands that contain one of these take too long for every test run.
-const SLOW: [&str; 9] =
-    ["certify", "explain", "museum", "regress", "shrink", "soak", "sweep", "--seeds", "merge"];
+const SLOW: [&str; 10] =
+    ["certify", "explain", "explore", "museum", "regress", "shrink", "soak", "sweep", "--seeds", "merge"];
 
 /// A shell in an empty directory that can find only `kafkasim`.
 struct Shell {
@@ -104,7 +104,8 @@ fn a_local_scenario_hides_only_the_built_in_one_with_its_path() {
 #[test]
 fn one_local_museum_scenario_does_not_hide_the_others() {
     let dir = directory(&[("scenarios/museum/tiny.toml", TINY)]);
-    let ended = kafkasim(dir.path(), &["museum", "--only", "R01", "--campaigns", "0", "--seeds", "1..1"]);
+    let ended =
+        kafkasim(dir.path(), &["dev", "museum", "--only", "R01", "--campaigns", "0", "--seeds", "1..1"]);
     assert_eq!(ended.code, Some(0), "{ended:?}");
 }
 
@@ -126,7 +127,7 @@ fn the_report_of_a_built_in_scenario_is_not_replayed_with_another_file_of_that_p
     let below = dir.path().join("below");
     kafkasim(&below, &["run", "quickstart", "--until", "2s"]);
     let ended = kafkasim(&below, &["replay", "kafkasim-out/quickstart/seed-1/report.json"]);
-    assert!(ended.err.starts_with("kafkasim: the same run as in the report"), "{ended:?}");
+    assert!(ended.err.starts_with("kafkasim: the run matches the report"), "{ended:?}");
 }
 
 #[test]

@@ -29,8 +29,8 @@ fn results_are_identical_for_any_number_of_jobs() {
         "run s/tiny.toml --seeds 1..4",
         "sweep s/tiny.toml --set cluster.brokers=3,4 --seeds 1..2",
         "certify s/tiny.toml --only application --window 1s --outage 1s",
-        "soak --plans 3",
-        "regress run --dir s",
+        "explore --runs 3",
+        "suite s --regressions",
     ] {
         let [one, three] = ["1", "3"].map(|jobs| {
             let dir = directory(&[("s/tiny.toml", TINY), ("s/other.toml", &TINY.replace("tiny", "other"))]);

@@ -1,4 +1,4 @@
-//! The command line, as a user has it: the real binary, its exit codes, its files, what it prints.
+//! End-to-end tests of the `kafkasim` binary: its exit codes, output and files.
 
 mod certify;
 mod exits;
@@ -11,6 +11,7 @@ mod output;
 mod page;
 mod real;
 mod serve;
+mod spellings;
 mod streams;
 mod suite;
 mod support;

@@ -1,4 +1,4 @@
-//! What is printed and what is written.
+//! The output and the files of `run`, `replay` and `promises`.
 
 use reports::model::{Outcome, Verdict};
 use reports::{Report, RunMeta, SuiteReport, json};
@@ -24,7 +24,7 @@ fn json_is_one_document_and_the_file_has_the_same_bytes() {
 }
 
 #[test]
-fn the_same_seed_gives_the_same_bytes_whoever_runs_it() {
+fn reports_do_not_depend_on_the_command_or_the_workers() {
     let dir = directory(&[("s/tiny.toml", TINY)]);
     let run = |out: &str, jobs: &str| {
         let arguments = ["suite", "s", "--seeds", "1..4", "-j", jobs, "--out", out, "--format", "json"];
@@ -48,12 +48,12 @@ fn the_same_seed_gives_the_same_bytes_whoever_runs_it() {
 }
 
 #[test]
-fn no_report_holds_an_absolute_path() {
+fn a_report_has_no_absolute_path() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let file = dir.path().join("tiny.toml");
     let ended = kafkasim(dir.path(), &["run", &file.display().to_string(), "--format", "json"]);
     let report: Report = json::read(&ended.out).unwrap();
-    // On some systems the temporary directory is behind a link: then the way leads through `..`.
+    // On some systems the temporary directory is behind a symlink, so the path may contain `..`.
     assert!(
         report.scenario.path.ends_with("tiny.toml") && !report.scenario.path.starts_with('/'),
         "{report:?}"
@@ -67,6 +67,19 @@ fn a_range_of_seeds_prints_the_suite_report() {
     let suite: SuiteReport = json::read(&ended.out).unwrap();
     let keys: Vec<&str> = suite.items.iter().map(|item| item.key.as_str()).collect();
     assert_eq!(keys, ["tiny/seed-2", "tiny/seed-3"]);
+}
+
+#[test]
+fn a_range_of_seeds_summarizes_anomalies_and_unavailability() {
+    let dir = directory(&[]);
+    let summary = |scenario| {
+        let out = kafkasim(dir.path(), &["run", scenario, "--seeds", "1..2"]).out;
+        out.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+    let lossy = summary("replaced-disk");
+    assert!(lossy.contains("records lost 2 100 100 1"), "{lossy}");
+    let safe = summary("quickstart");
+    assert!(safe.contains("writes unavailable 2 ") && safe.contains("no lost, duplicated"), "{safe}");
 }
 
 #[test]
@@ -87,11 +100,11 @@ fn a_report_is_replayed() {
     let ended = kafkasim(dir.path(), &["replay", report, "--format", "json"]);
     assert_eq!(ended.code, Some(0), "{ended:?}");
     assert_eq!(ended.out, read(dir.path(), report));
-    assert!(ended.err.contains("the same run as in the report"), "{ended:?}");
+    assert!(ended.err.contains("the run matches the report"), "{ended:?}");
 
     let elsewhere = dir.path().join("kafkasim-out");
     let ended = kafkasim(&elsewhere, &["replay", "tiny/seed-5/report.json", "--trace", "off"]);
-    assert!(ended.err.contains("the same run as in the report"), "{ended:?}");
+    assert!(ended.err.contains("the run matches the report"), "{ended:?}");
 
     let text = read(dir.path(), report);
     let old: Report = json::read(&text).unwrap();
@@ -99,7 +112,7 @@ fn a_report_is_replayed() {
     std::fs::write(dir.path().join("foreign.json"), foreign).unwrap();
     let ended = kafkasim(dir.path(), &["replay", "foreign.json", "--trace", "off"]);
     assert_eq!(ended.code, Some(3), "{ended:?}");
-    assert!(ended.err.contains("another run than in the report"), "{ended:?}");
+    assert!(ended.err.contains("the run differs from the report"), "{ended:?}");
 
     let changed = format!("{TINY}\n# A remark changes the file and nothing else.\n");
     std::fs::write(dir.path().join("tiny.toml"), changed).unwrap();
@@ -110,7 +123,7 @@ fn a_report_is_replayed() {
 }
 
 #[test]
-fn a_report_of_another_build_is_named_before_anything_else() {
+fn replay_warns_first_about_a_report_of_another_build() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let text = kafkasim(dir.path(), &["run", "tiny.toml", "--format", "json"]).out;
     let report: Report = json::read(&text).unwrap();
@@ -124,9 +137,9 @@ fn a_report_of_another_build_is_named_before_anything_else() {
     };
     for other in ["\"b3:0123\"", "null"] {
         let text = text.replace(&format!("\"{digest}\""), other);
-        assert!(replay(&text).err.contains("the same run as in the report"));
+        assert!(replay(&text).err.contains("the run matches the report"));
         let ended = replay(&text.replace(&report.fingerprint.last, "b3:0"));
-        assert!(ended.err.contains("another run than in the report"), "{ended:?}");
+        assert!(ended.err.contains("the run differs from the report"), "{ended:?}");
         assert_eq!(ended.code, Some(0), "two builds may differ without nondeterminism");
         assert_eq!(replay(&text.replace("tiny.toml", "gone.toml")).code, Some(74));
         assert_eq!(replay(&text.replace("\"settled\"", "\"new-reason\"")).code, Some(74));
@@ -134,7 +147,7 @@ fn a_report_of_another_build_is_named_before_anything_else() {
 }
 
 #[test]
-fn a_trace_shows_what_happened_up_to_the_moment() {
+fn a_trace_ends_at_the_requested_time() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let trace = |level: &str, until: &str| {
         kafkasim(dir.path(), &["replay", "tiny.toml", "--seed", "1", "--until", until, "--trace", level]).out
@@ -149,7 +162,7 @@ fn a_trace_shows_what_happened_up_to_the_moment() {
 }
 
 #[test]
-fn foreign_variables_are_ignored_aloud() {
+fn madsim_variables_are_ignored_with_a_warning() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let run = |name: &str| {
         let output = command(dir.path(), &["run", "tiny.toml", "--format", "json"]).env(name, "99").output();
@@ -159,17 +172,20 @@ fn foreign_variables_are_ignored_aloud() {
     let (plain, silence) = run("SOMETHING_ELSE");
     let (ignored, warning) = run("MADSIM_TEST_SEED");
     assert_eq!((plain, silence.as_str()), (ignored, ""));
-    assert_eq!(warning, "kafkasim: ignored: MADSIM_TEST_SEED (a run depends on scenario and seed alone)\n");
+    assert_eq!(
+        warning,
+        "kafkasim: ignoring MADSIM_TEST_SEED (a run depends only on its scenario and seed)\n"
+    );
 }
 
-/// What a newcomer sees, with the paths of the README.
+/// Runs a scenario, asserts that the README shows its output, and returns the output.
 fn first_screen(scenario: &str) -> String {
     let out = directory(&[]);
     let out = out.path().display().to_string();
     let ended = kafkasim(&root(), &["run", scenario, "--out", &out]);
     let readme = std::fs::read_to_string(root().join("README.md")).expect("there is a README");
     let shown = ended.out.replace(&out, "kafkasim-out");
-    assert!(readme.contains(&shown), "the README shows another screen than\n{shown}");
+    assert!(readme.contains(&shown), "the README does not contain this output:\n{shown}");
     assert!(shown.lines().count() <= 24, "{shown}");
     shown
 }
@@ -185,7 +201,7 @@ fn the_replaced_disk_prints_what_the_readme_shows() {
 }
 
 #[test]
-fn promises_are_told_without_a_run() {
+fn promises_runs_no_simulation() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let ended = kafkasim(dir.path(), &["promises", "tiny.toml"]);
     assert_eq!((ended.code, ended.err.as_str()), (Some(0), ""), "{ended:?}");
@@ -202,7 +218,7 @@ fn promises_are_told_without_a_run() {
 }
 
 #[test]
-fn a_record_that_two_checks_miss_is_lost_once() {
+fn a_lost_record_that_two_checks_detect_is_counted_once() {
     let dir = directory(&[]);
     let weak = ["--set", "producer.p.config={ acks = 1 }"];
     let ended = kafkasim(dir.path(), &[&["run", "replaced-disk", "--format", "json"], &weak[..]].concat());

@@ -1,11 +1,11 @@
-//! `--html` and `--at`. What the page looks like is seen in a browser: `sim/interop/run page`.
+//! `--html` and `--at`. `sim/interop/run page` tests the rendering in a browser.
 
 use std::fs;
 
 use super::support::{TINY, directory, kafkasim, root};
 
 #[test]
-fn a_page_is_small_and_the_same_whoever_writes_it() {
+fn run_and_replay_write_the_same_small_page() {
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str| dir.path().join(name).display().to_string();
     let out = file("out");
@@ -16,11 +16,14 @@ fn a_page_is_small_and_the_same_whoever_writes_it() {
     assert_eq!(again.code, Some(0), "{again:?}");
     let page = fs::read(dir.path().join("run.html")).unwrap();
     assert!(page.len() < 1_500_000, "{} bytes", page.len());
-    assert!(page == fs::read(dir.path().join("new/replay.html")).unwrap(), "the same run, another page");
+    assert!(
+        page == fs::read(dir.path().join("new/replay.html")).unwrap(),
+        "the pages of the same run differ"
+    );
 }
 
 #[test]
-fn a_suite_has_a_page_now_and_later() {
+fn the_page_of_a_suite_can_be_written_later() {
     let dir = directory(&[("s/tiny.toml", TINY)]);
     let ran = kafkasim(dir.path(), &["suite", "s", "--seeds", "1..2", "--html", "now.html"]);
     assert_eq!(ran.code, Some(0), "{ran:?}");
@@ -31,18 +34,18 @@ fn a_suite_has_a_page_now_and_later() {
 }
 
 #[test]
-fn a_directory_is_no_page() {
+fn a_directory_is_rejected_as_the_html_file() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let ran = kafkasim(dir.path(), &["run", "tiny.toml", "--html", "."]);
-    assert_eq!((ran.code, ran.err.contains("name a file")), (Some(64), true), "{ran:?}");
-    assert!(!dir.path().join("kafkasim-out").exists(), "it is said before anything runs");
+    assert_eq!((ran.code, ran.err.contains("expected a file")), (Some(64), true), "{ran:?}");
+    assert!(!dir.path().join("kafkasim-out").exists(), "the error comes before anything runs");
 }
 
-/// Before the leader is dead it leads; then nobody has noticed; then another one does.
+/// The leader crashes at 10 s. At 15 s it is not fenced yet; at 21 s another broker leads.
 #[test]
-fn the_cluster_is_seen_at_any_moment() {
-    let at = |moment: &str| {
-        let ended = kafkasim(&root(), &["replay", "quickstart", "--at", moment]);
+fn at_prints_the_cluster_state_at_any_time() {
+    let at = |time: &str| {
+        let ended = kafkasim(&root(), &["replay", "quickstart", "--at", time]);
         assert_eq!(ended.code, Some(0), "{ended:?}");
         ended.out
     };

@@ -1,4 +1,5 @@
-//! `init`, `check` and `drive`. `kafkasim serve` stands in for the real cluster; `sim/interop/run drive` has Apache Kafka.
+//! `init`, `check` and `drive`, with `kafkasim serve` as the real cluster. `sim/interop/run drive` uses
+//! Apache Kafka.
 
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
@@ -7,11 +8,11 @@ use std::path::Path;
 use crate::serve::client::{SHORT_SESSIONS, Served, name};
 use crate::support::{Ended, TINY, command, directory, kafkasim, read, root};
 
-fn words(dir: &Path, line: &str) -> Ended {
+fn run_line(dir: &Path, line: &str) -> Ended {
     kafkasim(dir, &Vec::from_iter(line.split(' ')))
 }
 
-/// A cluster whose brokers are all there, with the topic `orders`; and its address.
+/// Starts a cluster, waits for all brokers and the topic `orders`, and returns it with its address.
 fn cluster(arguments: &[&str]) -> (Served, String) {
     let served = Served::with(arguments);
     served.leader(&name("orders"));
@@ -20,7 +21,7 @@ fn cluster(arguments: &[&str]) -> (Served, String) {
 }
 
 #[test]
-fn the_first_ten_minutes_go_as_their_page_says() {
+fn the_commands_of_the_real_clusters_guide_work() {
     let dir = directory(&[("docker", "#!/bin/sh\necho \"$@\" >>docker.log\n")]);
     let dir = dir.path();
     std::fs::set_permissions(dir.join("docker"), PermissionsExt::from_mode(0o755)).unwrap();
@@ -35,7 +36,7 @@ fn the_first_ten_minutes_go_as_their_page_says() {
         let ended: Ended =
             command(dir, &Vec::from_iter(line.split(' '))).env("PATH", &path).output().unwrap().into();
         if line.contains("--on-fault") {
-            // This docker kills nobody, and that is noticed.
+            // The fake `docker` kills no broker, which `drive` must detect.
             assert!(ended.code == Some(2) && ended.out.contains("had no effect"), "{ended:?}");
             continue;
         }
@@ -53,7 +54,7 @@ fn the_first_ten_minutes_go_as_their_page_says() {
 }
 
 #[test]
-fn each_question_has_an_answer_whatever_the_layout() {
+fn every_variant_of_init_gives_a_verdict_for_any_layout() {
     let node = |id, more| {
         format!(
             "process.roles=broker,controller\nnode.id={id}\nbroker.rack=eu/{id}\nmin.insync.replicas=2\n{more}"
@@ -76,14 +77,14 @@ fn each_question_has_an_answer_whatever_the_layout() {
             ],
         ),
     ] {
-        let ended = words(dir.path(), &format!("init --force --from {files}"));
+        let ended = run_line(dir.path(), &format!("init --force --from {files}"));
         assert_eq!(ended.code, Some(0), "{}", ended.err);
         let scenario = read(dir.path(), "my-cluster.toml");
         assert!(expected.iter().all(|part| scenario.contains(part)), "{scenario}");
         let questions = Vec::from_iter(ended.out.lines().filter_map(|line| line.strip_prefix("  kafkasim ")));
         assert_eq!(questions.len(), 5);
         for question in questions {
-            let Ended { out, err, .. } = words(dir.path(), question);
+            let Ended { out, err, .. } = run_line(dir.path(), question);
             assert!(
                 out.starts_with("PASS") || out.starts_with("PERMITTED"),
                 "{files}: {question}\n{out}{err}"
@@ -93,7 +94,7 @@ fn each_question_has_an_answer_whatever_the_layout() {
 }
 
 #[test]
-fn groups_and_transactions_are_driven_and_then_found() {
+fn init_finds_the_groups_and_topics_that_drive_created() {
     let dir = directory(&[(
         "pipeline.toml",
         &read(&root(), "sim/interop/kafka/drive/pipeline.toml").replace(">= 1500", ">= 100"),
@@ -104,7 +105,7 @@ fn groups_and_transactions_are_driven_and_then_found() {
         "--set",
         "broker.config.transaction.state.log.num.partitions=2",
     ]);
-    let ended = words(
+    let ended = run_line(
         dir.path(),
         &format!(
             "drive pipeline.toml --bootstrap {address} --on-fault true --set fault.coordinator.crash=client(copy-1) --set fault.coordinator.for=100ms --keep-topics --out ."
@@ -116,7 +117,7 @@ fn groups_and_transactions_are_driven_and_then_found() {
         [r#""f":"txn""#, r#""f":"commit""#, r#""p":"copy-0#2""#].iter().all(|part| history.contains(part))
     );
 
-    let ended = words(dir.path(), &format!("init --bootstrap {address}"));
+    let ended = run_line(dir.path(), &format!("init --bootstrap {address}"));
     assert_eq!(ended.code, Some(0), "{}", ended.err);
     let scenario = read(dir.path(), "my-cluster.toml");
     assert_eq!(
@@ -127,7 +128,7 @@ fn groups_and_transactions_are_driven_and_then_found() {
 }
 
 #[test]
-fn what_a_cluster_loses_is_found() {
+fn drive_detects_lost_records() {
     let losing = r#"format = 1
         name = "losing"
         cluster = { brokers = 1, controllers = 1, mode = "isolated" }
@@ -141,7 +142,7 @@ fn what_a_cluster_loses_is_found() {
     let dir = directory(&[("losing.toml", losing), ("load.toml", load)]);
     let (_served, address) =
         cluster(&[&[dir.path().join("losing.toml").to_str().unwrap()], &SHORT_SESSIONS[..]].concat());
-    let Ended { code, out, err } = words(dir.path(), &format!("drive load.toml --bootstrap {address}"));
+    let Ended { code, out, err } = run_line(dir.path(), &format!("drive load.toml --bootstrap {address}"));
     assert!(
         code == Some(1)
             && out.contains("inconsistent-offsets (permitted)")
@@ -151,20 +152,24 @@ fn what_a_cluster_loses_is_found() {
 }
 
 #[test]
-fn a_fault_that_did_not_happen_is_no_pass() {
+fn a_fault_that_was_not_injected_is_inconclusive() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let (_served, address) = cluster(&[]);
     for (at, why) in
         [("0s", "--on-fault failed to strike fault stop"), ("5s", "fault stop (at 5s) was never due")]
     {
-        let ended = words(
+        let ended = run_line(
             dir.path(),
             &format!(
                 "drive tiny.toml --bootstrap {address} --time 500ms --on-fault false --set fault.stop.at={at}"
             ),
         );
         assert!(ended.code == Some(2) && ended.out.starts_with(&format!("INCONCLUSIVE: {why}")), "{ended:?}");
-        assert!(!ended.err.contains("are left"), "{}", ended.err);
+        assert!(
+            !ended.err.contains("failed to delete") && !ended.err.contains("keeping topics"),
+            "{}",
+            ended.err
+        );
     }
 }
 
@@ -173,16 +178,16 @@ fn the_documented_json_lines_pass() {
     let page = read(&root(), "docs/histories.md");
     let dir = directory(&[("h", page.split("```").nth(1).unwrap().trim_start_matches("json"))]);
     let report: serde_json::Value =
-        serde_json::from_str(&words(dir.path(), "check h --format json").out).unwrap();
+        serde_json::from_str(&run_line(dir.path(), "check h --format json").out).unwrap();
     assert!(report["verdict"] == "pass" && report["reads"] == 1, "{report}");
     assert_eq!(
-        words(&root(), "check docs/real-clusters/history.edn --tolerate lost-write,unseen").code,
+        run_line(&root(), "check docs/real-clusters/history.edn --tolerate lost-write,unseen").code,
         Some(0)
     );
 }
 
 #[test]
-fn bad_input_has_its_place_and_its_remedy_and_writes_nothing() {
+fn invalid_input_is_reported_with_a_remedy_and_writes_nothing() {
     let inside = TINY.replace("at    = \"4s\"", "when = \"hw(t/0) > 5\"");
     let files = [
         ("tiny.toml", TINY),
@@ -192,7 +197,7 @@ fn bad_input_has_its_place_and_its_remedy_and_writes_nothing() {
         ("p", "acks=1"),
     ];
     let dir = directory(&files);
-    // Somebody who hangs up, as a listener does that wants TLS.
+    // A listener that closes every connection, as a TLS listener does with a plaintext client.
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let stranger = listener.local_addr().unwrap().to_string();
     std::thread::spawn(move || listener.incoming().for_each(drop));
@@ -207,10 +212,10 @@ fn bad_input_has_its_place_and_its_remedy_and_writes_nothing() {
         ("init --bootstrap kafka", 64, "expected HOST:PORT"),
         ("init --bootstrap STRANGER", 74, "PLAINTEXT"),
         ("drive tiny.toml --bootstrap STRANGER --no-faults", 74, "PLAINTEXT"),
-        ("drive tiny.toml --bootstrap STRANGER", 64, "fault stop (pause)? Give --on-fault"),
+        ("drive tiny.toml --bootstrap STRANGER", 64, "fault stop (pause) needs --on-fault"),
         ("drive inside.toml --bootstrap STRANGER", 65, "fault stop: clients see only"),
     ] {
-        let ended = words(dir.path(), &line.replace("STRANGER", &stranger));
+        let ended = run_line(dir.path(), &line.replace("STRANGER", &stranger));
         assert!(ended.code == Some(code) && ended.err.contains(said), "{line}: {ended:?}");
     }
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), files.len());

@@ -10,18 +10,20 @@ use broker::wire::Response;
 use broker::wire::messages::ApiVersionsRequest;
 
 use crate::support::root;
-use client::{Served, ask, fetch, name, read, topic, write, write_and_leave};
+use client::{Served, fetch, name, read, send_request, topic, write, write_and_disconnect};
 
 #[test]
-fn a_client_writes_and_reads_over_tcp_and_the_checks_have_watched() {
+fn a_client_produces_and_fetches_over_tcp_and_the_checks_pass() {
     let served = Served::start(&[]);
     let mut stream = served.connect();
-    let Response::ApiVersions(offered) = ask(&mut stream, ApiVersionsRequest::default(), 3) else { panic!() };
+    let Response::ApiVersions(offered) = send_request(&mut stream, ApiVersionsRequest::default(), 3) else {
+        panic!()
+    };
     assert!(offered.api_keys.len() > 20, "{offered:?}");
     let orders = name("orders");
     let known = topic(&mut stream, &orders);
     let (host, port) = (known.brokers[0].host.as_str(), known.brokers[0].port);
-    assert_eq!((host, port), ("127.0.0.1", i32::from(served.ports[0])), "where clients find it");
+    assert_eq!((host, port), ("127.0.0.1", i32::from(served.ports[0])), "the advertised address");
 
     write(&mut stream, &orders, b"hello");
     assert_eq!(read(&mut stream, &orders, 1), [b"hello"]);
@@ -32,23 +34,23 @@ fn a_client_writes_and_reads_over_tcp_and_the_checks_have_watched() {
 }
 
 #[test]
-fn what_a_client_sends_before_it_closes_is_written() {
+fn requests_sent_before_a_client_disconnects_are_processed() {
     let (served, orders) = (Served::start(&[]), name("orders"));
     let mut leader = served.leader(&orders);
-    (0..50).for_each(|_| write_and_leave(leader.peer_addr().unwrap().port(), &orders, b"bye"));
+    (0..50).for_each(|_| write_and_disconnect(leader.peer_addr().unwrap().port(), &orders, b"bye"));
     assert_eq!(read(&mut leader, &orders, 50), [b"bye"; 50]);
 }
 
-/// Clients may outlive a cluster: what the next one hands out must not be what they have.
+/// Clients may outlive a cluster, so a new cluster must not reuse the topic ids that they have cached.
 #[test]
-fn no_cluster_hands_out_the_ids_of_another() {
+fn topic_ids_differ_between_clusters() {
     let id = || topic(&mut Served::start(&[]).connect(), &name("orders")).topics[0].topic_id;
     assert_ne!(id(), id());
 }
 
-/// What is kept is in memory: without this a cluster could not be used for long.
+/// Without `--data-dir` the logs are in memory, so a long session depends on retention.
 #[test]
-fn retention_removes_what_is_old_or_too_much_while_clients_write() {
+fn retention_by_size_and_time_works_while_clients_produce() {
     for limit in ["broker.config.log.retention.bytes=1000", "broker.config.log.retention.ms=1"] {
         let often = "broker.config.log.retention.check.interval.ms=10";
         let served =

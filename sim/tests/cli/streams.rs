@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use super::support::{directory, kafkasim, read, root};
 
-/// What the guide has between two marks.
+/// Returns the text of the guide between two markers.
 fn of_guide(from: &str, to: &str) -> String {
     read(&root(), "docs/streams.md").split_once(from).unwrap().1.split_once(to).unwrap().0.to_owned()
 }
@@ -15,24 +15,24 @@ fn scenario() -> String {
 }
 
 #[test]
-fn the_query_of_the_guide_shows_its_screen() {
+fn the_query_of_the_guide_prints_the_documented_output() {
     let ended =
         kafkasim(&root(), &["sql", &of_guide("$ kafkasim sql '", "'"), "--topic-file", "docs/orders.jsonl"]);
     assert_eq!(ended.out, of_guide("```text\n", "```"), "{ended:?}");
 }
 
 #[test]
-fn a_table_answers_at_a_moment_and_a_bad_line_is_named() {
+fn until_limits_a_pull_query_and_an_invalid_line_is_reported() {
     let dir = directory(&[("a.jsonl", "{\"n\": 1}\n{\"n\": 2.5}\n{\"n\": 4}\n"), ("b.jsonl", "{}\n{")]);
     let sql = "CREATE TABLE t AS SELECT SUM(n) s FROM a GROUP BY 1; SELECT s FROM t";
     let ended = kafkasim(dir.path(), &["sql", sql, "--topic-file=a.jsonl", "--until=2", "--format=json"]);
     assert_eq!(ended.out, "{\"s\":3.5}\n", "{ended:?}");
     let ended = kafkasim(dir.path(), &["sql", sql, "--topic-file=b.jsonl"]);
-    assert!(ended.code == Some(65) && ended.err.contains("b.jsonl:2: this is no JSON"), "{ended:?}");
+    assert!(ended.code == Some(65) && ended.err.contains("b.jsonl:2: invalid JSON"), "{ended:?}");
 }
 
 #[test]
-fn the_application_of_the_guide_is_judged_and_answers() {
+fn the_application_of_the_guide_passes_and_serves_queries() {
     let dir = directory(&[("s.toml", &scenario())]);
     let ended =
         kafkasim(dir.path(), &["run", "s.toml", "--determinism-check", "--set=checks.stream-results=error"]);
@@ -40,19 +40,19 @@ fn the_application_of_the_guide_is_judged_and_answers() {
 }
 
 #[test]
-fn mistakes_in_sql_have_their_places_in_the_file() {
+fn sql_errors_have_positions_in_the_scenario_file() {
     let dir = directory(&[(
         "s.toml",
         &scenario().replace("SUM(amount)", "SUM(amonut)").replace("shop = 'a'", "shop = 1"),
     )]);
     let ended = kafkasim(dir.path(), &["run", "s.toml"]);
-    for told in ["s.toml:20:42", "did you mean `amount`?", "s.toml:22:29", "2 mistakes"] {
-        assert!(ended.err.contains(told), "{told}: {}", ended.err);
+    for expected in ["s.toml:20:42", "did you mean `amount`?", "s.toml:22:29", "2 errors"] {
+        assert!(ended.err.contains(expected), "{expected}: {}", ended.err);
     }
 }
 
 #[test]
-fn a_standby_saves_the_restoration_and_tasks_move_back() {
+fn a_standby_shortens_restoration_and_tasks_move_back() {
     let (dir, file) = (directory(&[]), root().join("scenarios/streams/rolling-deployment.toml"));
     let most_restored = |standbys: u32| {
         let set = format!("--set=stream.revenue.config.num.standby.replicas={standbys}");
@@ -69,7 +69,7 @@ fn a_standby_saves_the_restoration_and_tasks_move_back() {
 }
 
 #[test]
-fn an_application_that_gets_nothing_done_does_not_pass_and_is_not_at_fault() {
+fn an_application_blocked_by_its_configuration_is_permitted() {
     for guarantee in ["exactly_once_v2", "at_least_once"] {
         let text = scenario().replace("exactly_once_v2", guarantee);
         for (text, why) in [
@@ -86,7 +86,7 @@ fn an_application_that_gets_nothing_done_does_not_pass_and_is_not_at_fault() {
 }
 
 #[test]
-fn lines_are_values_with_their_own_time_and_queries_that_nobody_asks_are_shown() {
+fn plain_lines_keep_their_timestamps_and_unqueried_outputs_are_printed() {
     let lines = "{\"key\": \"a\", \"value\": 5, \"unit\": \"x\", \"timestamp\": 90}\n";
     let dir = directory(&[("a.jsonl", lines), ("b.jsonl", "{\"key\": \"k\", \"value\": \"plain\"}\n")]);
     let sql = "SELECT ROWVAL FROM b EMIT CHANGES; CREATE TABLE t AS SELECT MAX(ROWTIME + value) m FROM a GROUP BY unit; SELECT m FROM t";
@@ -99,7 +99,7 @@ fn lines_are_values_with_their_own_time_and_queries_that_nobody_asks_are_shown()
 }
 
 #[test]
-fn what_is_late_skipped_or_not_judged_is_no_pass_and_no_failure() {
+fn late_skipped_or_uncheckable_records_neither_pass_nor_fail() {
     let late = scenario().replace("1 MINUTE, GRACE PERIOD 10 SECONDS", "1 SECOND, GRACE PERIOD 0 SECONDS");
     let deleted = scenario().replace("for = \"5s\"", "for = \"10s\"")
         + "[[fault]]\nat = \"10s\"\nadmin = { delete_records = { partition = \"orders/0\", before = 1 } }";

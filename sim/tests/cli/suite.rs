@@ -1,4 +1,4 @@
-//! Suites in a CI: shards and their merge, `kill -9`, what has not changed, JUnit and GitHub.
+//! Suites in CI: shards, merging, resuming after `kill -9`, `--changed-since`, JUnit and GitHub.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use reports::{SuiteReport, json};
 
 use super::support::{Ended, TINY, command, directory, kafkasim, read};
 
-/// Runs a command line, which must end with this code.
+/// Runs a command line and asserts its exit code.
 #[track_caller]
 pub fn ends(dir: &Path, line: &str, code: i32) -> Ended {
     let ended = kafkasim(dir, &line.split_whitespace().collect::<Vec<_>>());
@@ -16,9 +16,10 @@ pub fn ends(dir: &Path, line: &str, code: i32) -> Ended {
     ended
 }
 
-/// Expects a violation that does not come.
-pub fn red() -> String {
-    TINY.replace("tiny", "red") + "\n[expect]\nverdict = \"violation\"\ncheck = \"acked-writes-durable\"\n"
+/// Returns a scenario that fails because its expected violation does not occur.
+pub fn failing() -> String {
+    TINY.replace("tiny", "failing")
+        + "\n[expect]\nverdict = \"violation\"\ncheck = \"acked-writes-durable\"\n"
 }
 
 fn keys(dir: &Path, out: &str) -> Vec<String> {
@@ -27,23 +28,23 @@ fn keys(dir: &Path, out: &str) -> Vec<String> {
 }
 
 #[test]
-fn merged_shards_are_the_suite_of_one_machine() {
-    let dir = directory(&[("s/tiny.toml", TINY), ("s/red.toml", &(red() + "seeds = \"some\"\n"))]);
+fn merged_shards_equal_an_unsharded_suite() {
+    let dir = directory(&[("s/tiny.toml", TINY), ("s/failing.toml", &(failing() + "seeds = \"some\"\n"))]);
     let dir = dir.path();
     ends(dir, "suite s --out whole", 1);
-    // The third has nothing to do, and the first cannot know that no seed shows it.
+    // Shard 3 is empty, and shard 1 cannot know that no other seed shows the violation.
     (1..=3).for_each(|n| _ = ends(dir, &format!("suite s --shard {n}/3 --out parts/{n}"), 0));
     assert!(ends(dir, "merge parts parts/1 --out all", 1).out.starts_with("FAIL  2 runs"));
-    for file in ["suite.json", "red/seed-1/report.json", "tiny/seed-1/report.json"] {
+    for file in ["suite.json", "failing/seed-1/report.json", "tiny/seed-1/report.json"] {
         assert_eq!(read(&dir.join("all"), file), read(&dir.join("whole"), file));
     }
-    assert!(read(dir, "all/times.json").contains("\"red\"") && !dir.join("parts/1/times.json").exists());
-    fs::remove_dir_all(dir.join("parts/1/red")).unwrap();
-    assert!(ends(dir, "merge parts", 5).err.contains("lacks the report of red/seed-1"));
+    assert!(read(dir, "all/times.json").contains("\"failing\"") && !dir.join("parts/1/times.json").exists());
+    fs::remove_dir_all(dir.join("parts/1/failing")).unwrap();
+    assert!(ends(dir, "merge parts", 5).err.contains("lacks the report of failing/seed-1"));
 }
 
 #[test]
-fn a_shard_that_does_not_begin_leaves_no_old_answer() {
+fn a_shard_that_fails_to_start_leaves_no_stale_result() {
     let dir = directory(&[("s/tiny.toml", TINY)]);
     let dir = dir.path();
     ends(dir, "suite s --shard 1/1 --junit junit.xml", 0);
@@ -54,7 +55,7 @@ fn a_shard_that_does_not_begin_leaves_no_old_answer() {
 }
 
 #[test]
-fn a_hole_is_named_and_nothing_is_written() {
+fn an_incomplete_merge_names_the_problem_and_writes_nothing() {
     let dir = directory(&[("s/tiny.toml", TINY)]);
     let dir = dir.path();
     let refused = |dirs: &str, why: &str| {
@@ -93,7 +94,7 @@ fn a_hole_is_named_and_nothing_is_written() {
 }
 
 #[test]
-fn shards_are_cut_by_the_times_of_the_last_run() {
+fn shards_are_balanced_by_the_times_of_the_last_run() {
     let [a, b] = ["a", "b"].map(|name| TINY.replace("tiny", name));
     let times = r#"{ "a": 1, "b": 1, "tiny": 9 }"#;
     let dir =
@@ -109,10 +110,10 @@ fn shards_are_cut_by_the_times_of_the_last_run() {
 }
 
 #[test]
-fn after_kill_9_the_same_command_goes_on() {
+fn the_same_command_resumes_after_kill_9() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let dir = dir.path();
-    // Nobody reads this pipe, so the suite cannot come to its end before it is killed.
+    // The pipe has no reader, so the suite blocks at its end until it is killed.
     assert!(std::process::Command::new("mkfifo").arg(dir.join("pipe")).status().unwrap().success());
     let line = "suite . --seeds 1..8 -j 2 --github";
     let mut suite = command(dir, &line.split(' ').collect::<Vec<_>>());
@@ -134,16 +135,16 @@ fn after_kill_9_the_same_command_goes_on() {
     assert!(ends(dir, line, 0).err.contains(&format!("{before} of 8 runs are done")));
     assert_eq!(done(), 8, "nothing ran twice");
     let resumed = read(dir, "kafkasim-out/suite.json");
-    assert!(ends(dir, line, 0).err.starts_with("kafkasim: 0/8 runs"), "one that has ended begins anew");
+    assert!(ends(dir, line, 0).err.starts_with("kafkasim: 0/8 runs"), "a finished suite restarts");
     assert_eq!(read(dir, "kafkasim-out/suite.json"), resumed);
 }
 
 #[test]
-fn only_what_has_changed_is_run_and_red_stays_red() {
-    let dir = directory(&[("s/tiny.toml", TINY), ("s/red.toml", &red())]);
+fn changed_since_runs_only_changed_inputs_and_keeps_failures() {
+    let dir = directory(&[("s/tiny.toml", TINY), ("s/failing.toml", &failing())]);
     let dir = dir.path();
     let have_run = |out: &str| {
-        ["red", "tiny"].map(|name| dir.join(out).join(name).join("seed-1/run-meta.json").exists())
+        ["failing", "tiny"].map(|name| dir.join(out).join(name).join("seed-1/run-meta.json").exists())
     };
     let since = |out: &str, more: &str| {
         ends(dir, &format!("suite s --changed-since old/suite.json --out {out} {more}"), 1);
@@ -152,7 +153,7 @@ fn only_what_has_changed_is_run_and_red_stays_red() {
     ends(dir, "suite s --out old", 1);
     assert_eq!(since("same", ""), [false, false]);
     assert_eq!(read(dir, "same/suite.json"), read(dir, "old/suite.json"));
-    ends(dir, "replay same/red/seed-1/report.json", 1);
+    ends(dir, "replay same/failing/seed-1/report.json", 1);
     assert_eq!(since("stricter", "--determinism-check"), [true, true]);
 
     let rebuilt = "cp \"$0\" other && echo >> other && ./other suite s --changed-since old --out rebuilt";
@@ -162,17 +163,17 @@ fn only_what_has_changed_is_run_and_red_stays_red() {
 
     fs::write(dir.join("s/tiny.toml"), TINY.replace("20/s", "10/s")).unwrap();
     assert_eq!(since("edited", ""), [false, true]);
-    fs::remove_dir_all(dir.join("old/red")).unwrap();
+    fs::remove_dir_all(dir.join("old/failing")).unwrap();
     assert_eq!(since("bare", ""), [true, true]);
 }
 
 #[test]
-fn a_ci_is_told_what_is_red_where_and_how_to_see_it_again() {
+fn ci_outputs_have_the_location_and_replay_command_of_each_failure() {
     let idle = TINY.replace("tiny", "idle").replace("at    = \"4s\"", "when  = \"isr_size(t/0) < 1\"");
     let moves = TINY.replace("pause =", "shutdown =");
     let dir = directory(&[
         ("s/tiny.toml", &moves),
-        ("s/red.toml", &red()),
+        ("s/failing.toml", &failing()),
         ("s/idle.toml", &idle),
         ("step.md", "before\n"),
     ]);
@@ -180,7 +181,7 @@ fn a_ci_is_told_what_is_red_where_and_how_to_see_it_again() {
     let mut suite = command(dir, &["suite", "s", "--junit", "junit.xml", "--github"]);
     let ended: Ended = suite.env("GITHUB_STEP_SUMMARY", "step.md").output().unwrap().into();
     let line = |text: &str, start: &str| text.lines().position(|line| line.starts_with(start)).unwrap() + 1;
-    for (name, line) in [("red", line(&red(), "[expect]")), ("idle", line(&idle, "when"))] {
+    for (name, line) in [("failing", line(&failing(), "[expect]")), ("idle", line(&idle, "when"))] {
         assert!(ended.out.contains(&format!("\n::error file=s/{name}.toml,line={line},")), "{ended:?}");
     }
     let (junit, summary) = (read(dir, "junit.xml"), read(dir, "step.md"));
@@ -190,22 +191,22 @@ fn a_ci_is_told_what_is_red_where_and_how_to_see_it_again() {
         summary.starts_with("before\n## FAIL") && summary.contains("| `tiny` | 1 | 1 | 0 | "),
         "{summary}"
     );
-    let again = "replay s/red.toml --seed 1";
+    let again = "replay s/failing.toml --seed 1";
     assert!([&junit, &summary, &ended.out].iter().all(|text| text.contains(again)));
     ends(dir, again, 1);
 
-    fs::write(dir.join("s/red.toml"), TINY.replace("rate ", "rat ")).unwrap();
+    fs::write(dir.join("s/failing.toml"), TINY.replace("rate ", "rat ")).unwrap();
     let ended = ends(dir, "suite s --github --format json", 65);
-    let place = format!("::error file=s/red.toml,line={},", line(TINY, "rate"));
+    let place = format!("::error file=s/failing.toml,line={},", line(TINY, "rate"));
     assert!(ended.out.is_empty() && ended.err.contains(&place), "{ended:?}");
 }
 
 #[test]
-fn bad_input_is_refused_before_anything_is_written() {
+fn invalid_input_is_rejected_before_anything_is_written() {
     let dir = directory(&[("s/tiny.toml", TINY), ("cut.json", "{\n\"schema\": ")]);
     for (option, code, why) in [
         ("--shard 0/4", 64, "such as 3/16"),
-        ("--seeds 0..18446744073709551615", 64, "name fewer"),
+        ("--seeds 0..18446744073709551615", 64, "use fewer seeds"),
         ("--junit s/tiny.toml", 64, "would be overwritten"),
         ("--times cut.json", 74, "line 2"),
         ("--changed-since cut.json", 74, "cut.json: not a kafkasim.suite/1"),

@@ -1,11 +1,11 @@
-//! Starts the real binary.
+//! Helpers that run the `kafkasim` binary.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use tempfile::TempDir;
 
-/// A cluster that is quick to run: three brokers, one fault, a few seconds.
+/// A scenario that runs quickly: three brokers, one fault, a few seconds.
 pub const TINY: &str = r#"
 format = 1
 name   = "tiny"
@@ -33,7 +33,7 @@ pause = "leader(t/0)"
 for   = "1s"
 "#;
 
-/// What a command left behind.
+/// The exit code and the output of a command.
 #[derive(Debug)]
 pub struct Ended {
     pub code: Option<i32>,
@@ -48,12 +48,12 @@ impl From<Output> for Ended {
     }
 }
 
-/// The directory of the workspace: where the README tells people to stand.
+/// Returns the root directory of the workspace.
 pub fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate lies in the workspace").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is in the workspace").to_owned()
 }
 
-/// The binary, to be started in a directory.
+/// Returns a command that starts the binary in `directory`.
 pub fn command(directory: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkasim"));
     command.current_dir(directory).args(arguments).stdin(Stdio::null());
@@ -63,14 +63,14 @@ pub fn command(directory: &Path, arguments: &[&str]) -> Command {
     command
 }
 
-/// Runs the binary to its end.
+/// Runs the binary and waits for it to exit.
 pub fn kafkasim(directory: &Path, arguments: &[&str]) -> Ended {
     command(directory, arguments).output().expect("the binary starts").into()
 }
 
-/// A directory with these files.
+/// Creates a temporary directory with these files, given as path and text.
 pub fn directory(files: &[(&str, &str)]) -> TempDir {
-    let directory = tempfile::tempdir().expect("there is room for temporary files");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     for (name, text) in files {
         let path = directory.path().join(name);
         std::fs::create_dir_all(path.parent().expect("a file has a directory")).unwrap();
@@ -79,7 +79,7 @@ pub fn directory(files: &[(&str, &str)]) -> TempDir {
     directory
 }
 
-/// The only file below a directory with this name.
+/// Reads the file `name` in `directory`.
 pub fn read(directory: &Path, name: &str) -> String {
     let path = directory.join(name);
     std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))

@@ -1,4 +1,4 @@
-//! Configurations compared.
+//! `kafkasim sweep`.
 
 use std::path::Path;
 
@@ -6,21 +6,21 @@ use reports::json;
 use reports::model::{CellState, Report, SweepReport};
 
 use super::guides::follow;
-use super::suite::{ends, red};
+use super::suite::{ends, failing};
 use super::support::{TINY, directory, read, root};
 
 fn sweep(dir: &Path, name: &str) -> SweepReport {
     json::read(&read(dir, &format!("kafkasim-out/{name}/sweep.json"))).unwrap()
 }
 
-/// The worst seed of the cell with these values.
+/// Returns the maximum of a measure over the seeds of the cell with these values.
 fn figure(sweep: &SweepReport, values: &str, measure: &str) -> u64 {
     let cell = sweep.cells.iter().find(|cell| cell.values.join(" ") == values);
     cell.unwrap().figures[measure].quantiles.max
 }
 
 #[test]
-fn the_sweeps_of_the_guide_show_what_it_says() {
+fn the_sweeps_of_the_guide_have_the_documented_results() {
     let (dir, all) = follow("docs/sweep.md");
     let names = ["durability", "failover-time", "assignors", "quorum"];
     let [durability, failover, assignors, quorum] =
@@ -49,48 +49,49 @@ fn the_sweeps_of_the_guide_show_what_it_says() {
 }
 
 #[test]
-fn a_cell_is_the_run_of_its_command_whatever_the_workers_do() {
-    let dir = directory(&[("red.toml", &red())]);
+fn a_cell_matches_its_run_command_for_any_number_of_workers() {
+    let dir = directory(&[("failing.toml", &failing())]);
     let dir = dir.path();
-    let line = "sweep red.toml --set cluster.racks={a=[0,1,2]},{a=[0,1],b=[2]} --seeds 3..3 --format json";
+    let line =
+        "sweep failing.toml --set cluster.racks={a=[0,1,2]},{a=[0,1],b=[2]} --seeds 3..3 --format json";
     assert_eq!(ends(dir, line, 0).out, ends(dir, &format!("{line} -j 2"), 0).out);
-    let cells = sweep(dir, "red").cells;
+    let cells = sweep(dir, "failing").cells;
     assert_eq!([0, 1].map(|n| cells[n].figures["cross_zone_bytes"].sum > 0), [false, true]);
     ends(dir, &cells[1].command.as_ref().unwrap().replace("kafkasim ", "").replace('\'', ""), 1);
-    let report: Report = json::read(&read(dir, "kafkasim-out/red/seed-3/report.json")).unwrap();
+    let report: Report = json::read(&read(dir, "kafkasim-out/failing/seed-3/report.json")).unwrap();
     assert_eq!(cells[1].figures["ack_latency_us"].sum, report.clients.ack_latency_us.unwrap().p50);
-    assert!(read(dir, "kafkasim-out/red/sweep.csv").contains("\n1,\"{a=[0,1,2]}\",measured,,1,0,"));
+    assert!(read(dir, "kafkasim-out/failing/sweep.csv").contains("\n1,\"{a=[0,1,2]}\",measured,,1,0,"));
 }
 
 #[test]
-fn what_is_not_measured_is_said() {
-    let piece = read(&root(), "scenarios/museum/R01-truncate-to-high-watermark.toml");
-    let dir = directory(&[("tiny.toml", TINY), ("piece.toml", &piece)]);
+fn skipped_inconclusive_and_failing_cells_are_reported() {
+    let defect = read(&root(), "scenarios/museum/R01-truncate-to-high-watermark.toml");
+    let dir = directory(&[("tiny.toml", TINY), ("defect.toml", &defect)]);
     let dir = dir.path();
-    let grid = "sweep tiny.toml --set cluster.brokers=2,3 --set topic.t.replication_factor=2,3 --budget 1us";
+    let grid = "sweep tiny.toml --set cluster.brokers=2,3 --set topic.t.replication_factor=2,3 --time 1us";
     assert!(ends(dir, grid, 0).out.contains("a sample: no time for 2 more cells"));
     assert_eq!(sweep(dir, "tiny").cells[1].state, CellState::Refused);
     let idle = ends(dir, "sweep tiny.toml --set fault.stop.pause=leader(t/0),non_isr(t/0) --seeds 1..1", 2);
     assert!(idle.out.starts_with("INCONCLUSIVE: 1 of 2") && idle.out.contains("did nothing"), "{idle:?}");
     let blind =
-        ends(dir, "sweep piece.toml --set checks.default=off --set defects=[],[\"R01\"] --seeds 1..1", 1);
+        ends(dir, "sweep defect.toml --set checks.default=off --set defects=[],[\"R01\"] --seeds 1..1", 1);
     assert!(blind.out.starts_with("FAIL") && blind.out.contains("in 1 of 2"), "{blind:?}");
 }
 
 #[test]
-fn bad_input_is_refused_before_anything_is_written() {
+fn invalid_input_is_rejected_before_anything_is_written() {
     let matrix = format!("{TINY}[sweep.matrix]\ncluster.brokers = 3\ncluster.controllers = []\n");
     let dir = directory(&[("tiny.toml", TINY), ("matrix.toml", &matrix)]);
     for (rest, code, why) in [
         ("tiny.toml", 64, "nothing is varied"),
         ("tiny.toml --set cluster.brokers=3,,4", 64, "empty or there twice"),
         ("tiny.toml --set cluster.brokers=3 --set cluster.brokers=4", 64, "set twice"),
-        ("tiny.toml --set cluster.brokers=3 --budget soon", 64, "expected a time"),
+        ("tiny.toml --set cluster.brokers=3 --time soon", 64, "expected a time"),
         ("tiny.toml --set cluster.brokers=3 --seeds 0..18446744073709551615", 64, "name fewer"),
         ("tiny.toml --set cluster.broker=3,4", 65, "did you mean `brokers`"),
         ("tiny.toml --set producer.p.config.acks=1,al", 65, "acks=al"),
         ("tiny.toml --set variant=a,b", 65, "no variant `a`"),
-        ("matrix.toml", 65, "2 mistakes in matrix.toml"),
+        ("matrix.toml", 65, "2 errors in matrix.toml"),
     ] {
         let ended = ends(dir.path(), &format!("sweep {rest}"), code);
         assert!(ended.err.contains(why) && !dir.path().join("kafkasim-out").exists(), "{ended:?}");

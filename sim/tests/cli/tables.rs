@@ -1,4 +1,4 @@
-//! Lists, schemas, help.
+//! `list`, `schema` and `--help`.
 
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ fn list(what: &str) -> Vec<Value> {
     document[what].as_array().unwrap_or_else(|| panic!("{what}: {document}")).clone()
 }
 
-fn words(rows: &[Value], key: &str) -> Vec<String> {
+fn column(rows: &[Value], key: &str) -> Vec<String> {
     rows.iter()
         .map(|row| row[key].as_str().unwrap_or_else(|| panic!("{row} has no {key}")).to_owned())
         .collect()
@@ -19,19 +19,19 @@ fn words(rows: &[Value], key: &str) -> Vec<String> {
 
 #[test]
 fn every_list_is_complete() {
-    let scenarios = words(&list("scenarios"), "name");
+    let scenarios = column(&list("scenarios"), "name");
     let files = scenarios::shipped::files(&root().join("scenarios")).unwrap();
     let names: Vec<String> = files.into_iter().map(|file| file.name).collect();
     assert_eq!(scenarios, names);
-    let checks = words(&list("checks"), "name");
+    let checks = column(&list("checks"), "name");
     assert_eq!(checks, sim::check::CHECKS.iter().map(|row| row.name).collect::<Vec<_>>());
     assert!(list("checks").iter().all(|row| row["claim"].is_string() && row["source"].is_string()));
-    let defects = words(&list("defects"), "id");
+    let defects = column(&list("defects"), "id");
     assert_eq!(defects, broker::defects::Defect::ALL.iter().map(|defect| defect.id()).collect::<Vec<_>>());
     assert!(list("faults").len() > 10);
     let configs = list("configs");
     for name in ["min.insync.replicas", "replica.lag.time.max.ms", "acks", "auto.offset.reset"] {
-        assert!(words(&configs, "name").iter().any(|config| config == name), "{name}");
+        assert!(column(&configs, "name").iter().any(|config| config == name), "{name}");
     }
 }
 
@@ -43,7 +43,7 @@ fn local_scenarios_are_listed_beside_the_built_in_ones() {
 }
 
 #[test]
-fn every_list_has_a_line_per_row_for_people() {
+fn every_text_list_has_one_line_per_row() {
     for what in ["scenarios", "checks", "faults", "defects", "configs"] {
         let ended = kafkasim(&root(), &["list", what]);
         assert_eq!(ended.code, Some(0), "{ended:?}");
@@ -67,7 +67,7 @@ fn schemas_are_the_committed_ones() {
 }
 
 #[test]
-fn the_help_of_run_teaches() {
+fn the_help_of_run_has_options_and_examples() {
     let ended = kafkasim(&root(), &["run", "--help"]);
     insta::assert_snapshot!(ended.out);
 }

@@ -1,4 +1,4 @@
-//! `shrink`, `explain`, `diff` and `regress`.
+//! `shrink`, `explain`, `diff` and `suite --regressions`.
 
 use std::fs;
 
@@ -9,10 +9,10 @@ use tempfile::TempDir;
 use super::support::{TINY, directory, kafkasim, read, root};
 
 const REPORT: &str = "kafkasim-out/tiny/seed-5/report.json";
-const COMMANDS: [&[&str]; 3] = [&["shrink"], &["explain"], &["regress", "add"]];
+const COMMANDS: [&[&str]; 3] = [&["shrink"], &["explain"], &["shrink", "--save", "saved"]];
 
-/// A directory in which a run has failed.
-fn red() -> TempDir {
+/// Returns a directory with the report of a failed run.
+fn failed_run() -> TempDir {
     let dir = directory(&[("tiny.toml", TINY)]);
     let run = ["run", "tiny.toml", "--seed", "5", "--set", "defects=[\"K01\"]"];
     assert_eq!(kafkasim(dir.path(), &run).code, Some(1));
@@ -20,8 +20,8 @@ fn red() -> TempDir {
 }
 
 #[test]
-fn a_run_is_cut_down_to_a_file_that_shows_the_same_however_early_that_ends() {
-    let (dir, file) = (red(), "kafkasim-out/shrunk/tiny.toml");
+fn shrink_writes_a_reproducing_file_even_if_it_stops_early() {
+    let (dir, file) = (failed_run(), "kafkasim-out/shrunk/tiny.toml");
     for (arguments, is_early) in [(&["shrink", REPORT, "--runs", "2"][..], true), (&["shrink", file], false)]
     {
         let ended = kafkasim(dir.path(), arguments);
@@ -34,8 +34,8 @@ fn a_run_is_cut_down_to_a_file_that_shows_the_same_however_early_that_ends() {
 }
 
 #[test]
-fn a_file_that_somebody_wrote_is_never_overwritten() {
-    let dir = red();
+fn scenarios_and_reports_are_never_overwritten() {
+    let dir = failed_run();
     assert_eq!(kafkasim(dir.path(), &["shrink", REPORT, "--out", "."]).code, Some(0));
     for file in ["tiny.toml", REPORT] {
         assert_eq!(kafkasim(dir.path(), &["replay", REPORT, "--html", file]).code, Some(64));
@@ -44,18 +44,18 @@ fn a_file_that_somebody_wrote_is_never_overwritten() {
 }
 
 #[test]
-fn a_green_run_has_no_cause() {
+fn a_passing_run_has_nothing_to_shrink_or_explain() {
     let dir = directory(&[("tiny.toml", TINY)]);
     for command in COMMANDS {
         let ended = kafkasim(dir.path(), &[command, &["tiny.toml"]].concat());
         assert!(ended.code == Some(2) && ended.out.starts_with("INCONCLUSIVE: nothing to "), "{ended:?}");
     }
-    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "there is nothing to keep");
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "no file is written");
 }
 
 #[test]
-fn a_report_of_another_version_or_half_of_one_is_refused_with_the_remedy() {
-    let dir = red();
+fn an_unsupported_or_truncated_report_is_rejected_with_a_remedy() {
+    let dir = failed_run();
     let text = read(dir.path(), REPORT);
     let other = text.replace("kafkasim.report/1", "kafkasim.report/2");
     for (bad, place) in [(&text[..text.len() / 2], " at line "), (&other, "found `kafkasim.report/2`")] {
@@ -78,8 +78,8 @@ fn the_replaced_disk_is_explained_as_the_readme_shows() {
 }
 
 #[test]
-fn two_runs_part_where_their_files_do() {
-    let dir = red();
+fn diff_shows_where_two_runs_diverge() {
+    let dir = failed_run();
     let same = kafkasim(dir.path(), &["diff", REPORT, "tiny.toml:5", "--set", "defects=[\"K01\"]"]);
     assert!(same.code == Some(0) && same.out.starts_with("SAME: "), "{same:?}");
 
@@ -99,7 +99,7 @@ fn two_runs_part_where_their_files_do() {
 
 #[test]
 fn a_report_whose_file_has_changed_is_compared_by_its_results() {
-    let dir = red();
+    let dir = failed_run();
     fs::write(dir.path().join("tiny.toml"), TINY.replace("20/s", "10/s")).unwrap();
     let diff: RunDiff =
         json::read(&kafkasim(dir.path(), &["diff", REPORT, "tiny.toml:5", "--format", "json"]).out).unwrap();
@@ -108,35 +108,35 @@ fn a_report_whose_file_has_changed_is_compared_by_its_results() {
 }
 
 #[test]
-fn a_regression_is_kept_as_long_as_it_shows_something() {
-    let dir = red();
-    let says = |arguments: &[&str], code, words: &str| {
+fn a_regression_is_kept_while_it_reproduces_a_failure() {
+    let dir = failed_run();
+    let prints = |arguments: &[&str], code, expected: &str| {
         let ended = kafkasim(dir.path(), arguments);
-        assert!(ended.code == Some(code) && ended.out.contains(words), "{ended:?}");
+        assert!(ended.code == Some(code) && ended.out.contains(expected), "{ended:?}");
     };
     let file = "scenarios/regressions/001-vote.toml";
-    says(&["regress", "add", REPORT, "--name", "vote"], 0, file);
-    says(&["regress", "add", REPORT], 0, "kept already");
-    says(&["suite", "scenarios"], 0, "PASS");
+    prints(&["shrink", REPORT, "--save", "vote"], 0, file);
+    prints(&["regress", "add", REPORT], 0, "already saved");
+    prints(&["suite", "scenarios"], 0, "PASS");
     fs::write(dir.path().join("scenarios/regressions/guard.toml"), TINY).unwrap();
-    says(&["regress", "run"], 0, &format!("shows   {file}"));
-    says(&["regress", "prune"], 0, "2 of 2");
+    prints(&["suite", "--regressions"], 0, &format!("shows   {file}"));
+    prints(&["suite", "--regressions", "--prune"], 0, "2 of 2");
 
     let text = read(dir.path(), file);
     let expect_another =
         |line| if str::starts_with(line, "check = ") { "check = \"log-matching\"" } else { line };
     fs::write(dir.path().join(file), text.lines().map(expect_another).collect::<Vec<_>>().join("\n"))
         .unwrap();
-    says(&["regress", "run"], 1, "BROKEN");
-    says(&["regress", "prune"], 0, "2 of 2");
+    prints(&["suite", "--regressions"], 1, "BROKEN");
+    prints(&["suite", "--regressions", "--prune"], 0, "2 of 2");
 
     fs::write(dir.path().join(file), text.replacen(": ", ": once upon a time ", 1)).unwrap();
-    says(&["regress", "run"], 1, "not for the reason");
+    prints(&["suite", "--regressions"], 1, "not for the reason");
 
-    let mended = text.replace("\"K01\"", "");
-    fs::write(dir.path().join(file), &mended).unwrap();
-    says(&["regress", "run"], 1, &format!("GONE    {file}"));
-    says(&["regress", "prune"], 0, "1 of 2");
-    assert_eq!(read(dir.path(), "kafkasim-out/pruned/001-vote.toml"), mended);
-    says(&["regress", "run"], 0, "1 of 1");
+    let fixed = text.replace("\"K01\"", "");
+    fs::write(dir.path().join(file), &fixed).unwrap();
+    prints(&["suite", "--regressions"], 1, &format!("GONE    {file}"));
+    prints(&["suite", "--regressions", "--prune"], 0, "1 of 2");
+    assert_eq!(read(dir.path(), "kafkasim-out/pruned/001-vote.toml"), fixed);
+    prints(&["suite", "--regressions"], 0, "1 of 1");
 }

@@ -1,6 +1,6 @@
-//! A failing seed explains itself. The museum pieces are the failures: their stories are known.
+//! The counterexamples of failing runs, tested on museum scenarios whose causes are known.
 //!
-//! `INSTA_UPDATE=always cargo test -p sim --test cli witness` writes the snapshots anew; dev and release give the same.
+//! `INSTA_UPDATE=always cargo test -p sim --test cli witness` updates the snapshots, in any profile.
 
 use std::sync::OnceLock;
 
@@ -16,7 +16,7 @@ fn run(arguments: &[&str]) -> (Ended, String) {
     let out = dir.path().display().to_string();
     let ended = kafkasim(&root(), &[arguments, &["--out", &out]].concat());
     let path = ended.out.lines().find_map(|line| line.trim().strip_prefix("report "));
-    let report = read(dir.path(), path.expect("the last line says where it is").trim());
+    let report = read(dir.path(), path.expect("the output has the report's path").trim());
     (ended, report)
 }
 
@@ -32,37 +32,38 @@ fn witness_of(report: &str, check: &str) -> Witness {
 }
 
 #[test]
-fn the_terminal_tells_the_story() {
-    // The last line says where the report is: somewhere else every time.
-    let story = r01().0.out.trim_end().rsplit_once('\n').map(|(story, _)| story);
-    insta::assert_snapshot!(story.expect("more than a line"));
+fn the_terminal_shows_the_counterexample() {
+    // The last line has the report's path, which differs in every test run.
+    let text = r01().0.out.trim_end().rsplit_once('\n').map(|(text, _)| text);
+    insta::assert_snapshot!(text.expect("more than a line"));
 }
 
 #[test]
-fn the_report_tells_the_story() {
+fn the_report_has_the_counterexample() {
     let witness = witness_of(&r01().1, "acked-writes-durable");
     insta::assert_snapshot!(serde_json::to_string_pretty(&witness).unwrap());
 }
 
-/// The words of the steps that a story cannot do without, in their order.
-fn tells(file: &str, words: &[&str]) {
+/// Asserts that the counterexample has steps with these texts, in this order.
+fn assert_steps(file: &str, words: &[&str]) {
     let (_, report) = run(&["run", file, "--seed", "1"]);
     let witness = witness_of(&report, "acked-writes-durable");
-    let moments: Vec<(u64, u64)> = witness.steps.iter().map(|step| (step.event, step.t_us)).collect();
-    assert!(moments.is_sorted() && moments.len() <= 16, "{moments:?}");
+    let times: Vec<(u64, u64)> = witness.steps.iter().map(|step| (step.event, step.t_us)).collect();
+    assert!(times.is_sorted() && times.len() <= 16, "{times:?}");
     let mut steps = witness.steps.iter();
     for word in words {
-        assert!(steps.any(|step| step.what.contains(word)), "{word} is not told, or too early: {witness:#?}");
+        assert!(
+            steps.any(|step| step.what.contains(word)),
+            "{word} is missing or out of order: {witness:#?}"
+        );
     }
     assert!(witness.keys_sample.iter().all(|key| key.starts_with("p-0#")), "{:?}", witness.keys_sample);
-    assert!(
-        !witness.keys_sample.is_empty() && witness.final_bad_event == moments.last().map(|moment| moment.0)
-    );
+    assert!(!witness.keys_sample.is_empty() && witness.final_bad_event == times.last().map(|time| time.0));
 }
 
 #[test]
-fn r05_is_told_from_the_fault_to_the_loss() {
-    tells(
+fn the_counterexample_of_r05_leads_from_the_fault_to_the_loss() {
+    assert_steps(
         "scenarios/museum/R05-isr-expand-ignores-epoch-start.toml",
         &[
             "(kill-third)",
@@ -80,8 +81,8 @@ fn r05_is_told_from_the_fault_to_the_loss() {
 }
 
 #[test]
-fn r06_is_told_from_the_fault_to_the_loss() {
-    tells(
+fn the_counterexample_of_r06_leads_from_the_fault_to_the_loss() {
+    assert_steps(
         "scenarios/museum/R06-no-maximal-isr.toml",
         &[
             "(mute-controllers)",
@@ -106,7 +107,7 @@ fn a_permitted_loss_names_every_fault_behind_it() {
 }
 
 #[test]
-fn the_command_of_a_report_shows_the_run_again() {
+fn the_command_of_a_report_reproduces_the_run() {
     let report: Report = json::read(&r01().1).unwrap();
     let words: Vec<&str> = report.reproduce.command.split(' ').skip(1).collect();
     assert_eq!(run(&words).1, r01().1);
@@ -115,7 +116,7 @@ fn the_command_of_a_report_shows_the_run_again() {
 #[test]
 fn the_window_of_a_report_shows_every_step_of_the_witness() {
     let report: Report = json::read(&r01().1).unwrap();
-    let window = report.reproduce.window.expect("there is something to see");
+    let window = report.reproduce.window.expect("the report has a replay command");
     let ended = kafkasim(&root(), &window.split(' ').skip(1).collect::<Vec<_>>());
     let shown: Vec<&str> = ended.out.lines().filter_map(|line| line.split_whitespace().next()).collect();
     let witness = witness_of(&r01().1, "acked-writes-durable");

@@ -1,4 +1,4 @@
-//! A served cluster, and a client that speaks to it over TCP.
+//! A served cluster and a minimal TCP client for it.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -16,9 +16,10 @@ use bytes::Bytes;
 
 use crate::support::{Ended, command, root};
 
-/// So many questions are asked before something is taken for absent.
-const PATIENCE: u32 = 1_000_000;
-/// Brokers that were killed are believed to live until their sessions end, which takes 9 s by default.
+/// The maximum number of requests while polling for a condition.
+const MAX_POLLS: u32 = 1_000_000;
+/// Options that shorten broker sessions. A killed broker stays registered until its session expires,
+/// after 9 s by default.
 pub const SHORT_SESSIONS: [&str; 4] = [
     "--set",
     "broker.config.broker.session.timeout.ms=3000",
@@ -26,15 +27,15 @@ pub const SHORT_SESSIONS: [&str; 4] = [
     "broker.config.broker.heartbeat.interval.ms=500",
 ];
 
-/// `kafkasim serve`, until it is dropped: that kills it.
+/// A `kafkasim serve` process, which is killed on drop.
 pub struct Served {
     process: Option<Child>,
-    /// By broker.
+    /// The port of each broker, by broker id.
     pub ports: Vec<u16>,
 }
 
 impl Served {
-    /// With one broker.
+    /// Starts a cluster with one broker.
     pub fn start(more: &[&str]) -> Served {
         Served::with(&[&["--brokers", "1"], more].concat())
     }
@@ -47,7 +48,7 @@ impl Served {
             .spawn()
             .expect("the binary starts");
         let mut first = String::new();
-        // One byte at a time: what follows is for whoever waits for the end.
+        // Read byte by byte, so that the rest of the output remains for `stop`.
         let out = process.stdout.as_mut().expect("it is piped");
         BufReader::with_capacity(1, out).read_line(&mut first).unwrap();
         let servers = first.trim_end().strip_prefix("bootstrap.servers=");
@@ -60,19 +61,21 @@ impl Served {
         connect(self.ports[0])
     }
 
-    /// The leader of a topic's only partition, which every broker has, as soon as all are there. Asking about a topic makes it.
+    /// Connects to the leader of a topic's only partition, once all brokers are in its ISR. Auto-creates
+    /// the topic.
     pub fn leader(&self, name: &TopicName) -> TcpStream {
         let mut any = self.connect();
-        for _ in 0..PATIENCE {
+        for _ in 0..MAX_POLLS {
             let known = topic(&mut any, name);
             let partition = &known.topics[0].partitions[0];
-            // After a restart brokers are known by the addresses that they had, until they have registered again.
+            // After a restart, metadata has the brokers' old addresses until they register again.
             let is_there = |port: &u16| known.brokers.iter().any(|broker| broker.port == i32::from(*port));
             if self.ports.iter().all(is_there) && partition.isr_nodes.len() == self.ports.len() {
                 let mut leader = connect(self.ports[partition.leader_id.0 as usize]);
-                // It may have heard of the topic later than the others; and the beginning may be gone.
-                let answer = fetch(&mut leader, name, 0).error_code;
-                if answer == NO_ERROR || answer == ErrorCode::OffsetOutOfRange.code() {
+                // The leader may learn of the topic later than other brokers, and retention may have
+                // deleted offset 0.
+                let response = fetch(&mut leader, name, 0).error_code;
+                if response == NO_ERROR || response == ErrorCode::OffsetOutOfRange.code() {
                     return leader;
                 }
             }
@@ -80,7 +83,7 @@ impl Served {
         panic!("not all brokers are in sync")
     }
 
-    /// What Ctrl-C leaves behind.
+    /// Stops the cluster cleanly and returns its output.
     pub fn stop(mut self) -> Ended {
         let process = self.process.take().expect("it runs");
         let stopped = Command::new("kill").args(["-TERM", &process.id().to_string()]).status().unwrap();
@@ -90,7 +93,7 @@ impl Served {
 }
 
 impl Drop for Served {
-    /// `kill -9`.
+    /// Kills the process with SIGKILL.
     fn drop(&mut self) {
         if let Some(mut process) = self.process.take() {
             let _ = process.kill();
@@ -109,8 +112,12 @@ pub fn name(text: &'static str) -> TopicName {
     TopicName(StrBytes::from_static_str(text))
 }
 
-/// Asks, and reads the answer. `None`: the connection ends instead.
-pub fn try_ask(stream: &mut TcpStream, request: impl Into<Request>, version: i16) -> Option<Response> {
+/// Sends a request and returns the response, or `None` if the connection closes.
+pub fn try_send_request(
+    stream: &mut TcpStream,
+    request: impl Into<Request>,
+    version: i16,
+) -> Option<Response> {
     let request = request.into();
     let frame = encode_request(&request, version, 7, &StrBytes::from_static_str("test")).unwrap();
     stream.write_all(&frame).ok()?;
@@ -124,22 +131,24 @@ pub fn try_ask(stream: &mut TcpStream, request: impl Into<Request>, version: i16
     Some(response)
 }
 
-pub fn ask(stream: &mut TcpStream, request: impl Into<Request>, version: i16) -> Response {
-    try_ask(stream, request, version).expect("an answer")
+pub fn send_request(stream: &mut TcpStream, request: impl Into<Request>, version: i16) -> Response {
+    try_send_request(stream, request, version).expect("a response")
 }
 
-/// Asks about a topic, which makes it, until it has a leader.
+/// Requests a topic's metadata, which auto-creates it, until it has a leader.
 pub fn topic(stream: &mut TcpStream, name: &TopicName) -> MetadataResponse {
-    let asked = MetadataRequestTopic::default().with_name(Some(name.clone()));
+    let requested = MetadataRequestTopic::default().with_name(Some(name.clone()));
     let request =
-        MetadataRequest::default().with_topics(Some(vec![asked])).with_allow_auto_topic_creation(true);
-    for _ in 0..PATIENCE {
-        let Response::Metadata(answer) = ask(stream, request.clone(), 12) else { panic!("no metadata") };
-        if answer.topics[0].error_code == NO_ERROR && answer.topics[0].partitions[0].leader_id.0 >= 0 {
-            return *answer;
+        MetadataRequest::default().with_topics(Some(vec![requested])).with_allow_auto_topic_creation(true);
+    for _ in 0..MAX_POLLS {
+        let Response::Metadata(response) = send_request(stream, request.clone(), 12) else {
+            panic!("no metadata")
+        };
+        if response.topics[0].error_code == NO_ERROR && response.topics[0].partitions[0].leader_id.0 >= 0 {
+            return *response;
         }
     }
-    panic!("the topic does not come")
+    panic!("the topic has no leader")
 }
 
 fn produce(topic: &TopicName, value: &[u8], acks: i16) -> ProduceRequest {
@@ -150,35 +159,37 @@ fn produce(topic: &TopicName, value: &[u8], acks: i16) -> ProduceRequest {
     ProduceRequest::default().with_acks(acks).with_timeout_ms(30_000).with_topic_data(vec![data])
 }
 
-/// Sends one record under acks=0 to this port, over a connection of its own that it closes at once.
-pub fn write_and_leave(port: u16, topic: &TopicName, value: &[u8]) {
+/// Produces one record with acks=0 on a new connection, and closes it immediately.
+pub fn write_and_disconnect(port: u16, topic: &TopicName, value: &[u8]) {
     let frame = encode_request(&produce(topic, value, 0).into(), 9, 7, &StrBytes::from_static_str("test"));
     connect(port).write_all(&frame.unwrap()).unwrap();
 }
 
-/// Writes one record under acks=all. `None`: the connection ends without an answer.
+/// Produces one record with acks=all. Returns `None` if the connection closes without a response.
 pub fn try_write(stream: &mut TcpStream, topic: &TopicName, value: &[u8]) -> Option<()> {
-    let Response::Produce(told) = try_ask(stream, produce(topic, value, -1), 9)? else { panic!("no answer") };
-    assert_eq!(told.responses[0].partition_responses[0].error_code, NO_ERROR);
+    let Response::Produce(response) = try_send_request(stream, produce(topic, value, -1), 9)? else {
+        panic!("unexpected response type")
+    };
+    assert_eq!(response.responses[0].partition_responses[0].error_code, NO_ERROR);
     Some(())
 }
 
 pub fn write(stream: &mut TcpStream, topic: &TopicName, value: &[u8]) {
-    try_write(stream, topic, value).expect("an answer");
+    try_write(stream, topic, value).expect("a response");
 }
 
-/// What a leader has from this offset on.
+/// Fetches from this offset.
 pub fn fetch(stream: &mut TcpStream, topic: &TopicName, offset: i64) -> PartitionData {
     let partition = FetchPartition::default().with_partition_max_bytes(1 << 20).with_fetch_offset(offset);
     let wanted = FetchTopic::default().with_topic(topic.clone()).with_partitions(vec![partition]);
     let fetch = FetchRequest::default().with_max_wait_ms(100).with_min_bytes(1).with_max_bytes(1 << 20);
-    let Response::Fetch(mut read) = ask(stream, fetch.with_topics(vec![wanted]), 11) else {
-        panic!("no answer")
+    let Response::Fetch(mut read) = send_request(stream, fetch.with_topics(vec![wanted]), 11) else {
+        panic!("unexpected response type")
     };
     read.responses.remove(0).partitions.remove(0)
 }
 
-/// The first `count` values, as soon as the leader knows again that it leads and what is committed.
+/// Fetches until at least `count` values are readable, and returns them.
 pub fn read(stream: &mut TcpStream, topic: &TopicName, count: usize) -> Vec<Vec<u8>> {
     let mut values = Vec::new();
     for _ in 0..10_000 {
@@ -192,5 +203,5 @@ pub fn read(stream: &mut TcpStream, topic: &TopicName, count: usize) -> Vec<Vec<
             return values;
         }
     }
-    panic!("of {count} records {} come", values.len())
+    panic!("expected {count} records, read {}", values.len())
 }

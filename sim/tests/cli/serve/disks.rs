@@ -1,11 +1,11 @@
-//! `--data-dir`: what is there the next time.
+//! `serve --data-dir`: persistence across restarts.
 
 use std::sync::mpsc::channel;
 
 use super::client::{SHORT_SESSIONS, Served, fetch, name, read, topic, try_write, write};
 use crate::support::{directory, kafkasim, root};
 
-/// Refused with 74 and a sentence that has all these words.
+/// Asserts that `serve` exits with 74 and a message that contains all of `words`.
 fn refused(arguments: &[&str], words: &[&str]) {
     let ended = kafkasim(&root(), &[&["serve", "--port", "0"], arguments].concat());
     assert_eq!(ended.code, Some(74), "{}", ended.err);
@@ -13,19 +13,19 @@ fn refused(arguments: &[&str], words: &[&str]) {
 }
 
 #[test]
-fn a_killed_process_loses_nothing_that_it_acknowledged_while_somebody_writes() {
+fn kill_9_during_writes_loses_no_acknowledged_record() {
     let directory = directory(&[]);
     let more = ["--data-dir", directory.path().to_str().expect("a plain path")];
     let more = [&more[..], &SHORT_SESSIONS].concat();
     let orders = name("orders");
     let mut written = 0;
-    for life in 1..=3 {
+    for incarnation in 1..=3 {
         let served = Served::with(&more);
         let mut leader = served.leader(&orders);
         let before: Vec<Vec<u8>> = (0..written).map(|n: u32| n.to_string().into_bytes()).collect();
         let found = read(&mut leader, &orders, before.len());
-        assert_eq!(found[..before.len()], before, "life {life}");
-        // The last one may be there without an acknowledgement.
+        assert_eq!(found[..before.len()], before, "incarnation {incarnation}");
+        // The last record may have been written without an acknowledgement.
         written = found.len() as u32;
         let (acks, acked) = channel();
         let writer = std::thread::spawn({
@@ -37,7 +37,7 @@ fn a_killed_process_loses_nothing_that_it_acknowledged_while_somebody_writes() {
                     }
                     let _ = acks.send(());
                 }
-                unreachable!("somebody kills the cluster")
+                unreachable!("the test kills the cluster")
             }
         });
         acked.iter().take(200).for_each(drop);
@@ -46,9 +46,9 @@ fn a_killed_process_loses_nothing_that_it_acknowledged_while_somebody_writes() {
     }
 }
 
-/// Leader epochs fence whoever remembers the cluster from before, whatever ended it.
+/// The leader epoch must increase with every start, to fence clients that have stale metadata.
 #[test]
-fn each_start_is_a_new_life_and_after_ctrl_c_nothing_has_to_be_recovered() {
+fn each_start_bumps_the_leader_epoch_and_ctrl_c_is_a_clean_shutdown() {
     let directory = directory(&[]);
     let more = ["--data-dir", directory.path().to_str().expect("a plain path")];
     let more = [&more[..], &SHORT_SESSIONS].concat();
@@ -72,7 +72,7 @@ fn each_start_is_a_new_life_and_after_ctrl_c_nothing_has_to_be_recovered() {
 }
 
 #[test]
-fn a_log_without_its_beginning_goes_on_the_next_time() {
+fn a_log_with_deleted_segments_is_recovered_after_a_restart() {
     let directory = directory(&[]);
     let mut more = vec!["--data-dir", directory.path().to_str().expect("a plain path")];
     more.extend(["--set", "broker.config.log.retention.bytes=1000"]);
@@ -106,7 +106,7 @@ fn records_are_in_the_files_and_nowhere_else() {
 }
 
 #[test]
-fn a_directory_has_one_user_and_one_cluster() {
+fn a_data_directory_belongs_to_one_process_and_one_cluster() {
     let directory = directory(&[("file", "")]);
     let path = directory.path().join("data");
     let more = ["--data-dir", path.to_str().expect("a plain path")];

@@ -1,4 +1,4 @@
-//! From a report, or from a scenario and a seed, to the run that is meant.
+//! Resolves a report, or a scenario and a seed, to the run to repeat.
 
 use std::path::{Path, PathBuf};
 
@@ -8,89 +8,98 @@ use reports::model::{EndReason, Tool};
 use scenarios::Overrides;
 use serde::Deserialize;
 
-use super::args::{Again, RedArgs};
+use super::args::{RunSource, SymptomArgs};
+use super::select::Choice;
 use super::{Exit, Failure, built_in, select};
 use crate::language::LANGUAGE;
 use crate::report::{Origin, tool};
 use crate::run::Outcome;
 use crate::triage::{Symptom, traced};
 
-/// A run, and what went wrong in it.
-pub struct RedRun {
+impl RunSource {
+    /// Returns the report or scenario that the arguments name. See [`Choice::parse`].
+    pub fn choice(&self) -> Result<Choice, Failure> {
+        Choice::parse(&self.source, &self.modifiers)
+    }
+}
+
+/// A run with a violation or a permitted anomaly.
+pub struct FailingRun {
     pub origin: Origin,
     pub outcome: Outcome,
     pub symptom: Symptom,
 }
 
-impl RedRun {
-    /// Runs it again. If nothing goes wrong, the answer that there is nothing to `verb`.
-    pub fn find(args: &RedArgs, verb: &str) -> Result<Result<RedRun, String>, Failure> {
+impl FailingRun {
+    /// Repeats the run and selects its symptom. If it has none, the inner error is a message that says
+    /// that there is nothing to `action`.
+    pub fn find(args: &SymptomArgs, action: &str) -> Result<Result<FailingRun, String>, Failure> {
         if let Some(check) = args.check.as_ref().filter(|check| LANGUAGE.check(check).is_none()) {
-            let sentence = format!("--check {check}: there is no such check; see `kafkasim list checks`");
-            return Err(Failure::new(Exit::Usage, sentence));
+            let message = format!("--check {check}: unknown check; see `kafkasim list checks`");
+            return Err(Failure::new(Exit::Usage, message));
         }
-        let (origin, seed, old) = find_whole(&args.again)?;
+        let (origin, seed, old) = find_whole(&args.run.choice()?)?;
         let outcome = traced(&select::plan(&origin, seed)?);
         if old.is_some_and(|old| old.fingerprint.last != outcome.fingerprint) {
-            eprintln!("kafkasim: another run than in the report: what follows is about the run as it is now");
+            eprintln!("kafkasim: this run differs from the one in the report; using the new run");
         }
         let all = Symptom::all(&outcome);
-        let meant = match &args.check {
+        let selected = match &args.check {
             Some(check) => all.iter().find(|symptom| symptom.check == check).cloned(),
             None => Symptom::main(&origin.parsed.scenario, &outcome),
         };
-        let why = match (meant, all.first()) {
-            (Some(symptom), _) => return Ok(Ok(RedRun { origin, outcome, symptom })),
-            (None, Some(other)) => format!("that check decides nothing in this run; {} does", other.check),
-            (None, None) => "this run violates no check, and no setting had to permit anything".to_owned(),
+        let why = match (selected, all.first()) {
+            (Some(symptom), _) => return Ok(Ok(FailingRun { origin, outcome, symptom })),
+            (None, Some(other)) => format!("that check did not fail in this run, but {} did", other.check),
+            (None, None) => "this run has no violation and no permitted anomaly".to_owned(),
         };
-        Ok(Err(format!("INCONCLUSIVE: nothing to {verb}: {why}\n")))
+        Ok(Err(format!("INCONCLUSIVE: nothing to {action}: {why}\n")))
     }
 }
 
-/// The scenario and the seed, and the report if there is one.
-pub fn find(args: &Again) -> Result<(Origin, u64, Option<Report>), Failure> {
+/// Returns the scenario and the seed of the run, and its report if the source is a report.
+pub fn find(args: &Choice) -> Result<(Origin, u64, Option<Report>), Failure> {
     if let Some(old) = read_report(args)? {
         let (origin, seed) = of_report(&old, Path::new(&args.source))?;
         return Ok((origin, seed, Some(old)));
     }
-    let origin = select::scenario(&args.source, args.variant.as_deref(), &args.set)?;
-    let seed = args.seed.unwrap_or_else(|| select::own_seed(&origin));
+    let (origin, seed) = args.load()?;
     Ok((origin, seed, None))
 }
 
-/// The same for who looks at a run to its end: the report of one that was stopped before says nothing about that.
-pub fn find_whole(args: &Again) -> Result<(Origin, u64, Option<Report>), Failure> {
+/// Like [`find`], for commands that need the complete run. Ignores the stop time and the report of a run
+/// that was stopped early.
+pub fn find_whole(args: &Choice) -> Result<(Origin, u64, Option<Report>), Failure> {
     let (mut origin, seed, old) = find(args)?;
-    let Some(moment) = origin.until.take() else { return Ok((origin, seed, old)) };
-    eprintln!("kafkasim: {} was stopped at {moment}: what follows is about the whole run", args.source);
+    let Some(stop_time) = origin.until.take() else { return Ok((origin, seed, old)) };
+    eprintln!("kafkasim: {} was stopped at {stop_time}; using the complete run", args.source);
     Ok((origin, seed, None))
 }
 
-/// The report, if the source is one.
-fn read_report(args: &Again) -> Result<Option<Report>, Failure> {
+/// Reads the report, or returns `None` if the source is a scenario.
+fn read_report(args: &Choice) -> Result<Option<Report>, Failure> {
     if !args.source.ends_with(".json") {
         return Ok(None);
     }
     let text = std::fs::read_to_string(Path::new(&args.source))
         .map_err(|error| Failure::new(Exit::Io, format!("failed to read {}: {error}", args.source)))?;
-    // A scenario may be JSON too; only reports name their schema this way, also those whose end is missing.
+    // A scenario may be JSON too. Only a report, even a truncated one, names its schema this way.
     if !text.split_whitespace().collect::<String>().contains(r#""schema":"kafkasim."#) {
         return Ok(None);
     }
     if args.seed.is_some() || args.variant.is_some() || !args.set.is_empty() {
-        let sentence = "a report names its own scenario, variant, overrides and seed: leave --seed, --variant and --set away";
-        return Err(Failure::new(Exit::Usage, sentence));
+        let message = "a report already fixes the variant, the seed and the overrides; do not specify them";
+        return Err(Failure::new(Exit::Usage, message));
     }
-    warn_of_other_build(&text);
-    let remedy = "run its scenario again for a new report, or name the scenario and --seed instead";
+    warn_about_other_build(&text);
+    let remedy = "run its scenario again for a new report, or use SCENARIO:SEED instead";
     let failed = |error: ReadError| Failure::new(Exit::Io, format!("{}: {error}; {remedy}", args.source));
     json::read(&text).map(Some).map_err(failed)
 }
 
 /// Warns if another build wrote the report. Reads only `tool`, because this build may not be able
 /// to read the rest.
-fn warn_of_other_build(report: &str) {
+fn warn_about_other_build(report: &str) {
     #[derive(Deserialize)]
     struct Header {
         tool: Tool,
@@ -128,10 +137,10 @@ fn of_report(old: &Report, source: &Path) -> Result<(Origin, u64), Failure> {
     let mut origin = select::load(&scenario_of(old, source), &overrides)?;
     let stopped =
         old.reproduce.command.rsplit_once(" --until ").filter(|_| old.end_reason == EndReason::Asked);
-    origin.until = stopped.map(|(_, moment)| moment.trim_matches('\'').to_owned());
+    origin.until = stopped.map(|(_, stop_time)| stop_time.trim_matches('\'').to_owned());
     if origin.digest() != old.scenario.digest {
         eprintln!(
-            "kafkasim: {} has changed since the report was written: this may be another run",
+            "kafkasim: {} has changed since the report was written: the run may differ",
             old.scenario.path
         );
     }

@@ -1,0 +1,212 @@
+//! The list of commands, their groups, and the top-level help.
+
+use std::fmt::Write;
+
+use clap::builder::StyledStr;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+
+use super::screen::{Colour, Screen};
+use super::{
+    Exit, Failure, bench, certify, check, completions, diff, drive, explain, explore, init, list, merge,
+    museum, promises, regress, replay, run, schema, serve, show, shrink, sql, suite, sweep,
+};
+use crate::report::tool;
+
+const ABOUT: &str = "A deterministic simulator of Apache Kafka";
+const LONG_ABOUT: &str = "\
+A deterministic simulator of Apache Kafka. Brokers, KRaft controllers and clients run in one process, on a \
+simulated network, clock and disk, so the same seed always gives the same run. A scenario file describes the \
+cluster and the faults to inject. The report shows whether records were lost, duplicated or reordered, and \
+how to reproduce the run.";
+
+/// The suggested first commands, shown in the help and after a mistyped command or scenario name.
+pub const START: &str = "\
+Get started:
+  kafkasim run replaced-disk     Run an example in which a disk replacement loses data
+  kafkasim promises FILE.toml    Show which faults a configuration survives
+  kafkasim list scenarios        List the built-in scenarios";
+
+/// The title and the commands of each group, in the order of the help.
+pub const GROUPS: [(&str, &[&str]); 6] = [
+    ("Run", &["run", "suite", "merge", "sweep"]),
+    ("Find failures", &["promises", "certify", "explore"]),
+    ("Debug", &["replay", "explain", "shrink", "diff"]),
+    ("Real systems", &["serve", "init", "drive", "check"]),
+    ("Reference", &["list", "show", "schema", "completions", "sql"]),
+    ("Development", &["dev museum", "dev bench"]),
+];
+
+/// The parsed command line.
+#[derive(Debug, Parser)]
+#[command(name = "kafkasim", version = tool().build(), propagate_version = true)]
+#[command(about = ABOUT, long_about = LONG_ABOUT, after_help = START)]
+#[command(after_long_help = format!("{START}\n\n{}", Exit::table()))]
+pub struct Cli {
+    #[command(subcommand)]
+    pub(super) command: Command,
+    /// When to use colors; `auto` respects NO_COLOR.
+    #[arg(long, global = true, value_enum, value_name = "WHEN", default_value_t = Colour::Auto)]
+    #[arg(hide_short_help = true, display_order = 100)]
+    pub(super) color: Colour,
+}
+
+/// A command with its arguments. Each doc comment is the command's summary in the help.
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Run one scenario with one seed or a range of seeds.
+    Run(run::RunArgs),
+    /// Run every scenario in a directory, with all variants.
+    Suite(suite::SuiteArgs),
+    /// Merge the shards of a suite into one report.
+    Merge(merge::MergeArgs),
+    /// Compare configurations by data loss, unavailability and latency.
+    Sweep(sweep::SweepArgs),
+    /// Show which faults a configuration survives, without running it.
+    Promises(promises::PromisesArgs),
+    /// Inject each fault type at every distinct state of a run.
+    Certify(certify::CertifyArgs),
+    /// Search for failures in a scenario, or in random clusters.
+    #[command(alias = "soak")]
+    Explore(explore::ExploreArgs),
+    /// Repeat a run and print its trace or the cluster's state.
+    Replay(replay::ReplayArgs),
+    /// Show what caused a failure and what would have prevented it.
+    Explain(explain::ExplainArgs),
+    /// Reduce a failing run to a minimal scenario.
+    Shrink(shrink::ShrinkArgs),
+    /// Compare two runs and show where they diverge.
+    Diff(diff::DiffArgs),
+    /// Serve a simulated cluster to real Kafka clients.
+    Serve(serve::ServeArgs),
+    /// Create a scenario from the configuration of a real cluster.
+    Init(init::InitArgs),
+    /// Run a scenario's clients against a real cluster.
+    Drive(drive::DriveArgs),
+    /// Check a client history from a real cluster for anomalies.
+    Check(check::CheckArgs),
+    /// List scenarios, checks, faults, configs and more.
+    List(list::ListArgs),
+    /// Print a built-in scenario.
+    Show(show::ShowArgs),
+    /// Print the JSON Schema of scenario files or of a report.
+    Schema(schema::SchemaArgs),
+    /// Print a shell completion script.
+    Completions(completions::CompletionsArgs),
+    /// Run a ksqlDB query on records in files, without a cluster.
+    Sql(sql::SqlArgs),
+    /// Test and measure kafkasim itself.
+    #[command(subcommand)]
+    Dev(DevCommand),
+    /// Former spelling of `dev museum`.
+    #[command(hide = true)]
+    Museum(museum::MuseumArgs),
+    /// Former spelling of `dev bench`.
+    #[command(hide = true)]
+    Bench(bench::BenchArgs),
+    /// Former spelling of `shrink --save` and `suite --regressions`.
+    #[command(hide = true)]
+    Regress(regress::RegressArgs),
+}
+
+/// A command for developers of kafkasim.
+#[derive(Debug, Subcommand)]
+pub enum DevCommand {
+    /// Verify that the checks detect every known Kafka bug.
+    Museum(museum::MuseumArgs),
+    /// Measure the speed and memory use of the simulator.
+    Bench(bench::BenchArgs),
+}
+
+impl Cli {
+    /// Parses the arguments of this process.
+    pub(super) fn from_process() -> Result<Cli, clap::Error> {
+        Cli::from_arg_matches(&definition().try_get_matches()?)
+    }
+}
+
+impl Command {
+    /// Executes the command and returns its exit code.
+    pub fn execute(&self, screen: &Screen) -> Result<Exit, Failure> {
+        match self {
+            Command::Run(args) => run::run(args, screen),
+            Command::Suite(args) => suite::suite(args, screen),
+            Command::Merge(args) => merge::merge(args, screen),
+            Command::Sweep(args) => sweep::sweep(args, screen),
+            Command::Promises(args) => promises::promises(args, screen),
+            Command::Certify(args) => certify::certify(args, screen),
+            Command::Explore(args) => explore::explore(args, screen),
+            Command::Replay(args) => replay::replay(args, screen),
+            Command::Explain(args) => explain::explain(args, screen),
+            Command::Shrink(args) => shrink::shrink(args, screen),
+            Command::Diff(args) => diff::diff(args, screen),
+            Command::Serve(args) => serve::serve(args, screen),
+            Command::Init(args) => init::init(args, screen),
+            Command::Drive(args) => drive::drive(args, screen),
+            Command::Check(args) => check::check(args, screen),
+            Command::List(args) => list::list(args, screen),
+            Command::Show(args) => show::show(args, screen),
+            Command::Schema(args) => schema::schema(args, screen),
+            Command::Completions(args) => completions::completions(args, screen),
+            Command::Sql(args) => sql::sql(args, screen),
+            Command::Dev(DevCommand::Museum(args)) | Command::Museum(args) => museum::museum(args, screen),
+            Command::Dev(DevCommand::Bench(args)) | Command::Bench(args) => bench::bench(args, screen),
+            Command::Regress(args) => regress::regress(args, screen),
+        }
+    }
+}
+
+/// Returns the definition of the command line, with a help that lists the commands by group.
+/// clap has no headings for subcommands, so the list is part of the help template.
+pub fn definition() -> clap::Command {
+    let root = Cli::command();
+    let (header, literal) = (root.get_styles().get_header(), root.get_styles().get_literal());
+    let mut template = StyledStr::from("{about-with-newline}\n{usage-heading} {usage}\n");
+    // Writing to a string cannot fail.
+    for (title, names) in GROUPS {
+        let _ = writeln!(template, "\n{header}{title}:{header:#}");
+        for name in names {
+            let summary = find(&root, name).get_about().expect("every command has a summary");
+            let _ = writeln!(template, "  {literal}{name:<11}{literal:#}  {summary}");
+        }
+    }
+    let _ = write!(template, "\n{header}Options:{header:#}\n{{options}}{{after-help}}");
+    root.help_template(template)
+}
+
+/// Returns the command that has this name in [`GROUPS`], such as `run` or `dev bench`.
+pub fn find<'a>(root: &'a clap::Command, name: &str) -> &'a clap::Command {
+    let found = name.split(' ').try_fold(root, |parent, word| parent.find_subcommand(word));
+    found.expect("the groups list only commands that exist")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_definition_is_consistent() {
+        definition().debug_assert();
+    }
+
+    #[test]
+    fn every_visible_command_is_in_one_group() {
+        fn leaves(command: &clap::Command) -> Vec<String> {
+            let visible = command.get_subcommands().filter(|child| !child.is_hide_set());
+            let names = |child: &clap::Command| match child.has_subcommands() {
+                true => leaves(child).iter().map(|leaf| format!("{} {leaf}", child.get_name())).collect(),
+                false => vec![child.get_name().to_owned()],
+            };
+            visible.flat_map(names).collect()
+        }
+        assert_eq!(leaves(&definition()), GROUPS.map(|(_, names)| names).concat());
+    }
+
+    #[test]
+    fn every_summary_fits_on_a_line_of_80_columns() {
+        let root = definition();
+        for name in GROUPS.map(|(_, names)| names).concat() {
+            let summary = find(&root, name).get_about().unwrap().to_string();
+            assert!(summary.len() <= 65, "{name}: {summary}");
+        }
+    }
+}

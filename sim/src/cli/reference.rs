@@ -1,0 +1,166 @@
+//! Generates the pages of `docs/reference/` that are derived from the code, and tests that they are current.
+
+use std::path::Path;
+
+use scenarios::catalogue::Effect;
+
+use super::command::{self, GROUPS};
+use super::{Exit, list};
+
+const UPDATE: &str = "UPDATE_SCHEMAS=1 cargo test -p sim --lib reference_pages";
+
+#[test]
+fn the_reference_pages_are_current() {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference");
+    for (name, body) in [("cli", cli()), ("faults", faults()), ("checks", checks()), ("configs", configs())] {
+        let path = dir.join(format!("{name}.md"));
+        let page = format!("<!-- Generated; do not edit. To update: {UPDATE} -->\n\n{body}");
+        if std::env::var_os("UPDATE_SCHEMAS").is_some() {
+            std::fs::create_dir_all(&dir).unwrap();
+            std::fs::write(&path, &page).unwrap();
+        }
+        let is_current = std::fs::read_to_string(&path).is_ok_and(|text| text == page);
+        assert!(is_current, "docs/reference/{name}.md is missing or out of date; run `{UPDATE}`");
+    }
+}
+
+fn cli() -> String {
+    let mut root = command::definition();
+    root.build();
+    let mut page = format!("# Command line\n\n{}\n\n", root.get_long_about().unwrap());
+    let summary = |name: &str| command::find(&root, name).get_about().unwrap().to_string();
+    let index = GROUPS.iter().flat_map(|(group, names)| names.iter().map(move |name| (group, name)));
+    let link = |name: &str| format!("[`{name}`](#kafkasim-{})", name.replace(' ', "-"));
+    page += &table(
+        ["group", "command", "summary"],
+        index.map(|(group, name)| [group.to_string(), link(name), summary(name)]),
+    );
+    page += "\nEvery command accepts `--help`, `--version` and these options:\n\n";
+    page += &table(
+        ["option", "description"],
+        root.get_arguments().filter(|arg| arg.is_global_set()).map(argument),
+    );
+    for name in GROUPS.map(|(_, names)| names).concat() {
+        let mut command = command::find(&root, name).clone();
+        let usage = command.render_usage().to_string();
+        page +=
+            &format!("\n## kafkasim {name}\n\n{}.\n\n```text\n{}\n```\n\n", summary(name), usage.trim_end());
+        let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+        let (details, examples) = help.split_at(help.rfind("Example").unwrap_or(help.len()));
+        if !details.is_empty() {
+            page += &format!("{}\n\n", escape(details.trim_end()));
+        }
+        let is_common =
+            |arg: &clap::Arg| arg.is_global_set() || ["help", "version"].contains(&arg.get_id().as_str());
+        let own = command.get_arguments().filter(|arg| !arg.is_hide_set() && !is_common(arg));
+        page += &table(["argument", "description"], own.map(argument));
+        if !examples.is_empty() {
+            page += &format!("\n```text\n{examples}\n```\n");
+        }
+    }
+    let codes = Exit::ALL.map(|exit| [exit.code().to_string(), exit.meaning().to_owned()]);
+    page + "\n## Exit codes\n\n" + &table(["code", "meaning"], codes)
+}
+
+/// Returns the syntax and the description of an argument, with its possible values and its default.
+fn argument(arg: &clap::Arg) -> [String; 2] {
+    let short = arg.get_short().map(|short| format!("-{short}, ")).unwrap_or_default();
+    let mut text = format!("{}.", arg.get_help().unwrap().to_string().trim_end_matches('.'));
+    if arg.get_action().takes_values() {
+        let describe = |value: &clap::builder::PossibleValue| match value.get_help() {
+            Some(help) => format!("`{}` ({help})", value.get_name()),
+            None => format!("`{}`", value.get_name()),
+        };
+        let values: Vec<String> = arg.get_possible_values().iter().map(describe).collect();
+        if !values.is_empty() {
+            text += &format!(" Values: {}.", values.join(", "));
+        }
+        text.extend(arg.get_default_values().iter().map(|value| format!(" Default: `{}`.", value.display())));
+    }
+    [format!("`{short}{arg}`"), text]
+}
+
+fn faults() -> String {
+    let mut page =
+        "# Faults\n\n`kafkasim list faults` and `kafkasim list points` print these tables.\n".to_owned();
+    for rows in list::fault_rows().chunk_by(|a, b| a.kind == b.kind) {
+        page += match rows[0].kind {
+            "verb" => {
+                "\n## Actions\n\nThe action of a `[[fault]]` is the fault or the operation to inject.\n\n"
+            }
+            "trigger" => "\n## Triggers\n\nThe trigger of a `[[fault]]` decides when it is injected.\n\n",
+            "chaos" => "\n## Random faults\n\n`[chaos]` injects these fault types at random times.\n\n",
+            other => panic!("the page has no section for {other}"),
+        };
+        page += &table(["name", "description"], rows.iter().map(|row| [code(row.name), row.about.clone()]));
+    }
+    page += "\n## Injection points\n\nThe `on` trigger fires when a node reports one of these events.\n\n";
+    let points = list::point_rows().into_iter().map(|row| [code(row.name), row.about.to_owned()]);
+    page + &table(["name", "event"], points)
+}
+
+fn checks() -> String {
+    let rows = list::check_rows().into_iter();
+    let rows =
+        rows.map(|row| [code(row.name), row.kind.to_owned(), row.claim.to_owned(), row.source.to_owned()]);
+    "# Checks\n\n`kafkasim list checks` prints this table. A `state` check is evaluated after every event, a\n\
+     `history` check on the responses that clients received, and a `liveness` check after the cluster has\n\
+     had time to settle.\n\n"
+        .to_owned()
+        + &table(["name", "kind", "property", "source"], rows)
+}
+
+fn configs() -> String {
+    let mut page = "# Configs\n\n`kafkasim list configs` prints the same information. Scenarios use Kafka's config names\n\
+                    and defaults. Controllers take the broker configs.\n"
+        .to_owned();
+    let all = list::config_rows();
+    let mut sections = Vec::new();
+    for row in &all {
+        if !sections.contains(&row.section) {
+            sections.push(row.section);
+        }
+    }
+    for section in sections {
+        let configs = || all.iter().filter(|row| row.section == section).map(|row| &row.config);
+        let rows = configs().filter_map(|config| {
+            let description = match config.effect {
+                Effect::Modelled => config.doc.to_owned(),
+                Effect::Served => format!("Only in `kafkasim serve`. {}", config.doc),
+                Effect::OwnedByLayout(key) => format!("Set by the scenario's `{key}` instead."),
+                Effect::NoEffect => return None,
+            };
+            let unit = if config.unit == "none" { "" } else { config.unit };
+            Some([code(config.name), code(config.default), unit.to_owned(), description])
+        });
+        page += &format!("\n## `{section}`\n\n{}", table(["name", "default", "unit", "description"], rows));
+        let ignored: Vec<String> = configs()
+            .filter(|config| config.effect == Effect::NoEffect)
+            .map(|config| code(config.name))
+            .collect();
+        if !ignored.is_empty() {
+            page += &format!("\nAccepted, but without effect in the simulator:\n{}.\n", ignored.join(",\n"));
+        }
+    }
+    page
+}
+
+fn code(text: &str) -> String {
+    if text.is_empty() { String::new() } else { format!("`{text}`") }
+}
+
+/// Renders a Markdown table.
+fn table<const N: usize>(titles: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
+    let cell = |text: String| escape(&text).replace('|', "\\|").replace('\n', " ");
+    let lines: String = rows.into_iter().map(|row| format!("| {} |\n", row.map(cell).join(" | "))).collect();
+    format!("| {} |\n{}|\n{lines}", titles.join(" | "), "|---".repeat(N))
+}
+
+/// Escapes the characters that Markdown would interpret, outside of code spans.
+fn escape(text: &str) -> String {
+    let part = |(index, part): (usize, &str)| match index % 2 {
+        0 => part.replace('<', "\\<").replace('*', "\\*").replace('$', "\\$"),
+        _ => part.to_owned(),
+    };
+    text.split('`').enumerate().map(part).collect::<Vec<_>>().join("`")
+}
