@@ -12,6 +12,7 @@ use super::history::History;
 use super::{StreamFacts, committed, partitions};
 use crate::anomaly::{Anomaly, AnomalyKind, QueryRule, Scope, Subject};
 use crate::model::LogModel;
+use crate::ranges::RangeSet;
 use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, WHOLE_TOPIC};
 
 /// When a run has settled, each relation equals the plain evaluation ([`streams::plain`]) of its query. Source: W-1.
@@ -30,6 +31,9 @@ struct Course {
     /// Each log's start offset when the application first joined its group, or [`Offset::MAX`] if the log was
     /// already deleted. Earlier records are neither input nor output of the application.
     began: Option<VecMap<usize, Offset>>,
+    /// The offsets that it received although they were below the highest log start offset so far. A power loss can undo a
+    /// deletion (RET-2), and a replica with a new disk starts again at offset 0.
+    read_below_start: VecMap<TopicPartition, RangeSet>,
 }
 
 impl Course {
@@ -39,6 +43,12 @@ impl Course {
         match fact {
             HistoryEvent::Positioned { partition, offset, .. } => {
                 _ = self.starts.entry(partition.clone()).or_default().insert(*offset)
+            }
+            HistoryEvent::Polled { partition, records } => {
+                let start = model.log_of(partition).map_or(0, |log| model.log(log).start);
+                for (offset, _) in records.iter().take_while(|(offset, _)| *offset < start) {
+                    self.read_below_start.entry(partition.clone()).or_default().add(*offset);
+                }
             }
             HistoryEvent::OffsetsCommitted { offsets, .. } => self.committed.extend(offsets.iter().cloned()),
             HistoryEvent::OffsetsFetched { offsets, .. } => {
@@ -53,9 +63,11 @@ impl Course {
     fn entries(&self, name: &str, partition: &TopicPartition, end: &EndOfRun, model: &Model) -> Vec<Entry> {
         // The first segment may still hold records that were deleted.
         let (start, mut next) = (model.log_of(partition).map_or(0, |log| model.log(log).start), 0);
+        let was_read =
+            |offset: Offset| self.read_below_start.get(partition).is_some_and(|read| read.has(offset));
         let entries = committed(name, partition, end, model)
             .into_iter()
-            .filter(|(offset, ..)| *offset >= start)
+            .filter(|(offset, ..)| *offset >= start || was_read(*offset))
             .map(|(offset, is_own, record)| {
                 let since_last = std::mem::replace(&mut next, offset + 1)..=offset;
                 let is_first = self
@@ -182,7 +194,11 @@ fn is_whole(facts: &StreamFacts, course: &Course, relation: usize, model: &Model
 
 impl Check for Refinement {
     fn interest(&self) -> Interest {
-        if self.0.is_empty() { Interest::NOTHING } else { Interest::POSITIONED.and(Interest::GROUP_CLIENT) }
+        if self.0.is_empty() {
+            Interest::NOTHING
+        } else {
+            Interest::POSITIONED.and(Interest::POLLED).and(Interest::GROUP_CLIENT)
+        }
     }
 
     fn new(config: &JudgeConfig) -> Self {
