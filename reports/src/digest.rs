@@ -1,18 +1,19 @@
-//! Digests: BLAKE3, written as `b3:` and 64 hexadecimal digits.
+//! BLAKE3 digests, written as `b3:` and 64 hexadecimal digits.
 
 use serde::Serialize;
 
-/// The digest of bytes.
+/// Returns the digest of `bytes`.
 pub fn of_bytes(bytes: &[u8]) -> String {
     format!("b3:{}", blake3::hash(bytes).to_hex())
 }
 
-/// The digest of a value: that of the bytes of its canonical JSON, so of the file that holds it.
+/// Returns the digest of the canonical JSON of `value`, which equals the digest of its file.
 pub fn of_json<T: Serialize>(value: &T) -> String {
     of_bytes(crate::json::to_canonical_json(value).as_bytes())
 }
 
-/// The digest of a list of parts. Each part is preceded by its length, so no two different lists share their bytes.
+/// Returns the digest of a list of parts. Each part is length-prefixed, so different lists hash different
+/// bytes.
 pub fn of_parts<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
     let mut hasher = blake3::Hasher::new();
     for part in parts {
@@ -27,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_digest_of_nothing_is_blake3s() {
+    fn empty_input_has_the_blake3_empty_digest() {
         let empty = "b3:af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262";
         assert_eq!(of_bytes(b""), empty);
         assert_eq!(of_parts([]), empty);
@@ -39,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_are_told_apart() {
+    fn part_boundaries_affect_the_digest() {
         assert_ne!(of_parts([&b"ab"[..], b"c"]), of_parts([&b"a"[..], b"bc"]));
     }
 }

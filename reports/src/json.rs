@@ -1,4 +1,4 @@
-//! The one way to write and to read a document as JSON.
+//! Reads and writes the documents as canonical JSON.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -8,20 +8,23 @@ use crate::model::{
     SuiteReport, SweepReport,
 };
 
-/// A document with a versioned schema name as its first field.
+/// A document whose first field is a versioned schema name.
 ///
-/// Its methods are compiled here and once: serde's code for a whole report is large, and generic functions would bring it
-/// into every crate that calls them.
+/// The methods are not generic, so that serde's large code for a report is compiled once, in this crate.
 pub trait Document: Serialize + DeserializeOwned {
     /// Name and major version, e.g. `kafkasim.report/1`.
     const SCHEMA: &'static str;
-    /// The name under which the document lies in its directory.
+    /// The file name of the document in its output directory.
     const FILE_NAME: &'static str;
 
-    /// As [`to_canonical_json`] writes it.
+    /// Serializes the document with [`to_canonical_json`].
     fn to_json(&self) -> String;
 
-    /// Reads what names [`Self::SCHEMA`]. Callers want [`read`].
+    /// Deserializes the document without verifying its schema name. Prefer [`read`].
+    ///
+    /// # Errors
+    ///
+    /// Fails if `text` is not JSON or lacks a required field.
     fn from_json(text: &str) -> serde_json::Result<Self>;
 }
 
@@ -55,31 +58,31 @@ documents! {
     RunDiff: "kafkasim.diff/1" in "diff.json",
 }
 
-/// Why a text is not the document that was asked for.
+/// The error for a text that is not the expected document.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// Not JSON, or JSON without the fields of the document.
+    /// The text is not JSON, or lacks a field of the document.
     #[error("not a {expected} document: {source}")]
     Malformed {
-        /// The schema that was asked for.
+        /// The expected schema name.
         expected: &'static str,
-        /// What serde_json says, with line and column.
+        /// The parse error, with line and column.
         source: serde_json::Error,
     },
-    /// A document of another kind or of another major version.
+    /// The text is a different kind of document, or has a different major version.
     #[error("expected a {expected} document, found `{found}`")]
     OtherSchema {
-        /// The schema that was asked for.
+        /// The expected schema name.
         expected: &'static str,
-        /// The schema that the text names.
+        /// The schema name in the text.
         found: String,
     },
 }
 
-/// JSON of `value`: two spaces of indentation, fields in declared order, a newline at the end. The same value gives
-/// the same bytes everywhere.
+/// Serializes `value` with two spaces of indentation, fields in declaration order and a final newline. The
+/// same value gives the same bytes on every machine.
 ///
-/// It never goes through `serde_json::Value`, whose field order depends on the features of the whole build.
+/// It avoids `serde_json::Value`, whose field order depends on the Cargo features of the whole build.
 pub fn to_canonical_json<T: Serialize>(value: &T) -> String {
     let mut text = serde_json::to_string_pretty(value)
         .expect("documents have string keys and derived Serialize, which cannot fail");
@@ -87,11 +90,12 @@ pub fn to_canonical_json<T: Serialize>(value: &T) -> String {
     text
 }
 
-/// Reads a document and verifies its schema name. Fields that this version does not know are ignored.
+/// Reads a document and verifies its schema name. Unknown fields are ignored.
 ///
 /// # Errors
-/// [`ReadError::OtherSchema`] when the text names another schema, [`ReadError::Malformed`] when it is not JSON or
-/// lacks a field.
+///
+/// Returns [`ReadError::OtherSchema`] if the text names another schema, and [`ReadError::Malformed`] if it is
+/// not JSON or lacks a field.
 pub fn read<T: Document>(text: &str) -> Result<T, ReadError> {
     #[derive(Deserialize)]
     struct Head {

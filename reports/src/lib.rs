@@ -1,20 +1,36 @@
-//! The output of kafkasim: what a run says, for people and for programs.
+//! The output of kafkasim: versioned JSON documents, and their rendering as text and HTML.
 //!
-//! This crate is a public promise with its own version (`kafkasim.report/1`) and knows nobody else in the
-//! workspace: `sim` fills the model, whoever reads a report needs only this crate or the committed schemas.
-//! *Invariant:* nothing here reads a clock, the environment, or the terminal; the same model gives the same bytes.
+//! The types in [`model`] define the published formats, such as `kafkasim.report/1`. The simulator fills them
+//! in, and every other output is a pure function of them: this crate never reads a clock, the environment or
+//! the terminal. It depends on no other crate of the workspace, so a program that reads reports needs only
+//! this crate or the committed JSON Schemas.
 //!
-//! | room | what is inside |
+//! | module | contents |
 //! |---|---|
-//! | [`model`] | the documents: run report, suite report, run meta, bench report |
-//! | [`json`] | the one way to write and to read a document as JSON |
+//! | [`model`] | the documents: run report, suite report, sweep, certificate and others |
+//! | [`json`] | reading and writing canonical JSON |
 //! | [`digest`] | `b3:` digests of bytes and documents |
-//! | [`write`](mod@write) | where files lie, and how they appear whole or not at all |
-//! | [`render`] | sinks for people: the terminal |
-//! | [`page`] | one run, or one suite, as an HTML file |
+//! | [`write`](mod@write) | the output directory layout, and atomic file writes |
+//! | [`render`] | terminal text, CSV, JUnit XML and GitHub annotations |
+//! | [`page`] | a run, suite or sweep as a self-contained HTML file |
 //! | [`stats`] | exact quantiles over integers |
-//! | [`time`] | microseconds as seconds, without floats |
-//! | [`schema`] | JSON Schemas of the documents, committed under `schema/` |
+//! | [`time`] | formatting of simulated time |
+//! | [`schema`] | the JSON Schemas of the documents, committed under `schema/` |
+//!
+//! # Example
+//!
+//! ```
+//! use reports::model::{Seed, SuiteItem, Tool};
+//! use reports::{SuiteReport, json, render};
+//!
+//! let runs = vec![SuiteItem::new("quickstart", None, Seed(1))];
+//! let suite = SuiteReport::assemble(Tool::default(), String::new(), true, runs);
+//!
+//! let parsed: SuiteReport = json::read(&json::to_canonical_json(&suite))?;
+//! let text = render::suite(&parsed, "kafkasim-out", &render::Style::default());
+//! assert!(text.starts_with("INCONCLUSIVE  1 run"));
+//! # Ok::<(), json::ReadError>(())
+//! ```
 
 pub mod digest;
 pub mod json;

@@ -1,9 +1,9 @@
-//! JSON Schemas (draft-07) of the documents, generated from the types by this room's test and committed under `schema/`.
+//! The JSON Schemas (draft-07) of the documents. A test in this module generates them into `schema/`.
 
 /// A committed schema: the name that `kafkasim schema NAME` takes, and its text.
 #[derive(Debug, Clone, Copy)]
 pub struct CommittedSchema {
-    /// `report` for `kafkasim.report/1`, and so on.
+    /// The short name, e.g. `report` for `kafkasim.report/1`.
     pub name: &'static str,
     /// The schema as JSON, with a newline at the end.
     pub text: &'static str,
@@ -35,14 +35,14 @@ mod tests {
         SuiteReport, SweepReport,
     };
 
-    /// The schema of `T` as it is written: a field that may be null is still required to be there.
+    /// Generates the schema of `T` as it is serialized, in which nullable fields are still required.
     fn generated<T: JsonSchema>() -> String {
         let schema = SchemaSettings::draft07().for_serialize().into_generator().into_root_schema_for::<T>();
         crate::json::to_canonical_json(&sorted(schema.to_value()))
     }
 
-    /// The same value with keys inserted in sorted order, so that the text does not depend on which map
-    /// `serde_json` was built with.
+    /// Sorts the keys of all objects, so that the text does not depend on the map type that `serde_json` was
+    /// built with.
     fn sorted(value: Value) -> Value {
         match value {
             Value::Object(map) => {
@@ -57,9 +57,9 @@ mod tests {
         }
     }
 
-    /// `UPDATE_SCHEMAS=1 cargo test -p reports schemas` writes them anew.
+    /// `UPDATE_SCHEMAS=1 cargo test -p reports schemas` regenerates the files.
     #[test]
-    fn the_committed_schemas_are_those_of_the_types() {
+    fn the_committed_schemas_match_the_types() {
         let fresh = [
             generated::<Report>(),
             generated::<SuiteReport>(),

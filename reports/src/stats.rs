@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Median, 99th percentile and maximum of a set of measurements, each a value that was measured (nearest rank).
+/// The median, 99th percentile and maximum of a set of measurements, by the nearest-rank method.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Quantiles {
@@ -10,12 +10,12 @@ pub struct Quantiles {
     pub p50: u64,
     /// The 99th percentile.
     pub p99: u64,
-    /// The largest.
+    /// The maximum.
     pub max: u64,
 }
 
 impl Quantiles {
-    /// The quantiles of `values`, in any order; `None` when there are none. Sorts the slice in place.
+    /// Sorts `values` in place and returns their quantiles, or `None` if the slice is empty.
     pub fn of(values: &mut [u64]) -> Option<Quantiles> {
         values.sort_unstable();
         let max = *values.last()?;
@@ -23,8 +23,8 @@ impl Quantiles {
     }
 }
 
-/// The smallest value such that at least `percent` of all values are not above it; `None` for no values. `sorted`
-/// must ascend. 0 percent gives the smallest value, 100 percent and more the largest.
+/// Returns the smallest value that is at least as large as `percent` percent of all values, or `None` if
+/// there are none. `sorted` must be in ascending order. 0 gives the minimum, and 100 or more the maximum.
 pub fn nearest_rank(sorted: &[u64], percent: u64) -> Option<u64> {
     let count = sorted.len() as u128;
     let rank = (count * u128::from(percent)).div_ceil(100).clamp(1, count.max(1));
@@ -35,7 +35,7 @@ pub fn nearest_rank(sorted: &[u64], percent: u64) -> Option<u64> {
 mod tests {
     use super::*;
 
-    /// The definition, word by word, as a model.
+    /// Computes a percentile directly from its definition, as a reference.
     fn naive(values: &[u64], percent: u64) -> u64 {
         let enough = |candidate: u64| {
             let not_above = values.iter().filter(|value| **value <= candidate).count() as u64;
@@ -45,13 +45,13 @@ mod tests {
     }
 
     #[test]
-    fn nothing_has_no_quantiles() {
+    fn an_empty_slice_has_no_quantiles() {
         assert_eq!(Quantiles::of(&mut []), None);
         assert_eq!(nearest_rank(&[], 50), None);
     }
 
     #[test]
-    fn one_value_is_all_of_them() {
+    fn a_single_value_is_every_quantile() {
         assert_eq!(Quantiles::of(&mut [7]), Some(Quantiles { p50: 7, p99: 7, max: 7 }));
     }
 

@@ -1,6 +1,7 @@
-//! Microseconds as seconds, without floats.
+//! Formats simulated time without floating-point arithmetic.
 
-/// `us` as seconds with three decimals: `40.512s`. Cut, not rounded: a printed moment is never after the event.
+/// Formats microseconds as seconds with three decimals: `40.512s`. It rounds down, so that a printed time is
+/// never later than its event.
 pub fn seconds(us: u64) -> String {
     format!("{}.{:03}s", us / 1_000_000, us % 1_000_000 / 1_000)
 }
@@ -10,7 +11,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn three_decimals_cut() {
+    fn seconds_are_rounded_down_to_three_decimals() {
         assert_eq!(seconds(0), "0.000s");
         assert_eq!(seconds(999), "0.000s");
         assert_eq!(seconds(1_000), "0.001s");

@@ -1,4 +1,4 @@
-//! Where files lie, and how they appear whole or not at all.
+//! The layout of the output directory, and atomic file writes.
 //!
 //! ```text
 //! <out>/suite.json
@@ -6,9 +6,8 @@
 //! <out>/<scenario name>[@variant]/seed-<N>/run-meta.json
 //! ```
 //!
-//! A file is written under a temporary name in its own directory, synced, and renamed: under its final name there is
-//! the old content or the new one, never a part. *Invariant:* a failed write leaves no temporary file behind, unless
-//! removing it fails too.
+//! A file is written under a temporary name in its directory, synced and renamed, so a reader sees either the
+//! old or the new content. A failed write removes its temporary file if it can.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
@@ -17,36 +16,36 @@ use std::path::{Component, Path, PathBuf};
 use crate::json::Document;
 use crate::model::{Scenario, Seed};
 
-/// Why a file could not be written. One sentence, with the path and what to do about it.
+/// The error for a file that could not be written. Its message gives the path and a remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
-    /// The directory is missing and could not be made.
-    #[error("failed to make the directory {}: {}; {}", dir.display(), reason(source), remedy(source))]
+    /// The directory does not exist and could not be created.
+    #[error("failed to create the directory {}: {}; {}", dir.display(), reason(source), remedy(source))]
     Directory {
         /// The directory.
         dir: PathBuf,
-        /// What the system says.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The file could not be written, synced, or renamed. What lay under its name before still does.
+    /// The file could not be written, synced or renamed. An existing file of that name is unchanged.
     #[error("failed to write {}: {}; {}", path.display(), reason(source), remedy(source))]
     File {
         /// The file's final name.
         path: PathBuf,
-        /// What the system says.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// A scenario or variant name that would leave the output directory.
+    /// A scenario or variant name would lead outside the output directory.
     #[error(
-        "failed to name a directory after {name:?}: only plain names separated by `/` stay inside of the output directory; rename the scenario or its variant"
+        "failed to name a directory after {name:?}: the name must be a relative path inside the output directory; rename the scenario or its variant"
     )]
     Name {
-        /// The name as the scenario has it.
+        /// The invalid name.
         name: String,
     },
 }
 
-/// What the system says, in words that do not depend on its language or error number.
+/// Describes an I/O error. Common errors get a text that does not depend on the locale or the error number.
 fn reason(error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::PermissionDenied => "permission denied".to_owned(),
@@ -58,7 +57,7 @@ fn reason(error: &io::Error) -> String {
     }
 }
 
-/// What the user can do about it.
+/// Returns the advice for an I/O error.
 fn remedy(error: &io::Error) -> &'static str {
     match error.kind() {
         ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => {
@@ -72,10 +71,13 @@ fn remedy(error: &io::Error) -> &'static str {
     }
 }
 
-/// The directory of one run: `<out>/<scenario name>[@variant]/seed-<N>`. A `/` in the scenario's name is a directory.
+/// Returns the directory of one run: `<out>/<scenario name>[@variant]/seed-<N>`. A `/` in the scenario name
+/// separates directories.
 ///
 /// # Errors
-/// [`WriteError::Name`] when a name is empty, absolute, has `.` or `..` as a part, or a `\`.
+///
+/// Returns [`WriteError::Name`] if a name is empty or absolute, has a `.` or `..` component, or contains `\`,
+/// `:` or NUL.
 pub fn run_dir(out: &Path, scenario: &Scenario, seed: Seed) -> Result<PathBuf, WriteError> {
     for name in [Some(&scenario.name), scenario.variant.as_ref()].into_iter().flatten() {
         if !stays_inside(name) {
@@ -85,35 +87,38 @@ pub fn run_dir(out: &Path, scenario: &Scenario, seed: Seed) -> Result<PathBuf, W
     Ok(out.join(scenario.run_key(seed)))
 }
 
-/// Whether every part of `name` is a plain file name on every system.
+/// Returns whether every component of `name` is a plain file name on every operating system.
 fn stays_inside(name: &str) -> bool {
     let plain = name.split('/').all(|part| !part.is_empty() && part != "." && part != "..");
     let foreign = name.contains(['\\', '\0', ':']);
     plain && !foreign && Path::new(name).components().all(|part| matches!(part, Component::Normal(_)))
 }
 
-/// Writes `document` into `dir` under its own file name. Returns the path and the digest of the bytes.
+/// Writes `document` into `dir` under its standard file name. Returns the path and the digest of the bytes.
 ///
 /// # Errors
-/// As [`write_atomically`].
+///
+/// Fails like [`write_atomically`].
 pub fn write_document<T: Document>(dir: &Path, document: &T) -> Result<(PathBuf, String), WriteError> {
     let text = document.to_json();
     let path = write_atomically(dir, T::FILE_NAME, text.as_bytes())?;
     Ok((path, crate::digest::of_bytes(text.as_bytes())))
 }
 
-/// Writes `bytes` as `dir/file_name`, whole or not at all, and durably. A missing `dir` is made. Returns the path.
+/// Writes `bytes` to `dir/file_name` atomically and durably, creating `dir` if necessary. Returns the path.
 ///
 /// # Errors
-/// [`WriteError::Directory`] when `dir` cannot be made, [`WriteError::File`] when a later step fails; what lay under
-/// the name before is then untouched.
+///
+/// Returns [`WriteError::Directory`] if `dir` cannot be created, and [`WriteError::File`] if a later step
+/// fails.
 pub fn write_atomically(dir: &Path, file_name: &str, bytes: &[u8]) -> Result<PathBuf, WriteError> {
     fs::create_dir_all(dir).map_err(|source| WriteError::Directory { dir: dir.to_owned(), source })?;
     let path = dir.join(file_name);
-    // The process id keeps two programs apart that write into one directory; within one program a run has its own.
+    // The process id separates processes that share a directory. Within a process, each run has its own
+    // directory.
     let temporary = dir.join(format!(".{file_name}.{}.tmp", std::process::id()));
     write_then_rename(&temporary, &path, dir, bytes).map_err(|source| {
-        // The first error is the one to report; the leftover has a name that nobody reads.
+        // Report the original error. A leftover temporary file is never read.
         let _ = fs::remove_file(&temporary);
         WriteError::File { path: path.clone(), source }
     })?;
@@ -133,13 +138,13 @@ fn write_then_rename(temporary: &Path, path: &Path, dir: &Path, bytes: &[u8]) ->
 #[cfg(unix)]
 fn sync_directory(dir: &Path) -> io::Result<()> {
     match File::open(dir).and_then(|handle| handle.sync_all()) {
-        // Some file systems (FUSE, network) cannot sync a directory; the content is synced, which is what matters.
+        // Some file systems (FUSE, network) cannot sync a directory. The file content is already synced.
         Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => Ok(()),
         other => other,
     }
 }
 
-/// Elsewhere a directory cannot be opened as a file; the rename is as durable as the system makes it.
+/// Does nothing, because a directory cannot be opened as a file on this platform.
 #[cfg(not(unix))]
 fn sync_directory(_: &Path) -> io::Result<()> {
     Ok(())
@@ -175,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_is_one_clear_sentence() {
+    fn a_full_disk_error_gives_path_and_remedy() {
         let error = WriteError::File {
             path: "out/x/seed-1/report.json".into(),
             source: io::Error::from(ErrorKind::StorageFull),

@@ -26,6 +26,7 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
     anomalies: Anomaly::ALL
         .map(Anomaly::word)
         .into_iter()
+        .chain(["duplicated"])
         .chain(CauseKind::ALL.iter().map(|cause| cause.name()))
         .collect(),
     goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
@@ -223,6 +224,17 @@ mod tests {
             assert!(!is_known(name), "{name}");
             assert!(java.split('`').nth(1).is_some_and(is_known), "{java}");
         }
+    }
+
+    #[test]
+    fn duplicated_and_doubled_name_the_same_anomaly() {
+        let accepted = |word: &str| {
+            let head = "format = 1\nname = 'a'\n[cluster]\nbrokers = 1\n[[topic]]\nname = 't'\n";
+            let parsed = LANGUAGE.parse("a.toml", &format!("{head}[expect]\naccept = ['{word}']\n"));
+            parsed.unwrap_or_else(|report| panic!("{report}")).scenario.expect.accept
+        };
+        assert!(accepted("duplicated").contains(Anomaly::Doubled.word()));
+        assert_eq!(accepted("duplicated"), accepted("doubled"));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The figures of `kafkasim bench`.
+/// The measurements of `kafkasim bench`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct BenchReport {
@@ -13,11 +13,11 @@ pub struct BenchReport {
     pub figures: Vec<Figure>,
 }
 
-/// One figure.
+/// One benchmark measurement.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Figure {
-    /// Its stable name, e.g. `failover_seeds_per_cpu_min`.
+    /// The stable name of the measurement, e.g. `failover_seeds_per_cpu_min`.
     pub name: String,
     /// The value, rounded down to whole units.
     pub value: u64,
@@ -25,21 +25,21 @@ pub struct Figure {
     pub unit: String,
     /// What exactly was measured.
     pub definition: String,
-    /// The bar that it must reach; null when it is only measured.
+    /// The threshold that the value must meet; null if there is none.
     pub bar: Option<Bar>,
 }
 
-/// A bar for a figure.
+/// A performance threshold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Bar {
-    /// The side on which the figure must lie.
+    /// Whether the threshold is a minimum or a maximum.
     pub limit: Limit,
-    /// The bar, in the figure's unit.
+    /// The threshold, in the unit of the measurement.
     pub value: u64,
 }
 
-/// The side of a bar on which a figure must lie. The bar itself is good enough.
+/// The direction of a threshold. A value equal to the threshold meets it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -51,14 +51,14 @@ pub enum Limit {
 }
 
 impl BenchReport {
-    /// A document of these figures.
+    /// Creates a report from the given measurements.
     pub fn new(figures: Vec<Figure>) -> BenchReport {
         BenchReport { schema: <Self as crate::json::Document>::SCHEMA.to_owned(), figures }
     }
 }
 
 impl Figure {
-    /// Whether the figure reaches its bar; `None` when it has none.
+    /// Returns whether the value meets its threshold, or `None` if it has none.
     pub fn reaches_bar(&self) -> Option<bool> {
         self.bar.map(|bar| match bar.limit {
             Limit::AtLeast => self.value >= bar.value,
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bar_has_a_side() {
+    fn a_threshold_is_a_minimum_or_a_maximum() {
         let figure =
             |value, limit| Figure { value, bar: Some(Bar { limit, value: 10 }), ..Figure::default() };
         assert_eq!(figure(10, Limit::AtLeast).reaches_bar(), Some(true));

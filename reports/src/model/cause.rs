@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 macro_rules! causes {
     ($($variant:ident = $name:literal, $about:literal;)+) => {
-        /// A documented behaviour of Kafka that can explain an anomaly. `docs/causes.md` gives the scope of each.
+        /// A documented behaviour of Kafka that can explain an anomaly. `docs/causes.md` gives the scope of
+        /// each.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[cfg_attr(test, derive(schemars::JsonSchema))]
         #[serde(rename_all = "kebab-case")]
@@ -32,13 +33,13 @@ causes! {
     TopicReplaced = "topic-replaced", "A client used an offset or epoch of a deleted topic in a new topic of the same name.";
     StaleAuthority = "stale-authority", "A leader or coordinator responded after it had been replaced.";
     SequenceReset = "sequence-reset", "An idempotent producer sent its batches in flight again under new sequence numbers.";
-    ClientSetting = "client-setting", "A client's configuration gives up a guarantee.";
+    ClientSetting = "client-setting", "A client's configuration disables a guarantee.";
     SendFailed = "send-failed", "A send timed out or was rejected by a configured limit.";
     StateExpired = "state-expired", "Offsets, producer state, a tombstone or a marker passed their retention.";
     Repartitioned = "repartitioned", "Partitions were added to a topic.";
     NoEligibleLeader = "no-eligible-leader", "A configuration change left a partition without a replica that may lead.";
     Blocked = "blocked", "A quota or a setting keeps a client from making progress.";
-    MetadataLost = "metadata-lost", "The quorum lacks committed metadata that were on a replaced disk.";
+    MetadataLost = "metadata-lost", "The quorum lacks committed metadata that was on a replaced disk.";
     DiskDamaged = "disk-damaged", "A batch was damaged in a segment that recovery does not check.";
     QuerySemantics = "query-semantics", "Kafka Streams differs from the plain evaluation of a query by design.";
 }

@@ -1,4 +1,4 @@
-//! What a configuration survives, tried out: `kafkasim.certificate/1`.
+//! The faults that a configuration was shown to survive: `kafkasim.certificate/1`.
 
 use std::collections::BTreeMap;
 
@@ -6,79 +6,84 @@ use serde::{Deserialize, Serialize};
 
 use super::{Anomaly, Seed};
 
-/// What `kafkasim certify` found: each kind of trouble, at every distinct moment of one run.
+/// The result of `kafkasim certify`, which injects each fault type in every distinct cluster state of one
+/// run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Certificate {
     /// Always `kafkasim.certificate/1`.
     #[cfg_attr(test, schemars(extend("const" = "kafkasim.certificate/1")))]
     pub schema: String,
-    /// The scenario whose cluster and clients were tried.
+    /// The name of the scenario that supplied the cluster and the clients.
     pub scenario: String,
     /// The seed of the run.
     pub seed: Seed,
-    /// How long a trouble lasts, in microseconds; a power loss of all machines lasts a second, and a fault of the file as long as that says.
+    /// The duration of each fault, in microseconds. A power loss of all machines lasts one second, and a
+    /// fault from the scenario file lasts as long as the file says.
     #[serde(default)]
     pub outage_us: u64,
-    /// One per kind of trouble.
+    /// The results, one for each fault type.
     pub lines: Vec<CertificateLine>,
 }
 
-/// One kind of trouble.
+/// The result of certifying one fault type.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct CertificateLine {
-    /// Its name, e.g. `any 1 crash`.
+    /// The name of the fault type, e.g. `any 1 crash`.
     pub trouble: String,
-    /// How often it was tried: whom it can befall, times the distinct moments.
+    /// The number of runs: the possible targets times the distinct injection points.
     pub tried: u64,
-    /// Moments before the trouble that were passed over because the cluster was in a state that had been tried.
+    /// The number of injection points skipped because the cluster was in a state that had already been tried.
     pub merged: u64,
-    /// Of the tries, those that ended early: soon after the trouble they were in the very state of an earlier one, at the same time.
+    /// The number of runs that ended early because, soon after the fault, they reached the state that an
+    /// earlier run had at the same time.
     #[serde(default)]
     pub joined: u64,
-    /// The moments lie within so long a time from the start of the clients, in microseconds.
+    /// The length of the period that contains the injection points, in microseconds from the start of the
+    /// clients.
     #[serde(default)]
     pub span_us: u64,
-    /// Every distinct moment was tried.
+    /// Whether every distinct injection point was tried.
     pub is_complete: bool,
-    /// Why the line says less than its name promises, in a few words; null if it does not.
+    /// The reason why the fault type was not fully tested; null if it was.
     #[serde(default)]
     pub gap: Option<String>,
-    /// A check that was violated, with one sentence; null if nothing was.
+    /// A violated check with its summary; null if none was violated.
     pub violation: Option<String>,
-    /// How many records of applications something happened to that a setting permits, at most, by what happened.
+    /// For each permitted anomaly, the largest number of application records that it affected in one run.
     pub harm: BTreeMap<Anomaly, u64>,
-    /// How many committed offsets and other records of Kafka itself were lost, at most.
+    /// The largest number of committed offsets and other internal records lost in one run.
     #[serde(default)]
     pub internal: u64,
-    /// The longest time in which a partition took no writes, in microseconds.
+    /// The longest time for which a partition was unavailable for writes, in microseconds.
     pub standstill_us: u64,
-    /// The scenario file that shows that standstill again; null if there was none.
+    /// The scenario file that reproduces the longest write unavailability; null if there was none.
     pub slowest: Option<String>,
-    /// The scenario files that show the worst of each anomaly again.
+    /// The scenario files that reproduce the worst case of each anomaly.
     pub files: Vec<String>,
 }
 
-/// Standstills that differ by less than this part are alike: the moments at which they begin are not the same ones.
-const ALIKE: u64 = 10;
-/// And those that are shorter than this, in microseconds.
+/// Outages that differ by at most one part in this many count as equal, because the injection points may
+/// differ.
+const TOLERANCE_DIVISOR: u64 = 10;
+/// Outages up to this length, in microseconds, never make a certificate weaker.
 const SHORT_US: u64 = 1_000_000;
 
 impl Certificate {
-    /// A document of these lines.
+    /// Creates a certificate from the results of each fault type.
     pub fn new(scenario: &str, seed: Seed, outage_us: u64, lines: Vec<CertificateLine>) -> Certificate {
         let schema = <Self as crate::json::Document>::SCHEMA.to_owned();
         Certificate { schema, scenario: scenario.to_owned(), seed, outage_us, lines }
     }
 
-    /// Was everything tried?
+    /// Returns whether every injection point was tried for every fault type.
     pub fn is_complete(&self) -> bool {
         self.lines.iter().all(|line| line.is_complete)
     }
 
-    /// In what this one promises less than another, one sentence each: a trouble that was not tried, something that did not
-    /// happen there, or a standstill that is longer by more than a tenth.
+    /// Lists the ways in which this certificate is weaker than `expected`: a fault type that was not fully
+    /// tried, a new violation or anomaly, or a write outage that is more than 10 % longer.
     pub fn weaker_than(&self, expected: &Certificate) -> Vec<String> {
         let of = |wanted: &CertificateLine| {
             let Some(line) = self.lines.iter().find(|line| line.trouble == wanted.trouble) else {
@@ -86,7 +91,7 @@ impl Certificate {
             };
             line.weaker_than(wanted).into_iter().map(|how| format!("{}: {how}", line.trouble)).collect()
         };
-        // What nobody tried promises nothing.
+        // A fault type that `expected` did not try sets no expectation.
         expected.lines.iter().filter(|line| line.tried > 0).flat_map(of).collect()
     }
 }
@@ -95,21 +100,21 @@ impl CertificateLine {
     fn weaker_than(&self, expected: &CertificateLine) -> Vec<String> {
         let mut how = Vec::new();
         if expected.is_complete && !self.is_complete {
-            how.push("not every moment was tried".to_owned());
+            how.push("not all injection points were tried".to_owned());
         }
         if let (Some(violation), None) = (&self.violation, &expected.violation) {
             how.push(violation.clone());
         }
-        let news = self.harm.iter().filter(|(anomaly, _)| !expected.harm.contains_key(anomaly));
-        how.extend(news.map(|(anomaly, records)| format!("records {anomaly}: up to {records}")));
+        let new_anomalies = self.harm.iter().filter(|(anomaly, _)| !expected.harm.contains_key(anomaly));
+        how.extend(new_anomalies.map(|(anomaly, records)| format!("records {anomaly}: up to {records}")));
         if self.internal > 0 && expected.internal == 0 {
             how.push(format!("committed offsets or internal records lost: up to {}", self.internal));
         }
-        let bound = expected.standstill_us + expected.standstill_us / ALIKE;
+        let bound = expected.standstill_us + expected.standstill_us / TOLERANCE_DIVISOR;
         if self.standstill_us > bound.max(SHORT_US) {
             let seconds = |us: u64| us as f64 / 1e6;
             how.push(format!(
-                "writes stand still for up to {:.1}s instead of {:.1}s",
+                "writes unavailable for up to {:.1}s instead of {:.1}s",
                 seconds(self.standstill_us),
                 seconds(expected.standstill_us)
             ));
@@ -138,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_worse_is_not_weaker() {
+    fn an_equal_or_better_certificate_is_not_weaker() {
         let lossy = CertificateLine { harm: BTreeMap::from([(Anomaly::Lost, 3)]), ..line() };
         assert_eq!(weaker(line(), lossy.clone()), [""; 0]);
         assert_eq!(weaker(CertificateLine { standstill_us: 9_900_000, ..line() }, line()), [""; 0]);
@@ -147,18 +152,18 @@ mod tests {
     }
 
     #[test]
-    fn every_way_to_promise_less_is_named() {
+    fn each_kind_of_regression_is_reported() {
         let lossy = CertificateLine { harm: BTreeMap::from([(Anomaly::Lost, 3)]), ..line() };
         assert_eq!(weaker(lossy, line()), ["any 1 crash: records lost: up to 3"]);
-        let forgetful = CertificateLine { internal: 2, ..line() };
+        let internal_loss = CertificateLine { internal: 2, ..line() };
         assert_eq!(
-            weaker(forgetful, line()),
+            weaker(internal_loss, line()),
             ["any 1 crash: committed offsets or internal records lost: up to 2"]
         );
         let slow = CertificateLine { standstill_us: 30_000_000, ..line() };
-        assert_eq!(weaker(slow, line()), ["any 1 crash: writes stand still for up to 30.0s instead of 9.0s"]);
+        assert_eq!(weaker(slow, line()), ["any 1 crash: writes unavailable for up to 30.0s instead of 9.0s"]);
         let cut = CertificateLine { is_complete: false, ..line() };
-        assert_eq!(weaker(cut, line()), ["any 1 crash: not every moment was tried"]);
+        assert_eq!(weaker(cut, line()), ["any 1 crash: not all injection points were tried"]);
         let wrong = CertificateLine { violation: Some("two leaders".to_owned()), ..line() };
         assert_eq!(weaker(wrong, line()), ["any 1 crash: two leaders"]);
         let other = CertificateLine { trouble: "other".to_owned(), ..line() };

@@ -1,4 +1,4 @@
-//! What the checkers found.
+//! The results of the checks: violations with their witnesses, permitted anomalies and panics.
 
 use std::fmt;
 
@@ -12,68 +12,69 @@ use super::{CauseKind, Offset};
 pub struct Check {
     /// The check's stable name, as in `kafkasim list checks`.
     pub name: String,
-    /// How much a violation weighs.
+    /// Whether a violation of this check affects the verdict.
     pub level: CheckLevel,
-    /// What it found.
+    /// The result of the check.
     pub result: CheckResult,
-    /// How many things violate it (records, elections, …). Complete, even when the witness shows a few.
+    /// The total number of violations (records, elections and so on), even if the witness shows only a few.
     pub count: u64,
-    /// How many things it looked at.
+    /// The number of items, such as records or elections, that the check examined.
     pub examined: u64,
-    /// How often its condition was evaluated. 0 is vacuous or not applicable, never held.
+    /// How often the check's condition was evaluated. If 0, the result is vacuous or not applicable, never
+    /// held.
     pub evaluations: u64,
     /// How many anomalies a recorded cause explained, the harmless ones included.
     #[serde(default)]
     pub explained: u64,
-    /// The causes that explained them.
+    /// The causes that explained those anomalies.
     #[serde(default)]
     pub causes: Vec<CauseKind>,
-    /// The comparisons that it had to leave out.
+    /// The comparisons that the check had to skip.
     #[serde(default)]
     pub skipped: Vec<Skipped>,
-    /// One sentence about the result; null when there is nothing to say.
+    /// A one-sentence summary of the result; null if there is nothing to report.
     pub summary: Option<String>,
-    /// The evidence, when it is violated.
+    /// The evidence for the first violation; null if the check is not violated.
     pub witness: Option<Witness>,
 }
 
-/// Comparisons that a check left out for one reason.
+/// Comparisons that a check skipped for one reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Skipped {
-    /// How many.
+    /// The number of skipped comparisons.
     pub count: u64,
-    /// Why, as a clause.
+    /// The reason for skipping them, as a clause.
     pub reason: String,
 }
 
-/// How much a violation weighs.
+/// The effect that a violation of a check has on the verdict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum CheckLevel {
-    /// Decides the verdict.
+    /// A violation fails the run.
     Error,
-    /// Reported, decides nothing.
+    /// A violation is reported but does not affect the verdict.
     Warn,
-    /// A measurement.
+    /// The check is only a measurement.
     Info,
 }
 
-/// What a check found.
+/// The result of one check in one run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum CheckResult {
-    /// It was evaluated and never failed.
+    /// The check was evaluated and never failed.
     Held,
-    /// It failed.
+    /// The check failed.
     Violated,
-    /// The configuration or the workload does not promise it.
+    /// The configuration or the workload does not guarantee the property.
     NotApplicable,
-    /// It applies, and was never exercised: it proves nothing.
+    /// The check applies but was never evaluated, so it proves nothing.
     Vacuous,
-    /// It found anomalies, and a recorded cause explains each of them.
+    /// The check found anomalies, and a recorded cause explains each of them.
     PermittedLoss,
 }
 
@@ -97,44 +98,44 @@ pub struct Witness {
     pub partition: Option<String>,
     /// First and last offset concerned.
     pub offsets: Option<[Offset; 2]>,
-    /// A few record keys concerned.
+    /// A sample of the affected record keys.
     pub keys_sample: Vec<String>,
     /// The events, oldest first.
     pub steps: Vec<Step>,
-    /// The rule that is broken and its source, e.g. `KIP-101; KAFKA-4623`.
+    /// The source of the violated rule, e.g. `KIP-101; KAFKA-4623`.
     pub spec: Option<String>,
     /// The event at which the violation became inevitable (state checks).
     pub first_bad_event: Option<u64>,
-    /// The event at which a client could see it.
+    /// The event at which a client could observe the violation.
     pub final_bad_event: Option<u64>,
 }
 
-/// One event of a witness. Its event id is a moment: `replay --until EVENT` stops there.
+/// One event of a witness. `replay --until EVENT` stops at its event id.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Step {
     /// Event id.
     pub event: u64,
-    /// When.
+    /// The simulated time of the event, in microseconds.
     pub t_us: u64,
-    /// Where, e.g. `broker-0`.
+    /// The node on which the event happened, e.g. `broker-0`.
     pub node: String,
-    /// What happened, in Kafka's words.
+    /// A description of the event.
     pub what: String,
     /// The offset concerned.
     pub offset: Option<Offset>,
-    /// The leader epoch at that moment.
+    /// The leader epoch at the time of the event.
     pub leader_epoch: Option<i32>,
-    /// The partition epoch at that moment.
+    /// The partition epoch at the time of the event.
     pub partition_epoch: Option<i32>,
-    /// The node's high watermark at that moment.
+    /// The node's high watermark at the time of the event.
     pub hw: Option<Offset>,
-    /// The node's log end offset at that moment.
+    /// The node's log end offset at the time of the event.
     pub leo: Option<Offset>,
 }
 
 impl Step {
-    /// One of which no more is known than what happened.
+    /// Creates a step without offsets or epochs.
     pub fn new(event: u64, t_us: u64, node: &str, what: &str) -> Step {
         let (node, what) = (node.to_owned(), what.to_owned());
         Step {
@@ -151,30 +152,30 @@ impl Step {
     }
 }
 
-/// What a client can see go wrong, whatever the configuration promises.
+/// A kind of anomaly that a client can observe, whether or not the configuration permits it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Anomaly {
-    /// Acknowledged records are gone.
+    /// Acknowledged records are lost.
     #[default]
     Lost,
-    /// Records are in the log twice.
+    /// Records are duplicated in the log.
     Doubled,
-    /// Records of one producer, or of one key, stand or are read in another order than they were sent in.
+    /// Records of one producer or one key are stored or consumed in a different order than they were sent.
     Reordered,
-    /// Acknowledged records are in the log, and a group will never read them.
+    /// Acknowledged records are in the log, but a group will never consume them.
     Unread,
-    /// An application was given records of transactions that were aborted.
+    /// An application consumed records of aborted transactions.
     Aborted,
-    /// Records are damaged on a disk where Kafka would not notice it, and would serve them.
+    /// Records are corrupted on disk where Kafka would not detect it, and would serve them.
     Damaged,
-    /// The application was told that its records are not written, or that nobody knows.
+    /// Sends failed or ended with an unknown outcome.
     Failed,
 }
 
 impl Anomaly {
-    /// All of them, the worst first.
+    /// All kinds of anomaly, most severe first.
     pub const ALL: [Anomaly; 7] = [
         Anomaly::Lost,
         Anomaly::Doubled,
@@ -185,7 +186,7 @@ impl Anomaly {
         Anomaly::Failed,
     ];
 
-    /// As reports and `[expect] accept` call it.
+    /// Returns the name used in JSON and in a parsed `[expect] accept` list.
     pub fn word(self) -> &'static str {
         match self {
             Anomaly::Lost => "lost",
@@ -199,17 +200,18 @@ impl Anomaly {
     }
 }
 
+/// Formats the name shown to users. It differs from the JSON value only for `Doubled`, which is `duplicated`.
 impl fmt::Display for Anomaly {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.word())
+        f.pad(if *self == Anomaly::Doubled { "duplicated" } else { self.word() })
     }
 }
 
-/// An anomaly that the configuration allows: records that are gone, doubled, out of order. Reported, never silent.
+/// An anomaly that the configuration permits, such as lost, duplicated or reordered records.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct PermittedLoss {
-    /// What happened to the records.
+    /// The kind of anomaly.
     #[serde(default)]
     pub anomaly: Anomaly,
     /// The cause that explains it; null in reports of older versions.
@@ -221,12 +223,12 @@ pub struct PermittedLoss {
     pub offsets: [Offset; 2],
     /// Number of records concerned.
     pub count: u64,
-    /// The clause that allows it, e.g. `unclean.leader.election.enable=true`.
+    /// The setting or condition that permits the anomaly, e.g. `unclean.leader.election.enable=true`.
     pub reason: String,
-    /// What would have prevented it, e.g. `enable.idempotence=true`; null when no setting does.
+    /// The setting that would have prevented the anomaly, e.g. `enable.idempotence=true`; null if none would.
     #[serde(default)]
     pub prevented_by: Option<String>,
-    /// The faults and events without which the records would still be there.
+    /// The faults and events that led to the anomaly.
     pub responsible: Vec<Responsible>,
 }
 
@@ -234,36 +236,36 @@ pub struct PermittedLoss {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Responsible {
-    /// The firing, as `id#n`; null when the cause is not a fault itself (an unclean election).
+    /// The fault injection, as `id#n`; null if the event is not itself a fault, e.g. an unclean election.
     pub fault: Option<String>,
     /// Event id.
     pub event: u64,
-    /// When.
+    /// The simulated time of the event, in microseconds.
     pub t_us: u64,
-    /// What happened, in Kafka's words.
+    /// A description of the event.
     pub what: String,
 }
 
-/// A panic inside a node: a violation in itself.
+/// A panic inside a node, which counts as a violation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Panic {
     /// The node that panicked.
     pub node: String,
-    /// The event that it was handling.
+    /// The id of the event that the node was handling.
     pub event: u64,
-    /// When.
+    /// The simulated time of the panic, in microseconds.
     pub t_us: u64,
-    /// The message.
+    /// The panic message.
     pub message: String,
     /// `file:line` in the sources, relative to the workspace.
     pub location: Option<String>,
-    /// Whether an `invariant!` of ours raised it, with what it knew; false is an internal error.
+    /// Whether a failed `invariant!` raised the panic. Any other panic is an internal error.
     pub asserted: bool,
 }
 
 impl Panic {
-    /// The message with its place.
+    /// Returns the message with its source location, if known.
     pub fn text(&self) -> String {
         match &self.location {
             Some(location) => format!("{} ({location})", self.message),

@@ -1,87 +1,92 @@
-//! What the cluster went through: failovers, elections, ISR changes, time without a leader.
+//! Cluster events and measurements: failovers, elections, ISR changes and availability.
 
 use serde::{Deserialize, Serialize};
 
-/// One change of leader, measured.
+/// The timing of one partition leader change.
 ///
-/// The moments: the *fault* struck the old leader; it is *detected* when the controller fences the broker; a leader is
-/// *elected* when the partition change is committed in the metadata log; it is *active* when the new leader has applied
-/// that record; *first ack* and *first read* are the first acks=all success and the first delivery to a consumer by the new
-/// leader, or a later one. A moment that did not come is null, and so is each duration that would need
-/// it: without a producer there is no first ack, and nobody waits.
+/// The stages are: the *fault* hits the old leader; it is *detected* when the controller fences the broker; a
+/// leader is *elected* when the partition change is committed in the metadata log; the new leader is *active*
+/// when it has applied that record; *first ack* and *first read* are the first successful `acks=all` write
+/// and the first delivery to a consumer by the new leader or a later one. A stage that was not reached is
+/// null, and so is each duration that depends on it. For example, without a producer there is no first ack
+/// and no unavailability.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Failover {
     /// The partition, as `topic/index`.
     pub partition: String,
-    /// The fault that caused it, as `id#n`; null when the cluster moved the leadership by itself.
+    /// The fault that caused the failover, as `id#n`; null if the cluster moved the leadership on its own.
     pub cause: Option<String>,
-    /// Broker that led before.
+    /// The broker id of the old leader.
     pub old_leader: Option<i32>,
-    /// Broker that leads after.
+    /// The broker id of the new leader.
     pub new_leader: Option<i32>,
-    /// Leader epoch before.
+    /// The leader epoch before the failover.
     pub old_epoch: i32,
-    /// Leader epoch after.
+    /// The leader epoch after the failover.
     pub new_epoch: i32,
     /// Whether the new leader came from outside the ISR.
     pub unclean: bool,
-    /// The fault struck the old leader: in a rolling restart, when its turn came.
+    /// The time at which the fault hit the old leader. In a rolling restart, the time at which that broker
+    /// was stopped.
     pub fault_us: Option<u64>,
-    /// The controller fenced the old leader.
+    /// The time at which the controller fenced the old leader.
     pub detected_us: Option<u64>,
-    /// The partition change was committed.
+    /// The time at which the partition change was committed.
     pub elected_us: Option<u64>,
-    /// The new leader applied it.
+    /// The time at which the new leader applied the partition change.
     pub leader_active_us: Option<u64>,
-    /// First success of a write after it: with acks=all, unless nobody asks for that.
+    /// The time of the first successful write after the election. Only `acks=all` counts if any producer uses
+    /// it.
     pub first_ack_us: Option<u64>,
-    /// First record of the new leader that a consumer got.
+    /// The time at which a consumer first received a record written by the new leader.
     pub first_read_us: Option<u64>,
-    /// Fault to detected.
+    /// The time from the fault until the old leader was fenced.
     pub detect_us: Option<u64>,
-    /// Detected to elected.
+    /// The time from the fencing of the old leader until the election.
     pub elect_us: Option<u64>,
-    /// First blocked produce attempt (the oldest record without a success, but not before the fault) to first ack.
+    /// The write unavailability: from the send of the oldest unacknowledged record, but not before the fault,
+    /// until the first ack.
     pub unavailable_us: Option<u64>,
-    /// In-sync replicas before.
+    /// The ISR before the failover.
     pub isr_before: Vec<i32>,
-    /// In-sync replicas after.
+    /// The ISR after the failover.
     pub isr_after: Vec<i32>,
-    /// Records that the other replicas cut off to follow the new leader.
+    /// The number of records that the other replicas truncated to follow the new leader.
     pub truncated_records: u64,
     /// The event id of the election.
     pub event: Option<u64>,
 }
 
-/// How long a partition had no leader, or took no writes.
+/// How long a partition was leaderless or unavailable to clients.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Availability {
-    /// Simulated time in which no running broker led it, summed.
+    /// The total simulated time for which no running broker led the partition.
     pub leaderless_us: u64,
-    /// Simulated time in which writes waited because there was no leader, another leader, too small an ISR, or a
-    /// member of the ISR that did not follow, summed.
+    /// The total simulated time for which writes waited because of a missing or changed leader, an ISR below
+    /// `min.insync.replicas`, or an ISR member that was not fetching.
     pub unwritable_us: u64,
-    /// The longest simulated time in which no consumer outside of groups got anything although records had been handed over.
+    /// The longest simulated time for which consumers without a group received nothing although records had
+    /// been sent.
     #[serde(default)]
     pub unread_us: u64,
-    /// What kept them waiting then, if it was a transaction that stayed open.
+    /// The reason for `unread_us`, if it was an open transaction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unread_because: Option<String>,
-    /// The windows without writes.
+    /// The periods in which the partition was unavailable for writes.
     pub windows: Vec<Window>,
 }
 
-/// One window in which a partition took no writes.
+/// One period in which a partition was unavailable for writes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Window {
-    /// First moment.
+    /// The start of the period, inclusive.
     pub from_us: u64,
-    /// First moment after it.
+    /// The end of the period, exclusive.
     pub to_us: u64,
-    /// Why.
+    /// The reason for the unavailability.
     pub why: String,
 }
 
@@ -89,15 +94,16 @@ pub struct Window {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct IsrChange {
-    /// When it was committed.
+    /// The time at which the change was committed.
     pub t_us: u64,
     /// The partition, as `topic/index`.
     pub partition: String,
-    /// Before.
+    /// The ISR before the change.
     pub from: Vec<i32>,
-    /// After.
+    /// The ISR after the change.
     pub to: Vec<i32>,
-    /// Why, e.g. `replica.lag.time.max.ms`, `caught up`, `fenced`, `controlled shutdown`, `reassignment`.
+    /// The reason, e.g. `replica.lag.time.max.ms`, `caught up`, `fenced`, `controlled shutdown` or
+    /// `reassignment`.
     pub reason: String,
     /// The event id of the commit.
     pub event: Option<u64>,
@@ -107,11 +113,11 @@ pub struct IsrChange {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Elections {
-    /// Each leader of the metadata quorum.
+    /// The elections of the KRaft quorum leader.
     pub controller: Vec<ControllerElection>,
-    /// Partition leaders elected from the ISR.
+    /// The number of clean partition leader elections.
     pub partition_clean: u64,
-    /// Partition leaders elected from outside the ISR.
+    /// The number of unclean partition leader elections.
     pub partition_unclean: u64,
 }
 
@@ -119,13 +125,13 @@ pub struct Elections {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ControllerElection {
-    /// When the leader took office.
+    /// The time at which the node became the leader.
     pub t_us: u64,
     /// The quorum's epoch.
     pub epoch: i32,
     /// Node id of the leader.
     pub leader: i32,
-    /// The leader's name, as scenarios name it.
+    /// The leader's host name in the scenario.
     pub node: String,
     /// The event id.
     pub event: Option<u64>,

@@ -1,33 +1,34 @@
-//! What a report must never say: a green that was not earned, an outcome that does not follow.
+//! Consistency checks for a report: its verdict, outcome and exit code must follow from its findings.
 
 use super::{Anomaly, CheckLevel, CheckResult, EndReason, Outcome, Report, Verdict};
 
 impl Report {
-    /// Sentences of the report that contradict each other; empty for every report that kafkasim should write.
+    /// Returns the contradictions in this report. Every report that kafkasim writes must have none.
     ///
-    /// A second, independent reading of the rules by which a verdict is made (a pass needs that every fault fired,
-    /// every goal was reached, something was checked, the cluster settled): whoever writes a report asserts this first.
+    /// This is an independent implementation of the verdict rules: a pass requires that every fault fired,
+    /// every goal was reached, a check was evaluated and the cluster settled. Callers assert it before they
+    /// write a report.
     pub fn contradictions(&self) -> Vec<String> {
         let mut out = Vec::new();
         for check in &self.checks {
             if check.result == CheckResult::Held && check.evaluations == 0 {
-                out.push(format!("check {} held without one evaluation", check.name));
+                out.push(format!("check {} held without any evaluation", check.name));
             }
         }
-        // What else can go wrong needs no more than a setting.
+        // Only a loss needs a responsible event. A setting alone can explain the other anomalies.
         let lost = self.permitted_losses.iter().filter(|loss| loss.anomaly == Anomaly::Lost);
         for loss in lost.filter(|loss| loss.responsible.is_empty()) {
-            out.push(format!("nothing is responsible for the permitted loss on {}", loss.partition));
+            out.push(format!("the permitted loss on {} has no responsible event", loss.partition));
         }
         let broken = self.is_broken();
-        let is_green = matches!(self.verdict, Verdict::Pass | Verdict::PermittedLoss);
+        let is_passing = matches!(self.verdict, Verdict::Pass | Verdict::PermittedLoss);
         if self.verdict == Verdict::Violation && !broken {
             out.push("a violation without a violated check or a panic".to_owned());
         }
-        if is_green && broken {
+        if is_passing && broken {
             out.push(format!("verdict {} with a violated check or a panic", self.verdict));
         }
-        if self.outcome == Outcome::AsExpected && is_green {
+        if self.outcome == Outcome::AsExpected && is_passing {
             out.extend(self.gaps().into_iter().map(|gap| format!("verdict {}, but {gap}", self.verdict)));
         }
         if (self.verdict == Verdict::PermittedLoss) != self.has_unaccepted() && !broken {
@@ -44,7 +45,7 @@ impl Report {
         out
     }
 
-    /// Whether an anomaly was permitted that the scenario does not accept.
+    /// Returns whether the run has a permitted anomaly that the scenario does not accept.
     fn has_unaccepted(&self) -> bool {
         let (kinds, causes) = (&self.expected.accept, &self.expected.accept_causes);
         self.permitted_losses.iter().any(|loss| {
@@ -52,16 +53,17 @@ impl Report {
         })
     }
 
-    /// Whether something was found that no configuration allows.
+    /// Returns whether an `error` check was violated or a node panicked.
     fn is_broken(&self) -> bool {
         let violated = self.violated().any(|check| check.level == CheckLevel::Error);
         violated || !self.panics.is_empty()
     }
 
-    /// Everything for which the run proves less than a pass says.
+    /// Returns the reasons why the run tested less than a pass requires.
     pub(crate) fn gaps(&self) -> Vec<String> {
         let unfired = self.unfired_faults.iter().filter(|_| !self.expected.accepts_unfired);
-        let mut gaps: Vec<String> = unfired.map(|fault| format!("fault {} did nothing", fault.id)).collect();
+        let mut gaps: Vec<String> =
+            unfired.map(|fault| format!("fault {} had no effect", fault.id)).collect();
         gaps.extend(
             self.reach.iter().filter(|goal| !goal.ok).map(|goal| format!("goal {} was missed", goal.name)),
         );
@@ -70,18 +72,19 @@ impl Report {
             gaps.push("no check was exercised".to_owned());
         }
         if self.end_reason != EndReason::Settled {
-            gaps.push(format!("the run ended by {}", self.end_reason));
+            gaps.push(format!("the run ended early: {}", self.end_reason));
         }
         gaps
     }
 
-    /// Whether outcome and exit code follow from verdict and expectation. Nondeterminism (3) and internal errors (70)
-    /// are found outside of the run and may replace its exit code.
+    /// Returns a contradiction if the outcome or exit code does not follow from the verdict and the
+    /// expectation. Nondeterminism (3) and internal errors (70) are detected outside the run and may replace
+    /// its exit code.
     fn outcome_contradiction(&self) -> Option<String> {
         let follows = match (self.verdict, self.outcome) {
             (Verdict::Inconclusive, Outcome::Inconclusive) => true,
             (Verdict::Inconclusive, Outcome::Unexpected) => false,
-            // A scenario that expects a pass may take a loss that its configuration permits.
+            // A scenario that expects a pass may still end as expected with a permitted loss.
             (Verdict::PermittedLoss, Outcome::AsExpected) => self.expected.verdict != Verdict::Violation,
             (verdict, Outcome::AsExpected) => verdict == self.expected.verdict,
             (_, Outcome::Unexpected) => true,

@@ -1,4 +1,4 @@
-//! Two runs compared: `kafkasim.diff/1`.
+//! A comparison of two runs: `kafkasim.diff/1`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,48 +7,51 @@ use serde::{Deserialize, Serialize};
 use super::{Anomaly, Report, Step};
 use crate::time::seconds;
 
-/// What `kafkasim diff A B` found. Of each pair the first is A's.
+/// The result of `kafkasim diff A B`. In each pair, the first element belongs to run A.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RunDiff {
     /// Always `kafkasim.diff/1`.
     #[cfg_attr(test, schemars(extend("const" = "kafkasim.diff/1")))]
     pub schema: String,
-    /// `scenario[@variant]/seed-N`.
+    /// The keys of the two runs, as `scenario[@variant]/seed-N`.
     pub runs: [String; 2],
-    /// They have the same fingerprint.
+    /// Whether the runs have the same fingerprint.
     pub has_same_events: bool,
-    /// Both could be run again. Otherwise a report is of another build or file, and no event is compared.
+    /// Whether both runs could be replayed. If a report comes from a different build or scenario file, events
+    /// are not compared.
     pub is_replayed: bool,
-    /// What they were given: seed, values of the scenario by path, version.
+    /// The inputs that differ: the seed, scenario values by path, and the version.
     pub causes: Vec<Difference>,
-    /// The first facts that differ in anything; null for a run that was over.
+    /// The first pair of events that differ in any way. An element is null if that run had already ended.
     pub first_event: Option<[Option<Step>; 2]>,
-    /// The first faults, elections, changes of an ISR and the like after the boot that differ in more than their time.
+    /// The first pair of major events after startup (faults, elections, ISR changes) that differ in more than
+    /// their time.
     pub first_turn: Option<[Option<Step>; 2]>,
-    /// What came of them.
+    /// The results that differ.
     pub results: Vec<Difference>,
 }
 
 impl RunDiff {
-    /// The same events, judged alike.
+    /// Returns whether the runs have the same events and the same results.
     pub fn is_same(&self) -> bool {
         self.has_same_events && self.results.is_empty()
     }
 }
 
-/// One thing that differs.
+/// A named value that differs between two runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Difference {
-    /// Its name.
+    /// The name of the value.
     pub what: String,
-    /// Its value in each run; null where it has none.
+    /// The value in each run; null if that run has none.
     pub values: [Option<String>; 2],
 }
 
 impl Difference {
-    /// Of two lists of names and values, in their order.
+    /// Returns the differences between two lists of names and values, in the order in which the names first
+    /// appear.
     pub fn between(sides: [Vec<(String, String)>; 2]) -> Vec<Difference> {
         let maps = sides.clone().map(BTreeMap::from_iter);
         let mut seen = BTreeSet::new();
@@ -61,7 +64,7 @@ impl Difference {
 }
 
 impl Report {
-    /// What came of the run, by name, the weightiest first.
+    /// Returns the main results of the run as names and values, most important first.
     pub fn figures(&self) -> Vec<(String, String)> {
         let mut figures = vec![("verdict".to_owned(), self.verdict.to_string())];
         figures
@@ -79,15 +82,15 @@ impl Report {
         let plain = [
             ("records written", self.clients.produced.to_string()),
             ("records acknowledged", self.clients.acked.to_string()),
-            ("writes stood still", longest(|one| one.unwritable_us)),
-            ("reads stood still", longest(|one| one.unread_us)),
+            ("writes unavailable", longest(|one| one.unwritable_us)),
+            ("reads unavailable", longest(|one| one.unread_us)),
             ("faults", self.faults.len().to_string()),
             ("failovers", self.failovers.len().to_string()),
             ("unclean elections", self.elections.partition_unclean.to_string()),
-            ("changes of an ISR", self.isr_changes.len().to_string()),
+            ("ISR changes", self.isr_changes.len().to_string()),
             ("rebalances", self.groups.values().map(|group| group.rebalances).sum::<u64>().to_string()),
             (
-                "records read again",
+                "records consumed more than once",
                 self.groups.values().map(|group| group.duplicates).sum::<u64>().to_string(),
             ),
             ("simulated time", seconds(self.time.end_us)),

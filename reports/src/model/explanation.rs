@@ -1,10 +1,11 @@
-//! Why a run went wrong: `kafkasim.explanation/1`.
+//! The causes of a finding: `kafkasim.explanation/1`.
 
 use serde::{Deserialize, Serialize};
 
 use super::{Scenario, Seed, Step, Verdict};
 
-/// What `kafkasim explain` found by continuing one run in many ways. A continuation fails if it does the same harm.
+/// The result of `kafkasim explain`, which reruns parts of one run with variations. A rerun fails if it shows
+/// the same finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Explanation {
@@ -15,94 +16,98 @@ pub struct Explanation {
     pub scenario: Scenario,
     /// The seed.
     pub seed: Seed,
-    /// A violation, or something that the configuration permits.
+    /// Whether the finding is a violation or a permitted anomaly.
     pub verdict: Verdict,
-    /// The check that saw it.
+    /// The check that reported the finding.
     pub check: String,
-    /// What it saw, in one sentence.
+    /// A one-sentence summary of the finding.
     pub summary: String,
-    /// At most six events, in order of time; the last one is what the check saw.
+    /// At most six events that led to the finding, in chronological order. The last is the finding itself.
     pub lines: Vec<Step>,
-    /// What prevents it according to the rule that permits it; not measured.
+    /// The known remedy for the cause of the anomaly. It is not measured by reruns.
     pub prevented_by: Option<String>,
-    /// Every number of failed continuations here is out of so many.
+    /// The number of reruns in each experiment. All failure counts are out of this number.
     pub runs: u32,
-    /// Continuations with other randomness and no further fault, in order of the moment from which they go on.
+    /// The failure counts of reruns with different randomness and no further faults, ordered by their
+    /// starting point.
     pub curve: Vec<CurvePoint>,
-    /// Where the curve rises most; null if no single event raises it by more than luck.
+    /// The event at which the failure count rises most; null if no single event raises it significantly.
     pub turn: Option<Turn>,
-    /// How many fail with all faults, and other randomness from when clients begin.
+    /// The number of reruns that fail with all faults unchanged and different randomness from the start of
+    /// the clients.
     pub failed_as_it_is: u32,
-    /// The same with one setting changed. Empty if too few fail as it is to tell a cure from luck.
+    /// The results of rerunning with one setting changed. Empty if too few unchanged reruns fail to measure
+    /// an effect.
     pub settings: Vec<WhatIf>,
-    /// Each fault left out, in order of time; the run is continued from just before it.
+    /// The results of omitting each fault, in chronological order. These reruns start just before the fault.
     pub faults: Vec<WhatIf>,
-    /// With `--at EVENT` this command shows the cluster at any of these events.
+    /// The replay command. With `--at EVENT` it shows the cluster at any event of the explanation.
     pub replay: String,
 }
 
-/// One moment from which a run was continued.
+/// The result of the reruns that start at one event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct CurvePoint {
-    /// The last event that all have in common.
+    /// The last event that the reruns share with the original run.
     pub event: u64,
-    /// Its time.
+    /// The simulated time of that event, in microseconds.
     pub t_us: u64,
-    /// How many failed.
+    /// The number of reruns that failed.
     pub failed: u32,
 }
 
-/// The event that decided most.
+/// The event that raises the failure rate of reruns the most.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Turn {
     /// The event.
     pub step: Step,
-    /// How many failed from the fact before it.
+    /// The number of failures among reruns that start just before the event.
     pub before: u32,
-    /// How many failed from just after it.
+    /// The number of failures among reruns that start just after the event.
     pub after: u32,
 }
 
-/// One thing changed.
+/// The result of rerunning with one setting changed or one fault omitted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct WhatIf {
-    /// In words: `with min.insync.replicas=2`.
+    /// A description of the change, e.g. `with min.insync.replicas=2`.
     pub change: String,
-    /// Of a setting: each `PATH=VALUE` for `--set`.
+    /// For a changed setting, the `PATH=VALUE` arguments of `--set`.
     pub set: Vec<String>,
-    /// Of a fault: the event at which it first struck.
+    /// For an omitted fault, the event at which it first fired.
     pub event: Option<u64>,
-    /// How many failed with the change.
+    /// The number of reruns that failed with the change.
     pub failed: u32,
-    /// How many failed without it.
+    /// The number of reruns that failed without the change.
     pub failed_otherwise: u32,
-    /// The two compared.
+    /// The effect of the change, from comparing the two failure counts.
     pub effect: Effect,
-    /// What else went wrong in some of those that did not fail, a few words each.
+    /// Other problems seen in the reruns that did not fail.
     pub instead: Vec<String>,
 }
 
-/// What a change does to this scenario. Other faults may still do the harm.
+/// The effect of a change in this scenario. Other faults may still cause the same finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Effect {
-    /// None fails, and that is more than luck.
+    /// No rerun fails, and the difference is statistically significant.
     Prevents,
-    /// Fewer fail, and that is more than luck.
+    /// Significantly fewer reruns fail.
     Rarer,
-    /// No fewer fail than luck explains.
+    /// The failure count is not significantly lower.
     None,
-    /// Too few fail without the change to tell, or too many with it prove nothing.
+    /// Too few reruns fail without the change, or too many with it are inconclusive.
     Unknown,
 }
 
 impl Effect {
-    /// Of so many `runs` each. More than luck is a difference of 2.5 standard errors (z-test of two proportions): a dozen changes are
-    /// tried, and none should look good by chance.
+    /// Compares the failure counts with and without a change, each out of `runs`. A difference is significant
+    /// from 2.5 standard errors (two-proportion z-test), so that none of a dozen changes should look
+    /// effective by chance.
     pub fn of(failed: u32, otherwise: u32, runs: u32) -> Effect {
         let is_fewer = |failed: u32| {
             let (fewer, both, all) = (otherwise.saturating_sub(failed), failed + otherwise, 2 * runs);
@@ -123,7 +128,7 @@ mod tests {
     use super::Effect;
 
     #[test]
-    fn luck_is_no_cure() {
+    fn an_effect_must_be_statistically_significant() {
         assert_eq!(Effect::of(0, 6, 20), Effect::Prevents);
         assert_eq!(Effect::of(0, 5, 20), Effect::Unknown);
         assert_eq!(Effect::of(0, 0, 20), Effect::Unknown);

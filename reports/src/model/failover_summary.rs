@@ -1,4 +1,4 @@
-//! What the failovers of one run, or of many, cost.
+//! Failover statistics for one run and for many seeds.
 
 use std::collections::BTreeMap;
 
@@ -7,52 +7,54 @@ use serde::{Deserialize, Serialize};
 use super::{Availability, Failover, IsrChange};
 use crate::stats::Quantiles;
 
-/// All failovers of a run together.
+/// Statistics over all failovers of a run.
 ///
-/// Each duration counts from the moment at which the fault struck the old leader; from the election, if the cluster moved the
-/// leadership by itself. Failovers without that moment are left out; null when none has it.
+/// Each duration starts when the fault hit the old leader, or at the election if the cluster moved the
+/// leadership on its own. Failovers that did not reach a stage are excluded from its quantiles, which are
+/// null if none reached it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct FailoverSummary {
-    /// Changes of leader.
+    /// The number of leader changes.
     pub count: u64,
-    /// Those with a new leader from the ISR.
+    /// The number of clean leader elections.
     pub clean: u64,
-    /// Those with a new leader from outside of it.
+    /// The number of unclean leader elections.
     pub unclean: u64,
-    /// Until the controller fenced the old leader.
+    /// The time until the controller fenced the old leader.
     pub to_detected_us: Option<Quantiles>,
-    /// Until the new leader was committed.
+    /// The time until the new leader was committed in the metadata log.
     pub to_elected_us: Option<Quantiles>,
-    /// Until the new leader had applied that.
+    /// The time until the new leader applied the partition change.
     pub to_active_us: Option<Quantiles>,
-    /// Until the first acks=all success.
+    /// The time until the first successful `acks=all` write.
     pub to_first_ack_us: Option<Quantiles>,
-    /// Until the first consumer got a record that the new leader took.
+    /// The time until a consumer first received a record written by the new leader.
     pub to_first_read_us: Option<Quantiles>,
-    /// How long producers waited.
+    /// The time for which writes were unavailable.
     pub unavailable_us: Option<Quantiles>,
     /// Simulated time without a leader, summed over partitions, with or without a failover.
     pub leaderless_us: u64,
-    /// Simulated time in which acks=all writes had to wait, summed over partitions, with or without a failover.
+    /// Simulated time in which acks=all writes had to wait, summed over partitions, with or without a
+    /// failover.
     pub unwritable_us: u64,
-    /// How often an ISR lost a member, by reason.
+    /// The number of ISR shrinks, by reason.
     pub isr_shrinks: BTreeMap<String, u64>,
-    /// How often an ISR won a member and lost none, by reason.
+    /// The number of ISR expansions that removed no replica, by reason.
     pub isr_expands: BTreeMap<String, u64>,
-    /// Records that replicas cut off to follow a new leader, summed over replicas.
+    /// The number of records truncated to follow a new leader, summed over replicas.
     pub truncated_records: u64,
 }
 
 impl Failover {
-    /// Time from the fault, or else from the election, to a moment of this failover.
+    /// Returns the time from the fault to `moment`, or from the election if there was no fault.
     pub fn until(&self, moment: Option<u64>) -> Option<u64> {
         moment?.checked_sub(self.fault_us.or(self.elected_us)?)
     }
 }
 
 impl FailoverSummary {
-    /// Adds up what one run went through.
+    /// Computes the statistics of one run.
     pub fn of(
         failovers: &[Failover],
         availability: &BTreeMap<String, Availability>,
@@ -101,49 +103,49 @@ pub struct SeedFailovers {
     pub scenario: String,
     /// The variant, if one ran.
     pub variant: Option<String>,
-    /// Runs with a failover.
+    /// The number of runs with at least one failover.
     pub runs: u64,
-    /// Failovers of all runs.
+    /// The number of failovers in all runs.
     pub count: u64,
-    /// Those with a new leader from outside of the ISR.
+    /// The number of unclean leader elections in all runs.
     pub unclean: u64,
-    /// The longest that producers waited for one failover, over runs.
+    /// Quantiles, over runs, of the longest write unavailability during a failover.
     pub unavailable_us: Option<Quantiles>,
-    /// Time without a leader, summed over partitions, over runs.
+    /// Quantiles, over runs, of the time without a leader, summed over partitions.
     pub leaderless_us: Option<Quantiles>,
-    /// Time in which writes had to wait, summed over partitions, over runs.
+    /// Quantiles, over runs, of the write unavailability, summed over partitions.
     pub unwritable_us: Option<Quantiles>,
-    /// Records that replicas cut off, summed over runs.
+    /// The number of truncated records, summed over runs.
     pub truncated_records: u64,
 }
 
-/// What a suite keeps of the failovers of one run.
+/// The failover statistics that a suite keeps for one run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RunFailovers {
-    /// Changes of leader.
+    /// The number of leader changes.
     pub count: u64,
-    /// Those with a new leader from outside of the ISR.
+    /// The number of unclean leader elections.
     pub unclean: u64,
-    /// The longest until a controller fenced the old leader.
+    /// The longest time until the controller fenced an old leader.
     #[serde(default)]
     pub detected_us: Option<u64>,
-    /// The longest until a new leader was committed.
+    /// The longest time until a new leader was committed.
     #[serde(default)]
     pub elected_us: Option<u64>,
-    /// The longest until the first success of a write.
+    /// The longest time until the first successful write after a failover.
     #[serde(default)]
     pub first_ack_us: Option<u64>,
-    /// The longest until a consumer got the first record of the new leader.
+    /// The longest time until a consumer received the first record from a new leader.
     #[serde(default)]
     pub first_read_us: Option<u64>,
-    /// The longest that producers waited for one of them; null when nobody did.
+    /// The longest write unavailability during a failover; null if no producer had to wait.
     pub unavailable_us: Option<u64>,
     /// Time without a leader, summed over partitions.
     pub leaderless_us: u64,
     /// Time in which writes had to wait, summed over partitions.
     pub unwritable_us: u64,
-    /// Records that replicas cut off.
+    /// The number of records that replicas truncated.
     pub truncated_records: u64,
 }
 
@@ -166,22 +168,22 @@ impl From<&FailoverSummary> for RunFailovers {
 }
 
 impl SeedFailovers {
-    /// `<scenario>[@variant]`.
+    /// Returns `<scenario>[@variant]`.
     pub fn name(&self) -> String {
         super::scenario_key(&self.scenario, self.variant.as_deref())
     }
 
-    /// Adds up the runs of one scenario; `None` if none had a failover.
+    /// Computes the statistics over the runs of one scenario. Returns `None` if no run had a failover.
     pub fn of(scenario: &str, variant: Option<&str>, runs: &[RunFailovers]) -> Option<SeedFailovers> {
-        let struck: Vec<&RunFailovers> = runs.iter().filter(|run| run.count > 0).collect();
+        let with_failover: Vec<&RunFailovers> = runs.iter().filter(|run| run.count > 0).collect();
         let over = |value: &dyn Fn(&RunFailovers) -> Option<u64>| {
-            Quantiles::of(&mut struck.iter().filter_map(|run| value(run)).collect::<Vec<u64>>())
+            Quantiles::of(&mut with_failover.iter().filter_map(|run| value(run)).collect::<Vec<u64>>())
         };
-        let sum = |value: &dyn Fn(&RunFailovers) -> u64| struck.iter().map(|run| value(run)).sum();
-        (!struck.is_empty()).then(|| SeedFailovers {
+        let sum = |value: &dyn Fn(&RunFailovers) -> u64| with_failover.iter().map(|run| value(run)).sum();
+        (!with_failover.is_empty()).then(|| SeedFailovers {
             scenario: scenario.to_owned(),
             variant: variant.map(str::to_owned),
-            runs: struck.len() as u64,
+            runs: with_failover.len() as u64,
             count: sum(&|run| run.count),
             unclean: sum(&|run| run.unclean),
             unavailable_us: over(&|run| run.unavailable_us),
@@ -196,7 +198,7 @@ impl SeedFailovers {
 mod tests {
     use super::*;
 
-    /// Struck at 1 s, elected `after` microseconds later, no clients.
+    /// Returns a failover without clients, with the fault at 1 s and the election `after` microseconds later.
     fn failover(after: u64, unclean: bool) -> Failover {
         let elected_us = Some(1_000_000 + after);
         Failover {
@@ -213,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_is_added_up() {
+    fn the_summary_covers_all_failovers_and_isr_changes() {
         let failovers = [failover(30, false), failover(10, true), failover(20, false)];
         let lasted = Availability { leaderless_us: 7, unwritable_us: 9, ..Availability::default() };
         let availability = BTreeMap::from([("a/0".to_owned(), lasted.clone()), ("a/1".to_owned(), lasted)]);
@@ -241,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_without_a_failover_do_not_flatter_the_others() {
+    fn runs_without_a_failover_are_excluded_from_quantiles() {
         let run = |count, waited| RunFailovers { count, unavailable_us: waited, ..RunFailovers::default() };
         assert_eq!(SeedFailovers::of("a", None, &[run(0, None)]), None);
         let seeds =

@@ -1,66 +1,68 @@
-//! What struck, what did not, and which goals of the scenario were met.
+//! The faults that were injected, the faults that had no effect, and the goals of the scenario.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// One firing of a fault.
+/// One injection of a fault.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Fault {
     /// The fault's `id` in the scenario.
     pub id: String,
-    /// Which firing of that fault this is, from 1. `id#n` names it elsewhere in the report.
+    /// The number of this injection of the fault, starting at 1. The rest of the report refers to it as
+    /// `id#n`.
     pub n: u64,
-    /// The verb: `crash`, `partition`, `pause`, …
+    /// The fault type, e.g. `crash`, `partition` or `pause`.
     pub kind: String,
-    /// The verb's mode, e.g. `process` or `power`.
+    /// The mode of the fault type, e.g. `process` or `power`.
     pub mode: Option<String>,
-    /// What it did, in words, e.g. `power loss of broker-1`.
+    /// A description of the fault, e.g. `power loss of broker-1`.
     #[serde(default)]
     pub what: String,
-    /// The trigger as the scenario spells it.
+    /// The trigger as written in the scenario.
     pub trigger: Option<String>,
-    /// When it struck.
+    /// The time at which the fault was injected.
     pub fired_at_us: u64,
-    /// When it ended; null for what does not end (a crash) or had not ended.
+    /// The time at which the fault ended; null if it has no end or had not ended.
     pub healed_at_us: Option<u64>,
-    /// The nodes that it struck, after roles were resolved.
+    /// The affected nodes, after roles were resolved.
     pub targets: Vec<String>,
-    /// The event id of the firing.
+    /// The event id of the injection.
     pub event: u64,
 }
 
-/// A fault of the plan that did not do what it was there for. Each makes the verdict inconclusive.
+/// A planned fault that did not have its intended effect. It makes the run inconclusive unless the scenario
+/// accepts unfired faults.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct UnfiredFault {
     /// The fault's `id` in the scenario.
     pub id: String,
-    /// The verb.
+    /// The fault type.
     pub kind: String,
-    /// The trigger as the scenario spells it.
+    /// The trigger as written in the scenario.
     pub trigger: Option<String>,
-    /// Why it did nothing.
+    /// The reason why the fault had no effect.
     pub reason: UnfiredReason,
-    /// The same for a person, with the values seen last.
+    /// A description of the reason, with the last values observed.
     pub detail: String,
 }
 
-/// Why a fault did nothing.
+/// The reason why a fault had no effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum UnfiredReason {
-    /// Its time or condition never came.
+    /// The fault's time was never reached, or its condition never became true.
     ConditionUnmet,
-    /// It was due, and no node had the role that it aims at.
+    /// The fault was triggered, but no node had the targeted role.
     NoTarget,
-    /// It fired and touched nothing: no frame was dropped, no unsynced byte was lost.
+    /// The fault fired but affected nothing, e.g. no message was dropped and no unsynced data was lost.
     NoEffect,
-    /// The cluster refused what the operator asked for, or did not refuse what it should have.
+    /// The cluster rejected the admin request, or accepted one that it was expected to reject.
     Refused,
-    /// The operator was still at work when the run ended.
+    /// The admin operation was still in progress when the run ended.
     Unfinished,
 }
 
@@ -80,11 +82,11 @@ impl fmt::Display for UnfiredReason {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Reach {
-    /// The counter.
+    /// The name of the counter that the goal is about.
     pub name: String,
-    /// The condition on it, e.g. `>= 1`.
+    /// The condition on the counter, e.g. `>= 1`.
     pub want: String,
-    /// Its value at the end.
+    /// The value of the counter at the end of the run.
     pub got: u64,
     /// Whether the condition holds.
     pub ok: bool,

@@ -1,90 +1,91 @@
-//! What clients were told, judged: `kafkasim.history-report/1`.
+//! The result of checking a client history: `kafkasim.history-report/1`.
 
 use serde::{Deserialize, Serialize};
 
 use super::Verdict;
 
-/// What `kafkasim check` and `kafkasim drive` found.
+/// The result of `kafkasim check` or `kafkasim drive`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct HistoryReport {
     /// Always `kafkasim.history-report/1`.
     #[cfg_attr(test, schemars(extend("const" = "kafkasim.history-report/1")))]
     pub schema: String,
-    /// The file that was judged.
+    /// The history file that was checked.
     pub history: String,
-    /// Of the whole history.
+    /// The verdict for the whole history.
     pub verdict: Verdict,
-    /// Invocations and completions.
+    /// The number of invocations and completions.
     pub events: u64,
-    /// Records that were sent.
+    /// The number of records sent.
     pub sends: u64,
-    /// Those of them of which nobody knows whether they were written.
+    /// The number of sends with an unknown outcome.
     pub unknown_sends: u64,
-    /// Records that were delivered, each as often as it was.
+    /// The number of records delivered to consumers, counting each redelivery.
     pub reads: u64,
-    /// Lines that tell of a fault or of its end.
+    /// The number of lines that record the start or end of a fault.
     pub faults: u64,
-    /// Why the history proves less than it should, one sentence each.
+    /// The reasons why the verdict is uncertain, one sentence each.
     pub unsure: Vec<String>,
-    /// How much of what was found, the worst first.
+    /// The number of anomalies of each name and severity, most severe first.
     pub counts: Vec<AnomalyCount>,
-    /// The first 1,000 of each row of `counts`, by name and operations.
+    /// The first 1,000 anomalies of each row of `counts`, sorted by name and operations.
     pub anomalies: Vec<HistoryAnomaly>,
 }
 
-/// What an anomaly means for the verdict.
+/// The effect of an anomaly on the verdict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Severity {
-    /// It must not happen.
+    /// The anomaly is a violation.
     Error,
-    /// A setting that the history names allows it.
+    /// A setting declared in the history permits the anomaly.
     Permitted,
-    /// It may come of the history's being incomplete.
+    /// The anomaly may be an artefact of an incomplete history.
     Unsure,
-    /// There was nothing to judge.
+    /// The history has nothing to check.
     Vacuous,
-    /// Kafka does not promise otherwise, or the user accepts it.
+    /// Kafka does not guarantee the absence of the anomaly, or the user accepts it.
     Tolerated,
-    /// Worth knowing.
+    /// The finding is informational.
     Info,
 }
 
-/// All findings of one name and severity.
+/// The number of anomalies with one name and severity.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct AnomalyCount {
-    /// Its stable name; Jepsen's, where Jepsen has one.
+    /// The stable name of the anomaly, which is Jepsen's name if it has one.
     pub anomaly: String,
-    /// What it means for the verdict.
+    /// The effect of these anomalies on the verdict.
     pub severity: Severity,
-    /// How many.
+    /// The number of occurrences.
     pub count: u64,
-    /// What the name means.
+    /// A description of the anomaly.
     pub meaning: String,
 }
 
-/// One finding.
+/// One anomaly found in a history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct HistoryAnomaly {
-    /// Its stable name.
+    /// The stable name of the anomaly.
     pub anomaly: String,
     /// The partition; null for a cycle.
     pub key: Option<String>,
-    /// What it means for the verdict.
+    /// The effect of the anomaly on the verdict.
     pub severity: Severity,
-    /// The setting that allows it.
+    /// The setting that permits the anomaly.
     pub permitted_by: Option<String>,
-    /// The operations that show it, each by the index of its last event.
+    /// The operations that show the anomaly, each as the index of its last event.
     pub ops: Vec<i64>,
-    /// Values and offsets as the history writes them, under Jepsen's names.
+    /// The values and offsets involved, as written in the history, under Jepsen's field names.
     pub detail: serde_json::Value,
-    /// Index of the last event that the witness needs. That something never came takes the whole history.
+    /// The index of the last event that the witness needs. Showing that something never happened needs the
+    /// whole history.
     pub min_prefix: i64,
-    /// What these operations did that matters here.
+    /// The relevant parts of those operations.
     pub witness: Vec<HistoryStep>,
 }
 
@@ -92,12 +93,12 @@ pub struct HistoryAnomaly {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct HistoryStep {
-    /// Of its last event in the file, from 1.
+    /// The line number of the operation's last event, starting at 1.
     pub line: u64,
-    /// The client.
+    /// The client that performed the operation.
     pub process: String,
-    /// `ok`, `fail` or `info`.
+    /// The outcome of the operation: `ok`, `fail` or `info` (unknown).
     pub outcome: String,
-    /// In words.
+    /// A description of the operation.
     pub what: String,
 }

@@ -1,4 +1,4 @@
-//! What ran, what was expected of it, and how to see it again.
+//! The identity of a run: the build, the scenario, its expectation, its fingerprint and how to reproduce it.
 
 use std::collections::BTreeMap;
 
@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{Anomaly, Seed, Verdict};
 
-/// The program that wrote the document. Its version is part of what a report's bytes are a function of.
+/// The program that wrote the document. A different version may write a different report for the same seed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Tool {
-    /// `kafkasim`.
+    /// Always `kafkasim`.
     pub name: String,
     /// Version of the crate, e.g. `0.1.0`.
     pub version: String,
@@ -46,50 +46,50 @@ pub struct Scenario {
     pub resolved_digest: String,
 }
 
-/// What the scenario's `[expect]` asks for.
+/// The expectation in the scenario's `[expect]` table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Expected {
-    /// The verdict that makes the run as expected.
+    /// The expected verdict.
     pub verdict: Verdict,
-    /// The check that must be the one to go red, when a violation is expected.
+    /// The check that must be violated, if a violation is expected.
     pub check: Option<String>,
-    /// Anomalies that may come where the configuration permits them, without a word in the verdict.
+    /// The kinds of permitted anomaly that do not affect the verdict.
     #[serde(default)]
     pub accept: Vec<Anomaly>,
-    /// Causes whose anomalies are accepted likewise, of whatever kind they are.
+    /// The causes whose anomalies, of any kind, do not affect the verdict.
     #[serde(default)]
     pub accept_causes: Vec<super::CauseKind>,
-    /// Whether a fault that never did anything is as good as one that did.
+    /// Whether the run can pass although a fault had no effect.
     #[serde(default)]
     pub accepts_unfired: bool,
 }
 
-/// How to see the run again. Commands are one line each and can be pasted into a shell; empty if it cannot be repeated.
+/// The shell commands that reproduce a run. They are empty if the run cannot be repeated.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Reproduce {
-    /// Runs the same scenario with the same seed.
+    /// The command that runs the same scenario with the same seed.
     pub command: String,
-    /// Replays up to just after the interesting moment, with more trace; null when nothing is of interest.
+    /// The command that replays up to the main finding with a debug trace; null if there is no finding.
     pub window: Option<String>,
     /// Path of the saved plan, when one was written.
     pub plan: Option<String>,
 }
 
-/// Rolling hash over every delivered frame, disk completion, timer and observation.
-/// Two runs are the same run when their fingerprints are equal.
+/// A rolling hash over every delivered frame, disk completion, timer and observation. Runs with equal
+/// fingerprints are identical.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Fingerprint {
-    /// How the hash is made, e.g. `blake3-chain/1`.
+    /// The hash algorithm, e.g. `blake3-chain/1`.
     pub algo: String,
     /// Number of events hashed.
     pub events: u64,
-    /// The hash after the last event; empty if the run was in real time: it cannot be repeated.
+    /// The hash after the last event; empty for a run in real time, which cannot be repeated.
     #[serde(rename = "final")]
     pub last: String,
-    /// Hashes on the way, every 65,536 events: they bisect the first event in which two runs differ.
+    /// The hash after every 65,536 events, used to locate the first event at which two runs differ.
     pub checkpoints: Vec<Checkpoint>,
 }
 
@@ -101,7 +101,7 @@ pub struct Checkpoint {
     pub event: u64,
     /// Simulated time of the event.
     pub t_us: u64,
-    /// The hash after it.
+    /// The hash after the event.
     pub hash: String,
 }
 
@@ -111,7 +111,7 @@ pub struct Checkpoint {
 pub struct TimeSpan {
     /// When the run ended.
     pub end_us: u64,
-    /// The phases it went through, in order.
+    /// The phases of the run, in order.
     pub phases: Vec<Phase>,
 }
 
@@ -121,14 +121,14 @@ pub struct TimeSpan {
 pub struct Phase {
     /// Name of the phase.
     pub name: String,
-    /// First moment of the phase.
+    /// The start of the phase, inclusive.
     pub start_us: u64,
-    /// First moment after it.
+    /// The end of the phase, exclusive.
     pub end_us: u64,
 }
 
 impl Scenario {
-    /// `<scenario>[@variant]/seed-<N>`: the key of a run in a suite, and its directory under `<out>`.
+    /// Returns `<scenario>[@variant]/seed-<N>`, the key of a run in a suite and its directory under `<out>`.
     pub fn run_key(&self, seed: Seed) -> String {
         super::suite::key(&self.name, self.variant.as_deref(), seed)
     }

@@ -1,4 +1,4 @@
-//! Integers that JSON readers would round: written as decimal strings.
+//! 64-bit integers that are written as decimal strings, because JSON readers may round large numbers.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -6,15 +6,15 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A string that should hold a decimal integer and does not.
+/// The error for a string that is not a decimal integer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("expected a decimal integer as a string, found `{found}`")]
 pub struct ParseNumberError {
-    /// What was found instead.
+    /// The invalid string.
     pub found: String,
 }
 
-/// Declares one newtype that reads and writes itself as a decimal string.
+/// Declares an integer newtype that is serialized as a decimal string.
 macro_rules! decimal_string {
     ($(#[$doc:meta])* $name:ident, $inner:ty, $pattern:literal, $about:literal) => {
         $(#[$doc])*
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_decimal_string_is_refused() {
+    fn anything_but_a_decimal_string_is_rejected() {
         for bad in ["\"\"", "\"1.5\"", "\"-1\"", "\"0x7\"", "7", "\"18446744073709551616\""] {
             assert!(serde_json::from_str::<Seed>(bad).is_err(), "{bad} was accepted");
         }

@@ -1,93 +1,104 @@
-//! What the configuration promises, derived before anything runs.
+//! The guarantees of a configuration, derived without running it.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// What one topic, producer or group has to expect of one kind of trouble.
+/// The guarantee that a configuration gives one topic, producer or group under one failure mode.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Promise {
-    /// Whose records: a topic, `topic <- producer`, or `group ID`; `cluster` if it is about all of them.
+    /// The subject: a topic name, `topic <- producer`, `group ID`, or `cluster` for the controller quorum.
     pub subject: String,
-    /// The trouble.
-    pub ordeal: Ordeal,
-    /// Do acknowledged records survive it, each once and in order? Of an absence: do writes, reads and elections go on?
+    /// The failure mode.
+    pub ordeal: FailureMode,
+    /// Whether acknowledged records survive the failure without duplicates or reordering. For `absence`,
+    /// whether writes, reads and elections remain available.
     pub is_kept: bool,
-    /// What may happen if not, in a few words, e.g. `records may be lost`; null when it is kept.
+    /// The possible effect, e.g. `records may be lost`; null if the guarantee holds. It names each internal
+    /// topic that is at risk, e.g. `__consumer_offsets`.
     pub otherwise: Option<String>,
-    /// The setting that is responsible, e.g. `acks=1`; null when it is kept or when no setting is.
+    /// The settings responsible, joined by `and`, e.g. `acks=1`; null if the guarantee holds or no setting is
+    /// responsible.
     pub because: Option<String>,
-    /// What would keep the promise, e.g. `acks=all`; null when it is kept or when nothing would.
+    /// The settings that would make the guarantee hold, e.g. `acks=all`; null if it holds or no setting
+    /// would.
     pub remedy: Option<String>,
-    /// The causes that can then explain an anomaly; empty when it is kept or only availability is at risk.
+    /// The causes that can explain the resulting anomalies; empty if the guarantee holds or only availability
+    /// is at risk.
     #[serde(default)]
     pub causes: Vec<super::CauseKind>,
-    /// Where that is written, e.g. `KIP-966`; null when it is kept.
+    /// The source for this behaviour, e.g. `KIP-966`; null if the guarantee holds.
     #[serde(default)]
     pub source: Option<String>,
 }
 
-/// The kinds of trouble that a promise is about.
+impl Promise {
+    /// The value of `because` for Kafka's default of not syncing each write to disk.
+    pub const UNSYNCED: &str = "flush.messages above 1";
+}
+
+/// A kind of failure that a guarantee is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
-pub enum Ordeal {
-    /// The process of one broker dies; its disk keeps what it was given.
+pub enum FailureMode {
+    /// One broker process crashes. Data written to the page cache survives.
     BrokerCrash,
-    /// The processes of several brokers die, together or one after another.
+    /// Several broker processes crash, together or in sequence.
     SeveralCrashes,
-    /// One machine loses power: what was not synced is gone.
+    /// One machine loses power, and with it all unsynced data.
     PowerLossOfOne,
     /// All machines lose power at the same time.
     PowerLossOfAll,
-    /// One broker comes back with an empty disk.
+    /// One broker restarts with an empty disk.
     LostDisk,
-    /// One machine is away for a while: what needs it waits.
+    /// One machine is temporarily unavailable.
     Absence,
-    /// An answer is lost, and the producer sends again.
+    /// A produce response is lost, and the producer retries.
     Retry,
-    /// A group assigns its partitions anew.
+    /// A consumer group rebalances.
     Rebalance,
-    /// A reader or a replica of a compacted topic is away for as long as the scenario may take, a day at most.
+    /// A consumer or replica of a compacted topic is offline for up to the scenario's time limit, at most one
+    /// day.
     LongAbsence,
-    /// Timestamps and clocks are as wrong as the scenario has them.
+    /// Timestamps and clocks are skewed by as much as the scenario specifies.
     WrongTime,
-    /// Clients write on and on, to disks of the size that the scenario gives them.
+    /// Clients keep writing to disks of the size that the scenario specifies.
     SmallDisk,
 }
 
-impl Ordeal {
-    /// All of them, in the order in which they are told.
-    pub const ALL: [Ordeal; 11] = [
-        Ordeal::BrokerCrash,
-        Ordeal::SeveralCrashes,
-        Ordeal::PowerLossOfOne,
-        Ordeal::PowerLossOfAll,
-        Ordeal::LostDisk,
-        Ordeal::Absence,
-        Ordeal::Retry,
-        Ordeal::Rebalance,
-        Ordeal::LongAbsence,
-        Ordeal::WrongTime,
-        Ordeal::SmallDisk,
+impl FailureMode {
+    /// All failure modes, in display order.
+    pub const ALL: [FailureMode; 11] = [
+        FailureMode::BrokerCrash,
+        FailureMode::SeveralCrashes,
+        FailureMode::PowerLossOfOne,
+        FailureMode::PowerLossOfAll,
+        FailureMode::LostDisk,
+        FailureMode::Absence,
+        FailureMode::Retry,
+        FailureMode::Rebalance,
+        FailureMode::LongAbsence,
+        FailureMode::WrongTime,
+        FailureMode::SmallDisk,
     ];
 }
 
-impl fmt::Display for Ordeal {
+impl fmt::Display for FailureMode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
-            Ordeal::BrokerCrash => "crash of a broker",
-            Ordeal::SeveralCrashes => "crash of several brokers",
-            Ordeal::PowerLossOfOne => "power loss of one broker",
-            Ordeal::PowerLossOfAll => "power loss of all brokers",
-            Ordeal::LostDisk => "loss of a disk",
-            Ordeal::Absence => "absence of one machine",
-            Ordeal::Retry => "retry of a producer",
-            Ordeal::Rebalance => "rebalance of a group",
-            Ordeal::LongAbsence => "long absence",
-            Ordeal::WrongTime => "wrong time",
-            Ordeal::SmallDisk => "small disk",
+            FailureMode::BrokerCrash => "a broker crash",
+            FailureMode::SeveralCrashes => "multiple broker crashes",
+            FailureMode::PowerLossOfOne => "power loss on one broker",
+            FailureMode::PowerLossOfAll => "power loss on all brokers",
+            FailureMode::LostDisk => "a disk loss",
+            FailureMode::Absence => "a node outage",
+            FailureMode::Retry => "a producer retry",
+            FailureMode::Rebalance => "a group rebalance",
+            FailureMode::LongAbsence => "a long consumer or replica outage",
+            FailureMode::WrongTime => "clock or timestamp skew",
+            FailureMode::SmallDisk => "limited disk space",
         })
     }
 }

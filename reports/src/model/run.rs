@@ -10,45 +10,46 @@ use super::{
     Reproduce, Scenario, Seed, TimeSpan, Tool, UnfiredFault, Verdict,
 };
 
-/// Everything that is known about one run. Its bytes are a function of binary, scenario and seed.
+/// The complete result of one run. The same build, scenario and seed always give the same bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Report {
     /// Always `kafkasim.report/1`.
     #[cfg_attr(test, schemars(extend("const" = "kafkasim.report/1")))]
     pub schema: String,
-    /// The program.
+    /// The build that wrote the report.
     pub tool: Tool,
     /// The scenario.
     pub scenario: Scenario,
     /// The seed.
     pub seed: Seed,
-    /// Digest of the plan that scenario and seed gave.
+    /// The digest of the plan generated from the scenario and the seed.
     pub plan_digest: String,
-    /// What happened.
+    /// The verdict, regardless of what the scenario expects.
     pub verdict: Verdict,
-    /// Why the verdict is what it is, one sentence each; if it is not the expected one, the last says what is.
+    /// The reasons for the verdict, one sentence each. If the verdict is unexpected, the last one states what
+    /// was expected.
     #[serde(default)]
     pub reasons: Vec<String>,
     /// What the scenario expects.
     pub expected: Expected,
-    /// The two compared.
+    /// The result of comparing the verdict with the expectation.
     pub outcome: Outcome,
-    /// The exit code that this run alone gives the process.
+    /// The process exit code for this run alone.
     pub exit_code: u8,
     /// Why the run ended.
     pub end_reason: EndReason,
-    /// How to see it again.
+    /// The commands that reproduce the run.
     pub reproduce: Reproduce,
-    /// The hash of everything that happened.
+    /// The hash of all events of the run.
     pub fingerprint: Fingerprint,
-    /// Simulated time.
+    /// The simulated duration and the phases of the run.
     pub time: TimeSpan,
-    /// Historic defects that were switched on, by name, sorted.
+    /// The names of the known defects that were enabled, sorted.
     pub defects: Vec<String>,
-    /// Faults that struck, in order of time.
+    /// The injected faults, in chronological order.
     pub faults: Vec<Fault>,
-    /// Faults that did not do what they were there for.
+    /// The faults that did not have their intended effect.
     pub unfired_faults: Vec<UnfiredFault>,
     /// Goals of the scenario.
     pub reach: Vec<Reach>,
@@ -56,46 +57,47 @@ pub struct Report {
     pub checks: Vec<Check>,
     /// Anomalies that the configuration allows: losses, duplicates and the others.
     pub permitted_losses: Vec<PermittedLoss>,
-    /// What the configuration promises, whatever happened in this run.
+    /// The guarantees of the configuration, regardless of what happened in this run.
     #[serde(default)]
     pub promises: Vec<Promise>,
     /// Panics of nodes.
     pub panics: Vec<Panic>,
-    /// Changes of leader after a failure, in order of time.
+    /// The partition leader changes, in chronological order.
     pub failovers: Vec<Failover>,
-    /// All of them together, and what else kept clients waiting.
+    /// Statistics over all failovers, ISR changes and write unavailability.
     #[serde(default)]
     pub failover_summary: FailoverSummary,
-    /// Time without leader or writes, by `topic/index`.
+    /// The availability of each partition, by `topic/index`.
     pub availability: BTreeMap<String, Availability>,
-    /// Changes of in-sync replicas, in order of time.
+    /// The ISR changes, in chronological order.
     pub isr_changes: Vec<IsrChange>,
-    /// Elections.
+    /// The controller and partition leader elections.
     pub elections: Elections,
     /// Consumer groups, by id.
     pub groups: BTreeMap<String, Group>,
     /// Stream applications, by `application.id`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub streams: BTreeMap<String, super::Stream>,
-    /// All producers together.
+    /// The totals over all producers.
     pub clients: Clients,
-    /// Probes seen.
+    /// The coverage probes that the run hit and missed.
     pub coverage: Coverage,
-    /// About the configuration.
+    /// The configs without effect, and the digest of the defaults.
     pub config: Config,
-    /// What the user should know, e.g. a config name without effect.
+    /// Warnings for the user, e.g. about a config that has no effect.
     pub warnings: Vec<String>,
 }
 
 impl Report {
-    /// Whether the configuration permits what came instead of the expected pass, and the scenario does not accept it.
+    /// Returns whether a pass was expected, but the run had a permitted anomaly that the scenario does not
+    /// accept.
     pub fn is_permitted(&self) -> bool {
         let came = (self.verdict, self.outcome) == (Verdict::PermittedLoss, Outcome::Unexpected);
         came && self.expected.verdict == Verdict::Pass
     }
 
-    /// The report of a run of which nothing is known yet. It is inconclusive with the exit code of that, so a field
-    /// that somebody forgets to fill never turns green.
+    /// Creates a report without results. It is inconclusive, with exit code 2, so that it cannot pass if a
+    /// field is never filled in.
     pub fn unjudged(tool: Tool, scenario: Scenario, seed: Seed, expected: Expected) -> Report {
         Report {
             schema: <Self as crate::json::Document>::SCHEMA.to_owned(),
@@ -134,17 +136,18 @@ impl Report {
         }
     }
 
-    /// Adds up failovers, availability and ISR changes, once they are complete.
+    /// Computes `failover_summary`. Call it after setting `failovers`, `availability` and `isr_changes`.
     pub fn sum_up(&mut self) {
         self.failover_summary = FailoverSummary::of(&self.failovers, &self.availability, &self.isr_changes);
     }
 
-    /// Checks that are violated, in report order.
+    /// Returns the violated checks, in report order.
     pub fn violated(&self) -> impl Iterator<Item = &Check> {
         self.checks.iter().filter(|check| check.result == CheckResult::Violated)
     }
 
-    /// `<scenario>[@variant]/seed-<N>`: the key of this run in a suite, and its directory under `<out>`.
+    /// Returns `<scenario>[@variant]/seed-<N>`, the key of this run in a suite and its directory under
+    /// `<out>`.
     pub fn key(&self) -> String {
         self.scenario.run_key(self.seed)
     }

@@ -1,8 +1,8 @@
-//! What depends on the machine: `kafkasim.run-meta/1`, beside the report so that the report need not hold it.
+//! Machine-dependent data about a run, kept separate from its report: `kafkasim.run-meta/1`.
 
 use serde::{Deserialize, Serialize};
 
-/// The circumstances of a run. Two runs of one seed differ here and nowhere else.
+/// The machine-dependent data of a run. Two runs of one seed differ only in this document.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RunMeta {
@@ -11,19 +11,19 @@ pub struct RunMeta {
     pub schema: String,
     /// Wall time of the run.
     pub wall_us: u64,
-    /// CPU time of the process meanwhile; 0 when several runs went on at the same time.
+    /// The CPU time of the process during the run; 0 if several runs were executed in parallel.
     pub cpu_us: u64,
-    /// The machine.
+    /// The machine that executed the run.
     pub host: Host,
     /// The compiler that built the binary.
     pub rustc: String,
     /// The version of kafkasim.
     pub version: String,
-    /// How many runs went on at the same time.
+    /// The number of runs executed in parallel.
     pub workers: u64,
 }
 
-/// The machine.
+/// The platform on which a run was executed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Host {
@@ -34,7 +34,7 @@ pub struct Host {
 }
 
 impl RunMeta {
-    /// A document with the right schema name and all else empty.
+    /// Creates a document with the schema name set and all other fields empty.
     pub fn new() -> RunMeta {
         RunMeta { schema: <Self as crate::json::Document>::SCHEMA.to_owned(), ..RunMeta::default() }
     }

@@ -1,45 +1,46 @@
-//! What stream applications went through.
+//! The results of stream applications: task migrations and pull queries.
 
 use serde::{Deserialize, Serialize};
 
-/// One application.
+/// The results of one stream application.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Stream {
-    /// Every time that a task ran again, in order.
+    /// The task migrations, in chronological order.
     pub takeovers: Vec<Takeover>,
-    /// To its pull queries, when the run is over.
+    /// The results of the application's pull queries at the end of the run.
     pub answers: Vec<Answer>,
 }
 
-/// A task runs again, after it was lost or handed over.
+/// A task migration: a stream task resumes after it was lost or revoked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Takeover {
-    /// Sub-topology and partition: `1_0`.
+    /// The task id, as sub-topology and partition, e.g. `1_0`.
     pub task: String,
-    /// The instance that ran it before.
+    /// The instance that ran the task before.
     pub from: String,
-    /// The one that runs it now.
+    /// The instance that runs the task now.
     pub to: String,
-    /// When it began to.
+    /// The time at which the task resumed.
     pub t_us: u64,
-    /// Since the instance before gave it up, died or fell asleep.
+    /// The time for which the task was unavailable, since the previous instance revoked it, crashed or
+    /// paused.
     pub stood_still_us: u64,
-    /// The part of that since it was assigned.
+    /// The part of the unavailability between the task's assignment and its resumption.
     pub restore_us: u64,
-    /// Read from its changelogs meanwhile.
+    /// The number of records restored from the task's changelogs.
     pub restored_records: u64,
 }
 
-/// What a table says to a `SELECT`.
+/// The result of a pull query (`SELECT`) on a table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Answer {
-    /// As it was written.
+    /// The query as written in the scenario.
     pub query: String,
-    /// Their names.
+    /// The column names.
     pub columns: Vec<String>,
-    /// Each with a text for each column.
+    /// The result rows, with one string for each column.
     pub rows: Vec<Vec<String>>,
 }

@@ -6,42 +6,42 @@ use serde::{Deserialize, Serialize};
 
 use super::{Outcome, RunFailovers, Seed, SeedFailovers, Tool, Verdict};
 
-/// Exit codes of the command line that an item is counted by rather than by its outcome.
+/// The exit codes that take precedence over an item's outcome when it is counted.
 const EXIT_NONDETERMINISM: u8 = 3;
 const EXIT_INTERNAL: u8 = 70;
 
-/// Many runs, one line each. Written also when the suite was interrupted, with `complete` false.
+/// The results of many runs. An interrupted suite also writes this report, with `complete` set to false.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct SuiteReport {
     /// Always `kafkasim.suite/1`.
     #[cfg_attr(test, schemars(extend("const" = "kafkasim.suite/1")))]
     pub schema: String,
-    /// The program.
+    /// The build that wrote the report.
     pub tool: Tool,
-    /// Digest of the list of all keys that the suite was to run: shards of one suite share it.
+    /// The digest of the keys of all planned runs. All shards of a suite have the same digest.
     pub plan_digest: String,
-    /// The part of the suite that this is; null for the whole.
+    /// The shard that this report covers; null for a whole suite.
     #[serde(default)]
     pub shard: Option<Shard>,
-    /// Whether every run of the plan, or of this shard of it, is among the items.
+    /// Whether `items` contains every planned run of the suite or shard.
     pub complete: bool,
-    /// The items, counted.
+    /// The number of runs with each kind of result.
     pub counts: SuiteCounts,
-    /// What failovers cost, by scenario and variant, over its seeds. Scenarios without a failover are left out.
+    /// The failover statistics of each scenario and variant. Scenarios without a failover are omitted.
     #[serde(default)]
     pub failovers: Vec<SeedFailovers>,
-    /// The runs, sorted by scenario, variant and seed, whatever the order in which they ended.
+    /// The runs, sorted by scenario, variant and seed, regardless of the order in which they finished.
     pub items: Vec<SuiteItem>,
 }
 
-/// One of the parts that a suite is cut into.
+/// One shard of a suite.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Shard {
-    /// Which one, from 1.
+    /// The index of the shard, starting at 1.
     pub index: u32,
-    /// Of how many.
+    /// The total number of shards.
     pub count: u32,
 }
 
@@ -51,21 +51,21 @@ impl fmt::Display for Shard {
     }
 }
 
-/// Items by kind. The kinds exclude each other: they sum up to `total`.
+/// The number of runs with each kind of result. The kinds are disjoint and add up to `total`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct SuiteCounts {
-    /// All items.
+    /// The number of all runs.
     pub total: u64,
-    /// As the scenario expects, or forgiven.
+    /// The number of runs that ended as expected or are marked `forgiven`.
     pub as_expected: u64,
-    /// Not as the scenario expects.
+    /// The number of runs with an unexpected verdict.
     pub unexpected: u64,
-    /// Proves nothing.
+    /// The number of inconclusive runs.
     pub inconclusive: u64,
-    /// Two runs of one seed differ (exit code 3).
+    /// The number of seeds that gave two different runs (exit code 3).
     pub nondeterministic: u64,
-    /// Internal error (exit code 70).
+    /// The number of runs with an internal error (exit code 70).
     pub internal: u64,
 }
 
@@ -81,49 +81,52 @@ pub struct SuiteItem {
     pub variant: Option<String>,
     /// The seed.
     pub seed: Seed,
-    /// Verdict against expectation.
+    /// The result of comparing the verdict with the expectation.
     pub outcome: Outcome,
-    /// What happened.
+    /// The verdict, regardless of what the scenario expects.
     pub verdict: Verdict,
-    /// Whether it is only unexpected because the configuration permits what came, and the scenario does not accept it.
+    /// Whether the outcome is unexpected only because of a permitted anomaly that the scenario does not
+    /// accept.
     #[serde(default)]
     pub permitted: bool,
-    /// The exit code that this run alone gives.
+    /// The process exit code for this run alone.
     pub exit_code: u8,
-    /// Whether the outcome does not count against the suite: `seeds = "some"` asks for one seed that shows what is
-    /// expected, and another seed of the scenario shows it. In a shard: another seed may show it, the merge decides.
+    /// Whether the run does not fail the suite, because the scenario has `seeds = "some"` and another seed
+    /// shows the expected finding. In a shard this is provisional, and the merge decides.
     #[serde(default)]
     pub forgiven: bool,
-    /// Whether all that is wrong is that it does not show what is expected of some seed.
+    /// Whether the run's only failure is that it lacks a finding that `seeds = "some"` requires of at least
+    /// one seed.
     #[serde(default)]
     pub forgivable: bool,
-    /// What its failovers cost.
+    /// The failover statistics of the run.
     #[serde(default)]
     pub failovers: RunFailovers,
-    /// Digest of the run's `report.json`; null when the run left none (internal error).
+    /// The digest of the run's `report.json`; null if an internal error prevented the report.
     pub report_digest: Option<String>,
-    /// Digest of all that the answer depends on: binary, scenario file, variant, seed, options. Null outside of `kafkasim suite`,
-    /// and when the machine had a say (the wall watchdog).
+    /// The digest of all inputs of the run: binary, scenario file, variant, seed and options. Null outside
+    /// `kafkasim suite`, and if the wall-clock watchdog stopped the run.
     #[serde(default)]
     pub input_digest: Option<String>,
-    /// What is wrong; null when the exit code is 0.
+    /// The failure details; null if the exit code is 0.
     #[serde(default)]
     pub complaint: Option<Box<Complaint>>,
 }
 
-/// What a CI shows of a run that is not as expected.
+/// The failure details that a CI system shows for a run with an unexpected result.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Complaint {
     /// The scenario file, relative to the working directory.
     pub file: String,
-    /// The line that it is about, from 1: the fault that did nothing, else what is expected, else the name.
+    /// The relevant line of the file, starting at 1: the fault that had no effect, or else the expectation,
+    /// or else the name.
     pub line: u64,
-    /// The first word and its reason, in one line.
+    /// The verdict word and its reason, on one line.
     pub headline: String,
     /// The first lines of the result, as the terminal shows them.
     pub text: String,
-    /// Shows the run again, with nothing but the scenario file.
+    /// The command that replays the run from the scenario file alone.
     pub command: String,
 }
 
@@ -133,33 +136,34 @@ impl fmt::Display for Complaint {
     }
 }
 
-/// What an item counts as, worst first: the precedence of exit codes. Not written; made from exit code and outcome.
+/// The kind of result of a run, worst first, in the precedence order of exit codes. It is derived from the
+/// exit code and the outcome, and is not serialized.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ItemKind {
     /// Internal error.
     Internal,
-    /// Two runs of one seed differ.
+    /// The same seed gave two different runs.
     Nondeterministic,
-    /// Not as the scenario expects.
+    /// The verdict is not the expected one.
     Unexpected,
-    /// Proves nothing.
+    /// The run is inconclusive.
     Inconclusive,
-    /// As the scenario expects.
+    /// The verdict is the expected one.
     AsExpected,
 }
 
-/// `<scenario>[@variant]/seed-<N>`.
+/// Returns `<scenario>[@variant]/seed-<N>`.
 pub(crate) fn key(scenario: &str, variant: Option<&str>, seed: Seed) -> String {
     format!("{}/seed-{seed}", scenario_key(scenario, variant))
 }
 
-/// `<scenario>[@variant]`.
+/// Returns `<scenario>[@variant]`.
 pub fn scenario_key(scenario: &str, variant: Option<&str>) -> String {
     variant.map_or_else(|| scenario.to_owned(), |variant| format!("{scenario}@{variant}"))
 }
 
 impl SuiteItem {
-    /// An item with its key made from its parts.
+    /// Creates an inconclusive item for a scenario, variant and seed.
     pub fn new(scenario: &str, variant: Option<&str>, seed: Seed) -> SuiteItem {
         SuiteItem {
             key: key(scenario, variant, seed),
@@ -179,12 +183,12 @@ impl SuiteItem {
         }
     }
 
-    /// `<scenario>[@variant]`.
+    /// Returns `<scenario>[@variant]`.
     pub fn name(&self) -> String {
         scenario_key(&self.scenario, self.variant.as_deref())
     }
 
-    /// What it counts as. An exit code of nondeterminism or of an internal error outweighs the outcome.
+    /// Returns the kind of result. Nondeterminism and internal errors take precedence over the outcome.
     pub fn kind(&self) -> ItemKind {
         match (self.exit_code, self.outcome) {
             (EXIT_INTERNAL, _) => ItemKind::Internal,
@@ -196,7 +200,7 @@ impl SuiteItem {
         }
     }
 
-    /// The item of a finished run; `report_digest` is the digest of the bytes of its `report.json`.
+    /// Creates the item for a finished run. `report_digest` is the digest of its `report.json`.
     pub fn of(report: &super::Report, report_digest: String) -> SuiteItem {
         SuiteItem {
             outcome: report.outcome,
@@ -232,7 +236,8 @@ impl SuiteCounts {
 }
 
 impl SuiteReport {
-    /// A suite report from runs in any order: sorts and counts them, so that the number of workers does not show.
+    /// Creates a suite report from runs in any order. It sorts them, so that the report does not depend on
+    /// the number of workers.
     pub fn assemble(
         tool: Tool,
         plan_digest: String,
@@ -252,7 +257,7 @@ impl SuiteReport {
         }
     }
 
-    /// The seeds of each scenario and variant; never none.
+    /// Returns the runs grouped by scenario and variant. No group is empty.
     pub fn scenarios(&self) -> impl Iterator<Item = &[SuiteItem]> {
         self.items.chunk_by(is_same)
     }
@@ -262,7 +267,8 @@ fn is_same(a: &SuiteItem, b: &SuiteItem) -> bool {
     (&a.scenario, &a.variant) == (&b.scenario, &b.variant)
 }
 
-/// Over the seeds of each scenario and variant; `items` are sorted by them.
+/// Returns the failover statistics of each scenario and variant. `items` must be sorted by scenario and
+/// variant.
 fn failovers(items: &[SuiteItem]) -> Vec<SeedFailovers> {
     let of_one = |seeds: &[SuiteItem]| {
         let runs: Vec<RunFailovers> = seeds.iter().map(|item| item.failovers).collect();
@@ -302,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_in_which_runs_end_does_not_show() {
+    fn the_report_does_not_depend_on_completion_order() {
         let mut items: Vec<_> = [10, 9, 2].map(|seed| item(seed, Outcome::AsExpected, 0)).into();
         items.push(SuiteItem::new("a", Some("fixed"), Seed(1)));
         let forward = SuiteReport::assemble(Tool::default(), String::new(), true, items.clone());

@@ -1,4 +1,4 @@
-//! Configurations compared on equal seeds: `kafkasim.sweep/1`.
+//! A comparison of configurations on the same seeds: `kafkasim.sweep/1`.
 
 use std::collections::BTreeMap;
 
@@ -7,24 +7,25 @@ use serde::{Deserialize, Serialize};
 use super::{Seed, Tool};
 use crate::stats::Quantiles;
 
-/// A grid of configurations, and what each has cost. Without a budget its bytes are a function of binary, scenario, grid and seeds.
+/// The measurements for a grid of configurations. Without a time budget, the same build, scenario, grid and
+/// seeds always give the same bytes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct SweepReport {
     /// Always `kafkasim.sweep/1`.
     #[cfg_attr(test, schemars(extend("const" = "kafkasim.sweep/1")))]
     pub schema: String,
-    /// The program.
+    /// The build that wrote the report.
     pub tool: Tool,
     /// The scenario's name.
     pub scenario: String,
-    /// What is varied.
+    /// The settings that are varied.
     pub axes: Vec<Axis>,
     /// The seeds of every cell that ran.
     pub seeds: Vec<Seed>,
-    /// Whether all seeds and cells that were asked for are here; false for a sample.
+    /// Whether all requested seeds and cells were run; false if the time budget ended the sweep early.
     pub complete: bool,
-    /// What is measured.
+    /// The quantities that are measured in each run.
     pub measures: Vec<Measure>,
     /// Every combination of values; the last axis changes fastest.
     pub cells: Vec<Cell>,
@@ -34,45 +35,45 @@ pub struct SweepReport {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Axis {
-    /// As for `--set`, or `variant`.
+    /// The path of the setting, as for `--set`, or `variant`.
     pub path: String,
-    /// As for `--set`.
+    /// The values of the setting, as for `--set`.
     pub values: Vec<String>,
 }
 
-/// Something of which each run has one number.
+/// A quantity that has one value in each run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Measure {
-    /// Its stable name.
+    /// The stable name of the measure.
     pub name: String,
-    /// For the head of a column.
+    /// The column title.
     pub title: String,
-    /// What the number of one run is.
+    /// The definition of the value for one run.
     pub definition: String,
-    /// What it counts.
+    /// The unit of the value.
     pub unit: Unit,
 }
 
-/// What a measure counts. Less is better, except of `per-minute`.
+/// The unit of a measure. Lower is better, except for `per-minute`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Unit {
-    /// Records that came to harm; cells are compared by the sum over seeds, in which a rare loss shows.
+    /// Records affected by an anomaly. Cells are compared by the sum over seeds, so that a rare loss counts.
     Records,
-    /// Simulated microseconds in which nothing went on; compared by median and 99th percentile.
+    /// Unavailability in simulated microseconds, compared by median and 99th percentile.
     StandstillUs,
-    /// Simulated microseconds that something takes; compared by the median, as all below.
+    /// Latency in simulated microseconds, compared by median.
     LatencyUs,
-    /// Records in a simulated minute.
+    /// Records per simulated minute, compared by median.
     PerMinute,
-    /// Bytes or machines.
+    /// A number of bytes or machines, compared by median.
     Count,
 }
 
 impl Unit {
-    /// What cells are shown and compared by.
+    /// Returns the statistics by which cells are displayed and compared.
     pub fn statistics(self) -> &'static [Statistic] {
         match self {
             Unit::Records => &[Statistic::Sum],
@@ -82,77 +83,78 @@ impl Unit {
     }
 }
 
-/// One number of a [`Spread`].
+/// A statistic of a [`Spread`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Statistic {
-    /// Of all seeds together.
+    /// The sum over all seeds.
     Sum,
-    /// The middle seed.
+    /// The median over all seeds.
     Median,
-    /// The 99th percentile: the worst of fewer than 100 seeds.
+    /// The 99th percentile, which is the maximum if there are fewer than 100 seeds.
     P99,
 }
 
-/// One configuration.
+/// One configuration of the grid, with its measurements.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Cell {
-    /// Its place among the cells, from 1.
+    /// The number of the cell, starting at 1.
     pub number: u64,
-    /// Its value on each axis.
+    /// The cell's value on each axis.
     pub values: Vec<String>,
-    /// What its figures are worth.
+    /// Whether the cell was measured successfully.
     pub state: CellState,
-    /// Why it is refused, inconclusive or violated.
+    /// The reason why the cell is refused, inconclusive or violated.
     pub reason: Option<String>,
-    /// The number of a cell that is better in something, worse in nothing, promises as much, and is not beaten itself.
+    /// The number of a Pareto-optimal cell that dominates this one: better in one measure, worse in none, and
+    /// with at least the same guarantees.
     pub beaten_by: Option<u64>,
-    /// What its configuration does not promise, as `subject: trouble`, sorted.
+    /// The guarantees that the configuration does not give, as `subject: failure mode`, sorted.
     pub not_promised: Vec<String>,
-    /// By name of the measure; one that no run has a number for is absent.
+    /// The measurements by name. A measure without a value in any run is absent.
     pub figures: BTreeMap<String, Spread>,
-    /// Runs its worst seed again; null if none ran.
+    /// The command that reruns the cell's worst seed; null if none ran.
     pub command: Option<String>,
 }
 
-/// What the figures of a cell are worth. Only those that are `measured` are compared.
+/// The state of a cell. Only `measured` cells are compared.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum CellState {
-    /// There was no time for it.
+    /// The time budget ended before the cell was run.
     #[default]
     Skipped,
-    /// Its values do not go together.
+    /// The cell's values are not a valid configuration.
     Refused,
-    /// Every seed met all its faults and came to its end.
+    /// Every seed injected all its faults and ran to completion.
     Measured,
-    /// Some seed did not.
+    /// At least one seed was inconclusive.
     Inconclusive,
-    /// Some seed shows what no configuration allows; the records concerned are not in the figures.
+    /// At least one seed violated a check. The records involved are not counted in the measurements.
     Violated,
 }
 
-/// One measure of one cell, over seeds.
+/// The values of one measure in one cell, over all seeds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Spread {
-    /// Of all seeds together.
+    /// The sum over all seeds.
     pub sum: u64,
-    /// Over seeds.
+    /// The quantiles over all seeds.
     pub quantiles: Quantiles,
-    /// In the order of the seeds; null where a run has no such number.
+    /// The value for each seed, in order; null if that run has none.
     pub by_seed: Vec<Option<u64>>,
 }
 
 impl Spread {
-    /// `None` if no seed has a number.
+    /// Computes the statistics of the values. Returns `None` if no seed has a value.
     pub fn of(by_seed: Vec<Option<u64>>) -> Option<Spread> {
         let mut known: Vec<u64> = by_seed.iter().flatten().copied().collect();
         Some(Spread { quantiles: Quantiles::of(&mut known)?, sum: known.iter().sum(), by_seed })
     }
 
-    /// One of its numbers.
+    /// Returns one statistic.
     pub fn get(&self, statistic: Statistic) -> u64 {
         match statistic {
             Statistic::Sum => self.sum,
@@ -163,7 +165,7 @@ impl Spread {
 }
 
 impl SweepReport {
-    /// How many cells are in this state.
+    /// Returns the number of cells in the given state.
     pub fn count(&self, state: CellState) -> u64 {
         self.cells.iter().filter(|cell| cell.state == state).count() as u64
     }

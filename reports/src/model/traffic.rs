@@ -1,4 +1,4 @@
-//! What clients saw, what was exercised, and which configuration had no effect.
+//! Producer and consumer group statistics, coverage, and configs without effect.
 
 use std::collections::BTreeMap;
 
@@ -6,97 +6,99 @@ use serde::{Deserialize, Serialize};
 
 use crate::stats::Quantiles;
 
-/// All producers together.
+/// The totals over all producers of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Clients {
-    /// Records handed to a producer.
+    /// The number of records passed to `send()`.
     pub produced: u64,
-    /// Records acknowledged.
+    /// The number of acknowledged records.
     pub acked: u64,
-    /// Records that definitely were refused.
+    /// The number of records that definitely were not written.
     pub failed: u64,
-    /// Records of which the client does not know.
+    /// The number of records whose send has an unknown outcome.
     pub indeterminate: u64,
-    /// Of those, the ones that stand in a log all the same when the run is over.
+    /// The number of records with an unknown outcome that are in a log at the end of the run.
     #[serde(default)]
     pub indeterminate_in_log: u64,
-    /// Records whose application was told of an error, or that nobody knows, by Kafka's name of it.
+    /// The number of records that failed or have an unknown outcome, by Kafka error name.
     #[serde(default)]
     pub errors: BTreeMap<String, u64>,
-    /// How long applications stood in `send`, all together: `buffer.memory` was used up, or no metadata could be had.
+    /// The total time for which `send()` blocked, because `buffer.memory` was exhausted or metadata was
+    /// unavailable.
     #[serde(default)]
     pub blocked_us: u64,
-    /// Send to acknowledgement, over acknowledged records; null when there is none.
+    /// The time from send to acknowledgement; null if no record was acknowledged.
     pub ack_latency_us: Option<Quantiles>,
 }
 
-/// One consumer group.
+/// The statistics of one consumer group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Group {
-    /// Completed rebalances.
+    /// The number of completed rebalances.
     pub rebalances: u64,
-    /// The longest time in which a member that lives read nothing because of them; null when there was none.
+    /// The longest time for which a rebalance stopped a live member from consuming; null if none did.
     pub max_rebalance_us: Option<u64>,
-    /// The longest time from the first member that read nothing, or was new, until all that live read; null when the group
-    /// never got there.
+    /// The longest time from the first member stopping or joining until all live members were consuming; null
+    /// if the group never became stable.
     #[serde(default)]
     pub max_unstable_us: Option<u64>,
-    /// How often a rebalance gave a partition to another member.
+    /// The number of times that a rebalance moved a partition to another member.
     #[serde(default)]
     pub partitions_moved: u64,
-    /// How long each member read nothing because of rebalances, by its client's name.
+    /// The time for which rebalances stopped each member from consuming, by client name.
     #[serde(default)]
     pub stopped_us: BTreeMap<String, u64>,
-    /// Members that ended for good because another one had their `group.instance.id` (KIP-345), by their clients' names, sorted.
+    /// The sorted client names of the members that stopped with `FENCED_INSTANCE_ID`, because another member
+    /// had the same `group.instance.id` (KIP-345).
     #[serde(default)]
     pub fenced: Vec<String>,
-    /// The longest time in which no member read it, by `topic/index`, from when the group began to read; partitions that always had
-    /// a reader are absent.
+    /// The longest time for which each partition (`topic/index`) had no consumer, after the group began to
+    /// consume. Partitions that always had one are absent.
     #[serde(default)]
     pub unread_us: BTreeMap<String, u64>,
-    /// The setting that kept the place of a member that was gone, e.g. `session.timeout.ms=300000`, if that was why nobody read for
-    /// the longest of these times; null otherwise.
+    /// The setting that kept a departed member in the group, e.g. `session.timeout.ms=300000`, if that caused
+    /// the longest time in `unread_us`; null otherwise.
     #[serde(default)]
     pub unread_because: Option<String>,
-    /// Records delivered more than once.
+    /// The number of records delivered more than once.
     pub duplicates: u64,
-    /// Acknowledged records that the group never got.
+    /// The number of acknowledged records that the group never received.
     pub lost: u64,
-    /// How far it was behind, in order of time.
+    /// Samples of the group's lag, in chronological order.
     #[serde(default)]
     pub lag: Vec<Lag>,
 }
 
-/// How far a consumer group was behind at one moment.
+/// The lag of a consumer group at one point in time.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Lag {
     /// Simulated time.
     pub at_us: u64,
-    /// Committed records of all its partitions that it had not committed as read.
+    /// The number of committed records beyond the group's committed offsets, summed over its partitions.
     pub records: u64,
 }
 
-/// How much of the code's `maybe!` probes the run has seen.
+/// The coverage probes that a run hit.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Coverage {
-    /// Probes seen at least once.
+    /// The number of probes hit at least once.
     pub probes_hit: u64,
-    /// Probes that exist.
+    /// The total number of probes.
     pub probes_total: u64,
-    /// Names of those not seen, sorted.
+    /// The names of the probes that were not hit, sorted.
     pub missed: Vec<String>,
 }
 
-/// What to know about the configuration of the run.
+/// Notes on the configuration of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Config {
-    /// Known Kafka names in the scenario that have no effect here, sorted.
+    /// The Kafka configs in the scenario that have no effect in the simulator, sorted.
     pub unmodelled: Vec<String>,
-    /// Digest of all defaults: when it moves, the same scenario means something else.
+    /// The digest of all config defaults. If it changes, the same scenario may behave differently.
     pub defaults_digest: String,
 }

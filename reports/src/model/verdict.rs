@@ -1,10 +1,10 @@
-//! The words a run is judged with.
+//! The verdict, outcome and end reason of a run.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// What happened in a run, whatever the scenario expected.
+/// The result of a run, regardless of what the scenario expects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -13,24 +13,24 @@ pub enum Verdict {
     Pass,
     /// A check found something that the configuration does not allow.
     Violation,
-    /// An anomaly that the configuration allows and the scenario does not accept: records were lost, doubled, reordered,
-    /// left unread, or failed. The report names the setting and the events responsible.
+    /// The run has an anomaly that the configuration permits and the scenario does not accept, such as lost,
+    /// duplicated or reordered records. The report names the setting and the events responsible.
     PermittedLoss,
-    /// The run proves nothing: a fault did not fire, a goal was not reached, nothing was checked, or the run
-    /// was cut short. Never green.
+    /// The run proves nothing: a fault did not fire, a goal was not reached, no check was evaluated, or the
+    /// run ended early.
     Inconclusive,
 }
 
-/// Verdict against expectation: what a CI reads.
+/// The result of comparing the verdict with the expectation. CI systems should read this value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     /// The verdict is the one that the scenario expects.
     AsExpected,
-    /// A violation that nobody expected, or an expected one that is absent.
+    /// The verdict is not the expected one: there is an unexpected finding, or an expected one is absent.
     Unexpected,
-    /// The verdict is inconclusive, so the expectation cannot be judged.
+    /// The verdict is inconclusive, so it cannot be compared with the expectation.
     Inconclusive,
 }
 
@@ -39,19 +39,19 @@ pub enum Outcome {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum EndReason {
-    /// Phases done, faults healed, queues drained: the normal end.
+    /// The normal end: all phases finished, the faults were healed and the queues were drained.
     Settled,
     /// The scenario's `time_limit` of simulated time was reached before the cluster settled.
     TimeLimit,
     /// The event budget was used up: likely a livelock.
     EventBudget,
-    /// The wall watchdog stopped the run. The only end that depends on the machine.
+    /// The wall-clock watchdog stopped the run. This is the only end reason that depends on the machine.
     WallWatchdog,
     /// A node panicked.
     Panic,
-    /// The moment came at which it was to stop (`--until`).
+    /// The run reached the time or event given by `--until`.
     Asked,
-    /// The world could not go on.
+    /// The simulation could not continue.
     Fatal,
 }
 
@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_on_the_terminal_are_the_words_in_json() {
+    fn display_matches_the_json_value() {
         for verdict in [Verdict::Pass, Verdict::Violation, Verdict::PermittedLoss, Verdict::Inconclusive] {
             assert_eq!(serde_json::to_string(&verdict).unwrap(), format!("\"{verdict}\""));
         }

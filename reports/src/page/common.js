@@ -2,7 +2,7 @@
 
 const SVG = 'http://www.w3.org/2000/svg';
 
-/** An element with attributes and children. Texts become text, never markup. `svg:line` makes an SVG element. */
+/** Creates an element. String children become text nodes, never markup. A name like `svg:line` creates an SVG element. */
 function make(name, attributes = {}, ...children) {
   const isSvg = name.startsWith('svg:');
   const element = isSvg ? document.createElementNS(SVG, name.slice(4)) : document.createElement(name);
@@ -15,23 +15,23 @@ function make(name, attributes = {}, ...children) {
   return element;
 }
 
-/** Microseconds as the terminal shows them: `18.334s`, cut and not rounded. */
+/** Formats microseconds as on the terminal, rounded down: `18.334s`. */
 function seconds(us) {
   const thousandths = Math.floor(us / 1000);
   return `${Math.floor(thousandths / 1000)}.${String(thousandths % 1000).padStart(3, '0')}s`;
 }
 
-/** `1 record`, `2 records`. */
+/** Formats a count with a singular or plural noun: `1 record`, `2 records`. */
 function counted(count, one) {
   return `${count} ${one}${count === 1 ? '' : 's'}`;
 }
 
-/** A text that takes so many letters at most. */
+/** Shortens a text to at most `letters` characters. */
 function shortened(text, letters) {
   return text.length > letters ? `${text.slice(0, Math.floor(letters) - 1)}…` : text;
 }
 
-/** A table. A row is a list of cells, or has them as `cells` beside attributes of its own. */
+/** Creates a table. A row is an array of cells, or an object with `cells` and row attributes. */
 function table(caption, titles, rows) {
   const head = titles.map(title => make('th', { scope: 'col' }, title));
   const line = row => {
@@ -46,7 +46,7 @@ function table(caption, titles, rows) {
       make('tbody', {}, rows.map(line))));
 }
 
-/** A command with a button that copies it. */
+/** Creates a labelled command with a copy button. */
 function command(label, text) {
   const button = make('button', {
     type: 'button',
@@ -60,14 +60,14 @@ function command(label, text) {
     navigator.clipboard ? button : null);
 }
 
-/** The first word of the answer, its reason, and what it is about. */
+/** Creates the page header: the verdict word, its reason and details of the run. */
 function header(word, sentence, facts) {
   return make('header', {},
     make('h1', {}, make('span', { class: `verdict ${word.toLowerCase().replace(/\W+/g, '-')}` }, word), ` ${sentence}`),
     make('p', { class: 'facts' }, facts.filter(Boolean).map(fact => make('span', {}, fact))));
 }
 
-/** Steps of a time axis: about `count` round numbers from `from` to `to`. */
+/** Returns about `count` round axis ticks between `from` and `to`. */
 function roundSteps(from, to, count) {
   const rough = Math.max((to - from) / count, 1e-9);
   const power = 10 ** Math.floor(Math.log10(rough));
@@ -77,13 +77,13 @@ function roundSteps(from, to, count) {
   return steps;
 }
 
-/** A time for an axis: as many decimals as its steps need. */
+/** Formats a time for an axis, with as many decimals as the tick spacing needs. */
 function roundSeconds(us, step) {
   const decimals = Math.max(0, Math.ceil(6 - Math.log10(step) - 1e-9));
   return `${(us / 1e6).toFixed(Math.min(decimals, 6))}s`;
 }
 
-/** The page with its data. `show` gives what it consists of. */
+/** Builds the page. `show` turns the embedded data into the page's elements. */
 function begin(show) {
   const data = JSON.parse(document.getElementById('data').textContent);
   document.getElementById('page').append(...show(data).flat().filter(Boolean));

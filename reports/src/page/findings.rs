@@ -1,23 +1,23 @@
-//! What a run has shown, each with the events that led to it, in the words of the terminal.
+//! The findings and cluster events on the page of a run, worded as on the terminal.
 
 use serde::Serialize;
 
 use crate::model::{CheckLevel, Report, Responsible, Step};
-use crate::render::{story, style::Tone, timeline, verdict};
+use crate::render::{style::Tone, timeline, verdict, witness};
 
-/// A violation, a panic, or something that the configuration permits.
+/// A violation, a panic or a permitted anomaly.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct Finding {
     kind: Kind,
-    /// The check; the node that panicked.
+    /// The name of the check, `panic of NODE`, or `permitted`.
     name: String,
-    /// One sentence.
+    /// A one-sentence summary.
     text: String,
-    /// `topic/index`, if it is about one.
+    /// The affected partition as `topic/index`, if any.
     partition: Option<String>,
-    /// The rule and its source.
+    /// The source of the violated rule.
     spec: Option<String>,
-    /// When it showed itself.
+    /// The event at which the finding was observed.
     event: u64,
     t_us: u64,
     steps: Vec<Cause>,
@@ -26,14 +26,14 @@ pub(super) struct Finding {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Kind {
-    /// Decides the verdict.
+    /// A violation that fails the run.
     Violated,
-    /// A violation that decides nothing.
+    /// A violation that does not affect the verdict.
     Noted,
     Permitted,
 }
 
-/// One event on the way.
+/// One event that led to a finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 struct Cause {
     event: u64,
@@ -42,9 +42,9 @@ struct Cause {
     what: String,
 }
 
-/// Something that happened to the cluster.
+/// An entry in the page's list of faults, elections and ISR changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct Happening {
+pub(super) struct ClusterEvent {
     event: Option<u64>,
     t_us: u64,
     node: String,
@@ -52,7 +52,7 @@ pub(super) struct Happening {
     is_bad: bool,
 }
 
-/// The worst first.
+/// Returns the findings of a run, most severe first.
 pub(super) fn of(report: &Report) -> Vec<Finding> {
     let panics = report.panics.iter().map(|panic| Finding {
         kind: Kind::Violated,
@@ -68,7 +68,7 @@ pub(super) fn of(report: &Report) -> Vec<Finding> {
 }
 
 fn violated(report: &Report) -> impl Iterator<Item = Finding> {
-    story::in_order(report).into_iter().map(|check| {
+    witness::in_order(report).into_iter().map(|check| {
         let witness = check.witness.clone().unwrap_or_default();
         let seen = witness.final_bad_event.or(witness.first_bad_event);
         let shown = witness.steps.iter().find(|step| Some(step.event) == seen).or(witness.steps.last());
@@ -109,23 +109,23 @@ fn permitted(report: &Report) -> impl Iterator<Item = Finding> {
 }
 
 fn of_cause(cause: &Responsible) -> Cause {
-    // Who it was stands before the colon, unless it is a fault.
-    let told = cause.what.split_once(": ").filter(|(node, _)| cause.fault.is_none() && !node.contains(' '));
-    let (node, what) = told.unwrap_or(("fault", &cause.what));
+    // Unless the event is a fault, its description starts with the node name and a colon.
+    let parts = cause.what.split_once(": ").filter(|(node, _)| cause.fault.is_none() && !node.contains(' '));
+    let (node, what) = parts.unwrap_or(("fault", &cause.what));
     Cause { event: cause.event, t_us: cause.t_us, node: node.to_owned(), what: what.to_owned() }
 }
 
-/// Faults, elections, changes of an ISR, in order of time; and how many of less weight are left out.
-pub(super) fn happenings(report: &Report) -> (Vec<Happening>, usize) {
-    /// More than anybody reads.
+/// Returns the faults, elections and ISR changes in chronological order, and the number of omitted entries.
+pub(super) fn happenings(report: &Report) -> (Vec<ClusterEvent>, usize) {
+    /// The maximum number of entries on the page.
     const LIMIT: usize = 400;
-    let (moments, omitted) = timeline::of(report, LIMIT);
-    let happening = |moment: timeline::Moment| Happening {
-        event: moment.event,
-        t_us: moment.t_us,
-        node: moment.node,
-        what: moment.what,
-        is_bad: moment.tone == Tone::Bad,
+    let (entries, omitted) = timeline::of(report, LIMIT);
+    let convert = |entry: timeline::Entry| ClusterEvent {
+        event: entry.event,
+        t_us: entry.t_us,
+        node: entry.node,
+        what: entry.what,
+        is_bad: entry.tone == Tone::Bad,
     };
-    (moments.into_iter().map(happening).collect(), omitted)
+    (entries.into_iter().map(convert).collect(), omitted)
 }

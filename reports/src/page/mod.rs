@@ -1,21 +1,21 @@
-//! One run, suite or sweep as an HTML file: no network, no other file, for any browser.
+//! Renders a run, suite or sweep as a self-contained HTML file.
 //!
-//! The file holds the document as JSON and what shows it: plain JavaScript and CSS, as they stand in this room. Texts from
-//! scenarios reach the page as data only, and a script puts them there as text: none can become markup.
+//! The file embeds the document as JSON, with the JavaScript and CSS from this directory. Text from scenarios
+//! reaches the page only as data, which the scripts insert as text nodes, so it cannot inject markup.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `recording.rs` | [`Recording`]: a run as values over time |
-//! | `findings.rs` | what a run has shown, each with the events that led to it |
-//! | `perfetto.rs` | [`perfetto`](fn@perfetto): the same for Chrome's trace viewers |
-//! | `page.html`, `style.css` | the frame, and how everything looks |
-//! | `common.js` | elements, times, tables, the dots of failovers |
-//! | `run.js` | a run: what it has shown, what the cluster went through |
-//! | `tracks.js` | the recording, read |
-//! | `timeline.js` | time to the right: machines, faults, offsets |
-//! | `moment.js` | the cluster at one moment |
-//! | `suite.js` | many runs |
-//! | `sweep.js` | configurations: a heat map, and a dot for each seed |
+//! | `recording.rs` | [`Recording`]: a run as time series |
+//! | `findings.rs` | the findings of a run, with the events that led to them |
+//! | `perfetto.rs` | [`perfetto`](fn@perfetto): export in Chrome's trace event format |
+//! | `page.html`, `style.css` | the template and the style sheet |
+//! | `common.js` | helpers for elements, times and tables |
+//! | `run.js` | the page of a run |
+//! | `tracks.js` | decoding of the recording |
+//! | `timeline.js` | the chart of machines, faults and offsets over time |
+//! | `moment.js` | the cluster state at the selected time |
+//! | `suite.js` | the page of a suite |
+//! | `sweep.js` | the page of a sweep: a heat map, and a dot for each seed |
 
 mod findings;
 mod perfetto;
@@ -26,36 +26,36 @@ use serde::Serialize;
 pub use perfetto::perfetto;
 pub use recording::{Committed, Line, Machine, Moments, Partition, Reader, Recording, Replica, State, Track};
 
-use self::findings::{Finding, Happening};
+use self::findings::{ClusterEvent, Finding};
 use crate::model::{Explanation, Report, Step, SuiteReport, SweepReport};
 use crate::render::{self, Style};
 
-/// What the scripts of a run's page are given.
+/// The data embedded in the page of a run.
 #[derive(Serialize)]
 struct RunData<'a> {
-    /// `PASS`, `FAIL`, `PERMITTED` or `INCONCLUSIVE`.
+    /// The verdict word, e.g. `PASS` or `EXPECTED LOSS`.
     word: &'a str,
-    /// Why.
+    /// The reason for the verdict.
     sentence: &'a str,
-    /// What the scenario shows, in its own words.
+    /// The description of the scenario.
     about: &'a str,
     why: Option<Why<'a>>,
     findings: Vec<Finding>,
-    happenings: Vec<Happening>,
-    /// Happenings of less weight.
+    happenings: Vec<ClusterEvent>,
+    /// The number of less important cluster events that are omitted.
     omitted: usize,
     report: &'a Report,
     recording: &'a Recording,
 }
 
-/// What `kafkasim explain` found.
+/// The result of `kafkasim explain`, as shown on the page.
 #[derive(Serialize)]
 struct Why<'a> {
     lines: &'a [Step],
     experiments: String,
 }
 
-/// The page of a run. `about`: what its scenario shows. The same arguments give the same bytes.
+/// Renders the page of a run. `about` is the scenario's description. The same arguments give the same bytes.
 pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Option<&Explanation>) -> String {
     let style = Style { has_details: true, width: 100, colour: false };
     let why = explanation
@@ -84,7 +84,7 @@ pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Opt
     page(&format!("{word}: {}", report.key()), &data, &text, &scripts)
 }
 
-/// The page of a suite. `out`: the directory with its reports, for commands.
+/// Renders the page of a suite. `out` is the directory of its reports, for replay commands.
 pub fn suite(suite: &SuiteReport, out: &str) -> String {
     #[derive(Serialize)]
     struct SuiteData<'a> {
@@ -100,7 +100,7 @@ pub fn suite(suite: &SuiteReport, out: &str) -> String {
     page(&format!("{word}: {sentence}"), &data, &text, &[include_str!("common.js"), include_str!("suite.js")])
 }
 
-/// The page of a sweep. `about`: what its scenario shows.
+/// Renders the page of a sweep. `about` is the scenario's description.
 pub fn sweep(sweep: &SweepReport, about: &str) -> String {
     use render::sweep::{Column, facts, figures, first_line, labels, remark};
     #[derive(Serialize)]
@@ -135,7 +135,7 @@ pub fn sweep(sweep: &SweepReport, about: &str) -> String {
     )
 }
 
-/// `text` is for whoever has no scripts.
+/// Fills in the page template. `text` is the fallback for browsers without JavaScript.
 fn page(title: &str, data: &impl Serialize, text: &str, scripts: &[&str]) -> String {
     let data = serde_json::to_string(data).expect("documents have string keys");
     fill(
@@ -144,19 +144,20 @@ fn page(title: &str, data: &impl Serialize, text: &str, scripts: &[&str]) -> Str
             ("title", &escaped(title)),
             ("style", include_str!("style.css")),
             ("text", &escaped(text)),
-            // Only `<` could end the element or begin a comment in it, and in JSON it stands only in strings.
+            // Only `<` could close the script element or open a comment, and in JSON it occurs only inside
+            // strings.
             ("data", &data.replace('<', "\\u003c")),
             ("script", &scripts.concat()),
         ],
     )
 }
 
-/// Text as HTML.
+/// Escapes text for HTML.
 fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-/// Puts values where the template names them, `{{so}}`. What a value holds is not looked at again.
+/// Replaces each `{{name}}` in the template with its value. Placeholders inside values are not expanded.
 fn fill(template: &str, values: &[(&str, &str)]) -> String {
     let mut parts = template.split("{{");
     let mut out = parts.next().unwrap_or_default().to_owned();

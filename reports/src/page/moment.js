@@ -1,4 +1,4 @@
-/** The cluster at one moment, as tables. */
+/** Returns the tables that show the cluster state at the cursor. */
 function momentTables(run) {
   const { recording, partition, cursor } = run;
   const committed = partition && committedAt(partition, cursor.moment);
@@ -6,7 +6,7 @@ function momentTables(run) {
     nodesTable(run, committed),
     clientsTable(run),
     partitionsTable(run),
-    make('div', {}, make('h3', {}, 'Around this moment'), linesAround(recording, run)),
+    make('div', {}, make('h3', {}, 'Events around this time'), linesAround(recording, run)),
   ];
 }
 
@@ -32,8 +32,8 @@ function nodesTable(run, committed) {
       ],
     };
   };
-  const title = partition ? `Nodes, and what they have of ${partition.name}` : 'Nodes';
-  return table(title, ['node', 'is', 'role', 'log end', 'high watermark'], run.machines().filter(one => !one.isClient).map(row));
+  const title = partition ? `Nodes and their replicas of ${partition.name}` : 'Nodes';
+  return table(title, ['node', 'state', 'role', 'log end offset', 'high watermark'], run.machines().filter(one => !one.isClient).map(row));
 }
 
 function clientsTable(run) {
@@ -46,10 +46,10 @@ function clientsTable(run) {
     const figure = track => (track.isEmpty ? '–' : track.get(cursor.moment));
     return [machine.name, figure(machine.acked), figure(machine.waiting), figure(machine.read), position < 0 ? '–' : position];
   };
-  return table('Clients, in records', ['client', 'acknowledged', 'on its way', 'read', 'reads on at'], clients.map(row));
+  return table('Clients, in records', ['client', 'acknowledged', 'in flight', 'consumed', 'position'], clients.map(row));
 }
 
-/** More partitions than this are looked at one by one. */
+/** The maximum number of rows in the partition table. */
 const PARTITIONS = 12;
 
 function partitionsTable(run) {
@@ -68,11 +68,11 @@ function partitionsTable(run) {
     };
   };
   const shown = own.slice(first, first + PARTITIONS);
-  const title = shown.length < own.length ? `Partitions, ${shown.length} of ${own.length}` : 'Partitions, as committed';
+  const title = shown.length < own.length ? `Partitions, ${shown.length} of ${own.length}` : 'Partitions, as in the metadata log';
   return table(title, ['partition', 'leader', 'epoch', 'ISR', 'ELR', 'replicas'], shown.map(row));
 }
 
-/** What was told last, and what comes next. */
+/** Lists the trace lines before and after the cursor. */
 function linesAround(recording, run) {
   const { lines, time, event, machines } = recording;
   const now = run.lineAt(run.cursor.moment);

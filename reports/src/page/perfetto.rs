@@ -1,6 +1,7 @@
-//! A recording in Chrome's trace event format, which Perfetto (ui.perfetto.dev) and `chrome://tracing` show.
+//! Exports a recording in Chrome's trace event format, for Perfetto (ui.perfetto.dev) and `chrome://tracing`.
 //!
-//! Each machine is a process. What it is doing and what it is for a partition are slices, its log ends are counters.
+//! Each machine is a process. Its state and its partition leaderships are slices, and its offsets are
+//! counters.
 
 use std::collections::BTreeMap;
 
@@ -10,16 +11,17 @@ use serde_json::Value;
 use super::{Machine, Partition, Recording, State, Track};
 use crate::model::Report;
 
-/// One event. Source: Trace Event Format, Google.
+/// One trace event, as defined by Google's Trace Event Format.
 #[derive(Debug, Default, Serialize)]
 struct Event {
-    /// `M`: metadata; `X`: slice; `C`: counter; `i`: instant; `b` and `e`: begin and end of what may overlap.
+    /// The event type: `M` metadata, `X` slice, `C` counter, `i` instant, `b` and `e` begin and end of an
+    /// async span.
     ph: &'static str,
     name: String,
     cat: &'static str,
     pid: u32,
     tid: u32,
-    /// In microseconds.
+    /// The timestamp in microseconds.
     ts: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     dur: Option<u64>,
@@ -29,14 +31,14 @@ struct Event {
     args: BTreeMap<&'static str, Value>,
 }
 
-/// The process of what concerns the whole world; machines follow.
+/// The process id for events that belong to no machine. Machines have the following ids.
 const WORLD: u32 = 1;
 
 fn process(machine: u32) -> u32 {
     WORLD + 1 + machine
 }
 
-/// A run as a trace.
+/// Renders a run as JSON in Chrome's trace event format.
 pub fn perfetto(report: &Report, recording: &Recording) -> String {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
@@ -67,13 +69,13 @@ pub fn perfetto(report: &Report, recording: &Recording) -> String {
     serde_json::to_string(&trace).expect("events have string keys")
 }
 
-/// The name of a process or of a thread.
+/// Returns the metadata event that names a process or thread.
 fn named(what: &str, pid: u32, tid: u32, name: &str) -> Event {
     let args = BTreeMap::from([("name", Value::from(name))]);
     Event { ph: "M", name: what.to_owned(), cat: "name", pid, tid, args, ..Event::default() }
 }
 
-/// Faults may overlap, so they are no slices of a thread.
+/// Returns the faults as async spans, because they may overlap.
 fn faults(report: &Report) -> impl Iterator<Item = Event> {
     (1..).zip(&report.faults).flat_map(|(id, fault)| {
         let event = |ph, ts| Event {
@@ -122,12 +124,12 @@ impl Writer<'_> {
             events.push(self.slice((pid, 1), (*from, to), State::word(*state).to_owned()));
         }
         let clients =
-            [("acknowledged", &machine.acked), ("on its way", &machine.waiting), ("read", &machine.read)];
+            [("acknowledged", &machine.acked), ("in flight", &machine.waiting), ("read", &machine.read)];
         events.extend(clients.into_iter().flat_map(|(name, track)| self.counter(pid, name, track)));
         events
     }
 
-    /// Who leads a partition, and in which epoch: a thread of the leader.
+    /// Returns a slice for each state of a partition, on a thread of its leader's process.
     fn roles(&self, tid: u32, partition: &Partition) -> Vec<Event> {
         let mut events = Vec::new();
         for (place, committed) in partition.committed.iter().enumerate() {
@@ -135,7 +137,7 @@ impl Writer<'_> {
             let Some(leader) = self.recording.machines.iter().position(is_it) else { continue };
             let (pid, to) = (process(leader as u32), partition.committed.get(place + 1).map(|next| next.at));
             events.push(named("thread_name", pid, tid, &partition.name));
-            let name = format!("leads in epoch {}, isr {:?}", committed.leader_epoch, committed.isr);
+            let name = format!("leader in epoch {}, ISR {:?}", committed.leader_epoch, committed.isr);
             events.push(self.slice((pid, tid), (committed.at, to), name));
         }
         events
@@ -144,7 +146,7 @@ impl Writer<'_> {
     fn log_ends(&self, partition: &Partition) -> Vec<Event> {
         let of = |replica: &super::Replica| {
             let pid = process(replica.machine);
-            let tracks = [("log end", &replica.end), ("high watermark", &replica.high_watermark)];
+            let tracks = [("log end offset", &replica.end), ("high watermark", &replica.high_watermark)];
             tracks.map(|(name, track)| self.counter(pid, &format!("{} {name}", partition.name), track))
         };
         partition.replicas.iter().flat_map(of).flatten().collect()

@@ -1,23 +1,24 @@
-//! What happened in a run, as the page shows it: values over time, of which only the changes are kept.
+//! A run as time series that store only changes, for the HTML page and `replay --at`.
 
 use serde::{Serialize, Serializer};
 
-/// The run as values over time. Each [`Track`] counts in the moments of [`Recording::moments`].
+/// The time series of a run. A *moment* is an index into [`Recording::moments`], and is the time axis of each
+/// [`Track`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Recording {
-    /// When something changed.
+    /// The events at which any series changed.
     pub moments: Moments,
-    /// Every machine, in the order of the plan: brokers, controllers of their own, clients.
+    /// All machines in plan order: brokers, dedicated controllers, then clients.
     pub machines: Vec<Machine>,
-    /// The active controller, by its place among the machines; -1: none.
+    /// The index of the active controller in `machines`, or -1 if there is none.
     pub controller: Track,
     /// Every partition that has a log, by name.
     pub partitions: Vec<Partition>,
-    /// What is worth a line, in order of time.
+    /// The trace lines, in chronological order.
     pub lines: Vec<Line>,
 }
 
-/// The events at which something changed, with their times. The place of an event in this list is its moment.
+/// The ids and times of the events at which a series changed. An event's index in this list is its moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Moments {
     #[serde(serialize_with = "differences")]
@@ -26,7 +27,7 @@ pub struct Moments {
     t_us: Vec<i64>,
 }
 
-/// A value over time: at which moments it changed, and to what.
+/// A time series: the moments at which a value changed, and its new values.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Track {
     #[serde(serialize_with = "differences")]
@@ -35,116 +36,116 @@ pub struct Track {
     value: Vec<i64>,
 }
 
-/// What a machine is doing.
+/// The state of a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// Does not live.
+    /// The process is not running.
     Down = 0,
-    /// Lives but does not run.
+    /// The process is paused.
     Paused = 1,
-    /// Runs, and the controller takes it for dead or not yet ready.
+    /// The process is running, but the controller has fenced the broker.
     Fenced = 2,
-    /// Runs.
+    /// The process is running.
     Running = 3,
 }
 
 impl State {
-    /// The state that a [`Track`] has as this number, as a word.
+    /// Returns the name of the state that a [`Track`] stores as `number`.
     pub fn word(number: i64) -> &'static str {
         ["down", "paused", "fenced", "running"].get(number as usize).copied().unwrap_or("unknown")
     }
 }
 
-/// One machine.
+/// The time series of one node or client.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Machine {
-    /// As scenarios name it.
+    /// The host name in the scenario.
     pub name: String,
-    /// Its node id; null for clients.
+    /// The node id; null for a client.
     pub node: Option<i32>,
-    /// Whether a broker runs on it.
+    /// Whether the node has the broker role.
     pub is_broker: bool,
-    /// Whether a controller runs on it.
+    /// Whether the node has the controller role.
     pub is_controller: bool,
-    /// See [`State`].
+    /// The [`State`] of the machine, as a number.
     pub state: Track,
-    /// Records that were acknowledged to it.
+    /// The cumulative number of records acknowledged to this client.
     pub acked: Track,
-    /// Records that it handed over and about which it has heard nothing yet.
+    /// The number of records in flight: sent, but neither acknowledged nor failed.
     pub waiting: Track,
-    /// Records that it was given to read.
+    /// The cumulative number of records that this client consumed.
     pub read: Track,
 }
 
-/// One partition.
+/// The time series of one partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Partition {
-    /// `topic/index`.
+    /// The name, as `topic/index`.
     pub name: String,
-    /// What the quorum has committed about it, in order of time.
+    /// The partition states committed in the metadata log, in chronological order.
     pub committed: Vec<Committed>,
-    /// The logs, in the order in which they came to be.
+    /// The replica logs, in order of creation.
     pub replicas: Vec<Replica>,
     /// The offset after the last record that was ever acknowledged.
     pub acked: Track,
-    /// Who reads it.
+    /// The positions of the partition's consumers.
     pub readers: Vec<Reader>,
 }
 
-/// The state of a partition from one moment on.
+/// A partition state that was committed in the metadata log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Committed {
-    /// The moment.
+    /// The moment of the commit.
     pub at: u32,
-    /// Node id of the leader; null: nobody leads.
+    /// The node id of the leader; null if there is none.
     pub leader: Option<i32>,
-    /// Epoch of the leader.
+    /// The leader epoch.
     pub leader_epoch: i32,
-    /// Version of the state.
+    /// The partition epoch.
     pub partition_epoch: i32,
-    /// Assigned replicas, preferred leader first; none: the topic is deleted.
+    /// The assigned replicas, preferred leader first; empty if the topic was deleted.
     pub replicas: Vec<i32>,
     /// In-sync replicas.
     pub isr: Vec<i32>,
     /// Eligible leader replicas (KIP-966).
     pub elr: Vec<i32>,
-    /// Whether the leader came from outside of the ISR.
+    /// Whether the leader was elected uncleanly.
     pub is_unclean: bool,
 }
 
 /// The log of one replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Replica {
-    /// Its place among the machines.
+    /// The index of the broker in [`Recording::machines`].
     pub machine: u32,
-    /// Log end offset; -1: it has no log.
+    /// The log end offset, or -1 while the broker has no log.
     pub end: Track,
-    /// High watermark, as this replica knows it; -1: it has no log.
+    /// The replica's high watermark, or -1 while the broker has no log.
     pub high_watermark: Track,
 }
 
-/// How far a client has read a partition.
+/// The position of one consumer in a partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Reader {
-    /// Its place among the machines.
+    /// The index of the client in [`Recording::machines`].
     pub machine: u32,
-    /// The offset that it reads next.
+    /// The next offset that the client will consume.
     pub position: Track,
 }
 
-/// Something worth a line.
+/// One trace line.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Line {
-    /// The moment.
+    /// The moment of the event.
     pub at: u32,
-    /// Where, by the place among the machines; null: it concerns the whole world.
+    /// The index of the machine in [`Recording::machines`]; null if the event belongs to no machine.
     pub machine: Option<u32>,
-    /// What.
+    /// A description of the event.
     pub what: String,
 }
 
 impl Moments {
-    /// The moment of this event, which is the last one or a new one.
+    /// Returns the moment of `event`, appending a new one unless it is the latest event.
     pub fn of(&mut self, event: u64, t_us: u64) -> u32 {
         let event = event as i64;
         if self.event.last() != Some(&event) {
@@ -154,41 +155,41 @@ impl Moments {
         self.event.len() as u32 - 1
     }
 
-    /// How many there are.
+    /// Returns the number of moments.
     pub fn count(&self) -> u32 {
         self.event.len() as u32
     }
 
-    /// Event and time of a moment.
+    /// Returns the event id and the time of a moment.
     pub fn get(&self, moment: u32) -> Option<(u64, u64)> {
         let place = moment as usize;
         Some((*self.event.get(place)? as u64, *self.t_us.get(place)? as u64))
     }
 
-    /// The last moment at this time or before.
+    /// Returns the last moment at or before the given time.
     pub fn at_time(&self, t_us: u64) -> u32 {
         last_before(&self.t_us, t_us as i64)
     }
 
-    /// The last moment with this event or before.
+    /// Returns the last moment at or before the given event.
     pub fn at_event(&self, event: u64) -> u32 {
         last_before(&self.event, event as i64)
     }
 }
 
-/// The place of the last value that is not above `limit`; 0 if there is none.
+/// Returns the index of the last value that is at most `limit`, or 0 if there is none.
 fn last_before(values: &[i64], limit: i64) -> u32 {
     values.partition_point(|value| *value <= limit).saturating_sub(1) as u32
 }
 
 impl Recording {
-    /// The moment of the next line that is told after this one; the same if there is none.
+    /// Returns the moment of the first trace line after `moment`, or `moment` if there is none.
     pub fn next_line(&self, moment: u32) -> u32 {
         let next = self.lines.partition_point(|line| line.at <= moment);
         self.lines.get(next).map_or(moment, |line| line.at)
     }
 
-    /// The moment of the last line that was told before this one; the same if there is none.
+    /// Returns the moment of the last trace line before `moment`, or `moment` if there is none.
     pub fn line_before(&self, moment: u32) -> u32 {
         let after = self.lines.partition_point(|line| line.at < moment);
         after.checked_sub(1).map_or(moment, |place| self.lines[place].at)
@@ -196,7 +197,7 @@ impl Recording {
 }
 
 impl Track {
-    /// The value is another one from now on. `moment` is asked for only if that is news.
+    /// Records a new value. `moment` is called only if the value changes.
     pub fn set(&mut self, value: i64, moment: impl FnOnce() -> u32) {
         if self.value.last() == Some(&value) {
             return;
@@ -210,22 +211,22 @@ impl Track {
         self.value.push(value);
     }
 
-    /// Raises the value by so much.
+    /// Adds `more` to the current value.
     pub fn add(&mut self, more: i64, moment: impl FnOnce() -> u32) {
         self.set(self.last() + more, moment);
     }
 
-    /// The value now; 0 before it was ever set.
+    /// Returns the latest value, or 0 if it was never set.
     pub fn last(&self) -> i64 {
         self.value.last().copied().unwrap_or(0)
     }
 
-    /// Every change: the moment, and the value from then on.
+    /// Returns each change as its moment and the new value.
     pub fn changes(&self) -> impl Iterator<Item = (u32, i64)> {
         self.at.iter().map(|at| *at as u32).zip(self.value.iter().copied())
     }
 
-    /// The value at a moment; `None` before it was ever set.
+    /// Returns the value at `moment`, or `None` if it was not yet set.
     pub fn get(&self, moment: u32) -> Option<i64> {
         let after = self.at.partition_point(|at| *at <= i64::from(moment));
         after.checked_sub(1).map(|place| self.value[place])
@@ -233,14 +234,14 @@ impl Track {
 }
 
 impl Partition {
-    /// What is committed about it at a moment.
+    /// Returns the partition state that was committed at `moment`.
     pub fn committed_at(&self, moment: u32) -> Option<&Committed> {
         let after = self.committed.partition_point(|committed| committed.at <= moment);
         after.checked_sub(1).map(|place| &self.committed[place])
     }
 }
 
-/// Neighbours differ by little: their differences take a fifth of the room.
+/// Serializes values with delta encoding, which takes about a fifth of the space.
 fn differences<S: Serializer>(values: &[i64], serializer: S) -> Result<S::Ok, S::Error> {
     let before = std::iter::once(&0).chain(values);
     serializer.collect_seq(values.iter().zip(before).map(|(value, before)| value - before))

@@ -1,7 +1,7 @@
-/** More clients than this are shown when somebody asks for them. */
+/** The number of clients shown by default. */
 const CLIENTS = 12;
 
-/** A run and what of it is looked at: a partition, a window of time, a moment. */
+/** A run and the current selection: a partition, a time window and a cursor. */
 class Run {
   constructor(data) {
     Object.assign(this, data);
@@ -25,12 +25,12 @@ class Run {
     this.goTo({ time: first ? first.t_us : this.end });
   }
 
-  /** Who has a row: every node, and clients as far as there is room or somebody asks for them. */
+  /** Returns the machines that have a row: all nodes, and the first `CLIENTS` clients unless all are selected. */
   machines() {
     return [...this.nodes, ...this.clients.slice(0, this.hasAllClients ? Infinity : CLIENTS)];
   }
 
-  /** Looks at a time, when all that happened then is over, or at an event with its time. */
+  /** Moves the cursor to an event, or to the last event at the given time. */
   goTo({ event, time }) {
     const { recording } = this;
     const moment = event ? lastNotAbove(recording.event, event) : lastNotAbove(recording.time, time);
@@ -42,7 +42,7 @@ class Run {
     this.tables.replaceChildren(...momentTables(this).filter(Boolean));
   }
 
-  /** Looks at what a finding is about, and opens its explanation. */
+  /** Moves the cursor to a finding and expands its events. */
   explain(finding, place) {
     const events = document.querySelector(`#finding-${place} details`);
     if (events) events.open = true;
@@ -54,7 +54,7 @@ class Run {
     this.goTo({ event: this.recording.event[place], time: this.recording.time[place] });
   }
 
-  /** The last line that was told at a moment; -1: none yet. */
+  /** Returns the index of the last trace line at or before a moment, or -1 if there is none. */
   lineAt(moment) {
     return lastNotAbove(this.lineMoments, moment);
   }
@@ -62,7 +62,7 @@ class Run {
   goToLine(by) {
     const { moment } = this.cursor;
     const now = this.lineAt(moment);
-    // Several lines may tell of one moment.
+    // Several lines may belong to one moment.
     let place = by > 0 ? now + 1 : lastNotAbove(this.lineMoments, moment - 1);
     place = Math.min(Math.max(place, 0), this.lineMoments.length - 1);
     if (place >= 0) this.goToMoment(this.lineMoments[place]);
@@ -74,7 +74,7 @@ class Run {
     this.goTo(this.cursor.moment > 0 ? { ...this.cursor, event: this.recording.event[this.cursor.moment] } : this.cursor);
   }
 
-  /** Shows so much more (above 1) or less of the time around `middle`. */
+  /** Scales the time window around `middle`. A factor above 1 zooms out. */
   zoom(factor, middle = this.cursor.time) {
     const { from, to } = this.window;
     const length = Math.min(Math.max((to - from) * factor, 1000), this.end);
@@ -86,13 +86,13 @@ class Run {
   }
 }
 
-/** The partition that got the most records. */
+/** Returns the partition with the highest log end offset. */
 function busiest(partitions) {
   const size = partition => Math.max(...partition.replicas.map(replica => replica.end.value.at(-1) ?? 0), 0);
   return partitions.reduce((most, one) => (!most || size(one) > size(most) ? one : most), undefined);
 }
 
-/** The slider with its buttons, and what is chosen. */
+/** The time slider, its buttons and the partition selector. */
 class Controls {
   constructor(run) {
     this.run = run;
@@ -114,16 +114,16 @@ class Controls {
     this.element = make('div', { class: 'controls' },
       make('label', {}, 'partition ', this.partitions),
       make('span', { class: 'buttons' },
-        button('«', 'last event worth a line (shift ←)', () => run.goToLine(-1)),
-        button('‹', 'one change back (←)', moment(-1)),
-        button('›', 'one change on (→)', moment(1)),
-        button('»', 'next event worth a line (shift →)', () => run.goToLine(1))),
+        button('«', 'previous trace line (shift ←)', () => run.goToLine(-1)),
+        button('‹', 'previous state change (←)', moment(-1)),
+        button('›', 'next state change (→)', moment(1)),
+        button('»', 'next trace line (shift →)', () => run.goToLine(1))),
       this.now,
       make('span', { class: 'buttons' },
-        button('−', 'show more time', () => run.zoom(2)),
-        button('+', 'show less time', () => run.zoom(0.5)),
-        button('all', 'show all of the run', () => run.zoom(Infinity))),
-      choice('isLag', 'records behind'),
+        button('−', 'zoom out', () => run.zoom(2)),
+        button('+', 'zoom in', () => run.zoom(0.5)),
+        button('all', 'show the whole run', () => run.zoom(Infinity))),
+      choice('isLag', 'show lag'),
       run.clients.length > CLIENTS ? choice('hasAllClients', `all ${run.clients.length} clients`) : null);
     this.list = partitions;
   }
@@ -147,7 +147,7 @@ class Controls {
   }
 }
 
-/** Events as a list; each leads to its moment. */
+/** Lists events, each with a button that moves the cursor to it. */
 function eventList(run, events) {
   const row = ({ event, t_us: time, node, what, is_bad: isBad }) => make('li', { class: isBad ? 'bad' : '' },
     make('button', { type: 'button', class: 'plain', click: () => run.goTo({ event, time }) }, seconds(time)),
@@ -164,7 +164,7 @@ function whySection(run) {
 function findingsSection(run) {
   const { findings } = run;
   if (findings.length === 0) return null;
-  const words = { violated: 'violated', noted: 'violated, decides nothing here', permitted: 'permitted by the configuration' };
+  const words = { violated: 'violated', noted: 'violated, does not affect the verdict', permitted: 'permitted by the configuration' };
   const entry = (finding, place) => make('article', { id: `finding-${place}`, class: `finding ${finding.kind}`, tabindex: -1 },
     make('h3', {}, finding.text),
     make('p', { class: 'facts' },
@@ -174,17 +174,17 @@ function findingsSection(run) {
     finding.kind === 'noted' && place > 0
       ? make('details', {}, make('summary', {}, counted(finding.steps.length, 'event')), eventList(run, finding.steps))
       : eventList(run, finding.steps));
-  return make('section', {}, make('h2', {}, 'What it has shown'), findings.map(entry));
+  return make('section', {}, make('h2', {}, 'Findings'), findings.map(entry));
 }
 
 function happeningsSection(run) {
   if (run.happenings.length === 0) return null;
-  return make('section', {}, make('h2', {}, 'In order of time'),
+  return make('section', {}, make('h2', {}, 'Cluster events'),
     eventList(run, run.happenings.map(one => ({ ...one, event: null }))),
-    run.omitted > 0 ? make('p', { class: 'note' }, `${run.omitted} more of less weight are in the report`) : null);
+    run.omitted > 0 ? make('p', { class: 'note' }, `${counted(run.omitted, 'less important event')} omitted, see report.json`) : null);
 }
 
-/** Moments of a failover, counted from the fault. */
+/** The stages of a failover, timed from the fault. */
 const FAILOVER = [['detected', 'detected_us'], ['elected', 'elected_us'], ['active', 'leader_active_us'],
   ['first ack', 'first_ack_us'], ['first read', 'first_read_us']];
 
@@ -199,7 +199,7 @@ function failoversSection(run) {
     return [go, leaders, failover.cause ?? '–', ...FAILOVER.map(([, moment]) => after(moment)),
       failover.unavailable_us === null ? '–' : seconds(failover.unavailable_us)];
   };
-  const titles = ['partition', 'leader', 'cause', ...FAILOVER.map(([name]) => name), 'writes waited'];
+  const titles = ['partition', 'leader', 'cause', ...FAILOVER.map(([name]) => name), 'writes unavailable'];
   return make('section', {}, make('h2', {}, 'Failovers'), table('Timed from the fault', titles, failovers.map(row)));
 }
 
@@ -215,7 +215,7 @@ function checksSection({ report }) {
 
 function legend() {
   const bar = (kind, words) => make('span', {}, make('i', { class: kind }), words);
-  return make('p', { class: 'legend' }, bar('leader', 'leads the partition'), bar('in-sync', 'in its ISR'), bar('out-of-sync', 'out of sync'),
+  return make('p', { class: 'legend' }, bar('leader', 'partition leader'), bar('in-sync', 'in the ISR'), bar('out-of-sync', 'out of sync'),
     bar('off', 'down, paused or fenced'), bar('controller', 'active controller'), bar('mark', 'high watermark'));
 }
 
@@ -227,13 +227,13 @@ function show(data) {
   return [
     header(data.word, data.sentence, [`${report.scenario.name}${variant}`, `seed ${report.seed}`, `${seconds(report.time.end_us)} simulated`]),
     data.about ? make('p', { class: 'about' }, data.about) : null,
-    make('section', { class: 'run' }, make('h2', {}, 'What happened'), run.controls.element, run.timeline.element, run.controls.slider, legend()),
-    make('section', {}, make('h2', {}, 'The cluster at this moment'), run.tables),
+    make('section', { class: 'run' }, make('h2', {}, 'Timeline'), run.controls.element, run.timeline.element, run.controls.slider, legend()),
+    make('section', {}, make('h2', {}, 'Cluster state at the selected time'), run.tables),
     whySection(run),
     findingsSection(run),
     happeningsSection(run),
     failoversSection(run),
-    again.command ? make('section', {}, make('h2', {}, 'See it again'), command('again', again.command), again.window ? command('look closer', again.window) : null) : null,
+    again.command ? make('section', {}, make('h2', {}, 'Reproduce'), command('rerun', again.command), again.window ? command('trace', again.window) : null) : null,
     checksSection(run),
   ];
 }

@@ -1,13 +1,13 @@
-/** What is drawn of the failovers of a run: the longest of each, counted from the fault. */
+/** The failover stages that are plotted. Each value is the longest of a run, timed from the fault. */
 const MEASURES = [['detected', 'detected_us'], ['elected', 'elected_us'], ['first ack', 'first_ack_us'],
-  ['first read', 'first_read_us'], ['writes waited', 'unavailable_us']];
+  ['first read', 'first_read_us'], ['unavailable', 'unavailable_us']];
 
-/** Runs that a table shows at once. */
+/** The maximum number of rows in the table of runs. */
 const ROWS = 300;
 
 const nameOf = item => (item.variant ? `${item.scenario}@${item.variant}` : item.scenario);
 
-/** Many runs: what is chosen of them. */
+/** A suite and the current selection. */
 class Suite {
   constructor({ suite, out }) {
     this.out = out;
@@ -25,7 +25,7 @@ class Suite {
     this.list();
   }
 
-  /** A dot for each seed and moment; dots of one place are stacked. */
+  /** Draws a dot for each seed and stage. Dots at the same position are stacked. */
   draw() {
     const items = this.items.filter(item => nameOf(item) === this.scenario && item.failovers.count > 0);
     const measures = MEASURES.filter(([, field]) => items.some(item => item.failovers[field] !== null));
@@ -65,7 +65,7 @@ class Suite {
         make('svg:text', { class: 'soft', x: width, y: y - 4, 'text-anchor': 'end' }, `median ${seconds(middle)}`)]);
   }
 
-  /** One run: what it was, and how to look into it. */
+  /** Shows the result of one run and the command that creates its page. */
   show(item) {
     for (const dot of this.picture.querySelectorAll('circle')) dot.classList.toggle('is-chosen', dot.dataset.key === item.key);
     const times = MEASURES.filter(([, field]) => item.failovers[field] !== null)
@@ -74,10 +74,10 @@ class Suite {
     this.chosen.replaceChildren(make('article', { class: 'finding noted' },
       make('h3', {}, `${nameOf(item)}, seed ${item.seed}`),
       make('p', { class: 'facts' }, make('span', {}, outcomeOf(item)), times),
-      command('its page', `kafkasim replay ${quoted(`${this.out}/${item.key}/report.json`)} --html ${quoted(page)}`)));
+      command('HTML page', `kafkasim replay ${quoted(`${this.out}/${item.key}/report.json`)} --html ${quoted(page)}`)));
   }
 
-  /** The runs that the search asks for, those first that are not as expected. */
+  /** Lists the runs that match the search, unexpected results first. */
   list() {
     const words = this.search.value.toLowerCase().split(/\s+/);
     const isMeant = item => words.every(word => `${item.key} ${outcomeOf(item)}`.toLowerCase().includes(word));
@@ -87,7 +87,7 @@ class Suite {
       make('span', { class: isFine(item) ? '' : 'result violated' }, outcomeOf(item)), item.failovers.count,
       item.failovers.unavailable_us === null ? '–' : seconds(item.failovers.unavailable_us)];
     const title = found.length > ROWS ? `${ROWS} of ${found.length} runs` : counted(found.length, 'run');
-    this.runs.replaceChildren(table(title, ['run', 'outcome', 'failovers', 'writes waited'], found.slice(0, ROWS).map(row)));
+    this.runs.replaceChildren(table(title, ['run', 'outcome', 'failovers', 'writes unavailable'], found.slice(0, ROWS).map(row)));
   }
 }
 
@@ -98,7 +98,7 @@ function outcomeOf(item) {
   return `${item.verdict.replaceAll('-', ' ')}, ${item.forgiven ? 'shown by another seed' : word}`;
 }
 
-/** One word for a shell. */
+/** Quotes a word for the shell if necessary. */
 function quoted(word) {
   return /^[\w./=:,@+%-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
@@ -107,7 +107,7 @@ function show(data) {
   const suite = new Suite(data);
   const failovers = suite.scenario && make('section', {},
     make('h2', {}, 'Failovers, timed from the fault'),
-    make('div', { class: 'controls' }, make('label', {}, 'scenario ', suite.select), make('span', { class: 'note' }, 'a dot is a seed: its longest failover')),
+    make('div', { class: 'controls' }, make('label', {}, 'scenario ', suite.select), make('span', { class: 'note' }, 'each dot is the longest failover of one seed')),
     suite.picture);
   return [
     header(data.word, data.sentence, []),

@@ -1,11 +1,11 @@
-/** A number of one run, in the unit of its measure. */
+/** Formats a value in the unit of its measure. */
 function amount(value, unit) {
   if (unit === 'per-minute') return `${+(value / 60).toFixed(1)}/s`;
   if (unit === 'latency-us') return `${+(value / 1e3).toFixed(2)}ms`;
   return unit === 'standstill-us' ? `${+(value / 1e6).toFixed(3)}s` : `${+value.toFixed(2)}`;
 }
 
-/** Configurations, compared by one figure at a time. */
+/** A sweep, displayed one measure at a time. */
 class Sweep {
   constructor({ sweep, labels, columns, remarks }) {
     Object.assign(this, { sweep, labels, columns });
@@ -27,7 +27,7 @@ class Sweep {
     this.picture.replaceChildren(this.dots(column.measure));
   }
 
-  /** One axis to the right, all others downwards; the stronger the colour, the worse. */
+  /** Draws the heat map, with one axis as columns and the others as rows. A stronger colour is worse. */
   heatMap(column, across) {
     const most = Math.max(...column.values, 1);
     const badness = value => (column.measure.unit === 'per-minute' ? most - value : value) / most;
@@ -44,7 +44,7 @@ class Sweep {
     return table(`${column.title}: ${column.measure.definition}`, [others(this.labels), ...titles], [...rows].map(row => row.flat()));
   }
 
-  /** A row for each cell, a dot for each seed, a stroke at the median. */
+  /** Draws a row for each cell, with a dot for each seed and a mark at the median. */
   dots({ name, unit, title }) {
     const cells = this.cells.filter(cell => cell.figures[name]);
     const nameOf = cell => shortened(`${cell.number}: ${cell.values.join(' · ')}`, 48);
@@ -68,12 +68,12 @@ class Sweep {
       cells.map(row));
   }
 
-  /** One cell: what it is, and how to see one of its runs. */
+  /** Shows the details of one cell and the command that reruns one of its seeds. */
   show(cell, seed) {
     this.chosen.replaceChildren(make('article', { class: 'finding noted' },
       make('h3', {}, `Cell ${cell.number}: ${cell.values.map((value, axis) => `${this.labels[axis]} = ${value}`).join(', ')}`),
       cell.reason && make('p', {}, cell.reason),
-      cell.not_promised.length > 0 ? make('p', { class: 'note' }, `Not promised: ${cell.not_promised.join('; ')}`) : null,
+      cell.not_promised.length > 0 ? make('p', { class: 'note' }, `At risk: ${cell.not_promised.join('; ')}`) : null,
       cell.command && (seed ? command(`seed ${seed}`, cell.command.replace(/\d+$/, seed)) : command('worst seed', cell.command))));
     this.chosen.scrollIntoView({ block: 'nearest' });
   }
@@ -85,7 +85,7 @@ class Sweep {
       cells: [make('button', { type: 'button', class: 'plain', click: () => this.show(cell) }, cell.number),
         ...cell.values, ...columns.map(column => column.texts[cell.place]), cell.remark],
     });
-    return table('What differs. Records: of all seeds together; others: the median seed',
+    return table('Measures that differ. Record counts are sums over all seeds, other values are medians',
       ['cell', ...this.labels, ...columns.map(column => column.title), 'remark'], this.cells.map(row));
   }
 }
@@ -96,11 +96,11 @@ begin(data => {
     header(data.word, data.sentence, data.facts),
     data.about && make('p', { class: 'about' }, data.about),
     make('section', {}, make('h2', {}, 'Heat map'),
-      make('div', { class: 'controls' }, make('label', {}, 'figure ', sweep.figure), make('label', {}, 'across ', sweep.across),
-        make('span', { class: 'note' }, 'the stronger the colour, the worse; grey: not one to choose')),
+      make('div', { class: 'controls' }, make('label', {}, 'measure ', sweep.figure), make('label', {}, 'columns ', sweep.across),
+        make('span', { class: 'note' }, 'a stronger colour is worse; grey cells are dominated by another cell or were not measured')),
       sweep.heat),
     sweep.chosen,
-    make('section', {}, make('h2', {}, 'The same figure, a dot for each seed'), sweep.picture),
+    make('section', {}, make('h2', {}, 'The same measure for each seed'), sweep.picture),
     make('section', { class: 'cells' }, make('h2', {}, 'All cells'), sweep.all()),
   ];
 });

@@ -1,12 +1,12 @@
-/** Height of a row for a machine, of the picture of offsets, and of the axis. */
+/** The heights of a machine row, the offset chart and the time axis, in pixels. */
 const LANE = 24;
 const OFFSETS = 220;
 const AXIS = 26;
 
-/** Rows of faults that have room for words. */
+/** The maximum number of fault rows with labels. */
 const FAULT_ROWS = 8;
 
-/** Time to the right, a row for each machine: what faults, leaders and replicas did. */
+/** The timeline chart: faults, a row for each machine, and the offsets of the selected partition. */
 class Timeline {
   constructor(run) {
     this.run = run;
@@ -17,22 +17,22 @@ class Timeline {
     new ResizeObserver(() => this.draw()).observe(this.element);
   }
 
-  /** For whoever hears the page: the tables below say everything. */
+  /** Returns the description of the chart for screen readers. */
   summary() {
     const { report, recording } = this.run;
     const count = recording.machines.filter(machine => !machine.isClient).length;
     return `${counted(count, 'node')} over ${seconds(report.time.end_us)}, ${counted(report.faults.length, 'fault')}. `
-      + 'The slider and the tables below say the same.';
+      + 'The slider and the tables below give the same information.';
   }
 
   x(time) {
     const { from, to } = this.run.window;
-    return this.margin + (Math.min(Math.max(time, from), to) - from) / (to - from) * this.room;
+    return this.margin + (Math.min(Math.max(time, from), to) - from) / (to - from) * this.plotWidth;
   }
 
   timeAt(clientX) {
     const { from, to } = this.run.window;
-    const share = (clientX - this.svg.getBoundingClientRect().left - this.margin) / this.room;
+    const share = (clientX - this.svg.getBoundingClientRect().left - this.margin) / this.plotWidth;
     return from + Math.min(Math.max(share, 0), 1) * (to - from);
   }
 
@@ -54,11 +54,11 @@ class Timeline {
     this.run.zoom(event.deltaY > 0 ? 1.3 : 1 / 1.3, this.timeAt(event.clientX));
   }
 
-  /** Everything anew, for this width, this window and this partition. */
+  /** Redraws the chart for the current width, time window and partition. */
   draw() {
     const width = Math.max(this.element.clientWidth, 280);
     this.margin = width < 640 ? 112 : 148;
-    this.room = width - this.margin - 8;
+    this.plotWidth = width - this.margin - 8;
     const rows = [this.findings(), ...this.faults(), ...this.machines(), this.offsets(), this.axis()];
     let y = 4;
     const drawn = rows.filter(Boolean).map(row => {
@@ -94,15 +94,15 @@ class Timeline {
   grid(height) {
     const { from, to } = this.run.window;
     const line = at => make('svg:line', { class: 'grid', x1: this.x(at), x2: this.x(at), y1: 0, y2: height });
-    return make('svg:g', {}, roundSteps(from, to, this.room / 110).map(line));
+    return make('svg:g', {}, roundSteps(from, to, this.plotWidth / 110).map(line));
   }
 
   axis() {
     const { from, to } = this.run.window;
-    const steps = roundSteps(from, to, this.room / 110);
+    const steps = roundSteps(from, to, this.plotWidth / 110);
     const text = at => make('svg:text', { x: this.x(at), y: 18, 'text-anchor': 'middle' },
       roundSeconds(at, steps.length > 1 ? steps[1] - steps[0] : 1e6));
-    const fit = steps.filter(at => this.x(at) < this.margin + this.room - 16);
+    const fit = steps.filter(at => this.x(at) < this.margin + this.plotWidth - 16);
     return { kind: 'axis', name: 'time', height: AXIS, content: fit.map(text) };
   }
 
@@ -110,7 +110,7 @@ class Timeline {
     return to >= this.run.window.from && from <= this.run.window.to;
   }
 
-  /** A mark for each finding: it leads to the explanation. Marks of one time stand beside each other. */
+  /** Draws a marker for each finding, linked to its details. Markers at the same time are placed side by side. */
   findings() {
     const seen = this.run.findings.map((finding, place) => ({ finding, place })).filter(({ finding }) => this.isSeen(finding.t_us));
     if (this.run.findings.length === 0) return null;
@@ -126,7 +126,7 @@ class Timeline {
     return { kind: 'findings', name: 'findings', height: LANE, content: seen.map(mark) };
   }
 
-  /** Bars from strike to end, in as few rows as their words allow. Of very many only the bars are shown. */
+  /** Draws a bar for each fault, packed into as few rows as the labels allow. With many faults, labels are omitted. */
   faults() {
     const faults = this.run.report.faults.map(fault => ({ ...fault, end: fault.healed_at_us ?? fault.fired_at_us }))
       .filter(fault => this.isSeen(fault.fired_at_us, fault.end));
@@ -137,12 +137,12 @@ class Timeline {
 
   packed(faults, hasWords) {
     const rows = [];
-    const right = this.margin + this.room;
+    const right = this.margin + this.plotWidth;
     for (const fault of faults) {
       const [from, to] = [this.x(fault.fired_at_us), this.x(fault.end)];
       const words = hasWords ? shortened(fault.what || fault.kind, 48) : '';
       const length = words.length * 6.4 + 12;
-      // Words stand in the bar or behind it, at the right end further to the left.
+      // The label starts in or after the bar, and moves left if it would pass the right edge.
       const start = Math.max(this.margin, Math.min(to - from < 24 ? to - 3 : from, right - length));
       let row = rows.find(one => one.end + 6 < start);
       if (!row) rows.push(row = { end: 0, bars: [] });
@@ -169,7 +169,7 @@ class Timeline {
     }));
   }
 
-  /** Moments that lie in the window, as places on the page: `[x, width]`. */
+  /** Returns `[x, width]` for a range of moments, or null if it is outside the time window. */
   span(from, to) {
     const { time } = this.run.recording;
     const end = to < time.length ? time[to] : this.run.report.time.end_us;
@@ -185,7 +185,7 @@ class Timeline {
     return make('svg:rect', { class: kind, x, y, width, height, style: colour ? `--colour: ${colour}` : null }, make('svg:title', {}, title));
   }
 
-  /** Thick: it leads the chosen partition. Thin: it is in its ISR. Hatched: it does not run. */
+  /** Draws a node's row: a thick bar while it leads the selected partition, thin in the ISR, hatched while not running. */
   node(machine) {
     const { recording, partition } = this.run;
     const end = recording.time.length;
@@ -199,7 +199,7 @@ class Timeline {
       const title = `${role}, epoch ${epoch}`;
       const height = { leader: [4, 16], 'in sync': [8, 8], eligible: [8, 8], 'out of sync': [11, 2] }[role];
       parts.push(this.bar(`role ${role.replaceAll(' ', '-')}`, from, to, height, `${machine.name}: ${title}`, colour));
-      // Words stand where the machine runs.
+      // Label only the part in which the machine is running.
       const runs = states.find(one => one.state === 'running' && one.to > from);
       const span = runs && runs.from <= from && this.span(from, Math.min(to, runs.to));
       const word = `epoch ${epoch}`;
@@ -216,7 +216,7 @@ class Timeline {
     return [...parts, ...words];
   }
 
-  /** A stroke wherever something was acknowledged (above) or read (below): gaps are standstills. */
+  /** Draws a client's row: a tick for each acknowledgement (top) and delivery (bottom). Gaps show unavailability. */
   client(machine) {
     const both = !machine.acked.isEmpty && !machine.read.isEmpty;
     const strokes = (track, kind, y, height) => make('svg:path', { class: kind, d: this.strokes(track, y, height) });
@@ -238,7 +238,7 @@ class Timeline {
     return path;
   }
 
-  /** Log end and high watermark of each replica, what was acknowledged, and who has read how far. */
+  /** Draws each replica's log end offset and high watermark, the acknowledged offset, and the consumer positions. */
   offsets() {
     const { partition, recording } = this.run;
     this.figures = [];
@@ -257,7 +257,7 @@ class Timeline {
     const line = (track, kind, colour) => make('svg:path', { class: kind, d: this.steps(track, y), style: colour ? `--colour: ${colour}` : null });
     return {
       kind: 'offsets',
-      name: this.run.isLag ? 'records behind' : 'log end',
+      name: this.run.isLag ? 'lag in records' : 'log end offset',
       height,
       content: [
         this.scale(range, y),
@@ -270,7 +270,7 @@ class Timeline {
     };
   }
 
-  /** A line of the legend, with the value at the cursor. */
+  /** Draws one legend entry, with the value at the cursor. */
   figure({ name, track, kind, colour }, y) {
     const element = make('svg:text', { x: this.margin - 12, y, 'text-anchor': 'end' });
     this.figures.push({ element, track });
@@ -280,7 +280,7 @@ class Timeline {
       element);
   }
 
-  /** The least and the greatest value in the window. */
+  /** Returns the minimum and maximum value in the time window. */
   range(tracks) {
     const { time } = this.run.recording;
     const [first, last] = [this.run.window.from, this.run.window.to].map(at => lastNotAbove(time, at));
@@ -298,12 +298,12 @@ class Timeline {
   scale(range, y) {
     const steps = roundSteps(range.from, range.to, 4).filter(Number.isInteger);
     return steps.map(value => [
-      make('svg:line', { class: 'grid', x1: this.margin, x2: this.margin + this.room, y1: y(value), y2: y(value) }),
+      make('svg:line', { class: 'grid', x1: this.margin, x2: this.margin + this.plotWidth, y1: y(value), y2: y(value) }),
       make('svg:text', { class: 'value', x: this.margin + 4, y: y(value) - 3 }, value),
     ]);
   }
 
-  /** A line that goes up and down in steps; of each column of pixels it keeps the lowest, the highest and the last value. */
+  /** Returns the path of a step chart. For each pixel column it keeps the lowest, highest and last value. */
   steps(track, y) {
     const { time } = this.run.recording;
     const [first, last] = [this.run.window.from, this.run.window.to].map(at => lastNotAbove(time, at));
@@ -331,11 +331,11 @@ class Timeline {
       }
     }
     flush();
-    return column ? `${path}H${this.margin + this.room}` : path;
+    return column ? `${path}H${this.margin + this.plotWidth}` : path;
   }
 }
 
-/** What a node is for a partition. */
+/** Returns the role of a node in a partition state. */
 function roleOf(committed, node) {
   if (committed.leader === node) return 'leader';
   if (committed.isr.includes(node)) return 'in sync';
@@ -343,7 +343,7 @@ function roleOf(committed, node) {
   return committed.replicas.includes(node) ? 'out of sync' : '';
 }
 
-/** How far everything of a partition is behind the longest log. */
+/** Returns the series of a partition as lag behind its longest log. */
 function lagOf(partition) {
   if (partition.lag) return partition.lag;
   const longest = combined(partition.replicas.map(replica => replica.end), values => Math.max(...values));
@@ -356,7 +356,7 @@ function lagOf(partition) {
   };
 }
 
-/** What a node is for a partition over time: `{role, epoch, from, to}`. */
+/** Returns the roles of a node in a partition over time, as `{role, epoch, from, to}`. */
 function roles(partition, node, end) {
   const spans = [];
   partition.committed.forEach((committed, place) => {
@@ -369,12 +369,12 @@ function roles(partition, node, end) {
   return spans;
 }
 
-/** A colour for each node, eight in all. */
+/** Returns the colour of a node, from a palette of eight. */
 function colourOf(machine) {
   return `var(--node-${machine.node % 8})`;
 }
 
-/** What lies over a machine that does not run. */
+/** Defines the hatch pattern for machines that are not running. */
 function hatching() {
   return make('svg:defs', {},
     make('svg:pattern', { id: 'hatching', width: 5, height: 5, patternUnits: 'userSpaceOnUse', patternTransform: 'rotate(45)' },

@@ -1,4 +1,4 @@
-/** Numbers that are written as differences. */
+/** Decodes delta-encoded numbers. */
 function sums(differences) {
   const values = new Float64Array(differences.length);
   let value = 0;
@@ -6,7 +6,7 @@ function sums(differences) {
   return values;
 }
 
-/** The place of the last value that is not above `limit`; -1 if there is none. */
+/** Returns the index of the last value that is at most `limit`, or -1 if there is none. */
 function lastNotAbove(values, limit) {
   let [low, high] = [0, values.length];
   while (low < high) {
@@ -17,7 +17,7 @@ function lastNotAbove(values, limit) {
   return low - 1;
 }
 
-/** A value over time: at which moments it changed, and to what. */
+/** A time series: the moments at which a value changed, and its new values. */
 class Track {
   constructor(at, value) {
     this.at = at;
@@ -28,13 +28,13 @@ class Track {
     return this.at.length === 0;
   }
 
-  /** The value at a moment; `other` before it was ever set. */
+  /** Returns the value at a moment, or `other` if it was not yet set. */
   get(moment, other = 0) {
     const place = lastNotAbove(this.at, moment);
     return place < 0 ? other : this.value[place];
   }
 
-  /** From moment to moment, the last one to `end`: `[from, to, value]`. */
+  /** Yields `[from, to, value]` for each period with a constant value. The last period ends at `end`. */
   *spans(end) {
     for (let i = 0; i < this.at.length; i += 1) {
       yield [this.at[i], i + 1 < this.at.length ? this.at[i + 1] : end, this.value[i]];
@@ -42,7 +42,7 @@ class Track {
   }
 }
 
-/** What comes of the values of several tracks over time; -1 stands for one that is not there yet. */
+/** Combines several series into one. A series that has no value yet contributes -1. */
 function combined(tracks, combine) {
   const moments = Float64Array.from(new Set(tracks.flatMap(track => [...track.at]))).sort();
   const places = tracks.map(() => -1);
@@ -53,10 +53,10 @@ function combined(tracks, combine) {
   return new Track(moments, moments.map(moment => combine(tracks.map(valueAt(moment)))));
 }
 
-/** What a machine is doing, by number. */
+/** The names of the machine states, indexed by their number. */
 const STATES = ['down', 'paused', 'fenced', 'running'];
 
-/** The recording with its columns read. */
+/** Decodes all series of a recording. */
 function read(recording) {
   const track = ({ at, value }) => new Track(sums(at), sums(value));
   const [event, time] = [sums(recording.moments.event), sums(recording.moments.t_us)];
@@ -81,7 +81,7 @@ function read(recording) {
   return { event, time, machines, partitions, controller: track(recording.controller), lines: recording.lines };
 }
 
-/** What is committed about a partition at a moment. */
+/** Returns the partition state that was committed at a moment. */
 function committedAt(partition, moment) {
   return partition.committed[lastNotAbove(partition.committed.map(one => one.at), moment)];
 }

@@ -1,23 +1,24 @@
-//! A certificate on the terminal: what a configuration survives, a line per kind of trouble.
+//! Renders the result of `kafkasim certify`: one row for each fault type.
 
 use super::style::{Style, Tone, columns, counted, left, right};
-use super::verdict::in_words;
+use super::verdict::describe_anomaly;
 use crate::model::{Anomaly, Certificate, CertificateLine};
 use crate::time::seconds;
 
 const INTERNAL: &str = "committed offsets or internal records";
 
-/// The certificate as text, each line ended by a newline. `weaker`: in what it falls short of one that was expected.
+/// Renders a certificate for the terminal. `weaker` lists the ways in which it is weaker than the expected
+/// one.
 pub fn certificate(certificate: &Certificate, weaker: &[String], style: &Style) -> String {
     let (word, tone, sentence) = match weaker {
         [] => headline(certificate),
-        _ => ("FAIL", Tone::Bad, "it is weaker than expected".to_owned()),
+        _ => ("FAIL", Tone::Bad, "the certificate is weaker than expected".to_owned()),
     };
     let mut text = format!("{}: {sentence}\n", style.paint(tone, word));
     text.extend(weaker.iter().map(|how| format!("  x {how}\n")));
     let span_us = certificate.lines.iter().map(|line| line.span_us).max().unwrap_or(0);
     let place = format!(
-        "  {}   seed {}   each trouble at every distinct moment\n  of the first {}, for {} or as the file says: a later or longer one may harm more",
+        "  {}   seed {}   each fault injected in every distinct cluster state\n  of the first {}, lasting {} or as the file says; later or longer faults may do more harm",
         certificate.scenario,
         certificate.seed,
         seconds(span_us),
@@ -42,21 +43,24 @@ pub fn certificate(certificate: &Certificate, weaker: &[String], style: &Style) 
     text.push_str(&format!("\n{}\n", style.paint(Tone::Faint, &shortcuts(certificate))));
     let slowest = certificate.lines.iter().max_by_key(|line| line.standstill_us);
     if let Some((line, file)) = slowest.and_then(|line| Some((line, line.slowest.as_ref()?))) {
-        text.push_str(&format!("  no writes for {}: kafkasim run {file}\n", seconds(line.standstill_us)));
+        text.push_str(&format!(
+            "  longest write outage, {}: kafkasim run {file}\n",
+            seconds(line.standstill_us)
+        ));
     }
     text
 }
 
-/// What was not run to its end.
+/// Describes the injection points and runs that were skipped or ended early as equivalent to earlier ones.
 fn shortcuts(certificate: &Certificate) -> String {
     let sum = |of: fn(&CertificateLine) -> u64| certificate.lines.iter().map(of).sum::<u64>();
     let (merged, joined) =
-        (counted(sum(|line| line.merged), "moment"), counted(sum(|line| line.joined), "run"));
-    let gaps = if certificate.is_complete() { "" } else { "; +: not all were tried" };
-    format!("  like an earlier one: {merged}, not tried; {joined}, ended early{gaps}")
+        (counted(sum(|line| line.merged), "injection point"), counted(sum(|line| line.joined), "run"));
+    let gaps = if certificate.is_complete() { "" } else { "; +: incomplete" };
+    format!("  equivalent to earlier ones: {merged} skipped, {joined} ended early{gaps}")
 }
 
-/// The worst of all lines.
+/// Returns the verdict word, its tone and its reason, taken from the worst row.
 fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
     let lines = &certificate.lines;
     if lines.iter().any(|line| line.violation.is_some()) {
@@ -64,8 +68,12 @@ fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
     }
     let happens = |anomaly: &Anomaly| lines.iter().any(|line| line.harm.contains_key(anomaly));
     if let Some(worst) = Anomaly::ALL.into_iter().find(happens) {
-        let fate = if worst == Anomaly::Unread { "left unread" } else { in_words(worst, true) };
-        return ("PERMITTED", Tone::Doubt, format!("records can be {fate}, and the configuration allows it"));
+        let effect = if worst == Anomaly::Unread { "left unconsumed" } else { describe_anomaly(worst, true) };
+        return (
+            "PERMITTED",
+            Tone::Doubt,
+            format!("records can be {effect}, and the configuration allows it"),
+        );
     }
     if lines.iter().any(|line| line.internal > 0) {
         return (
@@ -75,18 +83,22 @@ fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
         );
     }
     match certificate.is_complete() {
-        true => ("PASS", Tone::Good, "nothing is lost, doubled or reordered by any of this".to_owned()),
-        false => ("INCONCLUSIVE", Tone::Doubt, "nothing was found, but not everything was tried".to_owned()),
+        true => ("PASS", Tone::Good, "none of these faults loses, duplicates or reorders records".to_owned()),
+        false => (
+            "INCONCLUSIVE",
+            Tone::Doubt,
+            "no anomaly was found, but not all injection points were tried".to_owned(),
+        ),
     }
 }
 
-/// What came of a trouble, a line each.
+/// Returns the outcomes of one fault type, one line each.
 fn outcomes(line: &CertificateLine, style: &Style) -> Vec<String> {
     let violation = line.violation.iter().map(|what| style.paint(Tone::Bad, what));
     let harm = line.harm.iter().map(|(anomaly, records)| {
         style.paint(
             Tone::Doubt,
-            &format!("up to {} {}", counted(*records, "record"), in_words(*anomaly, true)),
+            &format!("up to {} {}", counted(*records, "record"), describe_anomaly(*anomaly, true)),
         )
     });
     let mut all: Vec<String> = violation.chain(harm).collect();
@@ -100,7 +112,7 @@ fn outcomes(line: &CertificateLine, style: &Style) -> Vec<String> {
     }
     all.extend(line.gap.iter().map(|gap| style.paint(Tone::Doubt, gap)));
     if line.standstill_us > 0 {
-        all.push(format!("no writes for up to {}", seconds(line.standstill_us)));
+        all.push(format!("writes unavailable for up to {}", seconds(line.standstill_us)));
     }
     all
 }
@@ -113,7 +125,7 @@ mod tests {
     use crate::model::Seed;
 
     #[test]
-    fn the_worst_line_decides_the_first_word() {
+    fn the_worst_row_decides_the_verdict() {
         let safe = CertificateLine {
             trouble: "any 1 crash".to_owned(),
             tried: 111,
@@ -137,20 +149,23 @@ mod tests {
         assert!(text(vec![safe.clone()]).starts_with("PASS: "));
         let one = Certificate::new("a", Seed(1), 1, vec![safe.clone()]);
         let weaker = certificate(&one, &["slower".to_owned()], &Style::default());
-        assert!(weaker.starts_with("FAIL: it is weaker than expected\n  x slower\n"), "{weaker}");
+        assert!(
+            weaker.starts_with("FAIL: the certificate is weaker than expected\n  x slower\n"),
+            "{weaker}"
+        );
         let wanted = "\
 PERMITTED: records can be lost, and the configuration allows it
-  a   seed 1   each trouble at every distinct moment
-  of the first 2.000s, for 11.250s or as the file says: a later or longer one may harm more
+  a   seed 1   each fault injected in every distinct cluster state
+  of the first 2.000s, lasting 11.250s or as the file says; later or longer faults may do more harm
 
   any 1 crash                   111  nothing lost
-                                     no writes for up to 8.460s
+                                     writes unavailable for up to 8.460s
   power loss of all machines     37  up to 2 records lost
-                                     no writes for up to 8.460s
+                                     writes unavailable for up to 8.460s
       kafkasim run out/lost.toml
 
-  like an earlier one: 1000 moments, not tried; 40 runs, ended early
-  no writes for 8.460s: kafkasim run out/slow.toml
+  equivalent to earlier ones: 1000 injection points skipped, 40 runs ended early
+  longest write outage, 8.460s: kafkasim run out/slow.toml
 ";
         assert_eq!(text(vec![safe.clone(), lossy.clone()]), wanted);
         assert!(

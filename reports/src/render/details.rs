@@ -1,11 +1,12 @@
-//! What is behind the first screen: every check, failover and group, causes of what was lost, and the fingerprint.
+//! Renders the sections that `-v` adds to a run: causes of anomalies, checks, failovers, groups and the
+//! fingerprint.
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
 use super::{failovers, groups};
 use crate::model::{Check, CheckResult, Report};
 use crate::time::seconds;
 
-/// The sections, some of them empty.
+/// Returns the `-v` sections in order. Sections without content are empty strings.
 pub(super) fn of(report: &Report, style: &Style) -> Vec<String> {
     vec![
         losses(report, style),
@@ -38,7 +39,7 @@ fn losses(report: &Report, style: &Style) -> String {
             out.push_str(&style.wrapped(&first, Tone::Plain, &format!("{}{fault}", cause.what)));
         }
     }
-    titled("permitted, and what is responsible", out, style)
+    titled("permitted anomalies and their causes", out, style)
 }
 
 fn unfired(report: &Report, style: &Style) -> String {
@@ -50,7 +51,7 @@ fn unfired(report: &Report, style: &Style) -> String {
             out.push_str(&style.wrapped("    trigger  ", Tone::Faint, trigger));
         }
     }
-    titled("faults that did nothing", out, style)
+    titled("faults that had no effect", out, style)
 }
 
 fn goals(report: &Report, style: &Style) -> String {
@@ -69,7 +70,7 @@ fn goals(report: &Report, style: &Style) -> String {
     titled("goals", out, style)
 }
 
-/// The checks, worst first; those that do not apply share a line.
+/// Renders the table of checks, worst result first. Checks that do not apply share one line.
 fn checks(checks: &[Check], style: &Style) -> String {
     let severity = |check: &&Check| match check.result {
         CheckResult::Violated => 0,
@@ -113,11 +114,11 @@ fn checks(checks: &[Check], style: &Style) -> String {
     titled("checks", out, style)
 }
 
-/// How long producers waited for answers.
+/// Renders the quantiles of the time from send to acknowledgement.
 fn latencies(report: &Report, style: &Style) -> String {
     let Some(latency) = &report.clients.ack_latency_us else { return String::new() };
     let [p50, p99, max] = [latency.p50, latency.p99, latency.max].map(seconds);
-    let text = format!("records were acknowledged after {p50} (p50), {p99} (p99), {max} (max)");
+    let text = format!("produce latency: {p50} (p50), {p99} (p99), {max} (max)");
     style.wrapped("  ", Tone::Plain, &text)
 }
 
@@ -127,7 +128,7 @@ fn warnings(report: &Report, style: &Style) -> String {
     lines.concat()
 }
 
-/// Equal for equal runs.
+/// Renders the fingerprint, which is equal for identical runs.
 fn fingerprint(report: &Report, style: &Style) -> String {
     let fingerprint = &report.fingerprint;
     if fingerprint.last.is_empty() {
@@ -145,7 +146,7 @@ fn heading(text: &str, style: &Style) -> String {
     format!("{}\n", style.paint(Tone::Strong, text))
 }
 
-/// `body` under a heading, or nothing when there is no body.
+/// Returns `body` under a heading, or an empty string if `body` is empty.
 fn titled(title: &str, body: String, style: &Style) -> String {
     if body.is_empty() { body } else { heading(title, style) + &body }
 }

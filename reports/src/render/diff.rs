@@ -1,31 +1,31 @@
-//! Two runs compared, on the terminal.
+//! Renders the result of `kafkasim diff`.
 
 use super::style::{Style, Tone, columns, left, printable};
 use crate::model::{Difference, RunDiff, Step};
 use crate::time::seconds;
 
-/// Two files that have little in common differ in more than anybody reads.
+/// The maximum number of rows in a table of differences.
 const ROWS: usize = 20;
 
-/// Why they differ, where they part, and what comes of it.
+/// Renders a comparison of two runs: their inputs, the first event that differs, and their results.
 pub fn diff(diff: &RunDiff, style: &Style) -> String {
     let (word, sentence) = match (diff.has_same_events, diff.results.is_empty()) {
         (true, true) => ("SAME", "the same events, and the same result"),
-        (true, false) => ("DIFFERENT", "the same events, judged differently"),
-        (false, true) => ("DIFFERENT", "other events, and the same result"),
-        (false, false) => ("DIFFERENT", "other events, and another result"),
+        (true, false) => ("DIFFERENT", "the same events, but different results"),
+        (false, true) => ("DIFFERENT", "different events, but the same result"),
+        (false, false) => ("DIFFERENT", "different events and different results"),
     };
     let [a, b] = diff.runs.each_ref().map(|key| printable(key));
     let mut out = format!("{}: {sentence}\n  A  {a}\n  B  {b}\n", style.paint(Tone::Strong, word));
     if !diff.is_replayed {
-        let why = "a report is of another build, or its file has changed: its events cannot be seen again, only results are compared";
+        let why = "a report cannot be replayed (different build or changed scenario file), so only results are compared";
         out += &style.wrapped("  ! ", Tone::Doubt, why);
     }
-    out += &table("what they were given, A -> B", &diff.causes, style);
+    out += &table("inputs, A -> B", &diff.causes, style);
     out += &pair("the first event that differs", diff.first_event.as_ref(), style);
     let turn = diff.first_turn.as_ref().filter(|_| diff.first_turn != diff.first_event);
-    out += &pair("where they first take another turn", turn, style);
-    out + &table("what came of it, A -> B", &diff.results, style)
+    out += &pair("the first fault, election or ISR change that differs", turn, style);
+    out + &table("results, A -> B", &diff.results, style)
 }
 
 fn table(title: &str, rows: &[Difference], style: &Style) -> String {
@@ -49,7 +49,7 @@ fn table(title: &str, rows: &[Difference], style: &Style) -> String {
 
 fn pair(title: &str, steps: Option<&[Option<Step>; 2]>, style: &Style) -> String {
     let Some(steps) = steps else { return String::new() };
-    // What differs may be a few microseconds and nothing else.
+    // Show microseconds if the two times are equal to the millisecond.
     let is_close =
         matches!(steps, [Some(a), Some(b)] if a.t_us != b.t_us && seconds(a.t_us) == seconds(b.t_us));
     let time =
@@ -59,7 +59,7 @@ fn pair(title: &str, steps: Option<&[Option<Step>; 2]>, style: &Style) -> String
             let first = format!("    {side} {:>6} {:>10}  ", step.event, time(step.t_us));
             style.wrapped(&first, Tone::Plain, &format!("{}: {}", step.node, step.what))
         }
-        None => format!("    {side} is over\n"),
+        None => format!("    {side} has ended\n"),
     };
     style.title(title) + &["A", "B"].into_iter().zip(steps).map(line).collect::<String>()
 }

@@ -1,10 +1,10 @@
-//! Why a run went wrong, on the terminal.
+//! Renders the result of `kafkasim explain`.
 
 use super::style::{Style, Tone, columns, counted, left, printable};
 use crate::model::{Effect, Explanation, Turn, Verdict, WhatIf};
 use crate::time::seconds;
 
-/// The first line about something that went wrong, whatever the scenario expects.
+/// Renders the first line for a permitted anomaly or a violation, regardless of what the scenario expects.
 pub fn headline(verdict: Verdict, sentence: &str, style: &Style) -> String {
     match verdict {
         Verdict::PermittedLoss => style.headline("PERMITTED", Tone::Doubt, sentence),
@@ -12,7 +12,8 @@ pub fn headline(verdict: Verdict, sentence: &str, style: &Style) -> String {
     }
 }
 
-/// What went wrong, by which events, when it became inevitable, and what would have prevented it.
+/// Renders an explanation: the finding, its events, when it became inevitable, and what would have prevented
+/// it.
 pub fn explanation(explanation: &Explanation, style: &Style) -> String {
     let Explanation { verdict, summary, check, lines, turn, replay, .. } = explanation;
     let mut out = headline(*verdict, summary, style);
@@ -29,28 +30,28 @@ pub fn explanation(explanation: &Explanation, style: &Style) -> String {
     }
     out += &experiments(explanation, style);
     if let Some(step) = turn.as_ref().map(|turn| &turn.step).or(lines.last()) {
-        out += &format!("\n  any event   {replay} --at {}\n", step.event);
+        out += &format!("\n  inspect     {replay} --at {}\n", step.event);
     }
     out
 }
 
-/// What came of the continuations.
+/// Renders the results of the reruns: the failure curve and the effect of each change.
 pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
     let Explanation { runs, failed_as_it_is, .. } = explanation;
-    let mut out = style.title("when it became inevitable: runs that fail from there without another fault");
+    let mut out = style.title("when it became inevitable: reruns that fail without a further fault");
     out += &curve(explanation, style);
     out += &style.wrapped("    ", Tone::Plain, &turn(explanation));
     out += &style
-        .title(&format!("what would have prevented it here: as it is, {failed_as_it_is} of {runs} fail"));
+        .title(&format!("what would have prevented it here (unchanged, {failed_as_it_is} of {runs} fail)"));
     if Effect::of(0, *failed_as_it_is, *runs) == Effect::Unknown {
-        let remedy = "these are too few to tell what helps, so settings were not tried; more --runs may tell";
+        let remedy = "too few reruns fail to measure an effect, so no settings were tried; raise --runs";
         out += &style.wrapped("    ", Tone::Doubt, remedy);
     }
-    let is_told = |row: &&WhatIf| style.has_details || row.effect <= Effect::Rarer;
+    let is_shown = |row: &&WhatIf| style.has_details || row.effect <= Effect::Rarer;
     let all = || explanation.settings.iter().chain(&explanation.faults);
-    out.extend(all().filter(is_told).map(|row| what_if(row, explanation, style)));
-    for (effect, words) in [(Effect::None, "no help"), (Effect::Unknown, "cannot be told")] {
-        let rest = all().filter(|row| !is_told(row) && row.effect == effect).count() as u64;
+    out.extend(all().filter(is_shown).map(|row| what_if(row, explanation, style)));
+    for (effect, words) in [(Effect::None, "no effect"), (Effect::Unknown, "inconclusive")] {
+        let rest = all().filter(|row| !is_shown(row) && row.effect == effect).count() as u64;
         if rest > 0 {
             out += &style.wrapped(
                 "    ",
@@ -60,12 +61,13 @@ pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
         }
     }
     if let Some(remedy) = &explanation.prevented_by {
-        out += &style.wrapped("    by Kafka's rules: ", Tone::Plain, remedy);
+        out += &style.wrapped("    known remedy: ", Tone::Plain, remedy);
     }
     out
 }
 
-/// Each column has the height of the last moment up to it from which the run was continued.
+/// Renders the failure rate over time as a bar chart. Each column shows the latest measured point up to its
+/// time.
 fn curve(explanation: &Explanation, style: &Style) -> String {
     const BARS: [char; 8] = ['_', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let Explanation { curve, runs, .. } = explanation;
@@ -86,9 +88,9 @@ fn turn(explanation: &Explanation) -> String {
     let runs = explanation.runs;
     match (&explanation.turn, explanation.curve.first().map_or(0, |first| first.failed)) {
         (Some(Turn { step, before, after }), _) => {
-            let who = if step.node == "fault" { String::new() } else { format!("{}: ", step.node) };
+            let node = if step.node == "fault" { String::new() } else { format!("{}: ", step.node) };
             format!(
-                "from {before} to {after} of {runs} at {}, event {}: {who}{}",
+                "failures rise from {before} to {after} of {runs} at {}, event {}: {node}{}",
                 seconds(step.t_us),
                 step.event,
                 step.what
@@ -99,7 +101,7 @@ fn turn(explanation: &Explanation) -> String {
             let since = certain.map(|point| format!("; all {runs} fail from {} on", seconds(point.t_us)));
             format!("no single event decides it{}", since.unwrap_or_default())
         }
-        (None, failed) => format!("{failed} of {runs} from the start: it takes no fault"),
+        (None, failed) => format!("{failed} of {runs} fail from the start, without any fault"),
     }
 }
 
@@ -109,7 +111,7 @@ fn what_if(row: &WhatIf, explanation: &Explanation, style: &Style) -> String {
         words += &format!(" (event {event})");
     }
     if row.failed_otherwise != explanation.failed_as_it_is {
-        words += &format!("; {} with it", row.failed_otherwise);
+        words += &format!("; {} fail with it", row.failed_otherwise);
     }
     if !row.instead.is_empty() {
         words += &format!("; but {}", row.instead.join(", "));

@@ -1,4 +1,4 @@
-//! What the failovers cost: the longest of them one by one, then all together.
+//! Renders the failovers of a run: the longest ones individually, then the totals.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,17 +7,17 @@ use crate::model::{Failover, FailoverSummary, Report, Window};
 use crate::stats::Quantiles;
 use crate::time::seconds;
 
-/// Failovers named one by one. The longest are the news; the rest is in the sums.
-const NAMED: usize = 12;
+/// The maximum number of failovers that get their own row. The others count only in the totals.
+const MAX_ROWS: usize = 12;
 
-/// Writes that wait so many microseconds get a row, although the leader stays.
+/// The minimum write unavailability, in microseconds, that gets a row even without a leader change.
 const STALL_US: u64 = 1_000_000;
 
-/// Columns of the moments, in the order in which they come.
-const MOMENTS: [(&str, usize); 6] =
+/// The titles and widths of the columns for the stages of a failover, in chronological order.
+const STAGES: [(&str, usize); 6] =
     [("detected", 8), ("elected", 8), ("active", 8), ("ack", 8), ("read", 8), ("unavailable", 11)];
 
-/// The section, or nothing when no leader changed, no ISR changed and nobody waited.
+/// Renders the section. It is empty if no leader or ISR changed and no write was delayed.
 pub(super) fn section(report: &Report, style: &Style) -> String {
     let summary = &report.failover_summary;
     let sums: String = sums(summary).iter().map(|text| style.wrapped("  ", Tone::Plain, text)).collect();
@@ -42,23 +42,19 @@ fn table(report: &Report, style: &Style) -> String {
     let least = stalls.iter().map(|(partition, _)| columns(&printable(partition))).fold(9, usize::max);
     let widths = [width(&|failover| printable(&failover.partition), least), width(&cause, 5)];
     let row = |name: &str, cause: &str, cells: [String; 6]| {
-        let cells = cells.iter().zip(MOMENTS).map(|(cell, (_, width))| format!("  {}", right(cell, width)));
+        let cells = cells.iter().zip(STAGES).map(|(cell, (_, width))| format!("  {}", right(cell, width)));
         format!("  {}  {}{}", left(name, widths[0]), left(cause, widths[1]), cells.collect::<String>())
     };
-    let titles = row("partition", "cause", MOMENTS.map(|(title, _)| title.to_owned()));
+    let titles = row("partition", "cause", STAGES.map(|(title, _)| title.to_owned()));
     let mut out = format!("{}\n", style.paint(Tone::Faint, &titles));
     for failover in &named {
-        out.push_str(&row(&printable(&failover.partition), &cause(failover), moments(failover)));
+        out.push_str(&row(&printable(&failover.partition), &cause(failover), stages(failover)));
         out.push('\n');
         out.push_str(&notes(failover, style));
     }
     if named.len() < report.failovers.len() {
         let rest = counted((report.failovers.len() - named.len()) as u64, "shorter failover");
-        out.push_str(&style.wrapped(
-            "  ... ",
-            Tone::Faint,
-            &format!("{rest} left out, all are in report.json"),
-        ));
+        out.push_str(&style.wrapped("  ... ", Tone::Faint, &format!("{rest} omitted, see report.json")));
     }
     if summary.count > 1 {
         for (name, of) in [("median", (|all| all.p50) as fn(Quantiles) -> u64), ("longest", |all| all.max)] {
@@ -70,7 +66,7 @@ fn table(report: &Report, style: &Style) -> String {
         out.push_str(&row(&printable(partition), "-", [None, None, None, None, None, lasted].map(duration)));
         out.push('\n');
         let note = format!(
-            "the leader stayed, and took no writes from {} on: {}",
+            "writes unavailable from {} without a leader change: {}",
             seconds(window.from_us),
             window.why
         );
@@ -79,7 +75,7 @@ fn table(report: &Report, style: &Style) -> String {
     out
 }
 
-/// The longest times in which a partition took no writes and got no other leader.
+/// Returns the longest windows in which a partition was unavailable for writes without a leader change.
 fn stalls(report: &Report) -> Vec<(&String, &Window)> {
     let is_stall = |(partition, window): &(&String, &Window)| {
         let mut elections = report
@@ -96,25 +92,25 @@ fn stalls(report: &Report) -> Vec<(&String, &Window)> {
         .flat_map(|(partition, of)| of.windows.iter().map(move |window| (partition, window)));
     let mut stalls: Vec<_> = all.filter(is_stall).collect();
     stalls.sort_by_key(|(_, window)| std::cmp::Reverse(window.to_us - window.from_us));
-    stalls.truncate(NAMED);
+    stalls.truncate(MAX_ROWS);
     stalls
 }
 
-/// Those for which producers waited longest, in order of time.
+/// Returns the unclean and the longest failovers, in chronological order.
 fn longest(failovers: &[Failover]) -> Vec<&Failover> {
     let mut order: Vec<usize> = (0..failovers.len()).collect();
     let lasted = |failover: &Failover| failover.unavailable_us.or(failover.until(failover.leader_active_us));
     order.sort_by_key(|index| std::cmp::Reverse((failovers[*index].unclean, lasted(&failovers[*index]))));
-    let named: BTreeSet<usize> = order.into_iter().take(NAMED).collect();
+    let named: BTreeSet<usize> = order.into_iter().take(MAX_ROWS).collect();
     named.into_iter().map(|index| &failovers[index]).collect()
 }
 
-/// `-` is a moment that did not come.
+/// Formats a duration, or `-` for a stage that was not reached.
 fn duration(us: Option<u64>) -> String {
     us.map_or_else(|| "-".to_owned(), seconds)
 }
 
-fn moments(failover: &Failover) -> [String; 6] {
+fn stages(failover: &Failover) -> [String; 6] {
     let until = |moment| failover.until(moment);
     [
         until(failover.detected_us),
@@ -139,7 +135,7 @@ fn together(summary: &FailoverSummary, of: fn(Quantiles) -> u64) -> [String; 6] 
     .map(|quantiles| duration(quantiles.map(of)))
 }
 
-/// What is bad about a failover, on a line of its own.
+/// Renders a note if the election was unclean or records were truncated.
 fn notes(failover: &Failover, style: &Style) -> String {
     let mut notes = Vec::new();
     if failover.unclean {
@@ -152,14 +148,14 @@ fn notes(failover: &Failover, style: &Style) -> String {
     if notes.is_empty() { String::new() } else { style.wrapped("    ", tone, &notes.join("; ")) }
 }
 
-/// The run as a whole, in sentences.
+/// Returns the totals of the run: unavailability, truncated records and ISR changes.
 fn sums(summary: &FailoverSummary) -> Vec<String> {
     let mut out = Vec::new();
     if summary.count > 0 || summary.leaderless_us > 0 || summary.unwritable_us > 0 {
         let [leaderless, unwritable] = [summary.leaderless_us, summary.unwritable_us].map(seconds);
         let truncated = counted(summary.truncated_records, "record");
         out.push(format!(
-            "all partitions: no leader for {leaderless}, writes waited for {unwritable}, {truncated} truncated"
+            "sum over partitions: no leader for {leaderless}, writes unavailable for {unwritable}, {truncated} truncated"
         ));
     }
     let changes = |counts: &BTreeMap<String, u64>, what: &str| {

@@ -1,4 +1,4 @@
-//! What consumer groups went through, a line each.
+//! Renders the table of consumer groups: rebalances, duplicates and lag.
 
 use super::style::{Style, Tone, columns, left, printable, right};
 use crate::model::{Group, Report};
@@ -8,15 +8,15 @@ use crate::time::seconds;
 const COLUMNS: [(&str, usize); 8] = [
     ("rebalances", 10),
     ("moved", 5),
-    ("settled in", 10),
-    ("stopped for", 11),
-    ("read again", 10),
-    ("lost", 5),
+    ("stable in", 10),
+    ("paused for", 11),
+    ("duplicates", 10),
+    ("unread", 6),
     ("max lag", 7),
     ("last lag", 8),
 ];
 
-/// The section, or nothing if there are no groups.
+/// Renders the section. It is empty if the run has no groups.
 pub(super) fn section(report: &Report, style: &Style) -> String {
     if report.groups.is_empty() {
         return String::new();
@@ -35,7 +35,7 @@ pub(super) fn section(report: &Report, style: &Style) -> String {
     }
     for (name, group) in report.groups.iter().filter(|(_, group)| !group.fenced.is_empty()) {
         let ended = format!(
-            "ended for good, told that others had their group.instance.id: {}",
+            "stopped by FENCED_INSTANCE_ID (duplicate group.instance.id): {}",
             group.fenced.join(", ")
         );
         out.push_str(&style.wrapped(&format!("  {}  ", left(&printable(name), width)), Tone::Plain, &ended));

@@ -1,21 +1,21 @@
-//! A judged history, on the terminal.
+//! Renders the result of checking a client history.
 
 use super::style::{Style, Tone, counted, printable};
 use crate::model::{AnomalyCount, HistoryAnomaly, HistoryReport, Severity, Verdict};
 
-/// Witnesses of each anomaly with `-v`.
+/// The number of examples shown for each anomaly with `-v`.
 const DETAILED: usize = 10;
 
-/// The verdict, each anomaly with a witness, and what is not sure.
+/// Renders the verdict, the reasons why it may be uncertain, and each anomaly with an example.
 pub fn history(report: &HistoryReport, style: &Style) -> String {
     let worst = report.counts.first().map_or("", |count| &count.meaning);
     let tolerates = !report.counts.is_empty();
     let mut out = match report.verdict {
         Verdict::Pass if tolerates => {
-            style.headline("PASS", Tone::Good, "no anomaly but those that are tolerated")
+            style.headline("PASS", Tone::Good, "only tolerated anomalies were found")
         }
         Verdict::Pass => {
-            style.headline("PASS", Tone::Good, "nothing was lost, doubled or reordered in this history")
+            style.headline("PASS", Tone::Good, "nothing was lost, duplicated or reordered in this history")
         }
         Verdict::Violation => style.headline("FAIL", Tone::Bad, worst),
         Verdict::PermittedLoss => {
@@ -36,7 +36,7 @@ pub fn history(report: &HistoryReport, style: &Style) -> String {
         out += &style.wrapped(
             "  ? ",
             Tone::Faint,
-            &format!("nobody knows what became of {sends}: not counted as lost"),
+            &format!("{sends} with unknown outcome, not counted as lost"),
         );
     }
     out + &report.counts.iter().map(|count| section(report, count, style)).collect::<String>()

@@ -1,4 +1,4 @@
-//! A suite as JUnit XML: a test suite for each scenario and variant, a case for each seed.
+//! Renders a suite as JUnit XML: a test suite for each scenario and variant, and a test case for each seed.
 
 use std::time::Duration;
 
@@ -6,8 +6,9 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use crate::model::{ItemKind, SuiteItem, SuiteReport};
 
-/// The XML. What is not as expected is a failure; what proves nothing is an error, and so is a suite that was interrupted: neither
-/// may look green. `wall_us`: how long the run with a key took, if that is known.
+/// Renders the JUnit XML. An unexpected result is a failure. An inconclusive run and an interrupted suite are
+/// errors, so that neither appears to pass. `wall_us` returns the wall time of the run with a given key, if
+/// known.
 pub fn junit(suite: &SuiteReport, wall_us: &dyn Fn(&str) -> Option<u64>) -> String {
     let mut report = Report::new("kafkasim");
     for seeds in suite.scenarios() {
@@ -17,12 +18,12 @@ pub fn junit(suite: &SuiteReport, wall_us: &dyn Fn(&str) -> Option<u64>) -> Stri
     }
     if !suite.complete {
         let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
-        status.set_message("interrupted: not every run of the plan is here");
+        status.set_message("interrupted: some runs are missing");
         let mut cases = TestSuite::new("kafkasim");
         cases.add_test_case(TestCase::new("the suite is complete", status));
         report.add_test_suite(cases);
     }
-    report.to_string().expect("text can be written to memory")
+    report.to_string().expect("writing to a string cannot fail")
 }
 
 fn case(item: &SuiteItem, wall_us: Option<u64>) -> TestCase {

@@ -1,35 +1,36 @@
-//! Sinks: one model, several readers.
+//! Renders the documents as text.
 //!
-//! A sink turns a document into text and does nothing else: whoever calls it says how wide the screen is and whether
-//! colours are wanted, and prints. So every sink is a pure function with snapshots.
+//! Every renderer is a pure function. The caller passes the screen width and the colour setting in a
+//! [`Style`], and prints the result.
 //!
-//! | sink | function | for whom |
+//! | format | function | renders |
 //! |---|---|---|
-//! | terminal | [`run`] in `terminal.rs` | a person who has just run one seed |
-//! | terminal | [`suite`] in `suite.rs` | a person who has just run many |
-//! | terminal | [`museum`] in `museum.rs` | a person who wonders how good the judge is |
-//! | terminal | [`certificate`](fn@certificate) in `certificate.rs` | a person who wants to know what a configuration survives |
-//! | terminal | [`promises`](fn@promises) in `promises.rs` | a person who asks before anything runs |
-//! | terminal | [`history`](fn@history) in `history.rs` | a person who has a log of what real clients were told |
-//! | terminal | [`moment`](fn@moment) in `moment.rs` | a person who wants to see the cluster at one moment of a run |
-//! | terminal | [`explanation`](fn@explanation) in `explanation.rs` | a person who has to decide whose fault it is |
-//! | terminal | [`diff`](fn@diff) in `diff.rs` | a person who compares two runs |
-//! | terminal, CSV | [`sweep`](fn@sweep), [`csv`] in `sweep.rs` | a person who has to choose a configuration |
-//! | JUnit XML | [`junit`](fn@junit) in `junit.rs` | the list of tests of any CI |
-//! | annotations, Markdown | [`github`] | a person who looks at a pull request |
-//! | JSON | [`to_canonical_json`](crate::json::to_canonical_json) | programs |
+//! | terminal | [`run`] in `terminal.rs` | one run |
+//! | terminal | [`suite`](fn@suite) in `suite.rs` | many runs |
+//! | terminal | [`museum`](fn@museum) in `museum.rs` | which known defects the checks catch |
+//! | terminal | [`certificate`](fn@certificate) in `certificate.rs` | the faults that a configuration survived |
+//! | terminal | [`promises`](fn@promises) in `promises.rs` | the guarantees of a configuration |
+//! | terminal | [`history`](fn@history) in `history.rs` | the anomalies in a history of real clients |
+//! | terminal | [`moment`](fn@moment) in `moment.rs` | the cluster state at one point of a run |
+//! | terminal | [`explanation`](fn@explanation) in `explanation.rs` | the causes of a finding |
+//! | terminal | [`diff`](fn@diff) in `diff.rs` | the differences between two runs |
+//! | terminal, CSV | [`sweep`](fn@sweep), [`csv`] in `sweep.rs` | a comparison of configurations |
+//! | JUnit XML | [`junit`](fn@junit) in `junit.rs` | a suite for a CI server |
+//! | annotations, Markdown | [`github`] | a suite for GitHub Actions |
+//! | JSON | [`to_canonical_json`](crate::json::to_canonical_json) | any document |
 //!
-//! | helper | what it does |
+//! | helper | contents |
 //! |---|---|
-//! | `style.rs` | [`Style`]: width, the ANSI switch, wrapping, columns |
-//! | `verdict.rs` | the first word with its reason, and what decided it |
-//! | `details.rs` | what comes with `-v` |
-//! | `story.rs` | the steps of a witness, under the sentence that says what is wrong |
-//! | `standstill.rs` | how long clients got no further |
-//! | `failovers.rs` | what the failovers cost, one by one and together |
-//! | `timeline.rs` | what else happened, merged by time |
+//! | `style.rs` | [`Style`]: width, colours, wrapping and columns |
+//! | `verdict.rs` | the verdict line and the findings that decided it |
+//! | `details.rs` | the sections that `-v` adds |
+//! | `witness.rs` | the events that show a violation |
+//! | `outage.rs` | how long writes and reads were unavailable |
+//! | `failovers.rs` | the duration of each failover, and totals |
+//! | `groups.rs` | rebalances and lag of consumer groups |
+//! | `timeline.rs` | faults, elections and ISR changes in chronological order |
 //!
-//! The page for browsers has a room of its own: [`crate::page`].
+//! HTML output is in [`crate::page`].
 
 mod certificate;
 mod details;
@@ -42,15 +43,15 @@ mod history;
 mod junit;
 mod moment;
 mod museum;
+mod outage;
 mod promises;
-mod standstill;
-pub(crate) mod story;
 pub(crate) mod style;
 mod suite;
 pub(crate) mod sweep;
 mod terminal;
 pub(crate) mod timeline;
 pub(crate) mod verdict;
+pub(crate) mod witness;
 
 pub use certificate::certificate;
 pub use diff::diff;

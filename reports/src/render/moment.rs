@@ -1,14 +1,15 @@
-//! The whole cluster at one moment of a run.
+//! Renders the state of the cluster at one point of a run.
 
 use super::style::{Style, Tone, columns, left, printable};
+use super::verdict::is_internal;
 use crate::page::{Committed, Partition, Recording, Replica, State, Track};
 use crate::time::seconds;
 
-/// What was told before and after the moment, in lines.
+/// The numbers of trace lines shown before and after the selected point.
 const AROUND: (usize, usize) = (4, 3);
 
-/// Nodes, partitions and clients as they were, and what was told around that time. `moment` counts in
-/// [`Recording::moments`].
+/// Renders the nodes, partitions and clients at one point of a run, with the trace lines around it. `moment`
+/// is an index into [`Recording::moments`].
 pub fn moment(recording: &Recording, moment: u32, style: &Style) -> String {
     let Some((event, t_us)) = recording.moments.get(moment) else {
         return "nothing happened in this run\n".to_owned();
@@ -26,7 +27,7 @@ fn titles(words: &[&str]) -> Row {
 }
 
 fn nodes(recording: &Recording, moment: u32) -> Vec<Row> {
-    let mut rows = vec![titles(&["node", "is", ""])];
+    let mut rows = vec![titles(&["node", "state", ""])];
     let active = recording.controller.get(moment);
     for (place, machine) in (0..).zip(&recording.machines).filter(|(_, machine)| machine.node.is_some()) {
         let state = machine.state.get(moment).unwrap_or(State::Down as i64);
@@ -36,10 +37,11 @@ fn nodes(recording: &Recording, moment: u32) -> Vec<Row> {
     rows
 }
 
-/// Kafka's own partitions are left out.
+/// Returns the rows of the partition table, without internal topics.
 fn partitions(recording: &Recording, moment: u32) -> Vec<Row> {
-    let mut rows = vec![titles(&["partition", "leader", "epoch", "isr", "elr", "log end (high watermark)"])];
-    for partition in recording.partitions.iter().filter(|partition| !partition.name.starts_with("__")) {
+    let mut rows =
+        vec![titles(&["partition", "leader", "epoch", "ISR", "ELR", "log end offset (high watermark)"])];
+    for partition in recording.partitions.iter().filter(|partition| !is_internal(&partition.name)) {
         let committed = partition.committed_at(moment).filter(|committed| !committed.replicas.is_empty());
         let Some(Committed { leader, leader_epoch, isr, elr, .. }) = committed else { continue };
         let leader = leader.map_or("none".to_owned(), |leader| leader.to_string());
@@ -55,7 +57,7 @@ fn partitions(recording: &Recording, moment: u32) -> Vec<Row> {
     rows
 }
 
-/// `0: 2340 (2339)  1: 2870 (2869)`.
+/// Formats the log end offset and high watermark of each replica: `0: 2340 (2339)  1: 2870 (2869)`.
 fn logs(recording: &Recording, partition: &Partition, moment: u32) -> String {
     let log = |replica: &Replica| {
         let end = replica.end.get(moment).filter(|end| *end >= 0)?;
@@ -68,7 +70,7 @@ fn logs(recording: &Recording, partition: &Partition, moment: u32) -> String {
 }
 
 fn clients(recording: &Recording, moment: u32) -> Vec<Row> {
-    let mut rows = vec![titles(&["client", "acknowledged", "on its way", "read"])];
+    let mut rows = vec![titles(&["client", "acknowledged", "in flight", "consumed"])];
     for machine in recording.machines.iter().filter(|machine| machine.node.is_none()) {
         let tracks = [&machine.acked, &machine.waiting, &machine.read];
         let is_idle = |track: &&Track| track.changes().all(|(_, value)| value == 0);
@@ -81,7 +83,7 @@ fn clients(recording: &Recording, moment: u32) -> Vec<Row> {
     rows
 }
 
-/// Rows under each other, after an empty line; nothing if there is only the one with the titles.
+/// Renders rows as aligned columns after an empty line. Returns an empty string if there is only the header.
 fn aligned(rows: &[Row], style: &Style) -> String {
     let mut out = String::new();
     for (place, row) in rows.iter().enumerate().filter(|_| rows.len() > 1) {
@@ -98,18 +100,18 @@ fn aligned(rows: &[Row], style: &Style) -> String {
     out
 }
 
-/// What was told last is marked.
+/// Renders the trace lines around `moment`, and marks the latest one that has happened.
 fn lines(recording: &Recording, moment: u32, style: &Style) -> String {
-    let told = recording.lines.partition_point(|line| line.at <= moment);
-    let (from, to) = (told.saturating_sub(AROUND.0), (told + AROUND.1).min(recording.lines.len()));
+    let past = recording.lines.partition_point(|line| line.at <= moment);
+    let (from, to) = (past.saturating_sub(AROUND.0), (past + AROUND.1).min(recording.lines.len()));
     let line = |place: usize| {
         let line = &recording.lines[place];
         let (event, t_us) = recording.moments.get(line.at).unwrap_or_default();
         let machine = line.machine.and_then(|machine| recording.machines.get(machine as usize));
-        let mark = if place + 1 == told { '>' } else { ' ' };
+        let mark = if place + 1 == past { '>' } else { ' ' };
         let who = printable(machine.map_or("world", |machine| &machine.name));
         let first = format!("{mark} {event:>9} {:>11}  {who:<14} ", seconds(t_us));
-        style.wrapped(&first, if place < told { Tone::Plain } else { Tone::Faint }, &line.what)
+        style.wrapped(&first, if place < past { Tone::Plain } else { Tone::Faint }, &line.what)
     };
     (from..to).map(line).collect()
 }

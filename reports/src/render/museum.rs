@@ -1,24 +1,24 @@
-//! The museum on the terminal: a line per defect.
+//! Renders the result of `kafkasim museum`: one row for each known defect.
 
 use super::style::{Style, Tone, columns, left, printable, right};
 use crate::model::{MuseumPiece, MuseumReport};
 
-/// The museum as text, each line ended by a newline.
+/// Renders a museum report for the terminal.
 pub fn museum(report: &MuseumReport, style: &Style) -> String {
     let (caught, all) = (report.caught(), report.pieces.len());
     let (word, tone) = if caught == all { ("PASS", Tone::Good) } else { ("FAIL", Tone::Bad) };
     let mut text = format!("{}  {caught} of {all} known defects caught\n\n", style.paint(tone, word));
-    let width = report.pieces.iter().map(|piece| columns(&piece.name)).max().unwrap_or(0).max(6);
+    let width = report.pieces.iter().map(|row| columns(&row.name)).max().unwrap_or(0).max(6);
     let has_campaigns = report.campaigns > 0;
-    let random = if has_campaigns { "    reached  seeds   CPU s   by moves   runs   CPU s" } else { "" };
+    let random = if has_campaigns { "    reached  seeds   CPU s    explore   runs   CPU s" } else { "" };
     let titles = format!("  id    {}  directed  control{random}  first check", left("defect", width));
     text.push_str(&format!("{}\n", style.paint(Tone::Faint, &titles)));
-    for piece in &report.pieces {
-        text.push_str(&line(piece, width, has_campaigns, style));
+    for row in &report.pieces {
+        text.push_str(&line(row, width, has_campaigns, style));
     }
     if has_campaigns {
         let note = format!(
-            "seeds, runs and CPU s: until random faults, or short sequences of moves, show the defect, the median of {} \
+            "seeds, runs and CPU s: cost until random faults or `explore` find the defect, as the median of {} \
              campaigns of at most {} seeds",
             report.campaigns, report.seed_limit
         );
@@ -27,38 +27,38 @@ pub fn museum(report: &MuseumReport, style: &Style) -> String {
     text
 }
 
-fn line(piece: &MuseumPiece, width: usize, has_campaigns: bool, style: &Style) -> String {
-    let word = |is_so: bool, yes: &str, no: &str, width: usize| {
-        let tone = if is_so { Tone::Good } else { Tone::Bad };
-        style.paint(tone, &left(if is_so { yes } else { no }, width))
+fn line(row: &MuseumPiece, width: usize, has_campaigns: bool, style: &Style) -> String {
+    let word = |is_ok: bool, yes: &str, no: &str, width: usize| {
+        let tone = if is_ok { Tone::Good } else { Tone::Bad };
+        style.paint(tone, &left(if is_ok { yes } else { no }, width))
     };
-    let directed = match piece.scenario {
-        Some(_) => word(piece.directed_red, "red", "NOT RED", 8),
+    let directed = match row.scenario {
+        Some(_) => word(row.directed_red, "caught", "MISSED", 8),
         None => word(false, "", "MISSING", 8),
     };
-    let control = word(piece.control_green, "green", "NOT", 7);
+    let control = word(row.control_green, "passes", "FAILS", 7);
     let random = if has_campaigns {
         let number = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
-        let row = |(red, run), tries: Option<u64>, cpu: Option<f64>| {
+        let cells = |(found, run), tries: Option<u64>, cpu: Option<f64>| {
             format!(
                 "  {}  {}  {}",
-                right(&format!("{red}/{run}"), 9),
+                right(&format!("{found}/{run}"), 9),
                 right(&number(tries.map(|tries| tries.to_string())), 5),
                 right(&number(cpu.map(|cpu| format!("{cpu:.3}"))), 6),
             )
         };
-        let moves = piece.explored.clone().unwrap_or_default();
-        let random = (piece.campaigns_red, piece.campaigns_run);
+        let explored = row.explored.clone().unwrap_or_default();
+        let random = (row.campaigns_red, row.campaigns_run);
         [
-            row(random, piece.seeds_to_red_median, piece.cpu_s_to_red_median),
-            row((moves.red, moves.run), moves.runs_to_red_median, moves.cpu_s_to_red_median),
+            cells(random, row.seeds_to_red_median, row.cpu_s_to_red_median),
+            cells((explored.red, explored.run), explored.runs_to_red_median, explored.cpu_s_to_red_median),
         ]
         .concat()
     } else {
         String::new()
     };
-    let (id, name) = (left(&piece.defect, 4), left(&printable(&piece.name), width));
-    let check = piece.first_check.as_deref().unwrap_or("-");
+    let (id, name) = (left(&row.defect, 4), left(&printable(&row.name), width));
+    let check = row.first_check.as_deref().unwrap_or("-");
     format!("  {id}  {name}  {directed}  {control}{random}  {check}\n")
 }
 
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
     use crate::model::Explored;
 
-    fn piece(defect: &str) -> MuseumPiece {
+    fn row(defect: &str) -> MuseumPiece {
         MuseumPiece {
             defect: defect.to_owned(),
             name: "no-maximal-isr".to_owned(),
@@ -92,27 +92,27 @@ mod tests {
     fn a_line_per_defect() {
         let missing =
             MuseumPiece { defect: "K03".to_owned(), name: "other".to_owned(), ..MuseumPiece::default() };
-        let report = MuseumReport::new(20, 100, vec![piece("R06"), missing]);
+        let report = MuseumReport::new(20, 100, vec![row("R06"), missing]);
         let text = museum(&report, &Style::default());
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines[0], "FAIL  1 of 2 known defects caught");
         assert_eq!(
             lines[2],
-            "  id    defect          directed  control    reached  seeds   CPU s   by moves   runs   CPU s  first check"
+            "  id    defect          directed  control    reached  seeds   CPU s    explore   runs   CPU s  first check"
         );
         assert_eq!(
             lines[3],
-            "  R06   no-maximal-isr  red       green        19/20      7   0.250      20/20     31   0.500  candidates-complete"
+            "  R06   no-maximal-isr  caught    passes       19/20      7   0.250      20/20     31   0.500  candidates-complete"
         );
         assert_eq!(
             lines[4],
-            "  K03   other           MISSING   NOT            0/0      -       -        0/0      -       -  -"
+            "  K03   other           MISSING   FAILS          0/0      -       -        0/0      -       -  -"
         );
     }
 
     #[test]
-    fn without_campaigns_their_columns_are_left_out() {
-        let text = museum(&MuseumReport::new(0, 100, vec![piece("R06")]), &Style::default());
+    fn campaign_columns_are_omitted_without_campaigns() {
+        let text = museum(&MuseumReport::new(0, 100, vec![row("R06")]), &Style::default());
         assert!(text.starts_with("PASS  1 of 1 known defects caught\n"), "{text}");
         assert!(!text.contains("seeds"), "{text}");
     }

@@ -1,54 +1,148 @@
-//! What a configuration promises: all of it, or in two sentences.
+//! Renders the guarantees of a configuration: in full for `kafkasim promises`, and summarised for a run.
 
-use std::collections::BTreeSet;
+use super::style::{Style, Tone, counted, printable};
+use super::verdict::is_internal;
+use crate::model::{FailureMode, Promise};
 
-use super::style::{Style, Tone, columns, left, printable};
-use crate::model::{Ordeal, Promise};
+/// The subject of the guarantees that depend on the controller quorum.
+const CLUSTER: &str = "cluster";
 
-/// Every promise, by subject. Under one that is not given stand the setting responsible and what would help.
+/// The maximum number of `survives` lines in the summary of a run without `-v`.
+const MAX_SURVIVES: usize = 2;
+
+/// The maximum number of `at risk` lines in the summary of a run without `-v`.
+const MAX_AT_RISK: usize = 4;
+
+/// Renders every guarantee, grouped by subject. Each risk is followed by its effect and its remedy.
 pub fn promises(promises: &[Promise], style: &Style) -> String {
-    let width = promises.iter().map(|promise| columns(&promise.ordeal.to_string())).max().unwrap_or(0);
-    let mut out = String::new();
-    let mut subject = None;
-    for promise in promises {
-        if subject != Some(&promise.subject) {
-            let gap = if subject.is_some() { "\n" } else { "" };
-            out.push_str(&format!("{gap}{}\n", style.paint(Tone::Strong, &printable(&promise.subject))));
-            subject = Some(&promise.subject);
+    let section = |promises: &[Promise]| {
+        let mut out = format!("{}\n", style.paint(Tone::Strong, &printable(&subject(&promises[0]))));
+        let kept: Vec<FailureMode> =
+            promises.iter().filter(|one| one.is_kept).map(|one| one.ordeal).collect();
+        if !kept.is_empty() {
+            out += &style.wrapped("  survives: ", Tone::Good, &listed(&kept));
         }
-        let first = format!("  {}  ", left(&promise.ordeal.to_string(), width));
-        if promise.is_kept {
-            out.push_str(&style.wrapped(&first, Tone::Good, "promised"));
-            continue;
+        for promise in promises.iter().filter(|one| !one.is_kept) {
+            let risk = format!("{} ({})", promise.ordeal, setting(promise));
+            out += &style.wrapped("  at risk: ", Tone::Doubt, &risk);
+            let remedy = promise.remedy.as_ref().map(|remedy| format!("prevented by {remedy}"));
+            for text in promise.otherwise.iter().chain(&remedy) {
+                out += &style.wrapped("             ", Tone::Plain, text);
+            }
         }
-        let otherwise = promise.otherwise.as_deref().unwrap_or("not promised");
-        out.push_str(&style.wrapped(&first, Tone::Doubt, otherwise));
-        let indent = " ".repeat(columns(&first));
-        if let Some(because) = &promise.because {
-            out.push_str(&style.wrapped(&indent, Tone::Plain, &format!("because of {because}")));
-        }
-        if let Some(remedy) = &promise.remedy {
-            out.push_str(&style.wrapped(&indent, Tone::Plain, &format!("prevented by {remedy}")));
-        }
-    }
-    out
+        out
+    };
+    by_subject(promises).map(section).collect::<Vec<_>>().join("\n")
 }
 
-/// The troubles that everybody survives, and for each setting responsible those that somebody does not.
-pub(super) fn in_short(promises: &[Promise]) -> (Vec<Ordeal>, Vec<(&str, Vec<Ordeal>)>) {
-    let mut broken: Vec<(&str, Vec<Ordeal>)> = Vec::new();
-    let mut promises: Vec<&Promise> = promises.iter().collect();
-    promises.sort_by_key(|promise| promise.ordeal);
-    for promise in promises.iter().filter(|promise| !promise.is_kept) {
-        let because = promise.because.as_deref().unwrap_or("nothing prevents it");
-        match broken.iter_mut().find(|(known, _)| *known == because) {
-            Some((_, ordeals)) if ordeals.contains(&promise.ordeal) => {}
-            Some((_, ordeals)) => ordeals.push(promise.ordeal),
-            None => broken.push((because, vec![promise.ordeal])),
+/// Returns the guarantee lines of a run: what each subject survives, then its risks with the setting
+/// responsible.
+///
+/// Without `has_details`, the number of lines is limited, `survives` lines are given for topics only, and the
+/// risk that follows from Kafka's default of not syncing each write is omitted.
+pub(super) fn summary(promises: &[Promise], has_details: bool) -> Vec<String> {
+    let (mut survives, mut at_risk) = (survives(promises, has_details), at_risk(promises, has_details));
+    let total = survives.len() + at_risk.len();
+    if !has_details {
+        survives.truncate(MAX_SURVIVES);
+        at_risk.truncate(MAX_AT_RISK);
+    }
+    let mut lines = [survives, at_risk].concat();
+    if lines.len() < total {
+        lines
+            .push(format!("{}, see `kafkasim promises`", counted((total - lines.len()) as u64, "more line")));
+    }
+    lines
+}
+
+fn survives(promises: &[Promise], has_details: bool) -> Vec<String> {
+    // Topics and groups do not survive a failure that the controller quorum does not survive.
+    let breaks_cluster =
+        |mode| promises.iter().any(|one| one.subject == CLUSTER && one.ordeal == mode && !one.is_kept);
+    let rows = by_subject(promises).filter(|own| has_details || is_about_topic(&own[0])).filter_map(|own| {
+        let kept = own.iter().filter(|one| one.is_kept && !breaks_cluster(one.ordeal));
+        let kept: Vec<FailureMode> = kept.map(|one| one.ordeal).collect();
+        (!kept.is_empty()).then(|| (listed(&kept), subject(&own[0])))
+    });
+    let line = |(modes, subjects): (String, Vec<String>)| {
+        let verb = if subjects.len() == 1 { "survives" } else { "survive" };
+        format!("{} {verb}: {modes}", named(&subjects, has_details))
+    };
+    grouped(rows).into_iter().map(line).collect()
+}
+
+fn at_risk(promises: &[Promise], has_details: bool) -> Vec<String> {
+    let broken = promises.iter().filter(|one| !one.is_kept && (has_details || !is_default_flush_risk(one)));
+    let by_setting = grouped(broken.map(|one| ((subject_at_risk(one), setting(one)), one.ordeal)));
+    let rows = by_setting
+        .into_iter()
+        .map(|((subject, setting), modes)| (format!("{} ({setting})", listed(&modes)), subject));
+    let line = |(risk, subjects): (String, Vec<String>)| {
+        format!("{} at risk: {risk}", named(&subjects, has_details))
+    };
+    grouped(rows).into_iter().map(line).collect()
+}
+
+/// Returns whether this is the risk that every cluster has because Kafka does not sync each write by default.
+fn is_default_flush_risk(promise: &Promise) -> bool {
+    promise.ordeal == FailureMode::PowerLossOfAll
+        && setting(promise).split(" and ").any(|setting| setting == Promise::UNSYNCED)
+}
+
+/// Returns whether the subject is a topic of the scenario, and not a group or the cluster.
+pub(super) fn is_about_topic(promise: &Promise) -> bool {
+    !promise.subject.starts_with("group ") && promise.subject != CLUSTER
+}
+
+/// Returns the subject with its kind: `topic orders`, `topic orders (producer p-0)`, `group billing` or
+/// `cluster`.
+pub(super) fn subject(promise: &Promise) -> String {
+    match promise.subject.split_once(" <- ") {
+        Some((topic, producer)) => format!("topic {topic} (producer {producer})"),
+        None if is_about_topic(promise) => format!("topic {}", promise.subject),
+        None => promise.subject.clone(),
+    }
+}
+
+/// Returns the subject and the internal topics that are at risk: `group billing (__consumer_offsets)`.
+fn subject_at_risk(promise: &Promise) -> String {
+    let mut topics: Vec<&str> =
+        promise.otherwise.iter().flat_map(|text| text.split(' ')).filter(|word| is_internal(word)).collect();
+    topics.sort_unstable();
+    topics.dedup();
+    if topics.is_empty() { subject(promise) } else { format!("{} ({})", subject(promise), topics.join(", ")) }
+}
+
+fn setting(promise: &Promise) -> &str {
+    promise.because.as_deref().unwrap_or("no setting prevents it")
+}
+
+fn by_subject(promises: &[Promise]) -> impl Iterator<Item = &[Promise]> {
+    promises.chunk_by(|a, b| a.subject == b.subject)
+}
+
+/// Groups values by key, in the order in which the keys first appear.
+fn grouped<K: PartialEq, V>(pairs: impl Iterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match groups.iter_mut().find(|(known, _)| *known == key) {
+            Some((_, values)) => values.push(value),
+            None => groups.push((key, vec![value])),
         }
     }
-    let asked: BTreeSet<Ordeal> = promises.iter().map(|promise| promise.ordeal).collect();
-    let is_kept = |ordeal: &Ordeal| !broken.iter().any(|(_, ordeals)| ordeals.contains(ordeal));
-    let kept = asked.into_iter().filter(is_kept).collect();
-    (kept, broken)
+    groups
+}
+
+/// Joins the names of subjects. Without `has_details`, a long list is shortened.
+fn named(subjects: &[String], has_details: bool) -> String {
+    match subjects {
+        [first, second, rest @ ..] if rest.len() > 1 && !has_details => {
+            format!("{first}, {second} and {} more", rest.len())
+        }
+        _ => subjects.join(", "),
+    }
+}
+
+fn listed(modes: &[FailureMode]) -> String {
+    modes.iter().map(FailureMode::to_string).collect::<Vec<_>>().join(", ")
 }

@@ -1,13 +1,14 @@
-//! How text is laid out: width, colours, wrapping, columns.
+//! Text layout for the terminal: width, colours, wrapping and columns.
 
-/// What the caller knows about the screen. Nothing here looks for itself.
+/// The output settings. The caller supplies them; this crate never inspects the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Style {
     /// Whether to write ANSI colours.
     pub colour: bool,
-    /// Columns of the screen. Sentences are wrapped to it; commands and paths never are, so that they can be copied.
+    /// The screen width in columns. Sentences are wrapped to it. Commands and paths are not, so that they can
+    /// be copied.
     pub width: usize,
-    /// Whether to say everything: each check, failover and group.
+    /// Whether to show details (`-v`): every check, failover, group and guarantee.
     pub has_details: bool,
 }
 
@@ -17,7 +18,7 @@ impl Default for Style {
     }
 }
 
-/// A meaning, not a colour: which colour it has is decided here once.
+/// The meaning of a piece of text, which [`Style::paint`] maps to a colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tone {
     Good,
@@ -29,12 +30,12 @@ pub(crate) enum Tone {
 }
 
 impl Style {
-    /// The most lines a timeline has. What matters least is left out first, and the number left out is printed.
+    /// Returns the maximum number of lines in a timeline.
     pub(super) fn timeline_lines(&self) -> usize {
         if self.has_details { 40 } else { 8 }
     }
 
-    /// `text` in the colour of `tone`. Every meaning is also in the words: without colours nothing is lost.
+    /// Returns `text` in the colour of `tone`, or unchanged if colours are off.
     pub(super) fn paint(&self, tone: Tone, text: &str) -> String {
         let code = match tone {
             _ if !self.colour => return text.to_owned(),
@@ -48,25 +49,25 @@ impl Style {
         format!("\u{1b}[{code}m{text}\u{1b}[0m")
     }
 
-    /// The first word of an answer, and its reason.
+    /// Renders the first line of a result: the verdict word and its reason.
     pub(super) fn headline(&self, word: &str, tone: Tone, reason: &str) -> String {
         self.wrapped(&format!("{word}: "), Tone::Plain, reason).replacen(word, &self.paint(tone, word), 1)
     }
 
-    /// An empty line, and what the next ones are about.
+    /// Renders a section title after an empty line.
     pub(super) fn title(&self, title: &str) -> String {
         format!("\n{}", self.wrapped("  ", Tone::Strong, title))
     }
 
-    /// `text` after `first`, wrapped to the width; further lines are indented by the width of `first`. Control
-    /// characters become `\u{FFFD}`: text from a scenario or a panic must not steer the terminal.
+    /// Renders `text` after the prefix `first`, wrapped to the screen and indented by the width of `first`.
+    /// Control characters are replaced, so that text from a scenario or a panic cannot send escape sequences.
     pub(super) fn wrapped(&self, first: &str, tone: Tone, text: &str) -> String {
         let indent = columns(first);
-        // A narrow screen still gets some words on a line.
-        let room = self.width.saturating_sub(indent).max(24);
+        // Keep a minimum line length on a narrow screen.
+        let width = self.width.saturating_sub(indent).max(24);
         let pad = " ".repeat(indent);
         let mut out = String::new();
-        for (index, line) in wrap(&printable(text), room).iter().enumerate() {
+        for (index, line) in wrap(&printable(text), width).iter().enumerate() {
             out.push_str(if index == 0 { first } else { &pad });
             out.push_str(&self.paint(tone, line));
             out.push('\n');
@@ -75,7 +76,7 @@ impl Style {
     }
 }
 
-/// `text` without control characters.
+/// Replaces newlines and tabs with spaces, and other control characters with U+FFFD.
 pub(super) fn printable(text: &str) -> String {
     let visible = |c: char| {
         if c == '\n' || c == '\t' {
@@ -89,35 +90,35 @@ pub(super) fn printable(text: &str) -> String {
     text.chars().map(visible).collect()
 }
 
-/// Columns that `text` takes. One a character: our own words are ASCII, and a wide name only misaligns its row.
+/// Returns the width of `text`, counting one column per character. A wide character only misaligns its row.
 pub(super) fn columns(text: &str) -> usize {
     text.chars().count()
 }
 
-/// `text` and blanks up to `width` columns.
+/// Left-aligns `text` in `width` columns.
 pub(super) fn left(text: &str, width: usize) -> String {
     format!("{text}{}", " ".repeat(width.saturating_sub(columns(text))))
 }
 
-/// Blanks and `text`, together `width` columns.
+/// Right-aligns `text` in `width` columns.
 pub(super) fn right(text: &str, width: usize) -> String {
     format!("{}{text}", " ".repeat(width.saturating_sub(columns(text))))
 }
 
-/// `1 record`, `2 records`.
+/// Formats a count with a singular or plural noun: `1 record`, `2 records`.
 pub fn counted(count: u64, one: &str) -> String {
     if count == 1 { format!("1 {one}") } else { format!("{count} {one}s") }
 }
 
-/// Breaks at blanks; a word that is longer than `room` stays whole on its own line. Runs of blanks inside of a line
-/// stay as they are. At least one line.
-fn wrap(text: &str, room: usize) -> Vec<String> {
+/// Wraps `text` at spaces into at least one line. A word longer than `width` gets its own line. Repeated
+/// spaces within a line are preserved.
+fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     for word in text.split(' ') {
-        let line = lines.last_mut().expect("starts with one line and only grows");
+        let line = lines.last_mut().expect("`lines` is never empty");
         if line.is_empty() {
             line.push_str(word);
-        } else if columns(line) + 1 + columns(word) <= room {
+        } else if columns(line) + 1 + columns(word) <= width {
             line.push(' ');
             line.push_str(word);
         } else {
@@ -141,13 +142,13 @@ mod tests {
     }
 
     #[test]
-    fn nothing_steers_the_terminal() {
+    fn control_characters_are_replaced() {
         let style = Style { width: 80, ..Style::default() };
         assert_eq!(style.wrapped("x ", Tone::Plain, "a\u{1b}[2Jb\nc"), "x a\u{FFFD}[2Jb c\n");
     }
 
     #[test]
-    fn colours_only_when_asked_for() {
+    fn colours_are_off_by_default() {
         let plain = Style::default();
         assert_eq!(plain.paint(Tone::Bad, "no"), "no");
         let coloured = Style { colour: true, ..plain };

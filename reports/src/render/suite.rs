@@ -1,17 +1,16 @@
-//! A suite on the terminal: a line per scenario, then every run that is not as expected.
+//! Renders a suite: one row for each scenario, then the runs with an unexpected result.
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
 use crate::model::{Complaint, ItemKind, Report, SeedFailovers, SuiteCounts, SuiteItem, SuiteReport};
 use crate::time::seconds;
 
-/// Runs named one by one; the rest is counted. The whole list is in `suite.json`.
+/// The maximum number of failing runs that are listed. `suite.json` has all of them.
 const NAMED_RUNS: usize = 20;
 
-/// Lines of its result that a complaint has.
+/// The maximum number of output lines kept in a [`Complaint`].
 const FIRST_LINES: usize = 24;
 
-/// The suite as text, each line ended by a newline. `out` is the output directory as the user gave it; it makes the
-/// replay commands complete.
+/// Renders a suite for the terminal. `out` is the output directory as the user gave it, for replay commands.
 pub fn suite(report: &SuiteReport, out: &str, style: &Style) -> String {
     let mut text = verdict(report, style);
     text.push('\n');
@@ -22,7 +21,8 @@ pub fn suite(report: &SuiteReport, out: &str, style: &Style) -> String {
     text
 }
 
-/// What a suite keeps of a red run; `line`: of its scenario file.
+/// Returns the failure details that a suite keeps for a run. `line` is the relevant line of its scenario
+/// file.
 pub fn complaint(report: &Report, line: u64) -> Complaint {
     let (word, _, reason) = super::verdict::first_line(report);
     let text = super::verdict::of(report, &Style { width: 100, ..Style::default() });
@@ -35,7 +35,7 @@ pub fn complaint(report: &Report, line: u64) -> Complaint {
     }
 }
 
-/// `FAIL  46 runs: 40 as expected, 4 unexpected, 2 inconclusive`.
+/// Renders the first line: `FAIL  46 runs: 40 as expected, 4 unexpected, 2 inconclusive`.
 pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
     let counts = &report.counts;
     let permitted = report.items.iter().filter(|item| is_permitted(item)).count() as u64;
@@ -55,24 +55,24 @@ pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
         (permitted, "with anomalies that the configuration permits"),
         (counts.inconclusive, "inconclusive"),
         (counts.nondeterministic, "nondeterministic"),
-        (counts.internal, "internal"),
+        (counts.internal, "with an internal error"),
     ] {
         if count > 0 {
             parts.push(format!("{count} {name}"));
         }
     }
-    let partial = if report.complete { "" } else { " (interrupted: not every run of the plan is here)" };
+    let partial = if report.complete { "" } else { " (interrupted: some runs are missing)" };
     let shard = report.shard.map(|shard| format!(" of shard {shard}")).unwrap_or_default();
     let line = format!("{}{shard}: {}{partial}", counted(counts.total, "run"), parts.join(", "));
     format!("{}  {line}\n", style.paint(tone, word))
 }
 
-/// Red only because the scenario does not accept what its configuration permits.
+/// Returns whether the run fails only because of a permitted anomaly that the scenario does not accept.
 fn is_permitted(item: &SuiteItem) -> bool {
     item.permitted && item.kind() == ItemKind::Unexpected
 }
 
-/// Items by scenario and variant.
+/// Renders the table of run counts for each scenario and variant.
 fn table(report: &SuiteReport, style: &Style) -> String {
     let name = |seeds: &[SuiteItem]| printable(&seeds[0].name());
     let width = report.scenarios().map(|seeds| columns(&name(seeds))).max().unwrap_or(0).max(8);
@@ -98,7 +98,7 @@ fn table(report: &SuiteReport, style: &Style) -> String {
     out
 }
 
-/// How many runs count as expected only because another seed shows what is asked of some seed.
+/// Renders the number of runs that pass only because another seed shows the expected finding.
 fn forgiven(report: &SuiteReport) -> String {
     let count = report.items.iter().filter(|item| item.forgiven).count() as u64;
     if count == 0 {
@@ -109,10 +109,11 @@ fn forgiven(report: &SuiteReport) -> String {
         Some(_) => "`kafkasim merge` says whether another seed did",
         None => "another seed of the scenario did",
     };
-    format!("  {runs} did not show what is expected of some seed; {others}\n")
+    format!("  {runs} did not show the finding that at least one seed must show; {others}\n")
 }
 
-/// How long the longest failover of a run kept producers waiting, over seeds. A single run has that in its own report.
+/// Renders the quantiles, over seeds, of each run's longest failover. Scenarios with a single such run are
+/// omitted.
 fn failovers(all: &[SeedFailovers], style: &Style) -> String {
     let rows: Vec<(String, &SeedFailovers)> =
         all.iter().filter(|seeds| seeds.runs > 1).map(|seeds| (printable(&seeds.name()), seeds)).collect();
@@ -120,8 +121,10 @@ fn failovers(all: &[SeedFailovers], style: &Style) -> String {
         return String::new();
     }
     let width = rows.iter().map(|(name, _)| columns(name)).max().unwrap_or(0).max(8);
-    let mut out =
-        format!("\n{}\n", style.paint(Tone::Strong, "longest wait of producers for a failover, over seeds"));
+    let mut out = format!(
+        "\n{}\n",
+        style.paint(Tone::Strong, "longest write unavailability per run during a failover")
+    );
     let titles =
         format!("  {}    runs  failovers  unclean     median        p99    longest", left("scenario", width));
     out.push_str(&format!("{}\n", style.paint(Tone::Faint, &titles)));
@@ -138,7 +141,7 @@ fn failovers(all: &[SeedFailovers], style: &Style) -> String {
     out
 }
 
-/// Every run that is not as expected, worst first, with the command that shows it again.
+/// Renders the runs with an unexpected result, worst first, each with its replay command.
 fn not_as_expected(report: &SuiteReport, out: &str, style: &Style) -> String {
     let mut items: Vec<&SuiteItem> =
         report.items.iter().filter(|item| item.kind() != ItemKind::AsExpected).collect();
@@ -168,7 +171,7 @@ fn not_as_expected(report: &SuiteReport, out: &str, style: &Style) -> String {
     }
     if items.len() > NAMED_RUNS {
         let rest = counted((items.len() - NAMED_RUNS) as u64, "more run");
-        text.push_str(&format!("  ... and {rest}, all are in suite.json\n"));
+        text.push_str(&format!("  ... and {rest}, see suite.json\n"));
     }
     text
 }

@@ -1,42 +1,42 @@
-//! A sweep as a table: for the terminal, and as CSV.
+//! Renders a sweep as a terminal table or as CSV.
 
 use serde::Serialize;
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
 use crate::model::{Axis, Cell, CellState, Measure, Statistic, SweepReport, Unit};
 
-/// Cells whose reason is told; the documents have all.
+/// The maximum number of cells whose `reason` is printed. JSON and CSV have all of them.
 const REASONS: usize = 8;
 
-/// One statistic of one measure, for each cell.
+/// A table column: one statistic of one measure, with a value for each cell.
 #[derive(Serialize)]
 pub(crate) struct Column<'a> {
     measure: &'a Measure,
     title: String,
     values: Vec<Option<u64>>,
     texts: Vec<String>,
-    /// Whether all cells that ran show the same.
+    /// Whether all cells that ran have the same displayed value.
     is_even: bool,
 }
 
-/// The sweep as text, each line ended by a newline. Cells that nobody should choose are faint, and say which one is better.
+/// Renders a sweep for the terminal. A dominated cell is dimmed and names the cell that is better.
 pub fn sweep(report: &SweepReport, style: &Style) -> String {
     let (word, tone, reason) = first_line(report);
     let mut out = style.headline(word, tone, &reason);
     out.push_str(&style.wrapped("  ", Tone::Plain, &facts(report).join("   ")));
     let (even, uneven): (Vec<_>, Vec<_>) = figures(report).into_iter().partition(|column| column.is_even);
     out.push_str(&format!("\n{}\n", table(report, &uneven, style)));
-    let told = |column: &Column<'_>| {
+    let describe = |column: &Column<'_>| {
         Some(format!("{} {}", column.title, column.texts[column.values.iter().position(Option::is_some)?]))
     };
-    let even: Vec<String> = even.iter().filter_map(told).collect();
+    let even: Vec<String> = even.iter().filter_map(describe).collect();
     if !even.is_empty() {
         out.push_str(&style.wrapped("  in all cells  ", Tone::Plain, &even.join(", ")));
     }
     out.push_str(&style.wrapped(
-        "  figures       ",
+        "  values        ",
         Tone::Faint,
-        "records: of all seeds together; others: the median seed",
+        "record counts are sums over all seeds, other values are medians",
     ));
     let mut odd: Vec<(&Cell, &String)> =
         report.cells.iter().filter_map(|cell| Some((cell, cell.reason.as_ref()?))).collect();
@@ -48,34 +48,30 @@ pub fn sweep(report: &SweepReport, style: &Style) -> String {
     out
 }
 
-/// The word, its colour, and the reason.
+/// Returns the verdict word, its tone and its reason.
 pub(crate) fn first_line(report: &SweepReport) -> (&'static str, Tone, String) {
     let [violated, inconclusive, measured] =
         [CellState::Violated, CellState::Inconclusive, CellState::Measured].map(|state| report.count(state));
     let all = counted(violated + inconclusive + measured, "configuration");
-    let has_harm = |cell: &&Cell| {
-        let mut harms = report.measures.iter().filter(|measure| measure.unit == Unit::Records);
-        harms.any(|measure| cell.figures.get(&measure.name).is_some_and(|spread| spread.sum > 0))
+    let has_anomaly = |cell: &&Cell| {
+        let mut anomalies = report.measures.iter().filter(|measure| measure.unit == Unit::Records);
+        anomalies.any(|measure| cell.figures.get(&measure.name).is_some_and(|spread| spread.sum > 0))
     };
     let unbeaten = measured - report.cells.iter().filter(|cell| cell.beaten_by.is_some()).count() as u64;
-    match report.cells.iter().filter(has_harm).count() {
-        _ if violated > 0 => {
-            ("FAIL", Tone::Bad, format!("something that no setting allows happened in {violated} of {all}"))
-        }
+    match report.cells.iter().filter(has_anomaly).count() {
+        _ if violated > 0 => ("FAIL", Tone::Bad, format!("a check was violated in {violated} of {all}")),
         _ if inconclusive > 0 => {
             ("INCONCLUSIVE", Tone::Doubt, format!("{inconclusive} of {all} cannot be compared"))
         }
-        _ if measured == 0 => ("INCONCLUSIVE", Tone::Doubt, "nothing has run".to_owned()),
-        0 => ("PASS", Tone::Good, format!("no record came to harm in {all}; {unbeaten} left to choose from")),
-        harmed => (
-            "PERMITTED",
-            Tone::Doubt,
-            format!("records came to harm in {harmed} of {all}; {unbeaten} left to choose from"),
-        ),
+        _ if measured == 0 => ("INCONCLUSIVE", Tone::Doubt, "no configuration was run".to_owned()),
+        0 => ("PASS", Tone::Good, format!("no anomalies in {all}; {unbeaten} Pareto-optimal")),
+        affected => {
+            ("PERMITTED", Tone::Doubt, format!("anomalies in {affected} of {all}; {unbeaten} Pareto-optimal"))
+        }
     }
 }
 
-/// What has run.
+/// Describes what was run: the scenario, the seeds, and whether the time budget ended the sweep early.
 pub(crate) fn facts(report: &SweepReport) -> Vec<String> {
     let mut facts = vec![report.scenario.clone()];
     facts.extend(
@@ -87,13 +83,13 @@ pub(crate) fn facts(report: &SweepReport) -> Vec<String> {
     );
     match report.count(CellState::Skipped) {
         0 if report.complete => {}
-        0 => facts.push("a sample: no time for more seeds".to_owned()),
-        skipped => facts.push(format!("a sample: no time for {}", counted(skipped, "more cell"))),
+        0 => facts.push("partial: no time for more seeds".to_owned()),
+        skipped => facts.push(format!("partial: no time for {}", counted(skipped, "more cell"))),
     }
     facts
 }
 
-/// Kafka's name, or our key; the whole path where that could be another axis too.
+/// Returns a label for each axis: the config name or scenario key, or the full path if that is ambiguous.
 pub(crate) fn labels(axes: &[Axis]) -> Vec<&str> {
     fn short(path: &str) -> &str {
         path.split_once(".config.").or(path.rsplit_once('.')).map_or(path, |(_, name)| name)
@@ -103,7 +99,7 @@ pub(crate) fn labels(axes: &[Axis]) -> Vec<&str> {
     axes.iter().map(|axis| if is_clear(axis) { short(&axis.path) } else { &axis.path }).collect()
 }
 
-/// Why nobody should choose it; empty if somebody might.
+/// Returns why the cell is not a candidate (dominated or not measured), or an empty string if it is one.
 pub(crate) fn remark(cell: &Cell) -> String {
     match (cell.state, cell.beaten_by) {
         (_, Some(other)) => format!("{other} is better"),
@@ -116,7 +112,7 @@ fn word(state: CellState) -> String {
     format!("{state:?}").to_lowercase()
 }
 
-/// A column for everything that some cell has a number for.
+/// Returns a column for each statistic that has a value in at least one cell.
 pub(crate) fn figures(report: &SweepReport) -> Vec<Column<'_>> {
     let mut all = Vec::new();
     for measure in &report.measures {
@@ -174,14 +170,15 @@ fn table(report: &SweepReport, figures: &[Column<'_>], style: &Style) -> String 
 
 const TITLE_LINES: usize = 3;
 
-/// The lines of one column, equally wide: its title, as narrow as it gets, then the texts.
+/// Returns the lines of one column, padded to equal width: the title, wrapped as narrowly as possible, then
+/// `texts`.
 fn laid_out(title: &str, texts: Vec<String>, align: fn(&str, usize) -> String) -> Vec<String> {
     let title = printable(title);
-    let broken = |room: usize| {
+    let broken = |max_width: usize| {
         let mut lines: Vec<String> = Vec::new();
         for word in title.split_inclusive([' ', '.', '_']) {
             match lines.last_mut() {
-                Some(line) if columns(line) + columns(word.trim_end()) <= room => line.push_str(word),
+                Some(line) if columns(line) + columns(word.trim_end()) <= max_width => line.push_str(word),
                 _ => lines.push(word.to_owned()),
             }
         }
@@ -194,8 +191,8 @@ fn laid_out(title: &str, texts: Vec<String>, align: fn(&str, usize) -> String) -
     lines.iter().map(|line| align(line.trim_end(), width)).collect()
 }
 
-/// A row for each cell, with the same columns for every measure whatever the scenario; what is not known is empty. Quoted as in
-/// RFC 4180.
+/// Renders a sweep as CSV (RFC 4180), with a row for each cell. The columns of the measures are the same for
+/// every scenario, and missing values are empty.
 pub fn csv(report: &SweepReport) -> String {
     let mut titles = vec!["cell".to_owned()];
     titles.extend(report.axes.iter().map(|axis| axis.path.clone()));

@@ -1,19 +1,16 @@
-//! One run on the terminal: the verdict with its reason, what the cluster went through, what that cost, what the
-//! configuration promises, and how to see it again. What is behind it comes after, for those who ask.
+//! Renders one run: the verdict, the timeline, the effect on clients, the guarantees of the configuration,
+//! and the commands that reproduce it. `-v` adds the details.
 
-use super::standstill::{self, WORTH_A_WORD_US};
+use super::outage::{self, MIN_REPORTED_US};
 use super::style::{Style, Tone, columns, counted, left, printable, right};
-use super::{details, promises, story, timeline, verdict};
-use crate::model::{Anomaly, Answer, Group, Ordeal, Report, Stream};
+use super::{details, promises, timeline, verdict, witness};
+use crate::model::{Anomaly, Answer, Group, Report, Stream};
 use crate::time::seconds;
 
-/// Causes of broken promises that are named; all of them are what `kafkasim promises` is for.
-const CAUSES: usize = 4;
-
-/// The report as text, each line ended by a newline. Sections without content are left out.
+/// Renders a run report for the terminal. Empty sections are omitted.
 pub fn run(report: &Report, style: &Style) -> String {
     let mut out = verdict::of(report, style);
-    let mut sections = vec![timeline_section(report, style), in_short(report, style)];
+    let mut sections = vec![timeline_section(report, style), summary(report, style)];
     if style.has_details {
         sections.extend(details::of(report, style));
     }
@@ -25,51 +22,50 @@ pub fn run(report: &Report, style: &Style) -> String {
     out
 }
 
-/// One line of the first screen that says where the report was written.
+/// Renders the line that gives the path of a written report.
 pub fn written(path: &str, style: &Style) -> String {
     command("report", path, style)
 }
 
-/// Faults, elections, changes of an ISR, with their times. What a story has told is left to the details.
+/// Renders faults, elections and ISR changes. If the run has a witness, the timeline is shown only with `-v`.
 fn timeline_section(report: &Report, style: &Style) -> String {
-    if !style.has_details && !story::told(report).is_empty() {
+    if !style.has_details && !witness::event_ids(report).is_empty() {
         return String::new();
     }
-    let (moments, omitted) = timeline::of(report, style.timeline_lines());
-    // A fault on many nodes must not push every other line to the right.
-    let node_width = moments.iter().map(|moment| columns(&moment.node)).filter(|width| *width <= 24).max();
+    let (entries, omitted) = timeline::of(report, style.timeline_lines());
+    // Ignore long node lists, so that a fault on many nodes does not widen the column for every line.
+    let node_width = entries.iter().map(|entry| columns(&entry.node)).filter(|width| *width <= 24).max();
     let mut out = String::new();
-    for moment in &moments {
-        let node = left(&printable(&moment.node), node_width.unwrap_or(0));
-        let first = format!("  {}  {node}  ", right(&seconds(moment.t_us), 10));
-        out.push_str(&style.wrapped(&first, moment.tone, &moment.what));
+    for entry in &entries {
+        let node = left(&printable(&entry.node), node_width.unwrap_or(0));
+        let first = format!("  {}  {node}  ", right(&seconds(entry.t_us), 10));
+        out.push_str(&style.wrapped(&first, entry.tone, &entry.what));
     }
     if omitted > 0 {
-        let text =
-            format!("{} of less weight, all are in report.json", counted(omitted as u64, "more moment"));
+        let text = format!("{} omitted, see report.json", counted(omitted as u64, "less important event"));
         out.push_str(&style.wrapped("  ... ", Tone::Faint, &text));
     }
     out
 }
 
-/// What it meant for applications, and what they may rely on.
-fn in_short(report: &Report, style: &Style) -> String {
+/// Renders the effect on clients, the guarantees and the warnings.
+fn summary(report: &Report, style: &Style) -> String {
     let mut out = String::new();
     let mut row = |label: &str, text: &str| out.push_str(&sentence(label, text, style));
-    for text in [standstill::told(report), written_records(report)].into_iter().flatten() {
+    for text in [outage::describe(report), written_records(report)].into_iter().flatten() {
         row("clients", &text);
     }
     for (name, group) in &report.groups {
-        if let Some(text) = without_reader(name, group) {
+        if let Some(text) = without_consumer(name, group) {
             row("clients", &text);
         }
         let mut parts = Vec::new();
         if group.duplicates > 0 {
-            parts.push(format!("read {} again", counted(group.duplicates, "record")));
+            parts.push(format!("consumed {} more than once", counted(group.duplicates, "record")));
         }
-        // A finding has the whole number.
+        // If there is an `unread` finding, it already gives the complete count.
         if group.lost > 0 && !report.permitted_losses.iter().any(|loss| loss.anomaly == Anomaly::Unread) {
-            parts.push(format!("never got {}", counted(group.lost, "record")));
+            parts.push(format!("never consumed {}", counted(group.lost, "record")));
         }
         if !parts.is_empty() {
             row("clients", &format!("group {name} {}", parts.join(" and ")));
@@ -77,41 +73,30 @@ fn in_short(report: &Report, style: &Style) -> String {
     }
     for (name, stream) in &report.streams {
         takeovers(name, stream).into_iter().for_each(|text| row("tasks", &text));
-        stream.answers.iter().for_each(|one| row("answer", &answer(one)));
+        stream.answers.iter().for_each(|one| row("query", &answer(one)));
     }
-    let (kept, broken) = promises::in_short(&report.promises);
-    if !kept.is_empty() {
-        row("promised", &listed(&kept));
-    }
-    for (because, ordeals) in broken.iter().take(CAUSES) {
-        row("not promised", &format!("{}: {because}", listed(ordeals)));
-    }
-    if broken.len() > CAUSES {
-        row("not promised", &format!("{} more, see `kafkasim promises`", broken.len() - CAUSES));
+    for (index, text) in promises::summary(&report.promises, style.has_details).iter().enumerate() {
+        row(if index == 0 { "guarantees" } else { "" }, text);
     }
     let warnings: &[String] = if style.has_details { &[] } else { &report.warnings };
     warnings.iter().for_each(|text| row("!", text));
     out
 }
 
-fn listed(ordeals: &[Ordeal]) -> String {
-    ordeals.iter().map(Ordeal::to_string).collect::<Vec<_>>().join(", ")
-}
-
-/// The longest that no member of a group read a partition, with the setting that kept it so.
-fn without_reader(name: &str, group: &Group) -> Option<String> {
+/// Describes the longest time for which a group had no consumer on a partition, with the setting responsible.
+fn without_consumer(name: &str, group: &Group) -> Option<String> {
     let (partition, unread) = group.unread_us.iter().max_by_key(|(_, unread)| **unread)?;
     let because = group.unread_because.as_ref().map(|setting| format!(" ({setting})")).unwrap_or_default();
-    Some(format!("nobody in group {name} read {partition} for {}{because}", seconds(*unread)))
+    Some(format!("group {name} had no consumer on {partition} for {}{because}", seconds(*unread)))
 }
 
-/// What it cost that tasks were lost or moved.
+/// Describes the task migrations of a stream application: the longest unavailability and the state restored.
 fn takeovers(name: &str, stream: &Stream) -> Option<String> {
     let all = || stream.takeovers.iter();
     let longest = all().max_by_key(|one| one.stood_still_us)?;
     Some(format!(
-        "{} in {name}: {} stood still for {}; {} restored, in up to {}",
-        counted(all().count() as u64, "takeover"),
+        "{} in {name}: task {} unavailable for {}; {} restored in up to {}",
+        counted(all().count() as u64, "task migration"),
         longest.task,
         seconds(longest.stood_still_us),
         counted(all().map(|one| one.restored_records).sum(), "record"),
@@ -138,18 +123,18 @@ fn written_records(report: &Report) -> Option<String> {
         text.push_str(&format!(", {} failed", clients.failed));
     }
     if clients.indeterminate > 0 {
-        text.push_str(&format!(", of {} nobody knows", clients.indeterminate));
+        text.push_str(&format!(", {} with unknown outcome", clients.indeterminate));
         if clients.indeterminate_in_log > 0 {
-            text.push_str(&format!(" ({} are in the log)", clients.indeterminate_in_log));
+            text.push_str(&format!(" ({} of them in the log)", clients.indeterminate_in_log));
         }
     }
-    if clients.blocked_us >= WORTH_A_WORD_US {
-        text.push_str(&format!("; applications stood in send() for {}", seconds(clients.blocked_us)));
+    if clients.blocked_us >= MIN_REPORTED_US {
+        text.push_str(&format!("; send() blocked for {}", seconds(clients.blocked_us)));
     }
     (clients.produced > 0).then_some(text)
 }
 
-/// How to see it again.
+/// Renders the planted defects and the commands that reproduce the run.
 fn footer(report: &Report, style: &Style) -> String {
     let mut out = String::new();
     if !report.defects.is_empty() {
@@ -157,22 +142,22 @@ fn footer(report: &Report, style: &Style) -> String {
     }
     let reproduce = &report.reproduce;
     if !reproduce.command.is_empty() {
-        out.push_str(&command("again", &reproduce.command, style));
+        out.push_str(&command("rerun", &reproduce.command, style));
     }
     if let Some(window) = &reproduce.window {
-        out.push_str(&command("look closer", window, style));
+        out.push_str(&command("trace", window, style));
     }
     out
 }
 
-/// Width of the labels of the first screen.
+/// The width of the label column.
 const LABEL: usize = 12;
 
 fn sentence(label: &str, text: &str, style: &Style) -> String {
     style.wrapped(&format!("  {}  ", left(label, LABEL)), Tone::Plain, text)
 }
 
-/// Never wrapped, so that it can be copied.
+/// Renders a labelled line without wrapping, so that it can be copied.
 fn command(label: &str, text: &str, style: &Style) -> String {
     format!("{}{}\n", style.paint(Tone::Faint, &format!("  {}  ", left(label, LABEL))), printable(text))
 }

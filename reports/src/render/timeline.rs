@@ -1,27 +1,28 @@
-//! The moments that mattered, merged by time: faults, elections, ISR changes, panics.
+//! Builds the timeline of a run: faults, elections, ISR changes and panics in chronological order.
 
 use std::collections::BTreeSet;
 
-use super::story;
 use super::style::Tone;
+use super::verdict::is_internal;
+use super::witness;
 use crate::model::{Failover, Fault, Panic, Report};
 
 /// One line of the timeline.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Moment {
+pub(crate) struct Entry {
     pub t_us: u64,
-    /// Orders moments of one time; unknown ids come last.
+    /// The event id, which orders entries with the same time. Entries without one come last.
     pub event: Option<u64>,
-    pub weight: Weight,
-    /// The node, or what stands for it.
+    pub priority: Priority,
+    /// The subject of the line: a node, a partition, `fault` or `operator`.
     pub node: String,
     pub what: String,
     pub tone: Tone,
 }
 
-/// How much a moment matters, least first: the order in which lines are left out.
+/// The importance of an entry, lowest first. The lowest are omitted first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Weight {
+pub(crate) enum Priority {
     IsrChange,
     Healing,
     Election,
@@ -30,171 +31,190 @@ pub(crate) enum Weight {
     Evidence,
 }
 
-/// All moments of a report in order of time, at most `limit`, and how many were left out.
+/// Returns at most `limit` entries in chronological order, and the number omitted.
 ///
-/// What the story of a violation tells is not told again.
-pub(crate) fn of(report: &Report, limit: usize) -> (Vec<Moment>, usize) {
-    let told = story::told(report);
-    let mut moments = general(report);
-    moments.extend(panics(report));
-    moments.retain(|moment| moment.event.is_none_or(|event| !told.contains(&event)));
-    moments.sort_by_key(|moment| (moment.t_us, moment.event.unwrap_or(u64::MAX)));
-    let mut moments = together(moments);
-    let omitted = leave_out(&mut moments, limit);
-    (moments, omitted)
+/// Events that appear in the witness of a violation are not repeated.
+pub(crate) fn of(report: &Report, limit: usize) -> (Vec<Entry>, usize) {
+    let in_witnesses = witness::event_ids(report);
+    let mut entries = general(report);
+    entries.extend(panics(report));
+    entries.retain(|entry| entry.event.is_none_or(|event| !in_witnesses.contains(&event)));
+    entries.sort_by_key(|entry| (entry.t_us, entry.event.unwrap_or(u64::MAX)));
+    let mut entries = merged(entries);
+    let omitted = truncate(&mut entries, limit);
+    (entries, omitted)
 }
 
-/// Partitions that share a fate within this time share a line, in microseconds.
+/// The window, in microseconds, within which identical changes to several partitions share a line.
 const SAME_TIME: u64 = 1_000_000;
 
-/// What one commit changes of a partition is one moment, and so is what happens to several partitions at once.
-fn together(moments: Vec<Moment>) -> Vec<Moment> {
-    let mut changes: Vec<Moment> = Vec::new();
-    for moment in moments {
+/// The number of partitions that share a line, and how many of them belong to internal topics.
+struct PartitionCount {
+    all: usize,
+    internal: usize,
+}
+
+/// Merges the changes of one partition in one metadata commit, then identical changes to several partitions.
+fn merged(entries: Vec<Entry>) -> Vec<Entry> {
+    let mut changes: Vec<Entry> = Vec::new();
+    for entry in entries {
         match changes.last_mut() {
-            Some(last)
-                if last.event.is_some() && (last.event, &last.node) == (moment.event, &moment.node) =>
-            {
-                last.what.push_str(&format!(", {}", moment.what));
-                last.weight = last.weight.max(moment.weight);
+            Some(last) if last.event.is_some() && (last.event, &last.node) == (entry.event, &entry.node) => {
+                last.what.push_str(&format!(", {}", entry.what));
+                last.priority = last.priority.max(entry.priority);
             }
-            _ => changes.push(moment),
+            _ => changes.push(entry),
         }
     }
-    let mut out: Vec<(Moment, usize)> = Vec::new();
-    for moment in changes {
-        let is_same = |(known, _): &&mut (Moment, usize)| {
-            matches!(known.weight, Weight::IsrChange | Weight::Election)
-                && known.weight == moment.weight
-                && known.what == moment.what
+    let mut out: Vec<(Entry, PartitionCount)> = Vec::new();
+    for entry in changes {
+        let is_same = |(known, _): &&mut (Entry, PartitionCount)| {
+            matches!(known.priority, Priority::IsrChange | Priority::Election)
+                && known.priority == entry.priority
+                && known.what == entry.what
         };
-        let mut recent = out.iter_mut().rev().take_while(|(known, _)| known.t_us + SAME_TIME >= moment.t_us);
+        let internal = usize::from(is_internal(&entry.node));
+        let mut recent = out.iter_mut().rev().take_while(|(known, _)| known.t_us + SAME_TIME >= entry.t_us);
         match recent.find(is_same) {
-            Some((_, partitions)) => *partitions += 1,
-            None => out.push((moment, 1)),
+            Some((_, count)) => {
+                count.all += 1;
+                count.internal += internal;
+            }
+            None => out.push((entry, PartitionCount { all: 1, internal })),
         }
     }
-    let named = |(moment, partitions): (Moment, usize)| match partitions {
-        1 => moment,
-        _ => Moment { node: format!("{partitions} partitions"), ..moment },
+    let named = |(entry, PartitionCount { all, internal }): (Entry, PartitionCount)| {
+        if all == 1 {
+            return entry;
+        }
+        let what = match internal {
+            0 => entry.what,
+            _ => format!("({internal} internal) {}", entry.what),
+        };
+        Entry { node: format!("{all} partitions"), what, ..entry }
     };
     out.into_iter().map(named).collect()
 }
 
-/// Drops the least weighty moments, the latest of equal weight first, until `limit` are left.
-fn leave_out(moments: &mut Vec<Moment>, limit: usize) -> usize {
-    let excess = moments.len().saturating_sub(limit);
-    let mut by_weight: Vec<usize> = (0..moments.len()).collect();
-    by_weight.sort_by_key(|index| (moments[*index].weight, usize::MAX - index));
-    let dropped: BTreeSet<usize> = by_weight.into_iter().take(excess).collect();
+/// Drops entries until `limit` remain, lowest priority and latest first. Returns the number dropped.
+fn truncate(entries: &mut Vec<Entry>, limit: usize) -> usize {
+    let excess = entries.len().saturating_sub(limit);
+    let mut by_priority: Vec<usize> = (0..entries.len()).collect();
+    by_priority.sort_by_key(|index| (entries[*index].priority, usize::MAX - index));
+    let dropped: BTreeSet<usize> = by_priority.into_iter().take(excess).collect();
     let mut index = 0;
-    moments.retain(|_| {
+    entries.retain(|_| {
         index += 1;
         !dropped.contains(&(index - 1))
     });
     excess
 }
 
-/// Panics. The steps of witnesses have a place of their own, see `story.rs`.
-fn panics(report: &Report) -> Vec<Moment> {
-    let moment = |panic: &Panic| Moment {
+/// Returns an entry for each panic.
+fn panics(report: &Report) -> Vec<Entry> {
+    let entry = |panic: &Panic| Entry {
         t_us: panic.t_us,
         event: Some(panic.event),
-        weight: Weight::Evidence,
+        priority: Priority::Evidence,
         node: panic.node.clone(),
         what: format!("PANIC {}", panic.message),
         tone: Tone::Bad,
     };
-    report.panics.iter().map(moment).collect()
+    report.panics.iter().map(entry).collect()
 }
 
-/// Faults, elections and ISR changes.
-fn general(report: &Report) -> Vec<Moment> {
-    let mut moments: Vec<Moment> = report.faults.iter().flat_map(of_fault).collect();
-    // Who is started by an operator needs no second line.
+/// Returns the entries for faults, elections and ISR changes.
+fn general(report: &Report) -> Vec<Entry> {
+    let mut entries: Vec<Entry> = report.faults.iter().flat_map(of_fault).collect();
+    // A `restart` fault has its own line, so omit the end of the crash or shutdown at the same time.
     let restarts: BTreeSet<u64> =
         report.faults.iter().filter(|fault| fault.kind == "restart").map(|fault| fault.fired_at_us).collect();
-    moments.retain(|moment| moment.weight != Weight::Healing || !restarts.contains(&moment.t_us));
-    // That there is a first one is no news.
-    moments.extend(report.elections.controller.iter().skip(1).map(|election| Moment {
+    entries.retain(|entry| entry.priority != Priority::Healing || !restarts.contains(&entry.t_us));
+    // Skip the initial controller election.
+    entries.extend(report.elections.controller.iter().skip(1).map(|election| Entry {
         t_us: election.t_us,
         event: election.event,
-        weight: Weight::Election,
+        priority: Priority::Election,
         node: election.node.clone(),
         what: format!("becomes the active controller, epoch {}", election.epoch),
         tone: Tone::Plain,
     }));
-    moments.extend(report.failovers.iter().filter_map(of_failover));
-    moments.extend(report.isr_changes.iter().map(|change| Moment {
+    entries.extend(report.failovers.iter().filter_map(of_failover));
+    entries.extend(report.isr_changes.iter().map(|change| Entry {
         t_us: change.t_us,
         event: change.event,
-        weight: Weight::IsrChange,
+        priority: Priority::IsrChange,
         node: change.partition.clone(),
-        what: format!("isr {} -> {} ({})", ids(&change.from), ids(&change.to), change.reason),
+        what: format!("ISR {} -> {} ({})", ids(&change.from), ids(&change.to), change.reason),
         tone: Tone::Plain,
     }));
-    moments
+    entries
 }
 
-/// Verbs of people who run a cluster; the others are faults.
+/// The fault types that are operator actions, and are labelled `operator` instead of `fault`.
 const OPERATORS: [&str; 8] =
     ["admin", "alter", "elect", "move_leader", "reassign", "restart", "rolling_restart", "shutdown"];
 
-/// The end of a fault, for those of which it is an event of its own.
+/// Describes the end of a fault.
 fn end_of(fault: &Fault) -> &'static str {
     let (one, several) = match fault.kind.as_str() {
-        "crash" | "shutdown" => ("starts again", "start again"),
-        // It was unregistered: nothing else brings it back.
-        "admin" => ("is restarted, and registers again", "are restarted, and register again"),
-        "pause" => ("goes on", "go on"),
-        "partition" => ("is connected again", "are connected again"),
-        "hold" => ("gets what was held back", "get what was held back"),
-        _ => ("is left alone again", "are left alone again"),
+        "crash" | "shutdown" => ("restarts", "restart"),
+        // An unregistered broker registers again only after a restart.
+        "admin" => ("restarts and registers again", "restart and register again"),
+        "pause" => ("resumes", "resume"),
+        "partition" => return "network partition healed",
+        "hold" => return "delayed messages delivered",
+        "link" => return "network links back to normal",
+        "metadata_lag" => return "metadata updates resume",
+        "fence" => return "broker heartbeats resume",
+        "disk" => return "disk fault ends",
+        "clock" => return "clock fault ends",
+        _ => return "fault ends",
     };
     if fault.targets.len() > 1 { several } else { one }
 }
 
-/// The moment a fault struck and, if it has one, the moment it ended.
-fn of_fault(fault: &Fault) -> Vec<Moment> {
+/// Returns an entry for the start of a fault, and one for its end if it ended.
+fn of_fault(fault: &Fault) -> Vec<Entry> {
     let node = if OPERATORS.contains(&fault.kind.as_str()) { "operator" } else { "fault" };
-    // Reports of earlier versions do not have the words.
+    // Reports of earlier versions have no description.
     let what = match fault.what.as_str() {
         "" => format!("{} of {}", fault.kind, fault.targets.join(", ")),
         what => what.to_owned(),
     };
-    let mut moments = vec![Moment {
+    let mut entries = vec![Entry {
         t_us: fault.fired_at_us,
         event: Some(fault.event),
-        weight: Weight::Fault,
+        priority: Priority::Fault,
         node: node.to_owned(),
         what,
         tone: Tone::Doubt,
     }];
-    moments.extend(fault.healed_at_us.map(|t_us| Moment {
+    entries.extend(fault.healed_at_us.map(|t_us| Entry {
         t_us,
         event: None,
-        weight: Weight::Healing,
+        priority: Priority::Healing,
         node: fault.targets.join(" "),
         what: end_of(fault).to_owned(),
         tone: Tone::Plain,
     }));
-    moments
+    entries
 }
 
-/// The election that ended a failover; a failover without one has no moment.
-fn of_failover(failover: &Failover) -> Option<Moment> {
+/// Returns the entry for the election that ended a failover, if there was one.
+fn of_failover(failover: &Failover) -> Option<Entry> {
     let t_us = failover.elected_us?;
     let broker = |id: Option<i32>| id.map_or_else(|| "none".to_owned(), |id| id.to_string());
     let leaders = format!("{} -> {}", broker(failover.old_leader), broker(failover.new_leader));
-    let (what, weight, tone) = if failover.unclean {
-        (format!("UNCLEAN leader {leaders}"), Weight::Unclean, Tone::Bad)
+    let (what, priority, tone) = if failover.unclean {
+        (format!("UNCLEAN leader {leaders}"), Priority::Unclean, Tone::Bad)
     } else {
-        (format!("leader {leaders}"), Weight::Election, Tone::Plain)
+        (format!("leader {leaders}"), Priority::Election, Tone::Plain)
     };
-    Some(Moment { t_us, event: failover.event, weight, node: failover.partition.clone(), what, tone })
+    Some(Entry { t_us, event: failover.event, priority, node: failover.partition.clone(), what, tone })
 }
 
-/// `[0,1,2]`.
+/// Formats node ids as `[0,1,2]`.
 pub(super) fn ids(ids: &[i32]) -> String {
     let ids: Vec<String> = ids.iter().map(i32::to_string).collect();
     format!("[{}]", ids.join(","))
@@ -204,23 +224,23 @@ pub(super) fn ids(ids: &[i32]) -> String {
 mod tests {
     use super::*;
 
-    fn moment(t_us: u64, weight: Weight) -> Moment {
-        Moment { t_us, event: None, weight, node: String::new(), what: String::new(), tone: Tone::Plain }
+    fn entry(t_us: u64, priority: Priority) -> Entry {
+        Entry { t_us, event: None, priority, node: String::new(), what: String::new(), tone: Tone::Plain }
     }
 
     #[test]
-    fn what_matters_least_is_left_out_first_and_counted() {
-        let mut moments = vec![
-            moment(1, Weight::IsrChange),
-            moment(2, Weight::Evidence),
-            moment(3, Weight::IsrChange),
-            moment(4, Weight::Fault),
+    fn the_lowest_priority_is_omitted_first() {
+        let mut entries = vec![
+            entry(1, Priority::IsrChange),
+            entry(2, Priority::Evidence),
+            entry(3, Priority::IsrChange),
+            entry(4, Priority::Fault),
         ];
-        assert_eq!(leave_out(&mut moments, 3), 1);
-        let times: Vec<u64> = moments.iter().map(|moment| moment.t_us).collect();
+        assert_eq!(truncate(&mut entries, 3), 1);
+        let times: Vec<u64> = entries.iter().map(|entry| entry.t_us).collect();
         assert_eq!(times, [1, 2, 4]);
-        assert_eq!(leave_out(&mut moments, 1), 2);
-        assert_eq!(moments[0].weight, Weight::Evidence);
-        assert_eq!(leave_out(&mut moments, 9), 0);
+        assert_eq!(truncate(&mut entries, 1), 2);
+        assert_eq!(entries[0].priority, Priority::Evidence);
+        assert_eq!(truncate(&mut entries, 9), 0);
     }
 }

@@ -1,24 +1,24 @@
-//! The first word with its reason, and what it is made of: what was violated, permitted, missing.
+//! Renders the verdict of a run and the findings behind it: violations, permitted anomalies and gaps.
 
 use std::collections::BTreeSet;
 
 use super::style::{Style, Tone, counted, printable};
-use super::{standstill, story};
+use super::{outage, promises, witness};
 use crate::model::{
-    Anomaly, Check, CheckLevel, CheckResult, EndReason, Ordeal, Outcome, Report, Responsible, UnfiredReason,
-    Verdict,
+    Anomaly, Check, CheckLevel, CheckResult, EndReason, FailureMode, Outcome, Report, Responsible,
+    UnfiredReason, Verdict,
 };
 use crate::time::seconds;
 
-/// What a check that held has looked for: a green word says no more than was looked at.
-const LOOKED_FOR: [(&str, &str); 4] = [
+/// The anomaly that each check rules out. A `PASS` line mentions only those whose check held.
+const RULED_OUT: [(&str, &str); 4] = [
     ("acked-writes-durable", "lost"),
-    ("no-duplicates", "doubled"),
+    ("no-duplicates", "duplicated"),
     ("producer-order", "reordered"),
-    ("group-reads-all", "left unread"),
+    ("group-reads-all", "left unconsumed"),
 ];
 
-/// The verdict, which run it was, and a line for each thing that decided it.
+/// Renders the verdict line, the scenario and seed, and a line for each finding that decided the verdict.
 pub(super) fn of(report: &Report, style: &Style) -> String {
     let (word, tone, reason) = first_line(report);
     let mut out = style.headline(word, tone, &reason);
@@ -28,13 +28,14 @@ pub(super) fn of(report: &Report, style: &Style) -> String {
     out.push_str(&violations(report, style));
     out.push_str(&permitted(report, style));
     out.push_str(&skipped(report, style));
-    out.push_str(&doubts(report, style));
+    out.push_str(&gaps(report, style));
     out
 }
 
-/// The log of all that controllers know: brokers, topics, configs.
+/// The partition of the KRaft metadata log.
 const METADATA: &str = "__cluster_metadata/0";
 
+const EXPECTED_LOSS: &str = "EXPECTED LOSS";
 const PERMITTED: &str = "PERMITTED";
 const INCONCLUSIVE: &str = "INCONCLUSIVE";
 
@@ -42,44 +43,51 @@ fn first_word(report: &Report) -> &'static str {
     first_line(report).0
 }
 
-/// The word, its colour, and the reason.
+/// Returns the verdict word, its tone and its reason.
+///
+/// A run that loses records or violates a check as its scenario expects begins with `EXPECTED`, not with
+/// `PASS`.
 pub(crate) fn first_line(report: &Report) -> (&'static str, Tone, String) {
-    /// From here on an exit code says that the run itself cannot be trusted.
+    /// The lowest exit code that means that the run itself is unreliable.
     const NONDETERMINISM: u8 = 3;
     if report.exit_code >= NONDETERMINISM {
         let last = report.warnings.last().cloned();
-        return ("FAIL", Tone::Bad, last.unwrap_or_else(|| "a bug of kafkasim itself".to_owned()));
+        return ("FAIL", Tone::Bad, last.unwrap_or_else(|| "internal error in kafkasim".to_owned()));
     }
     let permitted = || format!("{}, and {}", counts(report), permission(report));
     if report.is_permitted() {
         return (PERMITTED, Tone::Doubt, permitted());
     }
+    let has_loss = report.permitted_losses.iter().any(|loss| loss.anomaly == Anomaly::Lost);
     match (report.verdict, report.outcome) {
         (Verdict::Inconclusive, _) | (_, Outcome::Inconclusive) => {
             let first = report.reasons.first().cloned();
-            (INCONCLUSIVE, Tone::Doubt, first.unwrap_or_else(|| "the run proves nothing".to_owned()))
+            (
+                INCONCLUSIVE,
+                Tone::Doubt,
+                first.unwrap_or_else(|| "the run did not test what the scenario asks for".to_owned()),
+            )
         }
         (Verdict::Violation, Outcome::Unexpected) => ("FAIL", Tone::Bad, violated(report)),
-        // The last reason says what was expected instead.
+        // The last reason states what was expected instead.
         (verdict, Outcome::Unexpected) => {
             let last = report.reasons.last().cloned();
-            let otherwise = || format!("{} was expected, {verdict} came", report.expected.verdict);
+            let otherwise = || format!("expected verdict {}, got {verdict}", report.expected.verdict);
             ("FAIL", Tone::Bad, last.unwrap_or_else(otherwise))
         }
+        (Verdict::Pass, Outcome::AsExpected) if has_loss => (EXPECTED_LOSS, Tone::Doubt, passed(report)),
         (Verdict::Pass, Outcome::AsExpected) => ("PASS", Tone::Good, passed(report)),
-        (Verdict::Violation, Outcome::AsExpected) => {
-            ("PASS", Tone::Good, format!("as expected, {}", violated(report)))
-        }
+        (Verdict::Violation, Outcome::AsExpected) => ("EXPECTED VIOLATION", Tone::Doubt, violated(report)),
         (Verdict::PermittedLoss, Outcome::AsExpected) => {
-            ("PASS", Tone::Good, format!("as expected, {}", permitted()))
+            (if has_loss { EXPECTED_LOSS } else { "EXPECTED ANOMALY" }, Tone::Doubt, permitted())
         }
     }
 }
 
-/// The most telling violation in a sentence.
+/// Describes the first panic, or else the most important violation.
 fn violated(report: &Report) -> String {
     let panic = report.panics.first().map(|panic| format!("{} panicked: {}", panic.node, panic.message));
-    let check = story::in_order(report).into_iter().next();
+    let check = witness::in_order(report).into_iter().next();
     panic.or_else(|| check.map(sentence)).unwrap_or_else(|| "a check is violated".to_owned())
 }
 
@@ -90,7 +98,8 @@ pub(crate) fn sentence(check: &Check) -> String {
         .unwrap_or_else(|| format!("{} is violated {}", check.name, counted(check.count, "time")))
 }
 
-/// What did not happen, and which setting would have allowed it.
+/// Returns the reason for a pass: the accepted anomalies, or else those that were ruled out, with a long
+/// outage or a setting that puts a topic at risk.
 fn passed(report: &Report) -> String {
     if !report.permitted_losses.is_empty() {
         return format!("{}, which the scenario accepts", counts(report));
@@ -98,43 +107,44 @@ fn passed(report: &Report) -> String {
     let has_held = |name: &str| {
         report.checks.iter().any(|check| check.name == name && check.result == CheckResult::Held)
     };
-    // A member that dies before its commit leaves its records to the next one: applications see them twice.
+    // If a member fails before it commits, the next owner of its partitions consumes those records again.
     let again: u64 = report.groups.values().map(|group| group.duplicates).sum();
-    let is_so = |name: &str, word: &str| has_held(name) && (again == 0 || word != "doubled");
+    let is_ruled_out = |name: &str, word: &str| has_held(name) && (again == 0 || word != "duplicated");
     let words: Vec<&str> =
-        LOOKED_FOR.iter().filter(|(name, word)| is_so(name, word)).map(|(_, word)| *word).collect();
+        RULED_OUT.iter().filter(|(name, word)| is_ruled_out(name, word)).map(|(_, word)| *word).collect();
     let nothing = match words.split_last() {
-        None => "every check that applies held".to_owned(),
+        None => "all applicable checks held".to_owned(),
         Some((last, [])) => format!("nothing was {last} in this run"),
         Some((last, others)) => format!("nothing was {} or {last} in this run", others.join(", ")),
     };
-    let standstill = standstill::long(report).map(|long| format!(", but {long}")).unwrap_or_default();
+    let long_outage = outage::long(report).map(|long| format!(", but {long}")).unwrap_or_default();
     if again > 0 {
         let were = if again == 1 { "was" } else { "were" };
-        return format!("{nothing}{standstill}, and {} {were} read again", counted(again, "record"));
+        return format!(
+            "{nothing}{long_outage}, and {} {were} consumed more than once",
+            counted(again, "record")
+        );
     }
     let common = [
-        Ordeal::BrokerCrash,
-        Ordeal::SeveralCrashes,
-        Ordeal::PowerLossOfOne,
-        Ordeal::LostDisk,
-        Ordeal::Retry,
+        FailureMode::BrokerCrash,
+        FailureMode::SeveralCrashes,
+        FailureMode::PowerLossOfOne,
+        FailureMode::LostDisk,
+        FailureMode::Retry,
     ];
-    let is_open = |ordeal: &Ordeal| {
+    let is_open = |ordeal: &FailureMode| {
         let mut broken =
             report.promises.iter().filter(|promise| promise.ordeal == *ordeal && !promise.is_kept);
-        broken
-            .find(|promise| !promise.subject.starts_with("group ") && promise.subject != "cluster")?
-            .because
-            .clone()
+        let promise = broken.find(|promise| promises::is_about_topic(promise))?;
+        Some((promises::subject(promise), promise.because.as_ref()?))
     };
     match common.iter().find_map(is_open) {
-        Some(because) => format!("{nothing} (no promise with {because}){standstill}"),
-        None => format!("{nothing}{standstill}"),
+        Some((topic, because)) => format!("{nothing} ({topic} is at risk with {because}){long_outage}"),
+        None => format!("{nothing}{long_outage}"),
     }
 }
 
-/// Without metadata there is no topic any more, and nothing of what was written can be read.
+/// Describes a failure of the metadata log. Losing it loses every topic, and so every acknowledged record.
 fn without_metadata(report: &Report, anomaly: Anomaly) -> String {
     match (anomaly, report.clients.acked) {
         (Anomaly::Failed, _) => "no controller was ever elected".to_owned(),
@@ -144,7 +154,8 @@ fn without_metadata(report: &Report, anomaly: Anomaly) -> String {
     }
 }
 
-/// What an operator or an application asked for is no matter of settings.
+/// Says whether a setting could have prevented the anomalies. None prevents what an operator or application
+/// requested.
 fn permission(report: &Report) -> &'static str {
     match report.permitted_losses.iter().any(|loss| loss.prevented_by.is_some()) {
         true => "the configuration allows it",
@@ -152,25 +163,25 @@ fn permission(report: &Report) -> &'static str {
     }
 }
 
-/// `61 records were lost, 3 written twice`.
+/// Summarises the permitted anomalies: `61 records were lost, 3 duplicated`.
 fn counts(report: &Report) -> String {
     if let Some(loss) = report.permitted_losses.iter().find(|loss| loss.partition == METADATA) {
         return format!("{} ({})", without_metadata(report, loss.anomaly), loss.reason);
     }
     let of = |anomaly: &Anomaly| {
         let losses = || report.permitted_losses.iter().filter(|loss| loss.anomaly == *anomaly);
-        let kinds = [RECORD, COMMITTED_OFFSET, OWN_RECORD].into_iter().filter_map(|kind| {
+        let kinds = [RECORD, COMMITTED_OFFSET, INTERNAL_RECORD].into_iter().filter_map(|kind| {
             let (mut count, mut has_place) = (0, false);
             for loss in losses().filter(|loss| kind_of(&loss.partition) == kind) {
                 count += loss.count;
                 has_place |= has_order(&loss.partition);
             }
-            (count > 0).then(|| (count, kind, in_words(*anomaly, has_place)))
+            (count > 0).then(|| (count, kind, describe_anomaly(*anomaly, has_place)))
         });
         let mut kinds: Vec<_> = kinds.collect();
-        // What Kafka keeps for itself matters by what comes of it.
+        // Mention internal records only if no application records or committed offsets are affected.
         if kinds.len() > 1 {
-            kinds.retain(|(_, kind, _)| *kind != OWN_RECORD);
+            kinds.retain(|(_, kind, _)| *kind != INTERNAL_RECORD);
         }
         kinds
     };
@@ -188,50 +199,57 @@ fn counts(report: &Report) -> String {
 
 const RECORD: &str = "record";
 const COMMITTED_OFFSET: &str = "committed offset";
-const OWN_RECORD: &str = "internal record";
+const INTERNAL_RECORD: &str = "internal record";
 
-/// What is lost at this place.
+/// Returns whether a topic or partition is internal to Kafka, like `__consumer_offsets`.
+pub(super) fn is_internal(name: &str) -> bool {
+    name.starts_with("__")
+}
+
+/// Returns the noun for what is stored at `place`, which is a partition, a topic or a group.
 fn kind_of(place: &str) -> &'static str {
     match place {
         group if group.starts_with("group ") => COMMITTED_OFFSET,
-        internal if internal.starts_with("__") => OWN_RECORD,
+        partition if is_internal(partition) => INTERNAL_RECORD,
         _ => RECORD,
     }
 }
 
-/// Whether a loss at this place is one of records of applications, not of what Kafka keeps for itself.
+/// Returns whether `place` holds application records, as opposed to committed offsets or internal records.
 pub fn is_about_records(place: &str) -> bool {
     kind_of(place) == RECORD
 }
 
-/// Only within a partition there is an order. A topic alone is named when its keys have moved to others.
+/// Returns whether `place` is a partition. A reordering names a whole topic when keys moved between its
+/// partitions.
 fn has_order(place: &str) -> bool {
     place.contains('/')
 }
 
-pub(super) fn in_words(anomaly: Anomaly, has_order: bool) -> &'static str {
+pub(super) fn describe_anomaly(anomaly: Anomaly, has_order: bool) -> &'static str {
     match anomaly {
         Anomaly::Lost => "lost",
-        Anomaly::Doubled => "written twice",
-        Anomaly::Reordered if !has_order => "parted from earlier ones of their key",
-        Anomaly::Reordered => "out of order",
-        Anomaly::Unread => "never read",
-        Anomaly::Aborted => "read although aborted",
-        Anomaly::Damaged => "damaged on a disk",
-        Anomaly::Failed => "refused or given up",
+        Anomaly::Doubled => "duplicated",
+        Anomaly::Reordered if !has_order => "sent to a different partition than earlier records of their key",
+        Anomaly::Reordered => "reordered",
+        Anomaly::Unread => "never consumed",
+        Anomaly::Aborted => "read from aborted transactions",
+        Anomaly::Damaged => "corrupted on disk",
+        Anomaly::Failed => "rejected or expired",
     }
 }
 
-/// Violated checks with their stories, and panics. The first line has told the first of them.
+/// Renders the violated checks with their witnesses, and the panics. A summary that is in the verdict line is
+/// not repeated.
 fn violations(report: &Report, style: &Style) -> String {
     let mut out = String::new();
-    let is_told = |sentence: &str| first_line(report).2.ends_with(sentence);
-    for (check, story) in story::of(report, style) {
-        let note = if check.level == CheckLevel::Error { "" } else { " (decides nothing here)" };
+    let is_shown = |sentence: &str| first_line(report).2.ends_with(sentence);
+    for (check, steps) in witness::of(report, style) {
+        let note = if check.level == CheckLevel::Error { "" } else { " (does not affect the verdict)" };
         let sentence = sentence(check);
-        let sentence = if is_told(&sentence) { String::new() } else { format!("   {sentence}") };
+        let sentence = if is_shown(&sentence) { String::new() } else { format!("   {sentence}") };
         out.push_str(&style.wrapped("  x ", Tone::Bad, &format!("{}{note}{sentence}", check.name)));
-        out.push_str(&story);
+        out.push_str(&steps);
     }
     for panic in &report.panics {
         let place = panic.location.as_ref().map(|place| format!(" at {place}")).unwrap_or_default();
@@ -241,7 +259,7 @@ fn violations(report: &Report, style: &Style) -> String {
     out
 }
 
-/// Records with the same fate for the same reason.
+/// The permitted losses with the same anomaly, reason and remedy, added up over partitions.
 pub(crate) struct Sum<'a> {
     anomaly: Anomaly,
     kind: &'static str,
@@ -249,30 +267,35 @@ pub(crate) struct Sum<'a> {
     remedy: Option<&'a str>,
     count: u64,
     pub partitions: BTreeSet<&'a str>,
-    /// What led to it.
+    /// The faults and events responsible.
     pub causes: Vec<&'a Responsible>,
 }
 
 impl Sum<'_> {
-    /// `100 records lost in orders/0: acks=1; acks=all prevents it`.
+    /// Describes the total: `100 records lost in orders/0: acks=1; acks=all prevents it`.
     pub fn text(&self, report: &Report) -> String {
         let has_order = self.partitions.iter().any(|place| has_order(place));
         let place = match self.partitions.len() {
             1 => self.partitions.iter().copied().collect(),
+            many if self.kind == INTERNAL_RECORD => format!("{many} internal partitions"),
             many => format!("{many} partitions"),
         };
         let remedy = self.remedy.map(|remedy| format!("; {remedy} prevents it")).unwrap_or_default();
         let what = match self.count {
             0 => without_metadata(report, self.anomaly),
             count => {
-                format!("{} {} in {place}", counted(count, self.kind), in_words(self.anomaly, has_order))
+                format!(
+                    "{} {} in {place}",
+                    counted(count, self.kind),
+                    describe_anomaly(self.anomaly, has_order)
+                )
             }
         };
         format!("{what}: {}{remedy}", self.reason)
     }
 }
 
-/// A line for each anomaly and setting, added up over partitions, and how to accept them.
+/// Renders a line for each anomaly and reason, and how to accept the anomalies in the scenario.
 fn permitted(report: &Report, style: &Style) -> String {
     let mut out = String::new();
     for sum in sums(report) {
@@ -286,7 +309,7 @@ fn permitted(report: &Report, style: &Style) -> String {
     out
 }
 
-/// The worst first, and of equal ones the most.
+/// Adds up the permitted losses. The result is sorted by severity, then by descending count.
 pub(crate) fn sums(report: &Report) -> Vec<Sum<'_>> {
     let mut sums: Vec<Sum<'_>> = Vec::new();
     for loss in &report.permitted_losses {
@@ -315,7 +338,8 @@ pub(crate) fn sums(report: &Report) -> Vec<Sum<'_>> {
     sums
 }
 
-/// A line for each reason for which a deciding check left comparisons out, unless the run has failed anyway.
+/// Renders a line for each reason why an `error` check skipped comparisons, unless the verdict is a
+/// violation.
 fn skipped(report: &Report, style: &Style) -> String {
     let checks = report
         .checks
@@ -330,32 +354,30 @@ fn skipped(report: &Report, style: &Style) -> String {
     lines.map(|line| style.wrapped("  - ", Tone::Faint, &line)).collect()
 }
 
-/// What else keeps the run from proving something, and what helps.
-fn doubts(report: &Report, style: &Style) -> String {
-    let doubts: Vec<String> = match first_word(report) {
+/// Renders the remaining reasons why the run is inconclusive or incomplete, and how to fix them.
+fn gaps(report: &Report, style: &Style) -> String {
+    let gaps: Vec<String> = match first_word(report) {
         INCONCLUSIVE => report.reasons.iter().skip(1).cloned().collect(),
         PERMITTED => report.gaps(),
         _ => return String::new(),
     };
     let mut out = String::new();
-    for doubt in doubts {
-        out.push_str(&style.wrapped("  ? ", Tone::Doubt, &doubt));
+    for gap in gaps {
+        out.push_str(&style.wrapped("  ? ", Tone::Doubt, &gap));
     }
     let unfired = report.unfired_faults.iter().filter(|_| !report.expected.accepts_unfired);
     let unfired = unfired.map(|fault| match fault.reason {
-        UnfiredReason::ConditionUnmet => "change the trigger of a fault, or give it more time",
-        UnfiredReason::NoTarget => "aim a fault at a node that exists then",
-        UnfiredReason::NoEffect => "let a fault strike while there is something to break",
-        UnfiredReason::Refused => {
-            "ask for something else or at another time, or expect the refusal with `refused`"
-        }
-        UnfiredReason::Unfinished => "ask an operator earlier, or heal what he waits for",
+        UnfiredReason::ConditionUnmet => "change the fault's trigger, or run longer",
+        UnfiredReason::NoTarget => "target a node that exists when the fault fires",
+        UnfiredReason::NoEffect => "inject the fault while there is traffic or data for it to affect",
+        UnfiredReason::Refused => "change the admin request or its time, or expect its error with `refused`",
+        UnfiredReason::Unfinished => "start the admin operation earlier, or heal the fault that blocks it",
     });
     let missed = report.reach.iter().filter(|goal| !goal.ok);
-    let missed = missed.map(|_| "run longer, or ask for less in [expect]");
+    let missed = missed.map(|_| "run longer, or lower the goals in [expect]");
     let cut_short = match report.end_reason {
         EndReason::Settled | EndReason::Panic | EndReason::Asked => None,
-        EndReason::TimeLimit => Some("raise time_limit, or see what never ended"),
+        EndReason::TimeLimit => Some("raise time_limit, or find out what keeps the cluster from settling"),
         EndReason::EventBudget => Some("look for a livelock, or shorten the run"),
         EndReason::WallWatchdog => Some("try again on an idle machine"),
         EndReason::Fatal => Some("see the warnings"),
@@ -367,7 +389,7 @@ fn doubts(report: &Report, style: &Style) -> String {
         }
     }
     if !remedies.is_empty() {
-        out.push_str(&style.wrapped("    what helps: ", Tone::Plain, &remedies.join("; ")));
+        out.push_str(&style.wrapped("    to fix it: ", Tone::Plain, &remedies.join("; ")));
     }
     out
 }

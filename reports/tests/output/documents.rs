@@ -1,4 +1,4 @@
-//! What programs read: JSON that comes back, committed schemas, old and foreign documents.
+//! Tests of the JSON documents: round trips, schemas, and compatibility with other versions.
 
 use super::support;
 use reports::digest;
@@ -44,7 +44,7 @@ fn meta() -> RunMeta {
 }
 
 #[test]
-fn every_document_comes_back() {
+fn every_document_survives_a_round_trip() {
     for report in [support::pass(), support::violation(), support::permitted_loss(), support::inconclusive()]
     {
         round_trip(&report);
@@ -62,9 +62,9 @@ fn the_reports_do_not_contradict_themselves() {
     }
 }
 
-/// A lucky green, each time made in another way from the same good report.
+/// Each case changes the same valid report so that its pass is no longer justified.
 #[test]
-fn a_green_that_was_not_earned_is_a_contradiction() {
+fn an_unjustified_pass_is_a_contradiction() {
     type Spoil = fn(&mut Report);
     let bad = support::inconclusive;
     let spoils: [Spoil; 9] = [
@@ -85,7 +85,7 @@ fn a_green_that_was_not_earned_is_a_contradiction() {
     }
     let mut report = support::pass();
     report.unfired_faults = bad().unfired_faults;
-    assert!(report.contradictions().iter().any(|line| line.contains("did nothing")));
+    assert!(report.contradictions().iter().any(|line| line.contains("had no effect")));
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn an_absent_optional_field_reads_as_null() {
 }
 
 #[test]
-fn another_document_is_refused_by_name() {
+fn a_different_schema_name_is_rejected() {
     let suite = to_canonical_json(&support::suite());
     let error = json::read::<Report>(&suite).unwrap_err();
     assert_eq!(error.to_string(), "expected a kafkasim.report/1 document, found `kafkasim.suite/1`");
@@ -156,7 +156,7 @@ fn another_document_is_refused_by_name() {
 }
 
 #[test]
-fn what_is_no_document_is_malformed() {
+fn invalid_text_is_malformed() {
     for bad in ["", "[]", "{}", "{\"schema\": 1}", "{\"schema\": \"kafkasim.report/1\"}"] {
         assert!(matches!(json::read::<Report>(bad), Err(ReadError::Malformed { .. })), "{bad}");
     }

@@ -1,4 +1,4 @@
-//! Files appear whole or not at all.
+//! Tests of atomic file writes.
 
 use super::support;
 use std::fs;
@@ -16,7 +16,7 @@ fn names(dir: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_missing_directory_is_made() {
+fn a_missing_directory_is_created() {
     let out = tempfile::tempdir().unwrap();
     let report = support::pass();
     let dir = run_dir(out.path(), &report.scenario, report.seed).unwrap();
@@ -39,7 +39,7 @@ fn a_second_write_replaces_the_first() {
 }
 
 #[test]
-fn a_file_in_the_way_of_the_directory_is_one_sentence() {
+fn a_file_in_place_of_the_directory_is_reported() {
     let out = tempfile::tempdir().unwrap();
     let file = out.path().join("file");
     fs::write(&file, "kept").unwrap();
@@ -47,7 +47,7 @@ fn a_file_in_the_way_of_the_directory_is_one_sentence() {
         let error = write_atomically(&dir, "report.json", b"{}").unwrap_err();
         assert!(matches!(error, WriteError::Directory { .. }));
         let want = format!(
-            "failed to make the directory {}: a file is in the way; move it away or choose another directory",
+            "failed to create the directory {}: a file is in the way; move it away or choose another directory",
             dir.display()
         );
         assert_eq!(error.to_string(), want);
@@ -69,10 +69,10 @@ fn a_failed_rename_leaves_nothing_behind() {
 }
 
 #[test]
-fn a_failed_write_keeps_what_was_there() {
+fn a_failed_write_keeps_the_old_file() {
     let out = tempfile::tempdir().unwrap();
     write_atomically(out.path(), "report.json", b"old").unwrap();
-    // The temporary name is taken by a directory: the write cannot even begin.
+    // A directory occupies the temporary name, so the write fails at its first step.
     fs::create_dir(out.path().join(format!(".report.json.{}.tmp", std::process::id()))).unwrap();
     let error = write_atomically(out.path(), "report.json", b"new").unwrap_err();
     assert!(error.to_string().contains("a directory is in the way"), "{error}");
@@ -81,11 +81,11 @@ fn a_failed_write_keeps_what_was_there() {
 
 #[cfg(unix)]
 #[test]
-fn an_unwritable_directory_is_one_sentence() {
+fn an_unwritable_directory_is_reported() {
     use std::os::unix::fs::PermissionsExt;
     let out = tempfile::tempdir().unwrap();
     fs::set_permissions(out.path(), fs::Permissions::from_mode(0o555)).unwrap();
-    // The superuser may write everywhere; the other cases above hold for everyone.
+    // The superuser can write anywhere, so this case cannot be tested as root.
     if fs::write(out.path().join("probe"), "").is_ok() {
         return;
     }

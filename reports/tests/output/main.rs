@@ -1,12 +1,12 @@
-//! Tests of everything that leaves this crate. One program, so that the hand-made reports are built once.
+//! Tests of all output of this crate, in one binary so that the fixtures are compiled once.
 //!
-//! | file | what it tests |
+//! | file | contents |
 //! |---|---|
-//! | `support.rs` | hand-made reports, one for each verdict |
-//! | `terminal.rs` | what people read |
-//! | `documents.rs` | what programs read |
-//! | `files.rs` | how files appear |
-//! | `page.rs` | pages for browsers |
+//! | `support.rs` | hand-written reports, one for each verdict |
+//! | `terminal.rs` | terminal output |
+//! | `documents.rs` | JSON documents and schemas |
+//! | `files.rs` | atomic file writes |
+//! | `page.rs` | HTML pages |
 
 mod documents;
 mod files;

@@ -1,4 +1,4 @@
-//! Pages for browsers. What they look like, and that they say what their data say, is seen in a browser: `sim/interop/run page`.
+//! Tests of the HTML pages. `sim/interop/run page` tests their appearance and behaviour in a browser.
 
 use reports::page::{self, Line, Machine, Partition, Recording, Replica, State};
 
@@ -6,7 +6,7 @@ use super::support;
 
 const NASTY: &str = "</script><script>alert(1)</script><!-- \"&{{data}}";
 
-/// How often something stands in a text.
+/// Counts the occurrences of `what` in `text`.
 fn count(text: &str, what: &str) -> usize {
     text.matches(what).count()
 }
@@ -24,11 +24,11 @@ fn no_text_of_a_scenario_becomes_markup() {
     for markup in ["<script", "</script", "<!--", "<"] {
         assert_eq!(count(&nasty, markup), count(&plain, markup), "{markup}");
     }
-    assert!(count(&nasty, "{{data}}") > 3, "what looks like a place of the template stays as it is");
+    assert!(count(&nasty, "{{data}}") > 3, "placeholders in scenario text must not be expanded");
 }
 
 #[test]
-fn the_data_of_a_page_are_the_document() {
+fn a_page_embeds_its_document() {
     let suite = support::suite();
     let page = page::suite(&suite, "out");
     let (_, data) = page.split_once("id=\"data\">").unwrap();
@@ -39,7 +39,7 @@ fn the_data_of_a_page_are_the_document() {
 }
 
 #[test]
-fn a_trace_for_viewers_has_machines_faults_and_log_ends() {
+fn a_perfetto_trace_has_machines_faults_and_log_end_offsets() {
     let report = support::permitted_loss();
     let mut recording = Recording::default();
     let mut broker = Machine { name: "broker-0".to_owned(), node: Some(0), ..Machine::default() };

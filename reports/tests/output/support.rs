@@ -1,4 +1,4 @@
-//! Hand-made reports, one for each verdict.
+//! Hand-written reports, one for each verdict.
 
 use std::collections::BTreeMap;
 
@@ -139,7 +139,7 @@ fn shrink() -> IsrChange {
     }
 }
 
-/// What a producer with `acks=1` may rely on.
+/// The guarantees for a producer with `acks=1`.
 pub fn promises() -> Vec<Promise> {
     let promise = |ordeal, otherwise: Option<&str>, because: Option<&str>, remedy: Option<&str>| Promise {
         subject: "orders".into(),
@@ -153,10 +153,10 @@ pub fn promises() -> Vec<Promise> {
     };
     let lost = Some("records may be lost");
     vec![
-        promise(Ordeal::BrokerCrash, lost, Some("acks=1"), Some("acks=all")),
-        promise(Ordeal::LostDisk, lost, Some("acks=1"), Some("acks=all")),
-        promise(Ordeal::PowerLossOfAll, lost, Some("flush.messages above 1"), Some("flush.messages=1")),
-        promise(Ordeal::Retry, None, None, None),
+        promise(FailureMode::BrokerCrash, lost, Some("acks=1"), Some("acks=all")),
+        promise(FailureMode::LostDisk, lost, Some("acks=1"), Some("acks=all")),
+        promise(FailureMode::PowerLossOfAll, lost, Some("flush.messages above 1"), Some("flush.messages=1")),
+        promise(FailureMode::Retry, None, None, None),
     ]
 }
 
@@ -309,13 +309,13 @@ pub fn permitted_loss() -> Report {
     report
 }
 
-/// A run in which nothing struck and little was exercised.
+/// A run in which no fault had an effect and few checks were evaluated.
 pub fn inconclusive() -> Report {
     let mut report = draft("chaos/soak", 18_446_744_073_709_551_615, Verdict::Pass, None);
     report.end_reason = EndReason::EventBudget;
     report.reasons = vec![
-        "fault kill-lone-leader did nothing: isr(orders/0) was [0,1,2] until the end".into(),
-        "fault stop did nothing: no active_controller at 12.000s".into(),
+        "fault kill-lone-leader had no effect: isr(orders/0) was [0,1,2] until the end".into(),
+        "fault stop had no effect: no active_controller at 12.000s".into(),
         "goal unclean_elections not reached: >= 1 wanted, 0 seen".into(),
         "the run did not come to its end: event-budget".into(),
     ];

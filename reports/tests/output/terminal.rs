@@ -1,8 +1,9 @@
-//! What people read: snapshots of the terminal sinks.
+//! Tests and snapshots of the terminal output.
 
 use super::support;
 use reports::model::{
-    Availability, Failover, Fault, IsrChange, Outcome, Panic, Seed, SuiteItem, SuiteReport, Verdict,
+    Anomaly, Availability, Failover, FailureMode, Fault, IsrChange, Outcome, Panic, Promise, Report, Seed,
+    SuiteItem, SuiteReport, Verdict,
 };
 use reports::render::{self, Style};
 
@@ -10,25 +11,25 @@ fn narrow() -> Style {
     Style { colour: false, width: 80, ..Style::default() }
 }
 
-/// As with `-v`.
+/// Returns the style of `-v`.
 fn in_full() -> Style {
     Style { has_details: true, ..narrow() }
 }
 
 #[test]
-fn everything_that_is_behind_a_pass() {
+fn verbose_pass() {
     insta::assert_snapshot!(render::run(&support::pass(), &in_full()));
 }
 
 #[test]
-fn a_moment_without_reads_is_not_worth_a_word() {
+fn a_read_outage_below_one_second_is_not_reported() {
     let mut report = support::pass();
-    for (unread_us, is_told) in [(9_129_000, true), (999_999, false)] {
+    for (unread_us, is_shown) in [(9_129_000, true), (999_999, false)] {
         let availability = Availability { unread_us, ..Availability::default() };
         report.availability.insert("orders/0".into(), availability);
         assert_eq!(
-            render::run(&report, &narrow()).contains("reads of orders/0 stood still for 9.129s"),
-            is_told
+            render::run(&report, &narrow()).contains("reads of orders/0 unavailable for 9.129s"),
+            is_shown
         );
     }
 }
@@ -39,7 +40,7 @@ fn promises() {
 }
 
 #[test]
-fn an_anomaly_that_the_file_did_not_expect_is_no_pass() {
+fn unexpected_permitted_loss() {
     let mut report = support::permitted_loss();
     report.expected.verdict = Verdict::Pass;
     report.outcome = Outcome::Unexpected;
@@ -51,7 +52,7 @@ fn an_anomaly_that_the_file_did_not_expect_is_no_pass() {
 }
 
 #[test]
-fn what_was_lost_with_the_metadata_is_what_people_had_written() {
+fn metadata_loss_is_reported_as_loss_of_acknowledged_records() {
     let mut report = support::permitted_loss();
     report.clients.acked = 100;
     report.permitted_losses[0].partition = "__cluster_metadata/0".into();
@@ -60,7 +61,7 @@ fn what_was_lost_with_the_metadata_is_what_people_had_written() {
 }
 
 #[test]
-fn a_run_that_cannot_be_trusted_is_no_pass() {
+fn a_nondeterministic_run_fails() {
     let mut report = support::pass();
     report.exit_code = 3;
     report.warnings.push("two runs of this plan differ".into());
@@ -109,7 +110,7 @@ fn a_suite_compares_the_failovers_of_its_seeds() {
 }
 
 #[test]
-fn a_suite_that_is_red_only_for_what_its_configuration_permits_says_so() {
+fn a_suite_with_only_permitted_anomalies_begins_with_permitted() {
     let item = |seed, outcome, permitted| SuiteItem {
         outcome,
         permitted,
@@ -124,7 +125,7 @@ fn a_suite_that_is_red_only_for_what_its_configuration_permits_says_so() {
     let permitted = item(1, Outcome::Unexpected, true);
     let line = "PERMITTED  1 run: 0 as expected, 1 with anomalies that the configuration permits";
     assert_eq!(first_line(vec![permitted.clone()]), line);
-    // The second one was to be a violation.
+    // The second run was expected to show a violation.
     let both = first_line(vec![permitted, item(2, Outcome::Unexpected, false)]);
     assert!(both.starts_with("FAIL  2 runs: 0 as expected, 1 unexpected, 1 with"), "{both}");
 }
@@ -176,7 +177,7 @@ fn an_absent_violation_is_named() {
     report.outcome = Outcome::Unexpected;
     let text = render::run(&report, &narrow());
     assert!(text.starts_with("FAIL"), "{text}");
-    assert!(text.contains("FAIL: violation was expected, pass came"), "{text}");
+    assert!(text.contains("FAIL: expected verdict violation, got pass"), "{text}");
 }
 
 #[test]
@@ -196,31 +197,31 @@ fn a_panic_is_in_the_reasons_and_in_the_timeline() {
 }
 
 #[test]
-fn a_long_timeline_keeps_the_evidence_and_says_what_it_left_out() {
+fn a_long_timeline_keeps_the_evidence_and_counts_omitted_events() {
     let mut report = support::violation();
     let change = |t_us| IsrChange { t_us, partition: "orders/0".into(), ..IsrChange::default() };
     report.isr_changes.extend((0..500).map(|second| change(second * 1_000_000)));
     let text = render::run(&report, &in_full());
     assert!(text.contains("offset 1204 overwritten"), "{text}");
     assert!(text.contains("process crash of broker-0"), "{text}");
-    assert!(text.contains("more moments of less weight, all are in report.json"), "{text}");
+    assert!(text.contains("less important events omitted, see report.json"), "{text}");
     assert!(text.lines().count() < 100, "{text}");
 }
 
 #[test]
-fn a_leader_that_stays_and_cannot_write_has_a_row() {
+fn a_write_outage_without_a_leader_change_has_a_row() {
     let mut report = support::pass();
-    assert!(!render::run(&report, &in_full()).contains("the leader stayed"));
+    assert!(!render::run(&report, &in_full()).contains("without a leader change"));
     let window =
-        reports::model::Window { from_us: 2_000_000, to_us: 48_000_000, why: "no answer".to_owned() };
+        reports::model::Window { from_us: 2_000_000, to_us: 48_000_000, why: "no response".to_owned() };
     report.availability.entry("stalled/0".to_owned()).or_default().windows.push(window);
     let text = render::run(&report, &in_full());
     assert!(text.lines().any(|line| line.starts_with("  stalled/0") && line.ends_with("46.000s")), "{text}");
-    assert!(text.contains("the leader stayed, and took no writes from 2.000s on"), "{text}");
+    assert!(text.contains("writes unavailable from 2.000s without a leader change"), "{text}");
 }
 
 #[test]
-fn of_five_hundred_failovers_the_longest_are_named_and_all_are_summed_up() {
+fn only_the_longest_failovers_are_listed() {
     let mut report = support::pass();
     let first = report.failovers[0].clone();
     let failover = |n: u64| Failover {
@@ -252,7 +253,7 @@ fn the_replay_command_is_one_line_on_any_screen() {
 }
 
 #[test]
-fn text_from_outside_cannot_steer_the_terminal() {
+fn scenario_text_cannot_inject_escape_sequences() {
     let mut report = support::pass();
     report.scenario.name = "a\u{1b}]0;title\u{7}".into();
     report.warnings = vec!["b\u{1b}[2J".into()];
@@ -264,4 +265,129 @@ fn text_from_outside_cannot_steer_the_terminal() {
     report.fingerprint.last.push('\u{9b}');
     let text = render::run(&report, &in_full());
     assert!(!text.contains(|c: char| c.is_control() && c != '\n'), "{text:?}");
+}
+
+/// Renders a run on a screen so wide that no line wraps.
+fn unwrapped(report: &Report, has_details: bool) -> String {
+    render::run(report, &Style { width: 400, has_details, colour: false })
+}
+
+#[test]
+fn an_expected_loss_or_violation_does_not_begin_with_pass() {
+    let mut report = support::permitted_loss();
+    assert!(unwrapped(&report, false).starts_with("EXPECTED LOSS: 61 records were lost"));
+
+    report.permitted_losses[0].anomaly = Anomaly::Doubled;
+    assert!(unwrapped(&report, false).starts_with("EXPECTED ANOMALY: 61 records were duplicated"));
+
+    let mut report = support::violation();
+    (report.expected.verdict, report.outcome, report.exit_code) =
+        (Verdict::Violation, Outcome::AsExpected, 0);
+    assert!(unwrapped(&report, false).starts_with("EXPECTED VIOLATION: 61 records"));
+}
+
+#[test]
+fn an_accepted_loss_does_not_begin_with_pass() {
+    let mut report = support::permitted_loss();
+    (report.verdict, report.expected.verdict) = (Verdict::Pass, Verdict::Pass);
+    report.expected.accept = vec![Anomaly::Lost, Anomaly::Failed];
+    let text = unwrapped(&report, false);
+    assert!(text.starts_with("EXPECTED LOSS: 61 records were lost, which the scenario accepts"), "{text}");
+
+    report.permitted_losses[0].anomaly = Anomaly::Failed;
+    assert!(unwrapped(&report, false).starts_with("PASS: "));
+}
+
+#[test]
+fn the_remedy_says_duplicated_and_json_keeps_doubled() {
+    let mut report = support::permitted_loss();
+    (report.expected.verdict, report.outcome) = (Verdict::Pass, Outcome::Unexpected);
+    report.permitted_losses[0].anomaly = Anomaly::Doubled;
+    let text = unwrapped(&report, true);
+    assert!(text.contains("accept = [\"duplicated\"]") && !text.contains("doubled"), "{text}");
+    assert_eq!(serde_json::to_string(&Anomaly::Doubled).unwrap(), "\"doubled\"");
+}
+
+#[test]
+fn sends_without_a_response_have_an_unknown_outcome() {
+    let mut report = support::pass();
+    (report.clients.failed, report.clients.indeterminate) = (122, 660);
+    assert!(unwrapped(&report, false).contains("122 failed, 660 with unknown outcome"));
+}
+
+/// Returns the guarantee for a disk loss, which is broken if `risk` gives an effect and a setting.
+fn disk_loss(subject: &str, risk: Option<(&str, &str)>) -> Promise {
+    Promise {
+        subject: subject.into(),
+        ordeal: FailureMode::LostDisk,
+        is_kept: risk.is_none(),
+        otherwise: risk.map(|(effect, _)| effect.into()),
+        because: risk.map(|(_, setting)| setting.into()),
+        remedy: None,
+        causes: Vec::new(),
+        source: None,
+    }
+}
+
+#[test]
+fn a_risk_to_consumer_offsets_is_not_attributed_to_the_topic() {
+    let mut report = support::pass();
+    let risk = ("committed offsets in __consumer_offsets may be lost", "offsets.topic.replication.factor=1");
+    report.promises = vec![disk_loss("orders", None), disk_loss("group billing", Some(risk))];
+    let text = unwrapped(&report, false);
+    assert!(text.contains("topic orders survives: a disk loss\n"), "{text}");
+    let line =
+        "group billing (__consumer_offsets) at risk: a disk loss (offsets.topic.replication.factor=1)\n";
+    assert!(text.contains(line) && !text.contains("orders is at risk"), "{text}");
+}
+
+#[test]
+fn a_topic_does_not_survive_the_loss_of_the_cluster_metadata() {
+    let mut report = support::pass();
+    report.promises =
+        vec![disk_loss("orders", None), disk_loss("cluster", Some(("metadata is lost", "1 controller")))];
+    let text = unwrapped(&report, true);
+    assert!(text.contains("cluster at risk: a disk loss (1 controller)"), "{text}");
+    assert!(!text.contains("survives"), "{text}");
+}
+
+#[test]
+fn the_guarantees_of_many_topics_are_shortened_without_verbose() {
+    let mut report = support::pass();
+    report.promises = ["a", "b", "c", "d"].map(|topic| disk_loss(topic, None)).into();
+    assert!(unwrapped(&report, false).contains("topic a, topic b and 2 more survive: a disk loss"));
+
+    let settings = ["a=1", "b=1", "c=1", "d=1", "e=1", "f=1"];
+    report.promises = settings.map(|setting| disk_loss(&setting[..1], Some(("lost", setting)))).into();
+    assert!(unwrapped(&report, false).contains("2 more lines, see `kafkasim promises`"));
+    assert_eq!(unwrapped(&report, true).matches("at risk:").count(), 6);
+}
+
+#[test]
+fn the_default_flush_risk_is_shown_only_by_promises_and_verbose() {
+    let mut report = support::pass();
+    assert!(!unwrapped(&report, false).contains("flush.messages"));
+    assert!(unwrapped(&report, true).contains("at risk: power loss on all brokers (flush.messages above 1)"));
+    assert!(render::promises(&report.promises, &narrow()).contains("flush.messages above 1"));
+
+    // An operator who turns syncing off is not Kafka's default.
+    report.promises[2].because = Some(format!("{} after fault later", Promise::UNSYNCED));
+    assert!(unwrapped(&report, false).contains("flush.messages above 1 after fault later"));
+}
+
+#[test]
+fn a_line_about_many_partitions_says_how_many_are_internal() {
+    let mut report = support::pass();
+    let change = |partition: String| IsrChange {
+        t_us: 1_000_000,
+        partition,
+        from: vec![0, 1],
+        to: vec![1],
+        reason: "fenced".into(),
+        event: None,
+    };
+    let internal = (0..16).map(|index| format!("__consumer_offsets/{index}"));
+    report.isr_changes = internal.chain(["orders/0".into()]).map(change).collect();
+    let text = unwrapped(&report, false);
+    assert!(text.contains("17 partitions  (16 internal) ISR [0,1] -> [1] (fenced)"), "{text}");
 }

@@ -113,7 +113,9 @@ impl Walk<'_> {
     pub(crate) fn anomalies(&mut self, node: &Node) -> Option<BTreeSet<String>> {
         let items = self.list(node, "`accept` is a list of anomalies")?;
         let known = &self.language.anomalies;
-        Some(items.iter().filter_map(|item| self.word(item, known).map(str::to_owned)).collect())
+        // Format 1 and reports call duplicates `doubled`, so that spelling is the stored one.
+        let stored = |word: &str| if word == "duplicated" { "doubled" } else { word }.to_owned();
+        Some(items.iter().filter_map(|item| self.word(item, known).map(stored)).collect())
     }
 
     pub(crate) fn reach(&mut self, node: &Node) -> Option<BTreeMap<String, Vec<Comparison>>> {

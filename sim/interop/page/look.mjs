@@ -71,7 +71,7 @@ const looks = {
 
     await goTo(page, failover.elected_us + 5e6);
     const ends = (await row(page, 'Nodes')).map(cells => Number(cells[3]));
-    await page.getByLabel('records behind').check();
+    await page.getByLabel('show lag').check();
     const lag = Number((await page.locator('.figure > text:last-child').allTextContents())[failover.old_leader]);
     assert.ok(lag > 0 && lag === Math.max(...ends) - ends[failover.old_leader], `${ends}: ${lag} behind`);
 
@@ -86,7 +86,7 @@ const looks = {
     await page.getByRole('slider').press('Shift+ArrowRight');
     assert.ok(await event() >= failover.event, 'the next event worth a line');
 
-    await page.getByRole('button', { name: 'show less time' }).click();
+    await page.getByRole('button', { name: 'zoom in' }).click();
     assert.ok(Number(await page.getByRole('slider').getAttribute('max')) < report.time.end_us, 'a part of the time');
   },
   async calm(page, report) {
@@ -147,7 +147,7 @@ await browse(async browser => {
   for (const name of [...Object.keys(looks), 'suite', 'sweep']) {
     const [file, report] = [join(folder, `${name}.html`), JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8'))];
     const { page, complaints, opened } = await open(browser, file);
-    assert.match((await texts(page, 'h1'))[0], /^(PASS|FAIL|PERMITTED|INCONCLUSIVE) /);
+    assert.match((await texts(page, 'h1'))[0], /^(PASS|EXPECTED|FAIL|PERMITTED|INCONCLUSIVE) /);
     if (name === 'suite') await suite(page, report);
     else if (name === 'sweep') await sweep(page, report);
     else {

@@ -1,7 +1,7 @@
-//! What the page about a run shows, taken from the trace of the run.
+//! Builds the time series for the HTML page from the trace of a run.
 //!
-//! Nothing here takes part in a run: the facts of a trace go once more through the view that faults look at
-//! ([`ClusterView`]), and every value of it that the page shows is kept whenever it changes ([`reports::page::Recording`]).
+//! This module takes no part in the run. It replays the trace through a [`ClusterView`], and stores each
+//! change of a displayed value in a [`reports::page::Recording`].
 
 use broker::collections::VecMap;
 use broker::ids::{LogId, NodeId, TopicPartition};
@@ -14,7 +14,7 @@ use crate::nemesis::ClusterView;
 use crate::plan::{HostId, HostKind, Plan, PlannedHost};
 use crate::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
 
-/// A run as values over time. `line`: what a fact is worth saying, if it is.
+/// Builds the recording of a run. `line` returns the trace line for an event, or `None` to omit it.
 pub fn record(
     plan: &Plan,
     trace: &[TraceEvent],
@@ -34,7 +34,7 @@ struct Recorder {
     view: ClusterView,
     moments: Moments,
     machines: Vec<Machine>,
-    under_way: Vec<UnderWay>,
+    in_flight: Vec<UnderWay>,
     controller: Track,
     partitions: VecMap<TopicPartition, Partition>,
     lines: Vec<Line>,
@@ -56,7 +56,7 @@ impl Recorder {
             view: ClusterView::new(plan),
             moments: Moments::default(),
             machines: plan.hosts.iter().map(machine).collect(),
-            under_way: vec![UnderWay::default(); plan.hosts.len()],
+            in_flight: vec![UnderWay::default(); plan.hosts.len()],
             controller: Track::default(),
             partitions: VecMap::new(),
             lines: Vec::new(),
@@ -80,7 +80,7 @@ impl Recorder {
             (Fact::Client(history), Some(host)) => self.client(event, host, history),
             (Fact::World(fact), host) => {
                 if let (WorldFact::Stopped { .. }, Some(host)) = (fact, host) {
-                    self.under_way[host.0 as usize] = UnderWay::default();
+                    self.in_flight[host.0 as usize] = UnderWay::default();
                     let (moments, machine) = (&mut self.moments, &mut self.machines[host.0 as usize]);
                     machine.waiting.set(0, || moments.of(event.event, event.at.0));
                 }
@@ -98,7 +98,7 @@ impl Recorder {
         }
     }
 
-    /// A new disk has no logs, long before its machine boots and says so.
+    /// Marks the logs on a replaced disk as absent immediately, without waiting for the broker to restart.
     fn wiped(&mut self, event: &TraceEvent, host: HostId, is_gone: impl Fn(&TopicPartition) -> bool) {
         let at = self.moments.of(event.event, event.at.0);
         let replicas = self
@@ -112,7 +112,7 @@ impl Recorder {
         }
     }
 
-    /// What every machine is doing.
+    /// Records the state of every machine, and the active controller.
     fn machines(&mut self, event: &TraceEvent) {
         let moments = &mut self.moments;
         for (host, machine) in (0..).map(HostId).zip(&mut self.machines) {
@@ -130,7 +130,7 @@ impl Recorder {
     }
 
     fn partition(&mut self, partition: &TopicPartition) -> &mut Partition {
-        // `get_mut` first: an entry would clone the name for every batch.
+        // Avoid the entry API, which would clone the name for every batch.
         if !self.partitions.contains_key(partition) {
             let new = Partition { name: partition.to_string(), ..Partition::default() };
             self.partitions.insert(partition.clone(), new);
@@ -141,7 +141,7 @@ impl Recorder {
     fn metadata(&mut self, event: &TraceEvent, fact: &MetadataFact) {
         match fact {
             MetadataFact::PartitionChanged { log, election, .. } => {
-                // Every controller says so in its turn; the view has the newest.
+                // Each controller reports the same record in turn, so take the latest state from the view.
                 let Some(state) = self.view.partition(&log.partition).cloned() else { return };
                 self.commit(event, &log.partition, &state, *election == Election::Unclean);
             }
@@ -190,12 +190,12 @@ impl Recorder {
         self.partition(partition).committed.push(committed);
     }
 
-    /// Where a log ends, and how much of it is committed.
+    /// Records the log end offset and the high watermark of a replica.
     fn log(&mut self, event: &TraceEvent, host: HostId, log: &LogId, is_gone: bool) {
         let partition = &log.partition;
         let end = self.view.log_end(partition, Some(host)).unwrap_or(0);
         let high_watermark = self.view.high_watermark(partition, Some(host)).unwrap_or(0);
-        // A log that is deleted may have made room for one of a new topic of that name.
+        // The deleted log may already have been replaced by the log of a re-created topic.
         let (end, high_watermark) = if is_gone && end == 0 { (-1, -1) } else { (end, high_watermark) };
         self.partition(partition);
         let (moments, one) = (&mut self.moments, self.partitions.get_mut(partition).expect("made above"));
@@ -211,12 +211,12 @@ impl Recorder {
     fn client(&mut self, event: &TraceEvent, host: HostId, history: &HistoryEvent) {
         match history {
             HistoryEvent::Sent { value, .. } => {
-                self.under_way[host.0 as usize].insert(*value, event.at);
-                self.waits_for(event, host, 1);
+                self.in_flight[host.0 as usize].insert(*value, event.at);
+                self.add_in_flight(event, host, 1);
             }
-            HistoryEvent::Failed { values, .. } => self.is_told(event, host, values),
+            HistoryEvent::Failed { values, .. } => self.completed(event, host, values),
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
-                self.is_told(event, host, values);
+                self.completed(event, host, values);
                 let (at, count) = (self.moments.of(event.event, event.at.0), values.len() as i64);
                 self.machines[host.0 as usize].acked.add(count, || at);
                 if let Some(base) = base_offset {
@@ -236,14 +236,14 @@ impl Recorder {
         }
     }
 
-    /// A client knows what became of these records, as far as anybody will.
-    fn is_told(&mut self, event: &TraceEvent, host: HostId, values: &[Value]) {
-        let under_way = &mut self.under_way[host.0 as usize];
-        let known = values.iter().filter(|value| under_way.remove(**value).is_some()).count();
-        self.waits_for(event, host, -(known as i64));
+    /// Removes acknowledged or failed records from the client's in-flight count.
+    fn completed(&mut self, event: &TraceEvent, host: HostId, values: &[Value]) {
+        let in_flight = &mut self.in_flight[host.0 as usize];
+        let known = values.iter().filter(|value| in_flight.remove(**value).is_some()).count();
+        self.add_in_flight(event, host, -(known as i64));
     }
 
-    fn waits_for(&mut self, event: &TraceEvent, host: HostId, more: i64) {
+    fn add_in_flight(&mut self, event: &TraceEvent, host: HostId, more: i64) {
         let (moments, machine) = (&mut self.moments, &mut self.machines[host.0 as usize]);
         machine.waiting.add(more, || moments.of(event.event, event.at.0));
     }
@@ -274,7 +274,7 @@ impl Recorder {
     }
 }
 
-/// The log that an observation tells something of.
+/// Returns the log whose offsets an observation may change.
 fn log_of(observation: &Observation) -> Option<&LogId> {
     match observation {
         Observation::LogOpened { log, .. }

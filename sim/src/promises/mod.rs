@@ -1,41 +1,42 @@
-//! What a configuration promises, whatever happens in a run: derived from the plan before anything runs.
+//! Derives the guarantees of a configuration from its plan, without running it.
 //!
-//! A promise says whether the records of one topic or group survive one kind of trouble; if not, which setting is responsible
-//! and which one would help. What an operator changes later counts as well: a promise must hold from beginning to end. It is about
-//! one trouble at a time: a second one that comes before replicas are in sync again may cost more. What the judge permits after a fault
-//! (`sim/checks/src/causes/budget.rs`) must not be promised here; the shipped recipes hold the two together.
+//! A guarantee ([`Promise`]) says whether a topic or group survives one failure mode. If not, it names the
+//! settings responsible and their remedies. It must hold for the whole run, so config changes by an operator
+//! count. It covers one failure at a time: a second failure before the replicas are back in sync may do more
+//! harm. A loss that the checker permits (`sim/checks/src/causes/budget.rs`) must not be guaranteed against
+//! here. Tests on the shipped recipes keep the two consistent.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `facts.rs` | what the rules look at: effective settings of a log, a producer, a group, the quorum |
-//! | `rules.rs` | the table: trouble, what may happen, the setting responsible, the source |
-//! | `storage.rs` | facts and rules about compaction, time and room |
-//! | `operator.rs` | the configuration as an operator leaves it |
+//! | `settings.rs` | the effective settings of a topic, a producer, a group and the quorum |
+//! | `rules.rs` | the rules: failure modes, effect, setting responsible and source |
+//! | `storage.rs` | settings and rules for compaction, timestamps and disk space |
+//! | `operator.rs` | the effect of admin operations on the configuration |
 
-mod facts;
 mod operator;
 mod rules;
+mod settings;
 mod storage;
 
 use broker::collections::VecSet;
-use reports::model::{Ordeal, Promise};
+use reports::model::{FailureMode, Promise};
 use scenarios::model::Verb;
 
 use crate::plan::{Plan, PlannedTopic};
-use facts::{Log, Quorum, Readers, Writer};
 use rules::Broken;
-use storage::Stored;
+use settings::{Group, Log, Quorum, Writer};
+use storage::Storage;
 
-/// Everything that the configuration of a plan promises, and what it does not: topics first, then groups, then the cluster.
+/// Returns all guarantees of a plan, both kept and broken: topics first, then groups, then the cluster.
 pub fn promises(plan: &Plan) -> Vec<Promise> {
-    let mut all = at_once(plan);
+    let mut all = of_initial_config(plan);
     let mut changed = plan.clone();
     for fault in &plan.faults {
         let Verb::Operate { operation, refused: None } = &fault.verb else { continue };
-        if !operator::carry_out(&mut changed, operation) {
+        if !operator::apply(&mut changed, operation) {
             continue;
         }
-        for later in at_once(&changed).into_iter().filter(|promise| !promise.is_kept) {
+        for later in of_initial_config(&changed).into_iter().filter(|promise| !promise.is_kept) {
             let same =
                 |known: &&mut Promise| (&known.subject, known.ordeal) == (&later.subject, later.ordeal);
             if let Some(kept) = all.iter_mut().find(same).filter(|known| known.is_kept) {
@@ -47,34 +48,34 @@ pub fn promises(plan: &Plan) -> Vec<Promise> {
     all
 }
 
-fn at_once(plan: &Plan) -> Vec<Promise> {
+fn of_initial_config(plan: &Plan) -> Vec<Promise> {
     let mut all: Vec<Promise> = plan.topics.iter().flat_map(|topic| of_topic(plan, topic)).collect();
     let mut groups = VecSet::new();
     for member in plan.members.iter().filter(|member| groups.insert(&member.group)) {
-        let readers = Readers::of(plan, member);
+        let group = Group::of(plan, member);
         let transactions = member.transactional_id().is_some().then(|| Log::of_transactions(plan));
         let logs: Vec<Log> = std::iter::once(Log::of_offsets(plan)).chain(transactions).collect();
         let subject = format!("group {}", member.group);
-        let ordeals = Ordeal::ALL
+        let modes = FailureMode::ALL
             .into_iter()
-            .filter(|ordeal| *ordeal != Ordeal::Retry && !storage::ORDEALS.contains(ordeal));
-        all.extend(ordeals.map(|ordeal| {
+            .filter(|ordeal| *ordeal != FailureMode::Retry && !storage::FAILURE_MODES.contains(ordeal));
+        all.extend(modes.map(|ordeal| {
             let of_logs = logs.iter().flat_map(|log| rules::broken(rules::LOGS, log, ordeal));
-            let of_readers = rules::broken(rules::READERS, &readers, ordeal);
-            promise(&subject, ordeal, of_logs.chain(of_readers).collect())
+            let of_group = rules::broken(rules::GROUPS, &group, ordeal);
+            promise(&subject, ordeal, of_logs.chain(of_group).collect())
         }));
     }
     let of_quorum =
         |ordeal| promise("cluster", ordeal, rules::broken(rules::QUORUM, &Quorum::of(plan), ordeal));
-    all.extend([Ordeal::LostDisk, Ordeal::Absence].map(of_quorum));
+    all.extend([FailureMode::LostDisk, FailureMode::Absence].map(of_quorum));
     all
 }
 
-/// What a topic promises to those who write to it; apart if it is not the same for all of them.
+/// Returns the guarantees of a topic, listed separately for writers whose guarantees differ.
 fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Promise> {
     let mut writers = Writer::all(plan, &topic.name);
     if writers.is_empty() {
-        // Whoever comes has Kafka's defaults.
+        // Assume a producer with Kafka's defaults.
         writers.push(Writer::default());
     }
     let mut kinds: Vec<(Vec<String>, Vec<Promise>)> = Vec::new();
@@ -99,18 +100,20 @@ fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Promise> {
 }
 
 fn to_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Promise> {
-    let (stored, log) = (Stored::of(plan, topic, &writer), Log::of_topic(plan, topic, writer));
-    let ordeals = Ordeal::ALL
-        .into_iter()
-        .filter(|ordeal| *ordeal != Ordeal::Rebalance && stored.faces(*ordeal, &log.writer));
+    let (topic_storage, log) = (Storage::of(plan, topic, &writer), Log::of_topic(plan, topic, writer));
+    let modes = FailureMode::ALL.into_iter().filter(|ordeal| {
+        *ordeal != FailureMode::Rebalance && topic_storage.is_exposed_to(*ordeal, &log.writer)
+    });
     let broken = |ordeal| {
-        [rules::broken(rules::LOGS, &log, ordeal), rules::broken(storage::RULES, &stored, ordeal)].concat()
+        [rules::broken(rules::LOGS, &log, ordeal), rules::broken(storage::RULES, &topic_storage, ordeal)]
+            .concat()
     };
-    ordeals.map(|ordeal| promise(&topic.name, ordeal, broken(ordeal))).collect()
+    modes.map(|ordeal| promise(&topic.name, ordeal, broken(ordeal))).collect()
 }
 
-/// Kept unless a rule is broken. All that are broken are named: only their remedies together help.
-fn promise(subject: &str, ordeal: Ordeal, broken: Vec<Broken>) -> Promise {
+/// Builds a guarantee from the rules that it breaks. All of them are named, because all their remedies are
+/// needed.
+fn promise(subject: &str, ordeal: FailureMode, broken: Vec<Broken>) -> Promise {
     let joined = |part: fn(&Broken) -> &str, glue: &str| {
         let mut parts: Vec<&str> = Vec::new();
         for text in broken.iter().map(part) {

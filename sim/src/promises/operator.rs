@@ -1,11 +1,11 @@
-//! The configuration as an operator leaves it.
+//! Applies admin operations to a plan, to find the configuration that results from them.
 
 use scenarios::model::{ConfigMap, Configured, Operation, Replicas, Target};
 
 use crate::plan::{HostId, HostKind, Plan};
 
-/// Does to a plan what an operator asks for; `false`: it changes nothing that a promise rests on.
-pub(super) fn carry_out(plan: &mut Plan, operation: &Operation) -> bool {
+/// Applies an admin operation to a plan. Returns `false` if the operation cannot affect any guarantee.
+pub(super) fn apply(plan: &mut Plan, operation: &Operation) -> bool {
     match operation {
         Operation::Alter { whose, config } => alter(plan, whose, config),
         Operation::Reassign { partition, replicas } => {
@@ -40,12 +40,13 @@ fn alter(plan: &mut Plan, whose: &Configured, config: &ConfigMap) {
             let nodes = plan.hosts.iter_mut().filter(|host| matches!(host.kind, HostKind::Node { .. }));
             nodes.for_each(|node| node.config.extend(config.clone()));
         }
-        // No rule asks a single broker.
+        // No rule depends on the config of a single broker.
         Configured::Broker(_) => {}
     }
 }
 
-/// How many machines a target has. A role or a draw is one machine, unless it says how many.
+/// Returns the number of machines in a target. A role counts as one machine, and a random target as its
+/// `count`.
 fn members(plan: &Plan, target: &Target) -> usize {
     match target {
         Target::Random { count, .. } => *count as usize,
@@ -53,7 +54,8 @@ fn members(plan: &Plan, target: &Target) -> usize {
     }
 }
 
-/// The one of `all` that is meant. Whoever has a role is not known yet, and may be any of them.
+/// Returns the host in `all` that `target` names. A role cannot be resolved before the run, so it gives the
+/// last host.
 fn one_of(plan: &Plan, target: &Target, all: Vec<HostId>) -> Option<HostId> {
     let named = plan.static_members(target);
     if named.is_empty() { all.last().copied() } else { all.into_iter().find(|host| named.contains(host)) }

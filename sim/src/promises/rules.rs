@@ -1,31 +1,33 @@
-//! The rules: which setting breaks which promise.
+//! The rules that say which setting breaks which guarantee.
 //!
-//! A rule looks at one setting. A promise is kept if no rule is broken; if several are, each of them has to be mended.
+//! Each rule examines one setting. A guarantee holds only if none of its rules is broken.
 
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use reports::model::CauseKind::{
     self, Blocked, ClientSetting, CommittedSuffixLost, MetadataLost, SendFailed, SequenceReset,
     StaleAuthority, StateExpired, WeakAck,
 };
-use reports::model::Ordeal::{
+use reports::model::FailureMode::{
     self, Absence, BrokerCrash, LostDisk, PowerLossOfAll, PowerLossOfOne, Rebalance, Retry, SeveralCrashes,
 };
+use reports::model::Promise;
 
-use super::facts::{Log, Quorum, Readers};
+use super::settings::{Group, Log, Quorum};
 use crate::client::{Assignor, ProducerConfig};
 use crate::history::{Acks, STAYS_PAUSED};
 use crate::plan::KeptBy;
 
-/// The setting responsible, and what would help.
+/// The setting responsible for a risk, and its remedy.
 pub(super) type Setting = (String, String);
 
-/// One row: under these ordeals this may happen, if the settings are so.
+/// A rule: if `setting` finds an unsafe setting, each of the failure modes in `modes` may have the effect
+/// `otherwise`.
 pub(super) struct Rule<F> {
-    pub ordeals: &'static [Ordeal],
-    /// Of the records that are meant.
+    pub modes: &'static [FailureMode],
+    /// The effect, as the rest of a sentence that starts with [`Settings::records`].
     pub otherwise: &'static str,
     pub setting: fn(&F) -> Option<Setting>,
-    /// The causes by which the checker explains what then happens.
+    /// The causes with which the checker explains the resulting anomalies.
     pub allows: &'static [CauseKind],
     pub source: &'static str,
 }
@@ -36,63 +38,63 @@ pub(super) struct Broken {
     pub otherwise: String,
     pub because: String,
     pub remedy: String,
-    /// The causes by which the checker explains what then happens.
+    /// The causes with which the checker explains the resulting anomalies.
     pub allows: &'static [CauseKind],
     pub source: &'static str,
 }
 
-/// What the rules are about.
-pub(super) trait Facts {
-    /// What may be lost, for sentences.
+/// The settings that a table of rules examines.
+pub(super) trait Settings {
+    /// Returns the noun for the data at risk, for messages.
     fn records(&self) -> &'static str;
 }
 
-impl Facts for Log {
+impl Settings for Log {
     fn records(&self) -> &'static str {
         self.records
     }
 }
 
-impl Facts for Readers {
+impl Settings for Group {
     fn records(&self) -> &'static str {
         "records"
     }
 }
 
-impl Facts for Quorum {
+impl Settings for Quorum {
     fn records(&self) -> &'static str {
-        "elections"
+        "metadata"
     }
 }
 
-/// The rules that matter under this ordeal and are broken.
-pub(super) fn broken<F: Facts>(rules: &[Rule<F>], facts: &F, ordeal: Ordeal) -> Vec<Broken> {
-    let mattering = rules.iter().filter(|rule| rule.ordeals.contains(&ordeal));
-    let broken = mattering.filter_map(|rule| {
-        let (because, remedy) = (rule.setting)(facts)?;
-        let otherwise = format!("{} {}", facts.records(), rule.otherwise);
+/// Returns the rules that apply to a failure mode and that the settings break.
+pub(super) fn broken<F: Settings>(rules: &[Rule<F>], settings: &F, ordeal: FailureMode) -> Vec<Broken> {
+    let applicable = rules.iter().filter(|rule| rule.modes.contains(&ordeal));
+    let broken = applicable.filter_map(|rule| {
+        let (because, remedy) = (rule.setting)(settings)?;
+        let otherwise = format!("{} {}", settings.records(), rule.otherwise);
         Some(Broken { otherwise, because, remedy, allows: rule.allows, source: rule.source })
     });
     broken.collect()
 }
 
-/// What happens to one machine, in whatever state the others are.
-const ONE_MACHINE: &[Ordeal] = &[BrokerCrash, PowerLossOfOne, LostDisk];
+/// The failures of one machine, regardless of the state of the others.
+const ONE_MACHINE: &[FailureMode] = &[BrokerCrash, PowerLossOfOne, LostDisk];
 
-/// Whatever ends at least one process.
-const CRASHES: &[Ordeal] = &[BrokerCrash, SeveralCrashes, PowerLossOfOne, PowerLossOfAll, LostDisk];
+/// The failures that terminate at least one process.
+const CRASHES: &[FailureMode] = &[BrokerCrash, SeveralCrashes, PowerLossOfOne, PowerLossOfAll, LostDisk];
 
-/// What is written, and where it is kept.
+/// The rules for producers and replication.
 pub(super) const LOGS: &[Rule<Log>] = &[
     Rule {
-        ordeals: &[BrokerCrash, SeveralCrashes, PowerLossOfOne, PowerLossOfAll, LostDisk, Retry],
-        otherwise: "may be lost, and nobody is told",
+        modes: &[BrokerCrash, SeveralCrashes, PowerLossOfOne, PowerLossOfAll, LostDisk, Retry],
+        otherwise: "may be lost without an error to the producer",
         setting: |log| (log.writer.config.acks == Acks::None).then(|| named("acks=0", "acks=all")),
         allows: &[WeakAck],
         source: "recipe P02",
     },
     Rule {
-        ordeals: CRASHES,
+        modes: CRASHES,
         otherwise: "may be lost",
         setting: |log| {
             let is_alone = log.writer.config.acks == Acks::Leader && log.replicas > 1;
@@ -102,72 +104,73 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         source: "KAFKA-4793",
     },
     Rule {
-        ordeals: ONE_MACHINE,
+        modes: ONE_MACHINE,
         otherwise: "may be lost",
-        // Somebody else who has everything is elected as long as two must have it and the controller knows who they are.
+        // With a minimum ISR of 2 and ELR, the controller knows another replica that has all committed
+        // records.
         setting: |log| unclean(log).filter(|_| log.min_isr < 2 || !log.has_elr),
         allows: &[CommittedSuffixLost],
         source: "KIP-106, KIP-966",
     },
     Rule {
-        ordeals: &[SeveralCrashes, PowerLossOfAll],
+        modes: &[SeveralCrashes, PowerLossOfAll],
         otherwise: "may be lost",
         setting: unclean,
         allows: &[CommittedSuffixLost],
         source: "KIP-106",
     },
     Rule {
-        ordeals: &[PowerLossOfOne],
+        modes: &[PowerLossOfOne],
         otherwise: "may be lost",
         setting: |log| one_copy(log).filter(|_| unsynced(log).is_some()),
         allows: &[CommittedSuffixLost],
         source: "KIP-966",
     },
     Rule {
-        ordeals: &[LostDisk],
+        modes: &[LostDisk],
         otherwise: "may be lost",
         setting: one_copy,
         allows: &[CommittedSuffixLost],
         source: "KIP-966",
     },
     Rule {
-        ordeals: &[PowerLossOfOne],
+        modes: &[PowerLossOfOne],
         otherwise: "may be lost",
         setting: |log| last_in_sync(log).filter(|_| unsynced(log).is_some()),
         allows: &[CommittedSuffixLost],
         source: "KIP-966, KAFKA-15332",
     },
     Rule {
-        ordeals: &[LostDisk],
+        modes: &[LostDisk],
         otherwise: "may be lost",
         setting: last_in_sync,
         allows: &[CommittedSuffixLost],
         source: "KIP-966, KAFKA-15332",
     },
     Rule {
-        ordeals: &[PowerLossOfAll],
+        modes: &[PowerLossOfAll],
         otherwise: "may be lost",
         setting: unsynced,
         allows: &[CommittedSuffixLost],
         source: "KIP-966",
     },
     Rule {
-        ordeals: &[Retry],
-        otherwise: "may be written twice, or out of order",
+        modes: &[Retry],
+        otherwise: "may be duplicated or reordered",
         setting: |log| without_idempotence(&log.writer.config),
         allows: &[ClientSetting],
         source: "KIP-98, KAFKA-13598",
     },
     Rule {
-        ordeals: &[Retry],
-        otherwise: "may be written twice",
-        setting: sent_again,
+        modes: &[Retry],
+        otherwise: "may be duplicated",
+        setting: resent_after_timeout,
         allows: &[ClientSetting, SendFailed],
         source: "KIP-91",
     },
     Rule {
-        ordeals: &[Retry],
-        otherwise: "may be refused, and others written twice",
+        modes: &[Retry],
+        otherwise: "may be rejected with RECORD_LIST_TOO_LARGE, and others duplicated",
         setting: |log| {
             let batch = log.writer.config.batch_size;
             let is_refused = log.writer.config.enable_idempotence && i64::from(batch) > log.segment_bytes;
@@ -178,8 +181,8 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         source: "KIP-360",
     },
     Rule {
-        ordeals: &[Absence],
-        otherwise: "wait until it is back",
+        modes: &[Absence],
+        otherwise: "cannot be written until the broker is back",
         setting: |log| {
             let name = log.kept_by.factor;
             (log.replicas == 1).then(|| (format!("{name}=1"), format!("{name}=3")))
@@ -188,8 +191,8 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         source: "recipe P08",
     },
     Rule {
-        ordeals: &[Absence],
-        otherwise: "wait until it is back",
+        modes: &[Absence],
+        otherwise: "cannot be written until the broker is back",
         setting: |log| {
             let needs_all =
                 log.writer.config.acks == Acks::All && log.replicas > 1 && log.min_isr == log.replicas;
@@ -202,65 +205,67 @@ pub(super) const LOGS: &[Rule<Log>] = &[
     },
 ];
 
-/// Who reads.
-pub(super) const READERS: &[Rule<Readers>] = &[
+/// The rules for consumer groups.
+pub(super) const GROUPS: &[Rule<Group>] = &[
     Rule {
-        ordeals: &[Rebalance],
-        otherwise: "are never done with, whatever happens",
+        modes: &[Rebalance],
+        otherwise: "are never fully processed, even without a fault",
         setting: |group| group.obstacle.clone(),
         allows: &[Blocked],
         source: "KIP-62, KIP-98",
     },
     Rule {
-        ordeals: CRASHES,
-        otherwise: "may be read by nobody: a member that starts anew just then may be fenced for good",
+        modes: CRASHES,
+        otherwise: "may stay unconsumed: a static member that restarts at that time may fail with FENCED_INSTANCE_ID",
         setting: |group| {
             let is_at_risk = group.is_static && !group.config.is_assigned_by_broker();
-            is_at_risk.then(|| named("group.instance.id", "members without it"))
+            is_at_risk.then(|| named("group.instance.id", "members without group.instance.id"))
         },
         allows: &[StaleAuthority],
         source: "KIP-345, recipe P24",
     },
     Rule {
-        ordeals: &[Rebalance],
-        otherwise: "may be read by nobody",
+        modes: &[Rebalance],
+        otherwise: "may stay unconsumed",
         setting: |group| {
             let is_cooperative = group.config.assignors.first() == Some(&Assignor::CooperativeSticky);
             let is_at_risk = group.is_static && is_cooperative && !group.config.is_assigned_by_broker();
-            is_at_risk.then(|| named("group.instance.id with cooperative-sticky", "members without it"))
+            is_at_risk.then(|| {
+                named("group.instance.id with cooperative-sticky", "members without group.instance.id")
+            })
         },
         allows: &[Blocked],
         source: "KIP-345, KIP-429",
     },
     Rule {
-        ordeals: &[Rebalance],
-        otherwise: "that are being worked on may be lost",
+        modes: &[Rebalance],
+        otherwise: "that are still being processed may be lost",
         setting: |group| {
             let is_early = group.works_in_background && group.config.enable_auto_commit && !group.transforms;
             is_early.then(|| {
-                named("enable.auto.commit=true with work in the background", "enable.auto.commit=false")
+                named("enable.auto.commit=true with background processing", "enable.auto.commit=false")
             })
         },
         allows: &[ClientSetting],
         source: "KIP-62",
     },
     Rule {
-        ordeals: &[Rebalance],
-        otherwise: "may stay unread",
+        modes: &[Rebalance],
+        otherwise: "may stay unconsumed",
         setting: |group| group.keeps_pauses.then(|| named(STAYS_PAUSED.0, STAYS_PAUSED.1)),
         allows: &[Blocked],
         source: "rd_kafka_pause_partitions",
     },
     Rule {
-        ordeals: &[Rebalance],
+        modes: &[Rebalance],
         otherwise: "may be skipped",
         setting: |group| group.config.skips().map(|setting| named(&setting, "auto.offset.reset=earliest")),
         allows: &[ClientSetting],
         source: "KAFKA-12261, KIP-1327",
     },
     Rule {
-        ordeals: &[Rebalance],
-        otherwise: "may be skipped or read again after a long absence",
+        modes: &[Rebalance],
+        otherwise: "may be skipped or consumed again after the committed offsets expire",
         setting: |group| {
             let minutes = group.offsets_retention.as_micros() / 60_000_000;
             let is_short = group.offsets_retention < group.longest_absence;
@@ -272,8 +277,8 @@ pub(super) const READERS: &[Rule<Readers>] = &[
         source: "KIP-186, KIP-211",
     },
     Rule {
-        ordeals: &[Rebalance],
-        otherwise: "of aborted transactions are read",
+        modes: &[Rebalance],
+        otherwise: "of aborted transactions are consumed",
         setting: |group| {
             let is_dirty = group.reads_transactions && !group.config.is_read_committed;
             is_dirty.then(|| named("isolation.level=read_uncommitted", "isolation.level=read_committed"))
@@ -283,18 +288,18 @@ pub(super) const READERS: &[Rule<Readers>] = &[
     },
 ];
 
-/// Who decides.
+/// The rules for the controller quorum.
 pub(super) const QUORUM: &[Rule<Quorum>] = &[
     Rule {
-        ordeals: &[LostDisk],
-        otherwise: "begin without topics and records, if it is the controller's",
+        modes: &[LostDisk],
+        otherwise: "is lost with the controller's disk, and all topics with it",
         setting: |quorum| (quorum.voters == 1).then(|| named("1 controller", "3 controllers")),
         allows: &[MetadataLost],
         source: "KIP-853",
     },
     Rule {
-        ordeals: &[Absence],
-        otherwise: "wait until it is back, if it is a controller",
+        modes: &[Absence],
+        otherwise: "cannot change while a controller is down, so no leader can be elected",
         setting: |quorum| {
             let because = if quorum.voters == 1 { "1 controller" } else { "2 controllers" };
             (quorum.voters <= 2).then(|| named(because, "3 controllers"))
@@ -309,11 +314,9 @@ fn named(because: &str, remedy: &str) -> Setting {
 }
 
 fn unsynced(log: &Log) -> Option<Setting> {
-    match (log.is_synced, log.syncs_lie) {
-        (false, false) => Some(named("flush.messages above 1", "flush.messages=1")),
-        (_, true) => {
-            Some(named("syncs that do nothing", "flush.messages=1 on disks that keep what is synced"))
-        }
+    match (log.is_synced, log.ignores_fsync) {
+        (false, false) => Some(named(Promise::UNSYNCED, "flush.messages=1")),
+        (_, true) => Some(named("disks that ignore fsync", "flush.messages=1 on disks that honour fsync")),
         (true, false) => None,
     }
 }
@@ -324,7 +327,7 @@ fn unclean(log: &Log) -> Option<Setting> {
     is_open.then(|| (format!("{name}=true"), format!("{name}=false")))
 }
 
-/// What one machine alone has is as good as its disk.
+/// Returns the setting that lets a committed record exist on only one disk.
 fn one_copy(log: &Log) -> Option<Setting> {
     let KeptBy { factor, min_isr } = log.kept_by;
     match (log.replicas, log.min_isr) {
@@ -334,13 +337,15 @@ fn one_copy(log: &Log) -> Option<Setting> {
     }
 }
 
-/// The last member stays in the ISR, whatever it loses, unless others are known to have everything.
+/// Returns the ELR feature level if it is disabled: the last ISR member then stays in the ISR even if it
+/// loses data.
 fn last_in_sync(log: &Log) -> Option<Setting> {
     let is_stuck = !log.has_elr && log.replicas > 1;
     is_stuck.then(|| (format!("{ELIGIBLE_LEADER_REPLICAS}=0"), format!("{ELIGIBLE_LEADER_REPLICAS}=1")))
 }
 
-/// Idempotence that nobody asked for gives way in silence.
+/// Returns the setting that disables idempotence for a producer that retries. Unless `enable.idempotence` is
+/// set explicitly, a conflicting config disables it silently.
 fn without_idempotence(config: &ProducerConfig) -> Option<Setting> {
     if config.enable_idempotence || config.retries == 0 || config.acks == Acks::None {
         return None;
@@ -349,18 +354,19 @@ fn without_idempotence(config: &ProducerConfig) -> Option<Setting> {
     if config.given.contains_key("enable.idempotence") {
         Some(named("enable.idempotence=false", "enable.idempotence=true"))
     } else if config.acks == Acks::Leader {
-        Some(named("acks=1, which switches idempotence off", "acks=all"))
+        Some(named("acks=1, which disables idempotence", "acks=all"))
     } else {
         let name = "max.in.flight.requests.per.connection";
-        Some((format!("{name}={in_flight}, which switches idempotence off"), format!("{name}=5")))
+        Some((format!("{name}={in_flight}, which disables idempotence"), format!("{name}=5")))
     }
 }
 
-/// For Kafka a record that the application sends again is a new one, and a time-out does not say that it is not there.
-fn sent_again(log: &Log) -> Option<Setting> {
-    let (own, kafkas) = (log.writer.config.delivery_timeout, ProducerConfig::default().delivery_timeout);
+/// Returns a short `delivery.timeout.ms` if the application resends failed records. A timed-out record may be
+/// in the log, and Kafka treats the resent record as a new one.
+fn resent_after_timeout(log: &Log) -> Option<Setting> {
+    let (own, default) = (log.writer.config.delivery_timeout, ProducerConfig::default().delivery_timeout);
     let ms = own.as_micros() / 1_000;
-    let is_early = log.writer.resends && own < kafkas;
-    let because = format!("delivery.timeout.ms={ms} in an application that sends again");
-    is_early.then(|| (because, format!("delivery.timeout.ms={}", kafkas.as_micros() / 1_000)))
+    let is_early = log.writer.resends && own < default;
+    let because = format!("delivery.timeout.ms={ms} in an application that resends failed records");
+    is_early.then(|| (because, format!("delivery.timeout.ms={}", default.as_micros() / 1_000)))
 }

@@ -1,8 +1,8 @@
-//! The shipped recipes are what the judge permits: each is told here as not promised, and its safe variant as promised.
+//! Tests of the guarantees. Each shipped recipe must be reported as at risk, and its `safe` variant must not.
 
 use std::path::Path;
 
-use reports::model::Ordeal::{self, *};
+use reports::model::FailureMode::{self, *};
 use reports::model::Promise;
 use scenarios::load::Overrides;
 
@@ -11,8 +11,8 @@ use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::seed::Seed;
 
-/// Recipe, whose promise, under which ordeal it is broken, and a word of the setting responsible.
-const RECIPES: &[(&str, &str, Ordeal, &str)] = &[
+/// For each recipe: its name, the subject at risk, the failure mode, and part of the setting responsible.
+const RECIPES: &[(&str, &str, FailureMode, &str)] = &[
     ("P01-acks-one", "orders", BrokerCrash, "acks=1"),
     ("P02-acks-zero", "orders", BrokerCrash, "acks=0"),
     ("P03-lone-leader", "orders", LostDisk, "min.insync.replicas=1"),
@@ -39,13 +39,13 @@ const RECIPES: &[(&str, &str, Ordeal, &str)] = &[
     ("P31-one-topic-fills-the-disk", "orders", SmallDisk, "retention.bytes in force for logs"),
     ("P32-clock-ahead", "orders", WrongTime, "retention.ms=1800000"),
     ("P33-record-from-the-future", "orders <- p-0", WrongTime, "segment.ms=1000"),
-    ("P34-syncs-that-lie", "orders", PowerLossOfAll, "syncs that do nothing"),
+    ("P34-syncs-that-lie", "orders", PowerLossOfAll, "disks that ignore fsync"),
     ("P35-replica-misses-a-marker", "orders", LongAbsence, "delete.retention.ms=1000"),
     ("P36-replaced-log-directory", "orders", LostDisk, "min.insync.replicas=1"),
     ("P37-clock-set-back", "orders", WrongTime, "message.timestamp.after.max.ms"),
 ];
 
-fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, ordeal: Ordeal) -> Promise {
+fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, ordeal: FailureMode) -> Promise {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/recipes/{recipe}.toml"));
     let overrides = Overrides { variant: variant.map(str::to_owned), ..Overrides::default() };
     let parsed = LANGUAGE.load_with(&path, &overrides).unwrap_or_else(|error| panic!("{error}"));
@@ -55,7 +55,7 @@ fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, ordeal: Ordeal
 }
 
 #[test]
-fn each_recipe_is_not_promised_and_its_safe_variant_is() {
+fn each_recipe_is_at_risk_and_its_safe_variant_is_not() {
     for (recipe, subject, ordeal, setting) in RECIPES {
         let bad = promise_of(recipe, None, subject, *ordeal);
         let because = bad.because.clone().unwrap_or_default();
@@ -66,12 +66,12 @@ fn each_recipe_is_not_promised_and_its_safe_variant_is() {
 }
 
 #[test]
-fn no_recipe_is_left_out() {
+fn every_shipped_recipe_is_covered() {
     let shipped =
         scenarios::shipped::files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/recipes"));
     let shipped: Vec<String> = shipped.unwrap().into_iter().map(|file| file.name).collect();
-    let told: Vec<&str> = RECIPES.iter().map(|(name, ..)| *name).collect();
-    assert_eq!(shipped, told);
+    let actual: Vec<&str> = RECIPES.iter().map(|(name, ..)| *name).collect();
+    assert_eq!(shipped, actual);
 }
 
 fn plan(text: &str) -> Plan {
@@ -83,7 +83,7 @@ fn plan(text: &str) -> Plan {
 const TOPIC: &str = "[[topic]]\nname = \"t\"\nreplication_factor = 3\n";
 
 #[test]
-fn writers_with_other_settings_have_promises_of_their_own() {
+fn producers_with_different_settings_get_separate_guarantees() {
     let all = promises(&plan(&format!(
         "{TOPIC}config = {{ min.insync.replicas = 2 }}\n[[producer]]\ntopic = \"t\"\n[[producer]]\nname = \"q\"\ntopic = \"t\"\nconfig = {{ acks = \"1\" }}"
     )));
@@ -93,12 +93,12 @@ fn writers_with_other_settings_have_promises_of_their_own() {
         .map(|promise| (promise.subject.as_str(), promise.is_kept))
         .collect();
     assert_eq!(retry, [("t <- p-0", true), ("t <- q-0", false)]);
-    let doubled = all.iter().find(|promise| promise.ordeal == Retry && !promise.is_kept).unwrap();
-    assert_eq!(doubled.because.as_deref(), Some("acks=1, which switches idempotence off"));
+    let duplicated = all.iter().find(|promise| promise.ordeal == Retry && !promise.is_kept).unwrap();
+    assert_eq!(duplicated.because.as_deref(), Some("acks=1, which disables idempotence"));
 }
 
 #[test]
-fn who_works_in_transactions_depends_on_their_log() {
+fn a_transactional_group_depends_on_the_transaction_state_topic() {
     let disk = |broker: &str| {
         let all = promises(&plan(&format!(
             "[controller.config]\nmin.insync.replicas = 2\n[broker.config]\n{broker}\n{TOPIC}[[topic]]\nname = \"u\"\n\
@@ -113,19 +113,32 @@ fn who_works_in_transactions_depends_on_their_log() {
 }
 
 #[test]
-fn without_power_loss_only_unclean_elections_lose_what_all_replicas_in_sync_had() {
-    let because = |config: &str, ordeal: Ordeal| {
+fn a_risk_to_an_internal_topic_names_that_topic() {
+    let all = promises(&plan(&format!(
+        "[broker.config]\ntransaction.state.log.min.isr = 1\n{TOPIC}[[topic]]\nname = \"u\"\n\
+             [[transform]]\nname = \"copy\"\nfrom = \"t\"\nto = \"u\""
+    )));
+    let own = all.into_iter().find(|one| one.subject == "group copy" && one.ordeal == LostDisk);
+    let effect = own.and_then(|promise| promise.otherwise).unwrap();
+    for topic in ["__consumer_offsets", "__transaction_state"] {
+        assert!(effect.split(' ').any(|word| word == topic), "{effect}");
+    }
+}
+
+#[test]
+fn process_crashes_lose_committed_records_only_with_unclean_elections() {
+    let because = |config: &str, ordeal: FailureMode| {
         let all = promises(&plan(&format!("{TOPIC}config = {{ min.insync.replicas = 2{config} }}")));
         all.into_iter().find(|one| one.subject == "t" && one.ordeal == ordeal).and_then(|one| one.because)
     };
     assert_eq!(because("", SeveralCrashes), None);
     let unclean = ", unclean.leader.election.enable = true";
-    assert_eq!(because(unclean, BrokerCrash), None, "the other one that has everything is known");
+    assert_eq!(because(unclean, BrokerCrash), None, "the ELR has a replica with all committed records");
     assert_eq!(because(unclean, SeveralCrashes).as_deref(), Some("unclean.leader.election.enable=true"));
 }
 
 #[test]
-fn a_group_that_never_gets_a_record_done_is_promised_nothing() {
+fn a_group_that_always_exceeds_max_poll_interval_is_at_risk() {
     let because = |config: &str| {
         let group = "[[group]]\nid = \"g\"\ntopics = [\"t\"]\nprocessing = \"20s\"";
         let all = promises(&plan(&format!(
@@ -135,12 +148,12 @@ fn a_group_that_never_gets_a_record_done_is_promised_nothing() {
         own.and_then(|promise| promise.because)
     };
     assert_eq!(because(""), None);
-    let told = because(", max.poll.interval.ms = 10000");
-    assert_eq!(told.as_deref(), Some("max.poll.interval.ms=10000 is less than the work on one poll (20s)"));
+    let actual = because(", max.poll.interval.ms = 10000");
+    assert_eq!(actual.as_deref(), Some("max.poll.interval.ms=10000 is less than the work on one poll (20s)"));
 }
 
 #[test]
-fn all_settings_that_are_responsible_are_named_with_all_remedies() {
+fn every_responsible_setting_and_remedy_is_named() {
     let all = promises(&plan(&format!("{TOPIC}[[producer]]\ntopic = \"t\"\nconfig = {{ acks = \"1\" }}")));
     let power = all.iter().find(|promise| promise.ordeal == PowerLossOfOne).unwrap();
     assert_eq!(power.because.as_deref(), Some("acks=1 and min.insync.replicas=1"));
@@ -148,15 +161,16 @@ fn all_settings_that_are_responsible_are_named_with_all_remedies() {
 }
 
 #[test]
-fn what_an_operator_changes_later_is_promised_no_more() {
-    let since = |deed: &str, subject: &str, ordeal: Ordeal| {
+fn a_later_admin_operation_can_break_a_guarantee() {
+    let since = |action: &str, subject: &str, ordeal: FailureMode| {
         let config = "config = { min.insync.replicas = 2 }\n[[producer]]\ntopic = \"t\"";
-        let fault = format!("[[fault]]\nid = \"later\"\nat = \"9s\"\n{deed}\n");
-        let all = promises(&plan(&format!("{TOPIC}{config}\n{}", if deed.is_empty() { "" } else { &fault })));
+        let fault = format!("[[fault]]\nid = \"later\"\nat = \"9s\"\n{action}\n");
+        let all =
+            promises(&plan(&format!("{TOPIC}{config}\n{}", if action.is_empty() { "" } else { &fault })));
         all.into_iter().find(|one| one.subject == subject && one.ordeal == ordeal).and_then(|one| one.because)
     };
     let elr = "admin = { update_feature = { name = \"eligible.leader.replicas.version\", level = 0 } }";
-    for (deed, subject, ordeal, because) in [
+    for (action, subject, ordeal, because) in [
         ("", "t", LostDisk, None),
         ("", "cluster", Absence, None),
         (
@@ -180,12 +194,12 @@ fn what_an_operator_changes_later_is_promised_no_more() {
             Some("2 controllers after fault later"),
         ),
     ] {
-        assert_eq!(since(deed, subject, ordeal).as_deref(), because, "{deed}");
+        assert_eq!(since(action, subject, ordeal).as_deref(), because, "{action}");
     }
 }
 
 #[test]
-fn a_clock_that_jumps_ends_the_time_of_tombstones_early() {
+fn a_clock_jump_expires_tombstones_early() {
     let because = |jump: &str| {
         let text = format!(
             "format = 1\nname = 't'\n[cluster]\nbrokers = 3\n[[topic]]\nname = 'orders'\n\

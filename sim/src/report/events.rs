@@ -1,10 +1,10 @@
-//! The fingerprint, when phases were, and elections.
+//! Converts the fingerprint, phases and elections of a run for its report.
 
 use reports::model as m;
 
 use crate::run::Outcome;
 
-/// How the fingerprint is made: BLAKE3 over all events in order, see [`crate::trace::Fingerprint`].
+/// The fingerprint algorithm: BLAKE3 over all events in order. See [`crate::trace::Fingerprint`].
 const ALGORITHM: &str = "blake3-chain/1";
 
 pub(super) fn fingerprint(outcome: &Outcome) -> m::Fingerprint {

@@ -1,4 +1,4 @@
-//! What the judge found.
+//! Converts the checker's results for the report: checks, witnesses, permitted losses and coverage.
 
 use broker::collections::{sort, sort_by_key};
 use reports::model as m;
@@ -9,7 +9,7 @@ use crate::check::{self, EvidenceStep, Finding, Question, Story, Violation, expl
 use crate::plan::{HostId, Plan};
 use crate::run::Outcome;
 
-/// Shown in the place of a machine for what concerns the whole world.
+/// The node name shown for events that belong to no machine.
 const WORLD: &str = "world";
 
 pub(super) fn checks(outcome: &Outcome) -> Vec<m::Check> {
@@ -40,12 +40,13 @@ fn check(outcome: &Outcome, finding: &Finding) -> m::Check {
     }
 }
 
-/// The first violation in full: it is the cause, later ones follow from it more often than not.
+/// Builds the witness of a violation. Only a check's first violation gets one, since later ones usually
+/// follow from it.
 fn witness(outcome: &Outcome, check: &str, violation: &Violation) -> m::Witness {
     let plan = &outcome.plan;
-    let told = story(outcome, &Question::of_violation(check, violation));
+    let explained = explanation(outcome, &Question::of_violation(check, violation));
     let Story { steps, records } =
-        told.unwrap_or_else(|| Story { steps: violation.steps.clone(), ..Story::default() });
+        explained.unwrap_or_else(|| Story { steps: violation.steps.clone(), ..Story::default() });
     let row = check::CHECKS.iter().find(|row| row.name == check);
     let is_history = row.is_some_and(|row| row.kind == check::CheckKind::History);
     let seen = Some(violation.event);
@@ -55,13 +56,14 @@ fn witness(outcome: &Outcome, check: &str, violation: &Violation) -> m::Witness 
         keys_sample: records,
         steps: steps.iter().map(|step| self::step(plan, step)).collect(),
         spec: row.map(|row| row.source.to_owned()),
-        // A state check sees it where it becomes inevitable, a history check where a client could see it.
+        // A state check detects a violation when it becomes inevitable, a history check when a client can
+        // observe it.
         first_bad_event: if is_history { None } else { seen },
         final_bad_event: if is_history { seen } else { None },
     }
 }
 
-/// A piece of evidence as a report tells it.
+/// Converts a step of the checker's evidence to a report step.
 pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
     m::Step {
         event: step.event,
@@ -76,28 +78,29 @@ pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
     }
 }
 
-/// The story of a finding, if the trace was kept and reaches so far.
-fn story(outcome: &Outcome, question: &Question<'_>) -> Option<Story> {
+/// Returns the events that explain a finding, if the trace was kept and includes the finding.
+fn explanation(outcome: &Outcome, question: &Question<'_>) -> Option<Story> {
     explain(&outcome.plan, outcome.trace.as_deref()?, question)
 }
 
-/// Where something happened.
+/// Returns the name of a host, or `world` for an event that belongs to no host.
 pub(crate) fn node(plan: &Plan, host: Option<HostId>) -> String {
     host.map_or(WORLD, |host| plan.host_name(host)).to_owned()
 }
 
-/// Losses that the configuration allows, each with its story.
+/// Returns the permitted losses, each with the events responsible.
 pub(super) fn permitted_losses(outcome: &Outcome) -> Vec<m::PermittedLoss> {
     let losses = outcome.losses().into_iter().enumerate();
     losses
-        .map(|(index, (check, loss))| permitted_loss(outcome, (index < STORIES).then_some(check), loss))
+        .map(|(index, (check, loss))| permitted_loss(outcome, (index < MAX_EXPLAINED).then_some(check), loss))
         .collect()
 }
 
-/// Each story costs a pass over the trace, so later losses list only the events that their cause names.
-const STORIES: usize = 64;
+/// The maximum number of losses that are explained from the trace, which costs one pass each. Later losses
+/// list only the events that their cause names.
+const MAX_EXPLAINED: usize = 64;
 
-/// `check` is the check whose story is told, if one is.
+/// Converts a permitted loss. If `check` is given, the loss is also explained from the trace.
 fn permitted_loss(outcome: &Outcome, check: Option<&str>, loss: &check::PermittedLoss) -> m::PermittedLoss {
     let known = loss.responsible.iter().map(|cause| m::Responsible {
         fault: cause.fault.clone(),
@@ -105,18 +108,19 @@ fn permitted_loss(outcome: &Outcome, check: Option<&str>, loss: &check::Permitte
         t_us: cause.at.0,
         what: cause.what.clone(),
     });
-    let told =
-        check.filter(|_| loss.has_story()).and_then(|check| story(outcome, &Question::of_loss(check, loss)));
-    let mut responsible: Vec<m::Responsible> = match told {
-        // The last step is the clause that allows it, which the loss says itself.
-        Some(story) => {
-            story.steps.iter().rev().skip(1).rev().map(|step| cause(&outcome.plan, step)).collect()
+    let explained = check
+        .filter(|_| loss.has_story())
+        .and_then(|check| explanation(outcome, &Question::of_loss(check, loss)));
+    let mut responsible: Vec<m::Responsible> = match explained {
+        // Skip the last step, which repeats the loss's `reason`.
+        Some(explanation) => {
+            explanation.steps.iter().rev().skip(1).rev().map(|step| cause(&outcome.plan, step)).collect()
         }
         None => Vec::new(),
     };
-    // The clause names who is responsible; the story tells how it came to that.
+    // Add the events that the cause names, unless the explanation already has them.
     for cause in known {
-        if !responsible.iter().any(|told| told.event == cause.event) {
+        if !responsible.iter().any(|explained| explained.event == cause.event) {
             responsible.push(cause);
         }
     }
@@ -133,17 +137,18 @@ fn permitted_loss(outcome: &Outcome, check: Option<&str>, loss: &check::Permitte
     }
 }
 
-/// One step as a cause; a fault says itself whom it strikes.
+/// Converts a step to a responsible event. The node is prepended, except for a fault, which names its own
+/// targets.
 fn cause(plan: &Plan, step: &EvidenceStep) -> m::Responsible {
     let what = match &step.fault {
-        // Who is responsible has its own field.
+        // Strip the fault id, which has its own field.
         Some(_) => step.what.rsplit_once(" (").map_or(&*step.what, |(what, _)| what).to_owned(),
         None => format!("{}: {}", node(plan, step.host), step.what),
     };
     m::Responsible { fault: step.fault.clone(), event: step.event, t_us: step.at.0, what }
 }
 
-/// The goals of the language are the probes: what of them a run has seen.
+/// Returns the coverage of a run. The probes are the counters that `[expect] reach` can name.
 pub(super) fn coverage(outcome: &Outcome) -> m::Coverage {
     let counts = outcome.judgement.coverage.all();
     let missed = counts.iter().filter(|(_, count)| *count == 0).map(|(name, _)| (*name).to_owned());

@@ -1,22 +1,21 @@
-//! Outcome to report.
+//! Converts the outcome of a run ([`crate::run::Outcome`]) to its report ([`reports::Report`]).
 //!
-//! The only room that knows both sides: what a run leaves behind ([`crate::run::Outcome`]) and what the document says
-//! ([`reports::Report`]). It adds nothing and judges nothing; every field is a function of outcome and origin, so that
-//! the bytes are a function of binary, scenario and seed.
+//! This module makes no decisions. Every field is a function of the outcome and the origin, so the same
+//! build, scenario and seed always give the same report.
 //!
-//! | file | what |
+//! | file | contents |
 //! |---|---|
-//! | `origin.rs` | [`Origin`]: the scenario file and what was changed in it; the commands that show the run again |
-//! | `findings.rs` | checks with their evidence, permitted losses, coverage |
-//! | `events.rs` | phases, elections, fingerprint |
-//! | `trace.rs` | [`Printer`]: one line per fact |
-//! | `words.rs` | what the user should know, one sentence each |
+//! | `origin.rs` | [`Origin`]: the scenario file, its overrides, and the commands that reproduce the run |
+//! | `findings.rs` | checks with their witnesses, permitted losses and coverage |
+//! | `events.rs` | phases, elections and the fingerprint |
+//! | `trace.rs` | [`Printer`]: one line for each trace event |
+//! | `warnings.rs` | warnings for the user |
 
 mod events;
 mod findings;
 mod origin;
 mod trace;
-mod words;
+mod warnings;
 
 use std::collections::BTreeMap;
 
@@ -32,7 +31,7 @@ pub use trace::{Printer, TraceLevel};
 
 use crate::run::Outcome;
 
-/// The program that writes reports.
+/// Returns the name, version and source digest of this build.
 pub fn tool() -> Tool {
     Tool {
         name: "kafkasim".to_owned(),
@@ -41,7 +40,7 @@ pub fn tool() -> Tool {
     }
 }
 
-/// The report of one run.
+/// Builds the report of one run.
 pub fn report(outcome: &Outcome, origin: &Origin) -> Report {
     let (plan, measured) = (&outcome.plan, &outcome.judgement.measurements);
     let seed = Seed(plan.seed.0);
@@ -72,7 +71,7 @@ pub fn report(outcome: &Outcome, origin: &Origin) -> Report {
     report.streams = measured.streams.clone();
     report.coverage = findings::coverage(outcome);
     report.config = config(origin);
-    report.warnings = words::warnings(outcome, origin);
+    report.warnings = warnings::of(outcome, origin);
     if !report.fingerprint.last.is_empty() {
         report.reproduce = origin.reproduce(seed, moment(&report));
     }
@@ -87,7 +86,7 @@ fn expected(outcome: &Outcome) -> Expected {
         ExpectedVerdict::PermittedLoss => Verdict::PermittedLoss,
         ExpectedVerdict::Inconclusive => Verdict::Inconclusive,
     };
-    let is_accepted = |anomaly: &Anomaly| expect.accept.contains(&anomaly.to_string());
+    let is_accepted = |anomaly: &Anomaly| expect.accept.contains(anomaly.word());
     let accept = Anomaly::ALL.into_iter().filter(is_accepted).collect();
     let accept_causes = reports::model::CauseKind::ALL
         .iter()
@@ -103,8 +102,8 @@ fn expected(outcome: &Outcome) -> Expected {
     }
 }
 
-/// The moment that a reader wants to see, with all that led to it: where the violation that decides shows itself, or a
-/// panic before it, or else the last cause of a loss.
+/// Returns the event at which the suggested replay stops: the most important violation or an earlier panic,
+/// or else the last event responsible for a loss.
 fn moment(report: &Report) -> Option<u64> {
     let mut violated: Vec<&Check> = report.violated().collect();
     sort_by_key(&mut violated, |check| check.level);

@@ -1,23 +1,24 @@
-//! Where a run came from, and how to see it again.
+//! The scenario file of a run, and the commands that reproduce the run.
 
 use std::path::{Component, Path, PathBuf};
 
 use reports::model::{Reproduce, Scenario, Seed};
 use scenarios::Parsed;
 
-/// The scenario file of a run and what was changed in it.
+/// The scenario file of a run and the overrides applied to it.
 #[derive(Debug, Clone)]
 pub struct Origin {
-    /// The scenario, changes applied.
+    /// The parsed scenario, with its variant and overrides applied.
     pub parsed: Parsed,
-    /// The file, relative to the working directory, with `/`.
+    /// The path of the file, relative to the working directory, with `/` as separator.
     pub path: String,
-    /// `--until`, as given: part of the command.
+    /// The `--until` argument as given, for the command that reproduces the run.
     pub until: Option<String>,
 }
 
 impl Origin {
-    /// Of a parsed scenario; its path is told relative to `directory`, so that no report holds an absolute path.
+    /// Creates the origin of a parsed scenario. Its path is made relative to `directory`, so that no report
+    /// contains an absolute path.
     pub fn new(parsed: Parsed, directory: &Path) -> Origin {
         let path = relative(Path::new(&parsed.file_name), directory);
         Origin { parsed, path, until: None }
@@ -35,23 +36,23 @@ impl Origin {
         }
     }
 
-    /// Digest of the file's bytes, in the spelling of reports.
+    /// Returns the digest of the scenario file, in the `b3:` format of reports.
     pub fn digest(&self) -> String {
         let digest = &self.parsed.source_digest;
         format!("b3:{}", digest.split_once(':').map_or(digest.as_str(), |(_, hex)| hex))
     }
 
-    /// Commands that show the run again; `moment` is the event of interest.
+    /// Returns the commands that reproduce the run. `moment` is the event at which the traced replay stops.
     pub(super) fn reproduce(&self, seed: Seed, moment: Option<u64>) -> Reproduce {
         let choice = self.choice(seed);
         let until =
             self.until.as_ref().map(|until| format!(" --until {}", quoted(until))).unwrap_or_default();
-        // A run stops after the step with this event: the moment itself is seen.
+        // `--until` stops after the step that contains this event, so the event itself is shown.
         let window = moment.map(|event| format!("kafkasim replay {choice} --until {event} --trace debug"));
         Reproduce { command: format!("kafkasim run {choice}{until}"), window, plan: None }
     }
 
-    /// What names this run on the command line.
+    /// Returns the command-line arguments that select this run: path, variant, overrides and seed.
     pub fn choice(&self, seed: Seed) -> String {
         let mut words = vec![quoted(&self.path)];
         if let Some(variant) = &self.parsed.scenario.variant {
@@ -65,7 +66,7 @@ impl Origin {
     }
 }
 
-/// One word for a shell: quoted only where it must be.
+/// Quotes a word for the shell if necessary.
 fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-=:,@+%".contains(c);
     if !word.is_empty() && word.chars().all(is_plain) {
@@ -74,7 +75,8 @@ fn quoted(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 
-/// `path` as seen from `directory`. A relative path stays as it was given, but for `./` and the direction of slashes.
+/// Returns `path` relative to `directory`. A relative path is kept, except that `./` is dropped and `/` is
+/// the separator.
 fn relative(path: &Path, directory: &Path) -> String {
     let path = if path.is_absolute() { from(path, directory) } else { path.to_owned() };
     let parts = path.components().filter(|part| *part != Component::CurDir);
@@ -123,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn digests_have_one_spelling() {
+    fn the_digest_has_the_format_of_reports() {
         let origin = origin("a.toml");
         assert_eq!(origin.digest(), reports::digest::of_bytes(origin.parsed.text.as_bytes()));
     }

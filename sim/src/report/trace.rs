@@ -1,4 +1,4 @@
-//! One line per fact: event, time, node, what.
+//! Formats trace events as lines: event id, time, node and description.
 
 use std::sync::Arc;
 
@@ -14,15 +14,15 @@ use crate::trace::{Committed, CrashMode, Fact, StopKind, TraceEvent, WorldFact};
 /// How much of a trace is printed.
 #[derive(std::fmt::Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum TraceLevel {
-    /// Nothing but the result.
+    /// Only the result.
     Off,
     /// Faults, elections, ISR changes, truncations, client failures.
     Info,
-    /// Also every append, high-watermark move and acknowledgement.
+    /// Also every append, high watermark change and acknowledgement.
     Debug,
 }
 
-/// Prints the facts of one run, in order.
+/// A formatter for the trace events of one run, which must be passed to it in order.
 pub struct Printer<'a> {
     plan: &'a Plan,
     level: TraceLevel,
@@ -30,24 +30,24 @@ pub struct Printer<'a> {
 }
 
 impl<'a> Printer<'a> {
-    /// Nothing is printed yet.
+    /// Creates a printer that shows the events up to the given level.
     pub fn new(plan: &'a Plan, level: TraceLevel) -> Printer<'a> {
         Printer { plan, level, committed: Committed::default() }
     }
 
-    /// The line of the next fact; `None` if this much trace does not show it.
+    /// Formats the next event as a line. Returns `None` if the trace level hides it.
     pub fn line(&mut self, event: &TraceEvent) -> Option<String> {
         let Step { event, t_us, node, what, .. } = self.step(event)?;
         Some(format!("{event:>9} {:>11}  {node:<14} {what}\n", reports::time::seconds(t_us)))
     }
 
-    /// The same as a report tells an event.
+    /// Converts the next event to a report step. Returns `None` if the trace level hides it.
     pub fn step(&mut self, event: &TraceEvent) -> Option<Step> {
         let what = self.words(event)?;
         Some(Step::new(event.event, event.at.0, &super::node(self.plan, event.host), &what))
     }
 
-    /// The same without event, time and machine.
+    /// Describes the next event, without its id, time and node. Returns `None` if the trace level hides it.
     pub fn words(&mut self, event: &TraceEvent) -> Option<String> {
         let (mut from, what) = match &event.fact {
             Fact::World(fact) => world(self.plan, fact),
@@ -69,19 +69,21 @@ fn world(plan: &Plan, fact: &WorldFact) -> (TraceLevel, String) {
     let names =
         |hosts: &[HostId]| hosts.iter().map(|host| plan.host_name(*host)).collect::<Vec<_>>().join(", ");
     let what = match fact {
-        WorldFact::Started { incarnation: 0 } => return (Debug, "boots".to_owned()),
-        WorldFact::Started { incarnation } => format!("boots again ({incarnation})"),
-        WorldFact::Stopped { kind: StopKind::End } => return (Debug, "ends with the run".to_owned()),
-        WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) } => "crash, process".to_owned(),
-        WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Power) } => "crash, power".to_owned(),
+        WorldFact::Started { incarnation: 0 } => return (Debug, "starts".to_owned()),
+        WorldFact::Started { incarnation } => format!("restarts (incarnation {incarnation})"),
+        WorldFact::Stopped { kind: StopKind::End } => {
+            return (Debug, "stops at the end of the run".to_owned());
+        }
+        WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) } => "process crash".to_owned(),
+        WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Power) } => "power loss".to_owned(),
         WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) } => "crash, disk replaced".to_owned(),
         WorldFact::Stopped { kind: StopKind::Halt { reason } } => format!("halts: {reason}"),
         WorldFact::Stopped { kind: StopKind::Panic { message } } => format!("PANIC: {message}"),
         WorldFact::LogDirWiped { logs } => format!("a log directory with {} logs is replaced", logs.len()),
         WorldFact::SyncsLost | WorldFact::SyncsLostOf { .. } => {
-            "the disk had not synced what it said".to_owned()
+            "the disk lost data that it had reported as synced".to_owned()
         }
-        WorldFact::BatchDamaged { log, batch, .. } => format!("{log} is damaged: {}", short(batch)),
+        WorldFact::BatchDamaged { log, batch, .. } => format!("{log} batch corrupted: {}", short(batch)),
         WorldFact::DiskLost { bytes, entries } => {
             format!("disk lost {bytes} unsynced bytes and {entries} directory entries")
         }
@@ -94,12 +96,12 @@ fn world(plan: &Plan, fact: &WorldFact) -> (TraceLevel, String) {
             format!("FAULT {id}#{n}: {what} [{}]", names(targets))
         }
         WorldFact::MessageHeld { fault, message, from, to } => {
-            format!("fault {fault} holds: {message}, {} -> {}", plan.host_name(*from), plan.host_name(*to))
+            format!("fault {fault} delays: {message}, {} -> {}", plan.host_name(*from), plan.host_name(*to))
         }
         WorldFact::MessageDropped { fault, message, from, to } => {
             format!("fault {fault} drops: {message}, {} -> {}", plan.host_name(*from), plan.host_name(*to))
         }
-        WorldFact::FaultHealed { id, n } => format!("fault {id}#{n} is over"),
+        WorldFact::FaultHealed { id, n } => format!("fault {id}#{n} ends"),
         WorldFact::PhaseStarted { name } => format!("phase {name}"),
     };
     (Info, what)
@@ -118,72 +120,76 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
         Observation::Truncated { log, from, to, reason } => {
             (Info, format!("{log} truncated {from} -> {to} ({reason:?})"))
         }
-        Observation::Flushed { log, up_to } => (Debug, format!("{log} durable up to {up_to}")),
+        Observation::Flushed { log, up_to } => (Debug, format!("{log} flushed up to {up_to}")),
         Observation::HighWatermark { log, from, to, log_end, leader, .. } => {
             let role = if leader.is_some() { "leader" } else { "follower" };
             (Debug, format!("{log} hw {from} -> {to} leo {log_end} ({role})"))
         }
         Observation::LogStartAdvanced { log, from, to } => {
-            (Info, format!("{log} starts at {to}, no longer at {from}"))
+            (Info, format!("{log} log start offset {from} -> {to}"))
         }
         Observation::SegmentsExpired { log, segments } => {
-            (Debug, format!("{log} retention takes {} segments", segments.len()))
+            (Debug, format!("{log} retention deletes {} segments", segments.len()))
         }
-        Observation::CleaningBegan { log, to, .. } => (Debug, format!("{log} cleaning below {to} begins")),
+        Observation::CleaningBegan { log, to, .. } => {
+            (Debug, format!("{log} compaction below offset {to} starts"))
+        }
         Observation::SegmentCleaned { log, from, to, records, .. } => {
-            (Info, format!("{log} compacted: {} records stay of {from}..{to}", records.len()))
+            (Info, format!("{log} compacted: {} records retained in {from}..{to}", records.len()))
         }
-        Observation::Cleaning { log, step } => (Debug, format!("{log} cleaning: {step:?}")),
-        Observation::Uncleanable { log, reason } => (Info, format!("{log} cannot be compacted: {reason}")),
-        Observation::LogDirFailed { path, reason, .. } => (Info, format!("{path} is offline: {reason}")),
-        Observation::LogCopied { log, path } => (Debug, format!("{log} is copied to {path}")),
-        Observation::LogMoved { log, path } => (Info, format!("{log} lies in {path} now")),
-        Observation::FoundCompacted { log, .. } => (Debug, format!("{log} has been compacted")),
+        Observation::Cleaning { log, step } => (Debug, format!("{log} compaction: {step:?}")),
+        Observation::Uncleanable { log, reason } => (Info, format!("{log} is uncleanable: {reason}")),
+        Observation::LogDirFailed { path, reason, .. } => {
+            (Info, format!("log directory {path} is offline: {reason}"))
+        }
+        Observation::LogCopied { log, path } => (Debug, format!("{log} future log in {path} has caught up")),
+        Observation::LogMoved { log, path } => (Info, format!("{log} moved to log directory {path}")),
+        Observation::FoundCompacted { log, .. } => (Debug, format!("{log} was compacted earlier")),
         Observation::ProducerStates { log, log_end, states } => {
-            (Debug, format!("{log} knows {} producers below {log_end}", states.len()))
+            (Debug, format!("{log} has the state of {} producers at offset {log_end}", states.len()))
         }
         Observation::FetcherChanged { log, leader_epoch, leader } => {
-            let from = leader.map_or("nobody".to_owned(), |NodeId(id)| id.to_string());
-            (Debug, format!("{log} fetches from {from}: epoch {leader_epoch}"))
+            let from = leader.map_or("none".to_owned(), |NodeId(id)| id.to_string());
+            (Debug, format!("{log} fetches from leader {from}: epoch {leader_epoch}"))
         }
         Observation::BecameLeader { log, leader_epoch, partition_epoch, epoch_start } => (
             Info,
             format!(
-                "{log} leads: epoch {leader_epoch} from {epoch_start}, partition epoch {partition_epoch}"
+                "{log} becomes leader: epoch {leader_epoch} from offset {epoch_start}, partition epoch {partition_epoch}"
             ),
         ),
         Observation::BecameFollower { log, leader_epoch, leader } => {
-            let leader = leader.map_or("nobody".to_owned(), |NodeId(id)| id.to_string());
-            (Debug, format!("{log} follows {leader}: epoch {leader_epoch}"))
+            let leader = leader.map_or("none".to_owned(), |NodeId(id)| id.to_string());
+            (Debug, format!("{log} becomes follower: leader {leader}, epoch {leader_epoch}"))
         }
         Observation::IsrProposed { log, from, to, .. } => {
-            (Debug, format!("{log} asks for isr {} -> {}", ids(from), ids(to)))
+            (Debug, format!("{log} sends AlterPartition: ISR {} -> {}", ids(from), ids(to)))
         }
         Observation::IsrCommitted { log, partition_epoch, isr, .. } => {
-            (Debug, format!("{log} knows isr {} partition epoch {partition_epoch}", ids(isr)))
+            (Debug, format!("{log} ISR updated to {}, partition epoch {partition_epoch}", ids(isr)))
         }
         Observation::QuorumRoleChanged { epoch, role, leader } => {
             let leader = leader.map_or(String::new(), |NodeId(id)| format!(", leader {id}"));
-            // Everybody follows somebody: only what changes the quorum is worth a line.
+            // Only the role changes that affect the quorum's leadership are shown at the info level.
             let is_news = matches!(role, QuorumRole::Candidate | QuorumRole::Leader | QuorumRole::Resigned);
             let level = if is_news { Info } else { Debug };
             (level, format!("quorum: {role:?} epoch {epoch}{leader}"))
         }
         Observation::QuorumStatePersisted { epoch, voted_for, .. } => {
             let vote = voted_for.map_or(String::new(), |NodeId(id)| format!(", vote for {id}"));
-            (Debug, format!("quorum: epoch {epoch}{vote} durable"))
+            (Debug, format!("quorum: epoch {epoch}{vote} persisted"))
         }
         Observation::VoteGranted { epoch, candidate } => {
             (Debug, format!("quorum: votes for {candidate} epoch {epoch}"))
         }
         Observation::PreVoteGranted { epoch, candidate } => {
-            (Debug, format!("quorum: would vote for {candidate} after epoch {epoch}"))
+            (Debug, format!("quorum: grants a pre-vote to {candidate}, epoch {epoch}"))
         }
         Observation::QuorumFetched { epoch, offset } => {
             (Debug, format!("quorum: fetches at {offset}, epoch {epoch}"))
         }
         Observation::VotersKnown { offset, voters } => {
-            (Debug, format!("quorum: boots with voters {} since @{offset}", ids(voters)))
+            (Debug, format!("quorum: starts with voters {} since @{offset}", ids(voters)))
         }
         Observation::VotersChanged { offset, voters } => {
             (Info, format!("quorum: voters {} since @{offset}", ids(voters)))
@@ -195,7 +201,7 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
             (Info, format!("quorum: snapshot of @{offset} loaded, epoch {epoch}"))
         }
         Observation::MetadataApplied { offset, digest } => {
-            (Debug, format!("metadata below @{offset}: {digest:016x}"))
+            (Debug, format!("metadata applied below @{offset}, digest {digest:016x}"))
         }
         Observation::ControllerActive { epoch, active } => (
             Info,
@@ -203,50 +209,60 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
         ),
         Observation::MetadataCommitted { offset, fact } => metadata(*offset, fact),
         Observation::FetchSessionPartitions { peer, session_id, session_epoch, is_leader, partitions } => {
-            let side = if *is_leader { "asked by" } else { "asks" };
-            let what = format!("{side} {peer} for {} partitions", partitions.len());
+            let side = if *is_leader { "Fetch from" } else { "Fetch to" };
+            let internal = partitions.iter().filter(|one| one.log.partition.topic.starts_with("__")).count();
+            let what = format!("{side} {peer} for {} partitions, {internal} internal", partitions.len());
             (Debug, format!("{what} (session {session_id}, epoch {session_epoch})"))
         }
         Observation::GroupAssigned { group, generation, assignment } => {
-            (Info, format!("group {group} generation {generation}: {}", shares(assignment)))
+            (Info, format!("group {group} generation {generation}: {}", assignments(assignment)))
         }
         Observation::GroupEmpty { group } => (Info, format!("group {group} has no members")),
         Observation::HeartbeatInOtherEpoch { group, member, epoch } => (
             Debug,
-            format!("group {group} accepts a heartbeat of {member} in epoch {epoch}, not its current one"),
+            format!(
+                "group {group} accepts a heartbeat from {member} with epoch {epoch}, not its current epoch"
+            ),
         ),
         Observation::ProduceRejected { log, rejection } => {
             (Debug, format!("{log} rejects a batch: {}", rejection.error_name()))
         }
         Observation::SessionExpired { group } => {
-            (Debug, format!("group {group}: the session of a member has expired"))
+            (Debug, format!("group {group}: a member's session expired"))
         }
         Observation::TransactionTimedOut { transactional_id } => {
-            (Info, format!("transaction {transactional_id} has passed transaction.timeout.ms"))
+            (Info, format!("transaction {transactional_id} exceeded transaction.timeout.ms"))
         }
         Observation::AssignmentStands { group, assignment } => {
-            (Info, format!("group {group} stays as it is: {}", shares(assignment)))
+            (Info, format!("group {group} keeps its assignment: {}", assignments(assignment)))
         }
-        Observation::GroupTarget { group, group_epoch, assignment } => {
-            (Info, format!("group {group} epoch {group_epoch} is to be: {}", shares(assignment)))
-        }
+        Observation::GroupTarget { group, group_epoch, assignment } => (
+            Info,
+            format!("group {group} epoch {group_epoch} target assignment: {}", assignments(assignment)),
+        ),
         Observation::GroupMembers { group, members, .. } => {
             let member = |member: &MemberFact| match member.epoch {
                 Some(epoch) => {
-                    let share: Vec<_> = member.partitions.iter().map(|log| log.partition.clone()).collect();
-                    format!("{} epoch {epoch}: {}", member.member, partitions(&share))
+                    let assigned: Vec<_> =
+                        member.partitions.iter().map(|log| log.partition.clone()).collect();
+                    format!("{} epoch {epoch}: {}", member.member, partitions(&assigned))
                 }
-                None => format!("{} is out", member.member),
+                None => format!("{} was removed", member.member),
             };
             let members: Vec<String> = members.iter().map(member).collect();
-            (Debug, format!("group {group} has {}", members.join("; ")))
+            (Debug, format!("group {group} members: {}", members.join("; ")))
         }
         Observation::OffsetCommitAccepted { group, partition, offset, member, generation } => {
-            let who = if member.is_empty() { "nobody in particular" } else { member };
-            (Debug, format!("group {group} {partition} at {offset}, says {who} (generation {generation})"))
+            let subject = if member.is_empty() { "a non-member" } else { member };
+            (
+                Debug,
+                format!(
+                    "group {group} OffsetCommit {partition}@{offset} by {subject} (generation {generation})"
+                ),
+            )
         }
         Observation::OffsetForgotten { group, partition } => {
-            (Debug, format!("group {group} {partition} at nothing: that topic is deleted"))
+            (Debug, format!("group {group} offset of {partition} removed: the topic was deleted"))
         }
         Observation::TransactionChanged {
             transactional_id,
@@ -256,26 +272,26 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
             partitions: written,
             ..
         } => {
-            let who =
+            let subject =
                 format!("transaction {transactional_id} (producer {producer_id} epoch {producer_epoch})");
-            (Debug, format!("{who} {}: {}", state.name(), partitions(written)))
+            (Debug, format!("{subject} {}: {}", state.name(), partitions(written)))
         }
         Observation::FirstUndecided { log, offset } => match offset {
-            Some(offset) => (Debug, format!("{log} undecided from {offset} on")),
-            None => (Debug, format!("{log} nothing undecided")),
+            Some(offset) => (Debug, format!("{log} first unstable offset {offset}")),
+            None => (Debug, format!("{log} has no unstable offset")),
         },
         Observation::TransactionAborted { log, producer_id, first_offset, last_offset } => {
-            let what = format!("{log} the transaction of producer {producer_id} since {first_offset}");
-            (Debug, format!("{what} is aborted at {last_offset}"))
+            let what = format!("{log} transaction of producer {producer_id} from offset {first_offset}");
+            (Debug, format!("{what} aborted at offset {last_offset}"))
         }
         Observation::BrokerState { state } => (Debug, format!("broker {state}")),
         Observation::BrokerReplaced => {
-            (Info, "its registration counts no more: fenced until it is restarted".to_owned())
+            (Info, "STALE_BROKER_EPOCH: the broker stays fenced until it restarts".to_owned())
         }
     }
 }
 
-/// Each controller applies each record; the lines say so, with the offset in the metadata log.
+/// Describes a committed metadata record, prefixed with its offset in the metadata log.
 fn metadata(offset: i64, fact: &MetadataFact) -> (TraceLevel, String) {
     let what = match fact {
         MetadataFact::BrokerRegistered { broker, broker_epoch } => {
@@ -284,9 +300,9 @@ fn metadata(offset: i64, fact: &MetadataFact) -> (TraceLevel, String) {
         MetadataFact::BrokerUnregistered { broker } => format!("broker {broker} unregistered"),
         MetadataFact::BrokerFenced { broker } => format!("broker {broker} fenced"),
         MetadataFact::BrokerUnfenced { broker } => format!("broker {broker} unfenced"),
-        MetadataFact::BrokerShuttingDown { broker } => format!("broker {broker} is shutting down"),
+        MetadataFact::BrokerShuttingDown { broker } => format!("broker {broker} is in controlled shutdown"),
         MetadataFact::ConfigChanged { resource, name, value } => {
-            format!("{resource}: {name} = {}", value.as_deref().unwrap_or("its default"))
+            format!("{resource}: {name} = {}", value.as_deref().unwrap_or("(default)"))
         }
         MetadataFact::FeatureChanged { name, level } => format!("feature {name} at level {level}"),
         MetadataFact::TopicCreated { topic, .. } => format!("topic {topic} created"),
@@ -309,10 +325,10 @@ fn metadata(offset: i64, fact: &MetadataFact) -> (TraceLevel, String) {
 fn partition(state: &PartitionFact) -> String {
     let leader = state.leader.map_or("none".to_owned(), |NodeId(id)| id.to_string());
     let (epoch, version) = (state.leader_epoch, state.partition_epoch);
-    let mut text = format!("leader {leader} epoch {epoch} isr {} partition epoch {version}", ids(&state.isr));
+    let mut text = format!("leader {leader} epoch {epoch} ISR {} partition epoch {version}", ids(&state.isr));
     let lists = [
         ("replicas", &state.replicas),
-        ("elr", &state.elr),
+        ("ELR", &state.elr),
         ("last known leader", &state.last_known_elr),
         ("adding", &state.adding),
         ("removing", &state.removing),
@@ -335,99 +351,110 @@ fn client(plan: &Plan, fact: &HistoryEvent) -> (TraceLevel, String) {
                 Acks::Leader => "1",
                 Acks::All => "all",
             };
-            (Debug, format!("{partition} acked {} at {offset} (acks {acks})", records(plan, values)))
+            (Debug, format!("{partition} acked {} at {offset} (acks={acks})", records(plan, values)))
         }
         HistoryEvent::Failed { partition, is_definite, error, setting, values } => {
-            let word = if *is_definite { "failed" } else { "unknown" };
+            let word = if *is_definite { "failed" } else { "unknown outcome of" };
             let setting = setting.as_ref().map(|setting| format!(" ({setting})")).unwrap_or_default();
             (Info, format!("{partition} {word} {}: {error}{setting}", records(plan, values)))
         }
-        HistoryEvent::Throttled { until } => (Debug, format!("is to pause until {until}")),
-        HistoryEvent::Blocked { time } => (Info, format!("stood in send for {} ms", time.as_millis())),
+        HistoryEvent::Throttled { until } => (Debug, format!("throttled until {until}")),
+        HistoryEvent::Blocked { time } => (Info, format!("send() blocked for {} ms", time.as_millis())),
         HistoryEvent::Refused { topic, value, error, setting, .. } => {
-            (Info, format!("{topic} refused {}: {error} ({setting})", records(plan, &[*value])))
+            (Info, format!("{topic} send() rejected {}: {error} ({setting})", records(plan, &[*value])))
         }
         HistoryEvent::Polled { partition, records } => {
             let first = records.first().map_or(0, |(offset, _)| *offset);
             let values: Vec<Value> = records.iter().map(|(_, value)| *value).collect();
-            (Debug, format!("{partition} reads {} from {first}", self::records(plan, &values)))
+            (Debug, format!("{partition} consumes {} from offset {first}", self::records(plan, &values)))
         }
         HistoryEvent::Positioned { partition, offset, reason } => {
             let level = if *reason == PositionReason::Start { Debug } else { Info };
-            (level, format!("{partition} goes on at {offset} ({reason:?})"))
+            (level, format!("{partition} position set to {offset} ({reason:?})"))
         }
         HistoryEvent::EndOffset { partition, offset } => {
-            (Info, format!("{partition} ends at {offset}, it is told"))
+            (Info, format!("{partition} ListOffsets returns end offset {offset}"))
         }
         HistoryEvent::CaughtUp { partition, offset } => (Debug, format!("{partition} caught up at {offset}")),
         HistoryEvent::Retried { partition, records: (first, last), error } => {
             (Info, format!("{partition}: retries records {} to {} after {error}", first.n(), last.n()))
         }
         HistoryEvent::OutOfSequence { partition, by, .. } => {
-            (Info, format!("{partition}: broker {by} calls a sequence out of order"))
+            (Info, format!("{partition}: broker {by} returns OUT_OF_ORDER_SEQUENCE_NUMBER"))
         }
         HistoryEvent::Referred { partition, replica } => {
-            (Info, format!("{partition} is read from broker {replica}"))
+            (Info, format!("{partition} preferred read replica is broker {replica}"))
         }
-        HistoryEvent::TopicFound { topic, topic_id } => (Debug, format!("finds {topic} ({topic_id})")),
+        HistoryEvent::TopicFound { topic, topic_id } => {
+            (Debug, format!("discovers topic {topic} ({topic_id})"))
+        }
         HistoryEvent::FromOtherTopic { partition, .. } => {
-            (Info, format!("delivers what it had of {partition} when that was another topic"))
+            (Info, format!("delivers records of {partition} fetched from a deleted topic of that name"))
         }
         HistoryEvent::TopicReplaced { topic, topic_id } => {
-            (Info, format!("learns that {topic} is another topic now ({topic_id})"))
+            (Info, format!("detects that topic {topic} was re-created ({topic_id})"))
         }
         HistoryEvent::SentAgain { value, given_up } => {
-            (Debug, format!("sends record {} again, as {}", given_up.n(), value.n()))
+            (Debug, format!("resends record {} as {}", given_up.n(), value.n()))
         }
         HistoryEvent::Processed { partition, offsets: (from, end) } => {
-            (Debug, format!("is done with {from} to {} of {partition}", end - 1))
+            (Debug, format!("processed offsets {from} to {} of {partition}", end - 1))
         }
-        HistoryEvent::GroupAssigned { group, generation, partitions } => {
-            (Info, format!("reads {} for {group} (generation {generation})", self::partitions(partitions)))
-        }
+        HistoryEvent::GroupAssigned { group, generation, partitions } => (
+            Info,
+            format!(
+                "is assigned {} in group {group} (generation {generation})",
+                self::partitions(partitions)
+            ),
+        ),
         HistoryEvent::GroupRevoked { group, is_lost, .. } => {
-            let why = if *is_lost { "it is no member any more" } else { "the group rebalances" };
-            (Info, format!("reads nothing for {group}: {why}"))
+            let why = if *is_lost { "lost, no longer a member" } else { "revoked by a rebalance" };
+            (Info, format!("partitions in group {group} {why}"))
         }
-        HistoryEvent::LeftPaused { partition } => (Info, format!("has {partition} again, still paused")),
-        HistoryEvent::GroupFenced { group, .. } => {
-            (Info, format!("ends for good: {group} has another member with its group.instance.id"))
+        HistoryEvent::LeftPaused { partition } => {
+            (Info, format!("is assigned {partition} again, still paused"))
         }
+        HistoryEvent::GroupFenced { group, .. } => (
+            Info,
+            format!(
+                "stops with FENCED_INSTANCE_ID: group {group} has another member with its group.instance.id"
+            ),
+        ),
         HistoryEvent::OffsetsCommitted { group, offsets } => {
             let offsets: Vec<String> =
                 offsets.iter().map(|(one, offset)| format!("{one} at {offset}")).collect();
-            (Debug, format!("{group} has committed {}", offsets.join(", ")))
+            (Debug, format!("group {group} committed {}", offsets.join(", ")))
         }
         HistoryEvent::OffsetsFetched { group, offsets, .. } => {
             let word =
-                |offset: &Option<i64>| offset.map_or("nothing".to_owned(), |offset| offset.to_string());
+                |offset: &Option<i64>| offset.map_or("no offset".to_owned(), |offset| offset.to_string());
             let offsets: Vec<String> =
                 offsets.iter().map(|(one, offset)| format!("{one} at {}", word(offset))).collect();
-            (Info, format!("{group} had committed {}", offsets.join(", ")))
+            (Info, format!("group {group} OffsetFetch returns {}", offsets.join(", ")))
         }
         HistoryEvent::Operated { fault, n, refused, words } => {
             let words = words.as_ref().map(|words| format!(" ({words})")).unwrap_or_default();
             let outcome =
-                refused.as_ref().map_or("done".to_owned(), |error| format!("refused: {error}{words}"));
+                refused.as_ref().map_or("done".to_owned(), |error| format!("rejected: {error}{words}"));
             (Info, format!("{fault}#{n}: {outcome}"))
         }
         HistoryEvent::Derived { value, from, offset } => {
-            (Debug, format!("makes {} of the record at {offset} of {from}", records(plan, &[*value])))
+            (Debug, format!("derives {} from {from}@{offset}", records(plan, &[*value])))
         }
-        HistoryEvent::Stream(told @ (StreamEvent::Busy(_) | StreamEvent::Holds { .. })) => {
-            (Debug, told.to_string())
+        HistoryEvent::Stream(event @ (StreamEvent::Busy(_) | StreamEvent::Holds { .. })) => {
+            (Debug, event.to_string())
         }
-        HistoryEvent::Stream(told) => (Info, told.to_string()),
+        HistoryEvent::Stream(event) => (Info, event.to_string()),
         HistoryEvent::TransactionBegun => (Debug, "begins a transaction".to_owned()),
         HistoryEvent::TransactionEnded { is_committed } => match is_committed {
-            Some(true) => (Debug, "has committed its transaction".to_owned()),
-            Some(false) => (Info, "has aborted its transaction".to_owned()),
-            None => (Info, "will not know whether its transaction was committed".to_owned()),
+            Some(true) => (Debug, "committed its transaction".to_owned()),
+            Some(false) => (Info, "aborted its transaction".to_owned()),
+            None => (Info, "transaction commit has an unknown outcome".to_owned()),
         },
     }
 }
 
-/// `p-0#17`, or `p-0#17 to p-0#19 (3 records)`.
+/// Formats record names: `p-0#17`, or `p-0#17 to p-0#19 (3 records)`.
 fn records(plan: &Plan, values: &[Value]) -> String {
     match values {
         [] => "nothing".to_owned(),
@@ -448,13 +475,14 @@ fn short(batch: &BatchFact) -> String {
     format!("{}..{} epoch {}{producer}{kind}", batch.base_offset, batch.last_offset, batch.leader_epoch)
 }
 
-fn shares(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> String {
-    let shares = assignment.iter().map(|(member, share)| format!("{member}: {}", partitions(share)));
-    shares.collect::<Vec<String>>().join("; ")
+fn assignments(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> String {
+    let assignments =
+        assignment.iter().map(|(member, assigned)| format!("{member}: {}", partitions(assigned)));
+    assignments.collect::<Vec<String>>().join("; ")
 }
 
-fn partitions(share: &[TopicPartition]) -> String {
-    let names: Vec<String> = share.iter().map(ToString::to_string).collect();
+fn partitions(assigned: &[TopicPartition]) -> String {
+    let names: Vec<String> = assigned.iter().map(ToString::to_string).collect();
     if names.is_empty() { "nothing".to_owned() } else { names.join(" ") }
 }
 
@@ -471,19 +499,29 @@ mod tests {
     use crate::language::LANGUAGE;
 
     #[test]
-    fn a_line_tells_event_time_node_and_what() {
+    fn a_line_has_event_id_time_node_and_description() {
         let text = "format = 1\nname = \"a\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";
         let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
         let plan = Plan::draw(&parsed, crate::seed::Seed(1)).unwrap();
         let fact = Fact::World(WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Power) });
         let event = TraceEvent { event: 41, at: Instant(1_500_000), host: Some(HostId(0)), fact };
-        let wanted = "       41      1.500s  broker-0       crash, power\n";
+        let wanted = "       41      1.500s  broker-0       power loss\n";
         assert_eq!(Printer::new(&plan, Info).line(&event).as_deref(), Some(wanted));
         assert_eq!(Printer::new(&plan, TraceLevel::Off).line(&event), None);
     }
 
     #[test]
-    fn what_every_controller_repeats_is_news_once() {
+    fn lines_use_kafka_terms_and_error_names() {
+        let text = "format = 1\nname = \"a\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";
+        let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
+        let plan = Plan::draw(&parsed, crate::seed::Seed(1)).unwrap();
+        let unknown = HistoryEvent::TransactionEnded { is_committed: None };
+        assert!(client(&plan, &unknown).1.contains("unknown outcome"));
+        assert!(node(&Observation::BrokerReplaced).1.starts_with("STALE_BROKER_EPOCH"));
+    }
+
+    #[test]
+    fn a_metadata_record_is_shown_once_at_the_info_level() {
         let text = "format = 1\nname = \"a\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";
         let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
         let plan = Plan::draw(&parsed, crate::seed::Seed(1)).unwrap();

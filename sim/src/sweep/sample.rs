@@ -92,7 +92,7 @@ pub(super) const MEASURES: &[Row] = &[
     },
     Row {
         name: "doubled",
-        title: "doubled",
+        title: "duplicated",
         definition: "records that are in the log twice",
         unit: Unit::Records,
         value: |report, _| records(report, Anomaly::Doubled),

@@ -153,8 +153,8 @@ fn a_trace_ends_at_the_requested_time() {
         kafkasim(dir.path(), &["replay", "tiny.toml", "--seed", "1", "--until", until, "--trace", level]).out
     };
     let info = trace("info", "4500ms");
-    assert!(info.contains("FAULT stop#1") && info.contains("t/0 leads"), "{info}");
-    assert!(!info.contains("fault stop#1 is over"), "it ends later");
+    assert!(info.contains("FAULT stop#1") && info.contains("t/0 becomes leader"), "{info}");
+    assert!(!info.contains("fault stop#1 ends"), "it ends later");
     let debug = trace("debug", "4500ms");
     assert!(debug.contains("acked p-0#") && debug.lines().count() > info.lines().count(), "{debug}");
     assert!(trace("off", "100").starts_with("INCONCLUSIVE: the run was stopped early on request"));
@@ -205,10 +205,7 @@ fn promises_runs_no_simulation() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let ended = kafkasim(dir.path(), &["promises", "tiny.toml"]);
     assert_eq!((ended.code, ended.err.as_str()), (Some(0), ""), "{ended:?}");
-    assert!(
-        ended.out.starts_with("t\n") && ended.out.contains("because of min.insync.replicas=1"),
-        "{ended:?}"
-    );
+    assert!(ended.out.starts_with("topic t\n") && ended.out.contains("(min.insync.replicas=1)"), "{ended:?}");
     let safe = ["promises", "tiny.toml", "--set", "topic.t.config.min.insync.replicas=2", "--format", "json"];
     let ended = kafkasim(dir.path(), &safe);
     let document: serde_json::Value = serde_json::from_str(&ended.out).unwrap();

@@ -69,7 +69,7 @@ fn skipped_inconclusive_and_failing_cells_are_reported() {
     let dir = directory(&[("tiny.toml", TINY), ("defect.toml", &defect)]);
     let dir = dir.path();
     let grid = "sweep tiny.toml --set cluster.brokers=2,3 --set topic.t.replication_factor=2,3 --time 1us";
-    assert!(ends(dir, grid, 0).out.contains("a sample: no time for 2 more cells"));
+    assert!(ends(dir, grid, 0).out.contains("partial: no time for 2 more cells"));
     assert_eq!(sweep(dir, "tiny").cells[1].state, CellState::Refused);
     let idle = ends(dir, "sweep tiny.toml --set fault.stop.pause=leader(t/0),non_isr(t/0) --seeds 1..1", 2);
     assert!(idle.out.starts_with("INCONCLUSIVE: 1 of 2") && idle.out.contains("did nothing"), "{idle:?}");

@@ -90,7 +90,7 @@ fn diff_shows_where_two_runs_diverge() {
     let diff: RunDiff = json::read(&ended.out).unwrap();
     assert_eq!((ended.code, diff.causes.len(), diff.causes[0].what.as_str()), (Some(1), 1, "fault.0.for"));
     let [Some(first), _] = diff.first_event.unwrap() else { panic!("{ended:?}") };
-    assert_eq!((first.t_us, first.what.as_str()), (5_000_000, "fault stop#1 is over"));
+    assert_eq!((first.t_us, first.what.as_str()), (5_000_000, "fault stop#1 ends"));
 
     insta::assert_snapshot!(
         kafkasim(dir.path(), &["diff", "replaced-disk", "replaced-disk@two-in-sync"]).out

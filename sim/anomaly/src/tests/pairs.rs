@@ -168,6 +168,15 @@ fn a_setting_permits_a_consumer_anomaly_only_where_records_were_affected() {
 }
 
 #[test]
+fn a_header_permits_duplicates_under_either_name() {
+    for name in ["duplicated", "doubled"] {
+        let header = format!(r#"{{"kind":"header","keys":{{"x":{{"permits":{{"{name}":"retries"}}}}}}}}"#);
+        let report = judged(&format!("{header}; 0 ok +x1=a; 1 ok x0=a x1=a"));
+        assert_eq!(report.verdict, Verdict::PermittedLoss, "{name}");
+    }
+}
+
+#[test]
 fn a_resent_value_is_an_anomaly_only_if_it_is_stored_twice() {
     assert_eq!(judged("0 info send +x?=a; 0 ok send +x0=a; 1 ok x0=a").verdict, Verdict::Pass);
     assert_eq!(names(&judged("0 info send +x?=a; 0 ok send +x1=a; 1 ok x0=a; 2 ok x1=a")), ["duplicate"]);

@@ -1,4 +1,4 @@
-//! The story of a violation: the steps of its witness, one line each, under the sentence that says what is wrong.
+//! Renders the witness of a violation: the events that show it, one per line.
 
 use std::collections::BTreeSet;
 
@@ -6,13 +6,13 @@ use super::style::{Style, Tone, columns, left, printable, right};
 use crate::model::{Check, CheckLevel, Report, Step, Witness};
 use crate::time::seconds;
 
-/// Events that the stories of a report tell: no other list needs to tell them again.
-pub(super) fn told(report: &Report) -> BTreeSet<u64> {
+/// Returns the ids of the events in the report's witnesses, which other sections need not repeat.
+pub(super) fn event_ids(report: &Report) -> BTreeSet<u64> {
     let witnesses = report.violated().filter_map(|check| check.witness.as_ref());
     witnesses.flat_map(|witness| witness.steps.iter().map(|step| step.event)).collect()
 }
 
-/// The checks that are violated, the most telling first: those that decide the verdict, and of them what a client could see.
+/// Returns the violated checks, most important first: by level, then those that a client could observe.
 pub(crate) fn in_order(report: &Report) -> Vec<&Check> {
     let is_seen =
         |check: &Check| check.witness.as_ref().is_some_and(|witness| witness.final_bad_event.is_some());
@@ -21,20 +21,23 @@ pub(crate) fn in_order(report: &Report) -> Vec<&Check> {
     checks
 }
 
-/// The violated checks with their stories. Each story leaves out what an earlier one told.
+/// Returns the violated checks with their rendered witnesses. An event appears only in the first witness that
+/// has it.
 pub(super) fn of<'a>(report: &'a Report, style: &Style) -> Vec<(&'a Check, String)> {
     let mut known = BTreeSet::new();
-    let mut stories = Vec::new();
+    let mut witnesses = Vec::new();
     for check in in_order(report) {
-        // One cause trips several checks: what decides nothing may point at it, not tell it again.
-        let has_place = check.level == CheckLevel::Error || known.is_empty();
-        let story = check.witness.as_ref().filter(|_| has_place).map(|witness| lines(witness, &known, style));
+        // One cause often violates several checks. Only the first witness and those of `error` checks are
+        // shown.
+        let is_shown = check.level == CheckLevel::Error || known.is_empty();
+        let text = check.witness.as_ref().filter(|_| is_shown).map(|witness| lines(witness, &known, style));
         known.extend(check.witness.iter().flat_map(|witness| &witness.steps).map(|step| step.event));
-        stories.push((check, story.unwrap_or_default()));
+        witnesses.push((check, text.unwrap_or_default()));
     }
-    stories
+    witnesses
 }
 
+/// Renders the steps of a witness that are not in `known`, as rows like
 /// `   3115     3.371s  p-0   acked p-0#100 at orders/0@100   epoch 0, hw 101, leo 101`.
 fn lines(witness: &Witness, known: &BTreeSet<u64>, style: &Style) -> String {
     let steps: Vec<&Step> = witness.steps.iter().filter(|step| !known.contains(&step.event)).collect();
@@ -58,22 +61,22 @@ fn lines(witness: &Witness, known: &BTreeSet<u64>, style: &Style) -> String {
             right(&seconds(step.t_us), 10),
             left(&printable(&step.node), node_width)
         );
-        let facts = facts(step);
-        let what = if facts.is_empty() { step.what.clone() } else { format!("{}  [{facts}]", step.what) };
+        let details = details(step);
+        let what = if details.is_empty() { step.what.clone() } else { format!("{}  [{details}]", step.what) };
         out.push_str(&style.wrapped(&first, if is_bad { Tone::Bad } else { Tone::Plain }, &what));
     }
     out
 }
 
-fn facts(step: &Step) -> String {
-    // The bare number is only worth its place when the sentence does not say it.
+fn details(step: &Step) -> String {
+    // Omit the offset if the description already contains it.
     let offset = step.offset.filter(|offset| !step.what.contains(&offset.to_string()));
-    let facts = [
+    let details = [
         offset.map(|offset| format!("offset {offset}")),
         step.leader_epoch.map(|epoch| format!("epoch {epoch}")),
         step.partition_epoch.map(|epoch| format!("partition epoch {epoch}")),
         step.hw.map(|hw| format!("hw {hw}")),
         step.leo.map(|leo| format!("leo {leo}")),
     ];
-    facts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    details.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }

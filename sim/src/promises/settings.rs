@@ -1,4 +1,4 @@
-//! What the rules look at: effective settings, resolved as nodes and clients resolve them.
+//! The inputs of the rules: effective settings, resolved in the same way as brokers and clients resolve them.
 
 use broker::config::{BrokerConfig, TopicConfig};
 use broker::group::OFFSETS_TOPIC;
@@ -12,28 +12,28 @@ use crate::plan::{KeptBy, Plan, PlannedMember, PlannedTopic, apparent_age};
 use crate::run::topic_facts;
 use crate::workload::obstacle;
 
-/// Who writes.
+/// The settings of a client that writes to a topic.
 #[derive(Default)]
 pub(super) struct Writer {
     /// The client's name.
     pub name: String,
-    /// Its settings.
+    /// The producer config.
     pub config: ProducerConfig,
-    /// Its application sends again what could not be delivered.
+    /// Whether the application resends records whose delivery failed.
     pub resends: bool,
-    /// How much older than they are its records may look.
+    /// How far record timestamps may lag behind the real time.
     pub behind: Duration,
-    /// How much younger.
+    /// How far record timestamps may be ahead of the real time.
     pub ahead: Duration,
 }
 
 impl Writer {
-    /// Everybody who writes to a topic. Transactions bring `acks=all` and idempotence with them.
+    /// Returns all clients that write to a topic. Transactional writers use `acks=all` and idempotence.
     pub fn all(plan: &Plan, topic: &str) -> Vec<Writer> {
         let producers =
             plan.producers.iter().filter(|producer| producer.topic == topic).map(|producer| Writer {
                 name: plan.host_name(producer.host).to_owned(),
-                // A config that cannot be used is refused when the client is cast.
+                // An invalid config is rejected when the client is created.
                 config: ProducerConfig::from_map(&producer.config).unwrap_or_default(),
                 resends: producer.resends,
                 behind: apparent_age(producer),
@@ -53,44 +53,45 @@ impl Writer {
     }
 }
 
-/// Records, who writes them and how they are kept.
+/// The durability settings of a topic, together with one of its writers.
 pub(super) struct Log {
-    /// What is kept there, for sentences.
+    /// The noun for the topic's contents in messages. For an internal topic it includes the topic name, which
+    /// the summary of a run shows as the subject.
     pub records: &'static str,
-    /// Copies.
+    /// The replication factor.
     pub replicas: u32,
-    /// `min.insync.replicas` as far as there are replicas.
+    /// `min.insync.replicas`, capped at the replication factor.
     pub min_isr: u32,
-    /// The names of the settings that say how many.
+    /// The names of the configs that set the replication factor and the minimum ISR.
     pub kept_by: KeptBy,
-    /// `unclean.leader.election.enable`.
+    /// Whether `unclean.leader.election.enable` is set.
     pub is_unclean: bool,
-    /// `flush.messages=1`.
+    /// Whether every write is synced (`flush.messages=1`).
     pub is_synced: bool,
-    /// The scenario has disks whose syncs do nothing.
-    pub syncs_lie: bool,
-    /// Eligible leader replicas are on (KIP-966).
+    /// Whether the scenario has disks that ignore fsync.
+    pub ignores_fsync: bool,
+    /// Whether eligible leader replicas are enabled (KIP-966).
     pub has_elr: bool,
     /// `segment.bytes`.
     pub segment_bytes: i64,
-    /// Who writes.
+    /// The client that writes to the topic.
     pub writer: Writer,
 }
 
 impl Log {
-    /// A topic of the scenario with one of its writers.
+    /// Returns the settings of a scenario topic with one of its writers.
     pub fn of_topic(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Log {
-        let facts = topic_facts(plan, topic);
+        let settings = topic_facts(plan, topic);
         let config = TopicConfig::over(&plan.first_broker(), &topic.config).unwrap_or_default();
         let level = plan.features.get(ELIGIBLE_LEADER_REPLICAS).copied();
         Log {
             records: "records",
             replicas: topic.replication_factor,
-            min_isr: u32::try_from(facts.min_isr).unwrap_or(1).clamp(1, topic.replication_factor.max(1)),
+            min_isr: u32::try_from(settings.min_isr).unwrap_or(1).clamp(1, topic.replication_factor.max(1)),
             kept_by: KeptBy::of(&topic.name),
-            is_unclean: facts.unclean_elections,
+            is_unclean: settings.unclean_elections,
             is_synced: config.flush_messages <= 1,
-            syncs_lie: plan
+            ignores_fsync: plan
                 .faults
                 .iter()
                 .any(|fault| matches!(&fault.verb, Verb::Disk(disk) if disk.mode == DiskMode::Lost)),
@@ -100,13 +101,19 @@ impl Log {
         }
     }
 
-    /// The topic in which groups keep their offsets.
+    /// Returns the settings of `__consumer_offsets`.
     pub fn of_offsets(plan: &Plan) -> Log {
         let replicas = plan.first_broker().offsets_topic_replication_factor;
-        Log::internal(plan, OFFSETS_TOPIC, replicas, ConfigMap::new(), "committed offsets")
+        Log::internal(
+            plan,
+            OFFSETS_TOPIC,
+            replicas,
+            ConfigMap::new(),
+            "committed offsets in __consumer_offsets",
+        )
     }
 
-    /// The topic in which coordinators write down how far transactions are.
+    /// Returns the settings of `__transaction_state`.
     pub fn of_transactions(plan: &Plan) -> Log {
         let broker = plan.first_broker();
         let config = ConfigMap::from([
@@ -114,7 +121,13 @@ impl Log {
             ("unclean.leader.election.enable".to_owned(), "false".to_owned()),
         ]);
         let replicas = broker.transaction_topic_replication_factor;
-        Log::internal(plan, TRANSACTION_STATE_TOPIC, replicas, config, "transactions")
+        Log::internal(
+            plan,
+            TRANSACTION_STATE_TOPIC,
+            replicas,
+            config,
+            "transaction states in __transaction_state",
+        )
     }
 
     fn internal(plan: &Plan, name: &str, replicas: i32, config: ConfigMap, records: &'static str) -> Log {
@@ -130,31 +143,32 @@ impl Log {
     }
 }
 
-/// A consumer group.
-pub(super) struct Readers {
-    /// Settings of its members.
+/// The settings of a consumer group.
+pub(super) struct Group {
+    /// The consumer config of the members.
     pub config: ConsumerConfig,
-    /// The setting with which they never get a record done, and what would prevent that.
+    /// The setting that keeps the members from ever completing a record, and its remedy.
     pub obstacle: Option<(String, String)>,
-    /// They have a `group.instance.id`.
+    /// Whether the members have a `group.instance.id`.
     pub is_static: bool,
-    /// Their consumer goes on while the application works.
+    /// Whether the consumer keeps polling while the application processes records.
     pub works_in_background: bool,
-    /// They pause partitions, and a rebalance does not end that.
+    /// Whether the members pause partitions that stay paused after a rebalance.
     pub keeps_pauses: bool,
-    /// They commit with the transaction that holds their results.
+    /// Whether the members commit offsets in the transaction that contains their output.
     pub transforms: bool,
-    /// Somebody writes to what they read in transactions.
+    /// Whether a transactional producer writes to a subscribed topic.
     pub reads_transactions: bool,
     /// `offsets.retention.minutes`.
     pub offsets_retention: Duration,
-    /// The longest that anybody is away: as long as the scenario may take, and no longer than Kafka keeps offsets by default.
+    /// The longest downtime to consider: the scenario's time limit, capped at Kafka's default offset
+    /// retention.
     pub longest_absence: Duration,
 }
 
-impl Readers {
-    /// The group of this member. All members of a group have the same settings.
-    pub fn of(plan: &Plan, member: &PlannedMember) -> Readers {
+impl Group {
+    /// Returns the settings of a member's group. All members of a group have the same settings.
+    pub fn of(plan: &Plan, member: &PlannedMember) -> Group {
         let outputs: Vec<&str> = plan
             .members
             .iter()
@@ -162,7 +176,7 @@ impl Readers {
             .flat_map(|other| other.writes().map(String::as_str))
             .collect();
         let time_limit = Duration::from_micros(plan.time_limit_us);
-        Readers {
+        Group {
             config: ConsumerConfig::from_map(&member.config).unwrap_or_default(),
             obstacle: obstacle(plan, &member.group),
             is_static: member.is_static,
@@ -177,14 +191,14 @@ impl Readers {
     }
 }
 
-/// The controllers.
+/// The settings of the controller quorum.
 pub(super) struct Quorum {
-    /// How many have a vote.
+    /// The number of voters.
     pub voters: usize,
 }
 
 impl Quorum {
-    /// Of a plan.
+    /// Returns the quorum settings of a plan.
     pub fn of(plan: &Plan) -> Quorum {
         Quorum { voters: plan.voters().len() }
     }

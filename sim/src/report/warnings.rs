@@ -1,0 +1,28 @@
+//! Collects the warnings of a run, one sentence each.
+
+use super::Origin;
+use crate::run::Outcome;
+
+pub(super) fn of(outcome: &Outcome, origin: &Origin) -> Vec<String> {
+    let findings = &origin.parsed.warnings;
+    let of_file = findings.diagnostics.iter().map(|finding| {
+        let (line, _) = findings.position(finding.start());
+        format!("line {line}: {}", finding.message)
+    });
+    let mut warnings: Vec<String> = of_file.collect();
+    warnings.extend(outcome.warnings.iter().cloned());
+    warnings.extend(outcome.failure.clone());
+    for (host, at, reason) in &outcome.tally.halts {
+        warnings.push(format!("{host} halted at {}: {reason}", reports::time::seconds(at.0)));
+    }
+    for phase in outcome.phases.iter().filter(|phase| phase.end.is_some() && !phase.is_met) {
+        warnings.push(format!("phase {} ended before its condition was met", phase.name));
+    }
+    if outcome.skipped_strikes > 0 {
+        let skipped = outcome.skipped_strikes;
+        warnings.push(format!(
+            "{skipped} random faults were skipped: they would have exceeded the limits of [chaos]"
+        ));
+    }
+    warnings
+}
