@@ -1,4 +1,4 @@
-//! Tests that every rule cited in code or reports is in `docs/rules.md`, and that every rule there is cited.
+//! Tests that every rule cited in code or reports is in `docs/internals/rules.md`, and that every rule there is cited.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -46,7 +46,7 @@ fn every_cited_rule_is_documented_and_every_documented_rule_is_cited() {
     ] {
         read(&root.join(room), &mut code);
     }
-    let told = std::fs::read_to_string(root.join("docs/rules.md")).unwrap();
+    let told = std::fs::read_to_string(root.join("docs/internals/rules.md")).unwrap();
     let rows: BTreeSet<&str> = told
         .lines()
         .filter_map(|line| line.strip_prefix("| ")?.split(' ').next())

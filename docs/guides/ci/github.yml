@@ -26,7 +26,7 @@ jobs:
       - run: |
           (cd "$KAFKASIM_SOURCE" && cargo build --release --locked)
           mkdir -p kit
-          cp "$KAFKASIM_SOURCE"/{target/release/kafkasim,docs/ci/corpus.sh} kit/
+          cp "$KAFKASIM_SOURCE"/{target/release/kafkasim,docs/guides/ci/corpus.sh} kit/
           cp kafkasim-out/times.json kit/ || echo '{}' > kit/times.json
       - uses: actions/upload-artifact@v4
         with: { name: kit, path: kit, overwrite: true }

@@ -17,7 +17,7 @@ build:
   script:
     - (cd "$KAFKASIM_SOURCE" && cargo build --release --locked)
     - mkdir -p kit
-    - cp "$KAFKASIM_SOURCE"/{target/release/kafkasim,docs/ci/corpus.sh} kit/
+    - cp "$KAFKASIM_SOURCE"/{target/release/kafkasim,docs/guides/ci/corpus.sh} kit/
     - cp kafkasim-out/times.json kit/ || echo '{}' > kit/times.json
   artifacts: { paths: [kit] }
 

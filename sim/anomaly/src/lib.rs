@@ -5,7 +5,7 @@
 //! within its key, and a *process* is a client. An operation ends as `ok` (it took effect), `fail` (it did
 //! not) or `info` (unknown outcome). The checker first reconstructs each partition's log from all observed
 //! offsets, then runs independent groups of checks against those logs. The file formats are described in
-//! `docs/histories.md`.
+//! `docs/reference/histories.md`.
 //!
 //! | file | content |
 //! |---|---|

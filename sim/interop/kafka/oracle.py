@@ -18,7 +18,7 @@ from drawn import DRAWN
 from pair import PATIENCE_S, Differs, Pair, Parted
 from scripted import SCRIPTED
 
-TABLE = Path(__file__).parents[3] / "docs/differences.tsv"
+TABLE = Path(__file__).parents[3] / "docs/reference/differences.tsv"
 Row = collections.namedtuple("Row", "subject difference questions answers parts", defaults=[""] * 3)
 
 QUIET_S = (0.03, 0.3, 2)

@@ -1,4 +1,4 @@
-# Sends the same requests to Apache Kafka and to `kafkasim serve` and compares the responses (docs/kafka.md).
+# Sends the same requests to Apache Kafka and to `kafkasim serve` and compares the responses (docs/concepts/fidelity.md).
 # Arguments: those of oracle.py, or --configs to regenerate the broker's table of Kafka's configs.
 configs=broker/src/config/documented.tsv
 

@@ -1,4 +1,4 @@
-//! Runs the user's `--on-fault` command, which injects a fault. `docs/real-clusters.md` lists its variables.
+//! Runs the user's `--on-fault` command, which injects a fault. `docs/guides/real-clusters.md` lists its variables.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};

@@ -1,4 +1,4 @@
-//! Records the clients' operations and results as the lines of a history (`docs/histories.md`).
+//! Records the clients' operations and results as the lines of a history (`docs/reference/histories.md`).
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | `keys.rs` | one history key for each partition of each incarnation of a topic |
 //! | `collector.rs` | trace events to client operations |
-//! | `lines.rs` | client operations to the JSON lines of `docs/histories.md` |
+//! | `lines.rs` | client operations to the JSON lines of `docs/reference/histories.md` |
 
 mod collector;
 mod keys;

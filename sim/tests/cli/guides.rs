@@ -1,4 +1,4 @@
-//! The commands and files of `docs/ci/`.
+//! The commands and files of `docs/guides/ci/`.
 
 use std::path::Path;
 use std::process::Command;
@@ -22,20 +22,20 @@ pub fn follow(page: &str) -> (TempDir, Vec<Ended>) {
     (dir, all)
 }
 
-/// Runs a script with kafkasim and the files of `docs/ci/` on its path.
+/// Runs a script with kafkasim and the files of `docs/guides/ci/` on its path.
 fn bash(dir: &Path, script: &str) -> Ended {
     let binary = Path::new(env!("CARGO_BIN_EXE_kafkasim")).parent().unwrap();
     let path =
-        format!("{}:{}/docs/ci:{}", binary.display(), root().display(), std::env::var("PATH").unwrap());
+        format!("{}:{}/docs/guides/ci:{}", binary.display(), root().display(), std::env::var("PATH").unwrap());
     Command::new("bash").args(["-c", script]).env("PATH", path).current_dir(dir).output().unwrap().into()
 }
 
 #[test]
 fn the_commands_of_the_ci_guide_work() {
-    let (dir, all) = follow("docs/ci/README.md");
+    let (dir, all) = follow("docs/guides/ci/README.md");
     let [whole, unchanged, _, refused, _, merged] = &all[..] else { panic!("{all:?}") };
     assert_eq!([&unchanged.out, &merged.out], [&whole.out; 2]);
-    assert!(read(&root(), "docs/ci/README.md").contains(&refused.err), "{refused:?}");
+    assert!(read(&root(), "docs/guides/ci/README.md").contains(&refused.err), "{refused:?}");
     assert!(read(dir.path(), "kafkasim-out/summary.md").starts_with("## PASS"));
 }
 
@@ -43,7 +43,7 @@ fn the_commands_of_the_ci_guide_work() {
 fn the_commands_in_workflow_files_parse() {
     for (file, count) in [("github.yml", 3), ("gitlab.yml", 3), ("kubernetes.yml", 2)] {
         let text =
-            read(&root().join("docs/ci"), file).replace("run: ", "").replace("auto/", "1/").replace('"', "");
+            read(&root().join("docs/guides/ci"), file).replace("run: ", "").replace("auto/", "1/").replace('"', "");
         let variables = [
             ("$SHARD", "1/4"),
             ("$CI_NODE_TOTAL", "4"),

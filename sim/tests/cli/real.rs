@@ -25,12 +25,12 @@ fn the_commands_of_the_real_clusters_guide_work() {
     let dir = directory(&[("docker", "#!/bin/sh\necho \"$@\" >>docker.log\n")]);
     let dir = dir.path();
     std::fs::set_permissions(dir.join("docker"), PermissionsExt::from_mode(0o755)).unwrap();
-    for file in std::fs::read_dir(root().join("docs/real-clusters")).unwrap().map(Result::unwrap) {
+    for file in std::fs::read_dir(root().join("docs/guides/real-clusters")).unwrap().map(Result::unwrap) {
         std::fs::copy(file.path(), dir.join(file.file_name())).unwrap();
     }
     let (_served, address) = cluster(&[]);
     let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
-    let page = read(&root(), "docs/real-clusters.md").replace("localhost:9092", &address);
+    let page = read(&root(), "docs/guides/real-clusters.md").replace("localhost:9092", &address);
     for example in page.split("$ kafkasim ").skip(1) {
         let (line, shown) = example.split("```").next().unwrap().split_once('\n').unwrap();
         let ended: Ended =
@@ -175,13 +175,13 @@ fn a_fault_that_was_not_injected_is_inconclusive() {
 
 #[test]
 fn the_documented_json_lines_pass() {
-    let page = read(&root(), "docs/histories.md");
+    let page = read(&root(), "docs/reference/histories.md");
     let dir = directory(&[("h", page.split("```").nth(1).unwrap().trim_start_matches("json"))]);
     let report: serde_json::Value =
         serde_json::from_str(&run_line(dir.path(), "check h --format json").out).unwrap();
     assert!(report["verdict"] == "pass" && report["reads"] == 1, "{report}");
     assert_eq!(
-        run_line(&root(), "check docs/real-clusters/history.edn --tolerate lost-write,unseen").code,
+        run_line(&root(), "check docs/guides/real-clusters/history.edn --tolerate lost-write,unseen").code,
         Some(0)
     );
 }

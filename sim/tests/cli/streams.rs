@@ -1,4 +1,4 @@
-//! `kafkasim sql`, `[[stream]]`, and `docs/streams.md`.
+//! `kafkasim sql`, `[[stream]]`, and `docs/guides/streams.md`.
 
 use serde_json::Value as Json;
 
@@ -6,7 +6,7 @@ use super::support::{directory, kafkasim, read, root};
 
 /// Returns the text of the guide between two markers.
 fn of_guide(from: &str, to: &str) -> String {
-    read(&root(), "docs/streams.md").split_once(from).unwrap().1.split_once(to).unwrap().0.to_owned()
+    read(&root(), "docs/guides/streams.md").split_once(from).unwrap().1.split_once(to).unwrap().0.to_owned()
 }
 
 fn scenario() -> String {
@@ -17,7 +17,7 @@ fn scenario() -> String {
 #[test]
 fn the_query_of_the_guide_prints_the_documented_output() {
     let ended =
-        kafkasim(&root(), &["sql", &of_guide("$ kafkasim sql '", "'"), "--topic-file", "docs/orders.jsonl"]);
+        kafkasim(&root(), &["sql", &of_guide("$ kafkasim sql '", "'"), "--topic-file", "docs/guides/orders.jsonl"]);
     assert_eq!(ended.out, of_guide("```text\n", "```"), "{ended:?}");
 }
 

@@ -21,7 +21,7 @@ fn figure(sweep: &SweepReport, values: &str, measure: &str) -> u64 {
 
 #[test]
 fn the_sweeps_of_the_guide_have_the_documented_results() {
-    let (dir, all) = follow("docs/sweep.md");
+    let (dir, all) = follow("docs/guides/comparing-configs.md");
     let names = ["durability", "failover-time", "assignors", "quorum"];
     let [durability, failover, assignors, quorum] =
         names.map(|name| sweep(dir.path(), &format!("sweeps/{name}")));

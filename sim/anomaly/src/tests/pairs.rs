@@ -92,7 +92,7 @@ fn each_anomaly_is_found_in_its_bad_history_and_not_in_the_near_miss() {
 
 #[test]
 fn each_anomaly_has_a_pair_and_is_documented() {
-    let docs = include_str!("../../../../docs/histories.md");
+    let docs = include_str!("../../../../docs/reference/histories.md");
     for anomaly in Anomaly::ALL.iter().filter(|anomaly| anomaly.source() != Source::Elle) {
         assert!(PAIRS.iter().any(|pair| pair.0 == *anomaly), "{anomaly:?}");
         assert!(docs.contains(&format!("`{}`", anomaly.name())), "{anomaly:?}");

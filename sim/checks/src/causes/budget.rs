@@ -1,4 +1,4 @@
-//! The fault budget: which losses of committed records the configuration allows (docs/rules.md).
+//! The fault budget: which losses of committed records the configuration allows (docs/internals/rules.md).
 //!
 //! | clause | allows |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! The causes that can explain an anomaly. `docs/causes.md` describes them for users.
+//! The causes that can explain an anomaly. `docs/concepts/verdicts-and-causes.md` describes them for users.
 //!
 //! Detectors watch the trace and the model, and record each instance of a [`Cause`] as a [`Taint`] with an
 //! exact scope. [`Taints::explain`] alone decides whether a taint explains an anomaly; what it does not

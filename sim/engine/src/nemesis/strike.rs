@@ -126,7 +126,7 @@ impl Strike<'_> {
     /// risking acknowledged records. Once any broker has lost data, a complete replica must survive. With
     /// eligible leader replicas, that is a member of the ISR or ELR that has not crashed, since only such a
     /// replica is elected. Without them the last ISR member leads whatever it has lost, so fewer than
-    /// `min.insync.replicas` may be affected (KIP-966, docs/rules.md).
+    /// `min.insync.replicas` may be affected (KIP-966, docs/internals/rules.md).
     pub fn may_crash(&self, victims: &[HostId], is_lossy: bool) -> bool {
         let shaken = self.view.shaken();
         if !self.is_chaos || !(is_lossy || shaken.values().any(|has_lost| *has_lost)) {

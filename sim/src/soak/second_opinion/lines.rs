@@ -1,4 +1,4 @@
-//! Writes collected operations as JSON lines (`docs/histories.md`).
+//! Writes collected operations as JSON lines (`docs/reference/histories.md`).
 //!
 //! The lines are formatted directly, because building `serde_json` values would cost more than checking them.
 //! No name needs escaping in the plans that soak generates.

@@ -42,7 +42,7 @@ pub fn compile(text: &str, implied: &[Relation]) -> Result<Script, Vec<Mistake>>
         match statement {
             Ok(statement) => compiler.statement(&statement),
             Err(refusal) => {
-                compiler.mistake(refusal.span, refusal.message, "see docs/streams.md for the grammar");
+                compiler.mistake(refusal.span, refusal.message, "see docs/guides/streams.md for the grammar");
                 compiler.broken.extend(refusal.name);
             }
         }

@@ -142,7 +142,7 @@ impl Scope<'_, '_> {
         self.wrong(
             span,
             "this kind of expression is not supported".to_owned(),
-            "see docs/streams.md for the supported expressions",
+            "see docs/guides/streams.md for the supported expressions",
         )
     }
 
