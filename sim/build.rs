@@ -7,7 +7,8 @@ use std::{env, fs, io};
 const PACKAGES: [&str; 4] = ["broker", "reports", "scenarios", "sim"];
 
 /// Files and directories outside of the packages' `src` that are compiled into the binary.
-const OTHER_SOURCES: [&str; 4] = ["Cargo.lock", "Cargo.toml", "docs/reference/differences.tsv", "reports/schema"];
+const OTHER_SOURCES: [&str; 4] =
+    ["Cargo.lock", "Cargo.toml", "docs/reference/differences.tsv", "reports/schema"];
 
 /// Entries of `scenarios/` that belong to the Rust package and are not scenarios.
 const NOT_SCENARIOS: [&str; 4] = ["Cargo.toml", "schema", "src", "tests"];

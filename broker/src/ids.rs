@@ -117,7 +117,7 @@ impl fmt::Display for LogId {
 }
 
 /// Returns why `name` is not a valid topic name, or `None` if it is valid. Source: Kafka's `Topic.validate`.
-pub fn flaw_of_topic_name(name: &str) -> Option<&'static str> {
+pub fn topic_name_error(name: &str) -> Option<&'static str> {
     let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     match name {
         "" | "." | ".." => Some("it cannot be empty, \".\" or \"..\""),

@@ -18,7 +18,7 @@ pub struct Instant(pub u64);
 
 /// The wall-clock time of an [`Instant`] of zero, in milliseconds since the Unix epoch: 2026-01-01T00:00:00Z.
 /// Source: this project's choice.
-pub const WORLD_BEGINS_UNIX_MS: i64 = 1_767_225_600_000;
+pub const START_UNIX_MS: i64 = 1_767_225_600_000;
 
 impl Instant {
     /// The start of the simulation.
@@ -34,7 +34,7 @@ impl Instant {
 
     /// Returns the wall-clock time, as used in record timestamps, in milliseconds since the Unix epoch.
     pub fn as_unix_ms(self) -> i64 {
-        WORLD_BEGINS_UNIX_MS + (self.0 / 1_000) as i64
+        START_UNIX_MS + (self.0 / 1_000) as i64
     }
 
     /// Returns the wall-clock time in milliseconds since the Unix epoch on a machine whose wall clock was set

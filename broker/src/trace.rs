@@ -191,7 +191,7 @@ pub struct PartitionFact {
 impl PartitionFact {
     /// Returns whether no replica can ever be elected without an explicit unclean election (KIP-966). The
     /// last known leader counts only if eligible leader replicas are enabled (`has_elr`).
-    pub fn knows_nobody(&self, has_elr: bool) -> bool {
+    pub fn has_no_eligible_leader(&self, has_elr: bool) -> bool {
         self.isr.is_empty() && self.elr.is_empty() && (!has_elr || self.last_known_elr.is_empty())
     }
 }

@@ -13,7 +13,7 @@ use reports::model::{Anomaly, CauseKind};
 use scenarios::catalogue::{ConfigKind, ConfigSpec, Configs, Effect, Section};
 use scenarios::model::{ConfigMap, Span, Stream};
 use scenarios::{CheckName, ConfigRule, DefectName, Diagnostic, Language, Partitions, SqlReader};
-use streams::sql::{Mistake, compile};
+use streams::sql::{SqlError, compile};
 use streams::topology::Topology;
 
 use crate::check::{CHECKS, Coverage};
@@ -73,7 +73,7 @@ fn config_rule(section: Section, values: &ConfigMap) -> Result<(), String> {
 }
 
 /// Converts an SQL error into a diagnostic for the scenario file.
-pub fn sql_finding(Mistake { span, message, help }: Mistake) -> Diagnostic {
+pub fn sql_finding(SqlError { span, message, help }: SqlError) -> Diagnostic {
     Diagnostic::error("scn::sql", message).at(Span::new(span.start, span.end), "").help(help)
 }
 
@@ -83,7 +83,7 @@ fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<D
     let topology = Topology::new(&stream.name, script);
     let refuse = |topic: usize, message: String, help: &str| {
         let span = topology.script.relations.get(topic).map_or(0..0, |relation| relation.span.clone());
-        vec![sql_finding(Mistake { span, message, help: help.to_owned() })]
+        vec![sql_finding(SqlError { span, message, help: help.to_owned() })]
     };
     if topology.parts.is_empty() {
         return Err(refuse(

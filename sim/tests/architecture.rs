@@ -4,19 +4,19 @@
 use std::path::{Path, PathBuf};
 
 /// The modules, from the lowest layer to the highest.
-const ROOMS: &[&str] = &[
+const MODULES: &[&str] = &[
     "seed", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "check",
     "language", "run", "promises", "soak", "explore", "report", "triage", "page", "suite", "sweep", "serve",
     "remote", "init", "drive", "bench", "cli",
 ];
 /// The modules that the checker may use. It must also work on saved files.
-const JUDGE_USES: [&str; 3] = ["history", "trace", "plan"];
+const CHECKER_USES: [&str; 3] = ["history", "trace", "plan"];
 /// The modules in which the scheduler's name may appear.
 const SCHEDULED: [&str; 2] = ["world", "host"];
 
 /// Returns the module of every `crate::NAME` and `engine::NAME` in a text, ignoring comments. Also handles
 /// `crate::{a, b::c}`.
-fn rooms_used(text: &str) -> Vec<String> {
+fn modules_used(text: &str) -> Vec<String> {
     let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
     let code = code.join("\n").replace("engine::", "crate::");
     let mut used = Vec::new();
@@ -54,23 +54,23 @@ fn heads_of_group(group: &str) -> Vec<String> {
 }
 
 /// Returns the layering violations in the text of one of a module's files.
-fn broken_rules(room: &str, text: &str) -> Vec<String> {
-    let place = ROOMS.iter().position(|name| *name == room).expect("the module is in the list");
+fn broken_rules(module: &str, text: &str) -> Vec<String> {
+    let place = MODULES.iter().position(|name| *name == module).expect("the module is in the list");
     let mut broken = Vec::new();
-    for used in rooms_used(text) {
-        match ROOMS.iter().position(|name| *name == used) {
+    for used in modules_used(text) {
+        match MODULES.iter().position(|name| *name == used) {
             Some(other) if other > place => {
-                broken.push(format!("{room} uses {used}, which is in a higher layer"))
+                broken.push(format!("{module} uses {used}, which is in a higher layer"))
             }
-            Some(other) if other != place && room == "check" && !JUDGE_USES.contains(&used.as_str()) => {
+            Some(other) if other != place && module == "check" && !CHECKER_USES.contains(&used.as_str()) => {
                 broken.push(format!("check uses {used}: it must work on saved files"));
             }
             _ => {}
         }
     }
     let mentions = |line: &str| !line.trim_start().starts_with("//") && line.contains("madsim");
-    if !SCHEDULED.contains(&room) && text.lines().any(mentions) {
-        broken.push(format!("{room} refers to the scheduler by name"));
+    if !SCHEDULED.contains(&module) && text.lines().any(mentions) {
+        broken.push(format!("{module} refers to the scheduler by name"));
     }
     broken
 }
@@ -86,10 +86,10 @@ fn files(directory: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-fn room_of(source: &Path, file: &Path) -> Option<String> {
+fn module_of(source: &Path, file: &Path) -> Option<String> {
     let first = file.strip_prefix(source).ok()?.components().next()?;
     let name = first.as_os_str().to_str()?.trim_end_matches(".rs").to_owned();
-    ROOMS.contains(&name.as_str()).then_some(name)
+    MODULES.contains(&name.as_str()).then_some(name)
 }
 
 #[test]
@@ -99,10 +99,12 @@ fn each_module_uses_only_lower_layers() {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(source);
         let mut found = Vec::new();
         files(&source, &mut found);
-        assert!(found.len() > ROOMS.len(), "the sources were not found");
+        assert!(found.len() > MODULES.len(), "the sources were not found");
         for file in &found {
-            let Some(room) = whole.map(str::to_owned).or_else(|| room_of(&source, file)) else { continue };
-            let rules = broken_rules(&room, &std::fs::read_to_string(file).unwrap());
+            let Some(module) = whole.map(str::to_owned).or_else(|| module_of(&source, file)) else {
+                continue;
+            };
+            let rules = broken_rules(&module, &std::fs::read_to_string(file).unwrap());
             broken.extend(rules.into_iter().map(|rule| format!("{}: {rule}", file.display())));
         }
     }
@@ -111,11 +113,11 @@ fn each_module_uses_only_lower_layers() {
 
 #[test]
 fn the_crate_docs_show_the_same_layer_order() {
-    for (door, rooms) in
-        ["engine/src/lib.rs", "src/lib.rs"].into_iter().zip(ROOMS.split(|room| *room == "check"))
+    for (crate_root, modules) in
+        ["engine/src/lib.rs", "src/lib.rs"].into_iter().zip(MODULES.split(|module| *module == "check"))
     {
-        let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(door)).unwrap();
-        assert!(text.contains(&rooms.join(" < ")), "{door} shows another order");
+        let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(crate_root)).unwrap();
+        assert!(text.contains(&modules.join(" < ")), "{crate_root} shows another order");
     }
 }
 

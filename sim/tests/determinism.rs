@@ -22,23 +22,23 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use broker::io::{Address, ConnectionId, Disk, Effect, Input, Listener};
 use broker::time::{Duration, Instant};
 use bytes::Bytes;
-use proof::{Piece, pieces, run_all, scenario};
+use proof::{PlannedRun, planned_runs, run_all, scenario};
 use reports::json::to_canonical_json;
 use scenarios::Overrides;
 use sim::plan::{HostId, Plan};
 use sim::report::report;
 use sim::run::determinism::{self, Comparison, Divergence};
-use sim::run::{Cast, KafkaCast, KafkaJudge, Outcome, RunOptions, Stage, simulate};
+use sim::run::{KafkaChecker, KafkaPrograms, Outcome, ProgramFactory, RunOptions, Stage, simulate};
 use sim::trace::Fingerprint;
 use sim::world::{Boot, Machine, Outputs, Program};
 
-fn chaos(seeds: u64) -> Vec<Piece> {
-    pieces(&scenario("chaos/random-faults.toml", &Overrides::default()), 1..=seeds)
+fn chaos(seeds: u64) -> Vec<PlannedRun> {
+    planned_runs(&scenario("chaos/random-faults.toml", &Overrides::default()), 1..=seeds)
 }
 
 /// Returns the observable output of a run: its fingerprint and its report.
-fn seen(piece: &Piece, outcome: &Outcome) -> (String, String) {
-    let report = report(outcome, &piece.origin);
+fn seen(planned: &PlannedRun, outcome: &Outcome) -> (String, String) {
+    let report = report(outcome, &planned.origin);
     let contradictions = report.contradictions();
     assert!(contradictions.is_empty(), "{}: {contradictions:#?}", outcome.key());
     (outcome.fingerprint.clone(), to_canonical_json(&report))
@@ -56,8 +56,8 @@ fn many_seeds_give_the_same_bytes_again_and_with_more_workers() {
 }
 
 fn repeated(seeds: u64) {
-    let pieces = chaos(seeds);
-    let pass = |workers| run_all(&pieces, workers, RunOptions::default(), seen);
+    let planned_runs = chaos(seeds);
+    let pass = |workers| run_all(&planned_runs, workers, RunOptions::default(), seen);
     let first = pass(1);
     for (pass_number, workers) in [(2, 1), (3, 2), (4, 2)] {
         for (index, (one, other)) in first.iter().zip(pass(workers)).enumerate() {
@@ -102,9 +102,9 @@ struct TelltaleMachine {
 /// A connection id far above those that the client itself allocates.
 const TELLTALE: u64 = 1 << 40;
 
-impl Cast for Telltale {
+impl ProgramFactory for Telltale {
     fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, String> {
-        let inner = KafkaCast.program(plan, host)?;
+        let inner = KafkaPrograms.program(plan, host)?;
         if host != plan.setup {
             return Ok(inner);
         }
@@ -145,7 +145,7 @@ impl Machine for TelltaleMachine {
 }
 
 fn compare(plan: &Plan, at: Instant, number: fn() -> u64) -> Comparison {
-    let stage = Stage { cast: &Telltale { at, number }, judge: &KafkaJudge::boxed };
+    let stage = Stage { factory: &Telltale { at, number }, checker: &KafkaChecker::boxed };
     determinism::check(plan, &stage, RunOptions::default())
 }
 
@@ -171,7 +171,7 @@ fn divergence(plan: &Plan, at: Instant) -> Divergence {
 
 #[test]
 fn injected_nondeterminism_is_detected_at_its_first_event() {
-    let plan = pieces(&scenario("quickstart.toml", &Overrides::default()), [1]).remove(0).plan;
+    let plan = planned_runs(&scenario("quickstart.toml", &Overrides::default()), [1]).remove(0).plan;
     let at = Instant(3_000_000);
     // With a constant number the runs are identical, so it is the number that is detected, not the wrapper.
     assert!(matches!(compare(&plan, at, || 7), Comparison::Same { .. }));
@@ -182,7 +182,7 @@ fn injected_nondeterminism_is_detected_at_its_first_event() {
 fn a_late_divergence_is_found_behind_the_checkpoints_that_agree() {
     let overrides = Overrides { variant: Some("control".to_owned()), ..Overrides::default() };
     let parsed = scenario("museum/R06-no-maximal-isr.toml", &overrides);
-    let plan = pieces(&parsed, [1]).remove(0).plan;
+    let plan = planned_runs(&parsed, [1]).remove(0).plan;
     let whole = simulate(&plan, &Stage::kafka(), RunOptions::default());
     let checkpoint = whole.checkpoints.first().expect("the run is longer than one interval");
     let at = checkpoint.at + Duration::from_secs(1);
@@ -207,14 +207,14 @@ const GOLDEN: [(&str, Option<&str>, u64); 10] = [
 
 #[test]
 fn ten_runs_match_their_golden_fingerprints() {
-    let piece = |(file, variant, seed): (&str, Option<&str>, u64)| {
+    let planned = |(file, variant, seed): (&str, Option<&str>, u64)| {
         let overrides = Overrides { variant: variant.map(str::to_owned), ..Overrides::default() };
-        pieces(&scenario(file, &overrides), [seed]).remove(0)
+        planned_runs(&scenario(file, &overrides), [seed]).remove(0)
     };
-    let pieces: Vec<Piece> = GOLDEN.into_iter().map(piece).collect();
-    let keep = |_: &Piece, outcome: &Outcome| (outcome.key(), outcome.fingerprint.clone());
+    let planned_runs: Vec<PlannedRun> = GOLDEN.into_iter().map(planned).collect();
+    let keep = |_: &PlannedRun, outcome: &Outcome| (outcome.key(), outcome.fingerprint.clone());
     let now: BTreeMap<String, String> =
-        run_all(&pieces, 2, RunOptions::default(), keep).into_iter().collect();
+        run_all(&planned_runs, 2, RunOptions::default(), keep).into_iter().collect();
     assert_eq!(now.len(), GOLDEN.len());
     let path = proof::root().join("sim/tests/golden.json");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {

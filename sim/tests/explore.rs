@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use broker::time::Duration;
-use sim::explore::{Crew, Inquiry, Leaf, Means, Merging, Region, Ways, With, hunt};
+use sim::explore::{
+    BranchMode, Branching, EnumerationQuery, Leaf, Merging, SearchSpace, With, WorkerPool, search_for_defect,
+};
 use sim::language::LANGUAGE;
 use sim::plan::Plan;
 use sim::run::{RunOptions, Stage, simulate};
@@ -15,11 +17,11 @@ use sim::seed::Seed;
 static ALONE: Mutex<()> = Mutex::new(());
 
 /// Returns a search space with short timeouts and few records. `more` is added to its scenario.
-fn region(more: &str) -> Region {
+fn search_space(more: &str) -> SearchSpace {
     region_of("isolated", more)
 }
 
-fn region_of(mode: &str, more: &str) -> Region {
+fn region_of(mode: &str, more: &str) -> SearchSpace {
     let text = format!(
         r#"
         format = 1
@@ -51,34 +53,34 @@ fn region_of(mode: &str, more: &str) -> Region {
         "#
     );
     let parsed = LANGUAGE.parse("small.toml", &text).unwrap_or_else(|report| panic!("{report}"));
-    Region::of(&parsed).unwrap()
+    SearchSpace::of(&parsed).unwrap()
 }
 
-const FEW: Ways = Ways { openings: 2, sequences: 4, when_near: 1, moves: 6 };
+const FEW: Branching = Branching { openings: 2, sequences: 4, when_near: 1, moves: 6 };
 
 /// Returns the leaves of a random walk, using this branching mechanism.
-fn walk(seed: u64, means: Means) -> Vec<Leaf> {
-    region("").walk(Seed(seed), FEW, means).unwrap().leaves
+fn walk(seed: u64, means: BranchMode) -> Vec<Leaf> {
+    search_space("").walk(Seed(seed), FEW, means).unwrap().leaves
 }
 
 #[test]
 fn a_branch_is_the_run_that_its_file_describes() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for seed in 1..=2 {
-        let leaves = walk(seed, Means::BEST);
+        let leaves = walk(seed, BranchMode::BEST);
         assert_eq!(leaves.len(), 8);
-        assert_eq!(leaves, walk(seed, Means::Replays), "seed {seed}");
+        assert_eq!(leaves, walk(seed, BranchMode::Replays), "seed {seed}");
         let different: BTreeSet<&str> = leaves.iter().map(|leaf| leaf.fingerprint.as_str()).collect();
         assert!(different.len() > 4, "seed {seed}");
         for leaf in leaves {
-            assert_is_told(&region(""), Seed(seed), &leaf);
+            assert_is_told(&search_space(""), Seed(seed), &leaf);
         }
     }
 }
 
 /// Asserts that the file written for a leaf reproduces its run.
-fn assert_is_told(region: &Region, seed: Seed, leaf: &Leaf) {
-    let file = region.file("find", seed, &leaf.moves);
+fn assert_is_told(search_space: &SearchSpace, seed: Seed, leaf: &Leaf) {
+    let file = search_space.file("find", seed, &leaf.moves);
     let parsed = LANGUAGE.parse("find.toml", &file).unwrap_or_else(|report| panic!("{report}\n{file}"));
     assert_eq!(parsed.scenario.seed, Some(seed.0));
     let plan = Plan::draw(&parsed, seed).unwrap();
@@ -90,29 +92,31 @@ fn assert_is_told(region: &Region, seed: Seed, leaf: &Leaf) {
 #[test]
 fn a_run_near_data_loss_branches_more() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let walk = |means| region("").walk(Seed(1), Ways { when_near: 2, ..FEW }, means).unwrap().leaves;
-    let leaves = walk(Means::BEST);
+    let walk =
+        |means| search_space("").walk(Seed(1), Branching { when_near: 2, ..FEW }, means).unwrap().leaves;
+    let leaves = walk(BranchMode::BEST);
     assert!(leaves.len() > 8, "{}", leaves.len());
     assert!(leaves.iter().any(|leaf| leaf.moves.nearest.is_some_and(|steps| steps < 2)));
-    assert_eq!(leaves, walk(Means::Replays));
+    assert_eq!(leaves, walk(BranchMode::Replays));
 }
 
 #[test]
 fn a_violation_before_the_last_move_is_in_its_file() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let region = region("defects = [\"R07\"]");
-    let mut leaves = region.walk(Seed(1), Ways { moves: 20, ..FEW }, Means::BEST).unwrap().leaves;
+    let search_space = search_space("defects = [\"R07\"]");
+    let mut leaves =
+        search_space.walk(Seed(1), Branching { moves: 20, ..FEW }, BranchMode::BEST).unwrap().leaves;
     leaves.retain(|leaf| leaf.moves.count < 20);
     assert!(!leaves.is_empty());
-    leaves.iter().for_each(|leaf| assert_is_told(&region, Seed(1), leaf));
+    leaves.iter().for_each(|leaf| assert_is_told(&search_space, Seed(1), leaf));
 }
 
 #[test]
 fn records_deleted_by_a_move_do_not_count_against_the_configuration() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let path = format!("{}/../scenarios/quickstart.toml", env!("CARGO_MANIFEST_DIR"));
-    let region = Region::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
-    let leaves = region.walk(Seed(1), Ways::USUAL, Means::BEST).unwrap().leaves;
+    let search_space = SearchSpace::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
+    let leaves = search_space.walk(Seed(1), Branching::USUAL, BranchMode::BEST).unwrap().leaves;
     assert!(leaves.iter().any(|leaf| leaf.moves.faults.contains("recreate_topic") && !leaf.harm.is_empty()));
     let mut reasons = leaves.iter().flat_map(|leaf| &leaf.permitted);
     assert_eq!(reasons.find(|reason| reason.contains("deletion of")), None);
@@ -121,9 +125,11 @@ fn records_deleted_by_a_move_do_not_count_against_the_configuration() {
 #[test]
 fn an_easy_defect_is_found_by_the_first_runs() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let hunt = hunt(&[region("defects = [\"R07\"]")], Seed(1), u64::MAX, Means::BEST).unwrap();
-    assert!(hunt.red_by.is_some() && hunt.runs <= 3, "{hunt:?}");
-    assert_eq!([0, 3, 40].map(|starts| Ways::after(starts).sequences), [1, 8, 8]);
+    let search_for_defect =
+        search_for_defect(&[search_space("defects = [\"R07\"]")], Seed(1), u64::MAX, BranchMode::BEST)
+            .unwrap();
+    assert!(search_for_defect.red_by.is_some() && search_for_defect.runs <= 3, "{search_for_defect:?}");
+    assert_eq!([0, 3, 40].map(|starts| Branching::after(starts).sequences), [1, 8, 8]);
 }
 
 /// Moves on voters, groups and internal topics can also be expressed in a scenario file.
@@ -132,10 +138,12 @@ fn moves_are_valid_on_the_museum_base_scenarios() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for name in ["quorum", "groups", "storage", "streams"] {
         let path = format!("{}/../scenarios/museum/ground-{name}.toml", env!("CARGO_MANIFEST_DIR"));
-        let region = Region::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
-        for leaf in region.walk(Seed(1), Ways { moves: 12, ..FEW }, Means::BEST).unwrap().leaves {
+        let search_space = SearchSpace::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
+        for leaf in
+            search_space.walk(Seed(1), Branching { moves: 12, ..FEW }, BranchMode::BEST).unwrap().leaves
+        {
             assert!(leaf.find.as_ref().is_none_or(|find| find.check == "permitted"), "{leaf:?}");
-            assert_is_told(&region, Seed(1), &leaf);
+            assert_is_told(&search_space, Seed(1), &leaf);
         }
     }
 }
@@ -145,30 +153,41 @@ fn moves_are_valid_on_the_museum_base_scenarios() {
 #[test]
 fn an_injection_point_of_certify_is_reproduced_by_its_file() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let region = region_of("combined", "");
-    let kind =
-        region.troubles(Seed(1)).unwrap().iter().position(|one| one.name.starts_with("power loss of all"));
+    let search_space = region_of("combined", "");
+    let kind = search_space
+        .certified_faults(Seed(1))
+        .unwrap()
+        .iter()
+        .position(|one| one.name.starts_with("power loss of all"));
     let (kind, number, window) = (kind.unwrap(), 0, Duration::from_millis(150));
-    let inquiry =
-        Inquiry { kind, number, with: With::Alone, window, merging: Merging::Moments, budget_us: None };
-    let (grown, _) = region.census(Seed(1), &inquiry, Means::BEST).unwrap();
+    let query = EnumerationQuery {
+        kind,
+        number,
+        with: With::Alone,
+        window,
+        merging: Merging::InjectionPoints,
+        budget_us: None,
+    };
+    let (grown, _) = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap();
     assert!(grown.leaves.iter().any(|leaf| leaf.moves.faults.contains("log.appended.leader")));
-    grown.leaves.iter().for_each(|leaf| assert_is_told(&region, Seed(1), leaf));
+    grown.leaves.iter().for_each(|leaf| assert_is_told(&search_space, Seed(1), leaf));
 }
 
 #[test]
 fn certify_also_covers_the_fault_types_of_the_file() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let usual = region("").troubles(Seed(1)).unwrap().len();
+    let usual = search_space("").certified_faults(Seed(1)).unwrap().len();
     for (verb, more) in [("shutdown", 1), ("pause", 2), ("fence", 1), ("metadata_lag", 1), ("crash", 0)] {
-        let region = region(&format!("[[fault]]\nat = \"1s\"\n{verb} = \"broker(0)\"\nfor = \"1s\""));
-        assert_eq!(region.troubles(Seed(1)).unwrap().len(), usual + more, "{verb}");
+        let search_space =
+            search_space(&format!("[[fault]]\nat = \"1s\"\n{verb} = \"broker(0)\"\nfor = \"1s\""));
+        assert_eq!(search_space.certified_faults(Seed(1)).unwrap().len(), usual + more, "{verb}");
         for kind in usual..usual + more {
-            let (window, merging) = (Duration::from_millis(5), Merging::Moments);
-            let inquiry = Inquiry { kind, number: 0, with: With::Alone, window, merging, budget_us: None };
-            let first = &region.census(Seed(1), &inquiry, Means::BEST).unwrap().0.leaves[0];
+            let (window, merging) = (Duration::from_millis(5), Merging::InjectionPoints);
+            let query =
+                EnumerationQuery { kind, number: 0, with: With::Alone, window, merging, budget_us: None };
+            let first = &search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves[0];
             assert!(first.moves.faults.contains(verb), "{first:?}");
-            assert_is_told(&region, Seed(1), first);
+            assert_is_told(&search_space, Seed(1), first);
         }
     }
 }
@@ -176,7 +195,7 @@ fn certify_also_covers_the_fault_types_of_the_file() {
 #[test]
 fn any_other_fault_of_the_file_becomes_a_fault_type_as_written() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let usual = region("").troubles(Seed(1)).unwrap().len();
+    let usual = search_space("").certified_faults(Seed(1)).unwrap().len();
     for (word, verb) in [
         ("hold", "{ message = \"Fetch response\" }\nfor = \"1s\""),
         ("disk", "{ target = \"leader(orders/0)\", mode = \"stall\" }\nfor = \"1s\""),
@@ -185,23 +204,24 @@ fn any_other_fault_of_the_file_becomes_a_fault_type_as_written() {
         ("move_leader", "{ partition = \"orders/0\", to = \"broker(1)\" }"),
     ] {
         let fault = format!("[[fault]]\nat = \"1s\"\n{word} = {verb}\n");
-        let region = region(&fault.repeat(2));
-        let troubles = region.troubles(Seed(1)).unwrap();
-        assert_eq!(troubles.len(), usual + 1, "{word}: a duplicate fault counts once");
-        assert_eq!(troubles[usual].name, format!("the file's {word} (fault-1)"));
-        let (window, merging) = (Duration::from_millis(5), Merging::Moments);
-        let inquiry = Inquiry { kind: usual, number: 0, with: With::Alone, window, merging, budget_us: None };
-        let first = &region.census(Seed(1), &inquiry, Means::BEST).unwrap().0.leaves[0];
+        let search_space = search_space(&fault.repeat(2));
+        let certified_faults = search_space.certified_faults(Seed(1)).unwrap();
+        assert_eq!(certified_faults.len(), usual + 1, "{word}: a duplicate fault counts once");
+        assert_eq!(certified_faults[usual].name, format!("the file's {word} (fault-1)"));
+        let (window, merging) = (Duration::from_millis(5), Merging::InjectionPoints);
+        let query =
+            EnumerationQuery { kind: usual, number: 0, with: With::Alone, window, merging, budget_us: None };
+        let first = &search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves[0];
         assert!(first.moves.faults.contains(&format!("{word} = ")), "{first:?}");
-        assert_is_told(&region, Seed(1), first);
+        assert_is_told(&search_space, Seed(1), first);
     }
 }
 
 #[test]
 fn each_kind_of_response_to_members_can_be_dropped() {
     let answers = |more: &str| {
-        let troubles = region(more).troubles(Seed(1)).unwrap();
-        troubles.iter().find(|trouble| trouble.name.contains("member")).map(|trouble| trouble.count)
+        let certified_faults = search_space(more).certified_faults(Seed(1)).unwrap();
+        certified_faults.iter().find(|trouble| trouble.name.contains("member")).map(|trouble| trouble.count)
     };
     assert_eq!(answers(""), None);
     let group = "[[group]]\nid = \"a\"\ntopics = [\"orders\"]";
@@ -216,16 +236,17 @@ fn every_fault_that_changes_the_leader_loses_acks_1_writes() {
     for (verb, name) in
         [("crash", "cut off"), ("shutdown", "shutdown"), ("pause", "machine paused"), ("fence", "fenced")]
     {
-        let region = region(&format!("[[fault]]\nat = \"1s\"\n{verb} = \"broker(0)\"\nfor = \"1s\""));
-        let troubles = region.troubles(Seed(1)).unwrap();
-        let kind = troubles.iter().position(|trouble| trouble.name.ends_with(name)).unwrap();
+        let search_space =
+            search_space(&format!("[[fault]]\nat = \"1s\"\n{verb} = \"broker(0)\"\nfor = \"1s\""));
+        let certified_faults = search_space.certified_faults(Seed(1)).unwrap();
+        let kind = certified_faults.iter().position(|trouble| trouble.name.ends_with(name)).unwrap();
         let loses = |number| {
             let (with, window, merging) = (With::Lateness, Duration::from_millis(5), Merging::Runs);
-            let inquiry = Inquiry { kind, number, with, window, merging, budget_us: None };
-            let leaves = region.census(Seed(1), &inquiry, Means::BEST).unwrap().0.leaves;
+            let query = EnumerationQuery { kind, number, with, window, merging, budget_us: None };
+            let leaves = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves;
             leaves.iter().any(|leaf| leaf.harm.contains_key(&reports::model::Anomaly::Lost))
         };
-        assert!(troubles[kind].moves_leaders && (0..3).any(loses), "{name}");
+        assert!(certified_faults[kind].moves_leaders && (0..3).any(loses), "{name}");
     }
 }
 
@@ -234,8 +255,8 @@ fn results_do_not_depend_on_the_number_of_workers() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let found = |workers| {
         let mut found = Vec::new();
-        let crew = Crew::new(5, workers, |start| walk(10 + start as u64, Means::BEST)).unwrap();
-        crew.hear(|| false, |leaves: Vec<Leaf>| found.push(leaves)).unwrap();
+        let pool = WorkerPool::new(5, workers, |start| walk(10 + start as u64, BranchMode::BEST)).unwrap();
+        pool.receive(|| false, |leaves: Vec<Leaf>| found.push(leaves)).unwrap();
         found
     };
     let alone = found(1);
@@ -245,17 +266,23 @@ fn results_do_not_depend_on_the_number_of_workers() {
 
 /// Returns the results that a broker crash can have, and the number of runs that were completed to find them.
 fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize) {
-    let region = region(more);
-    let troubles = region.troubles(Seed(1)).unwrap();
-    let kind = troubles.iter().position(|trouble| trouble.name == "any 1 crash").unwrap();
+    let search_space = search_space(more);
+    let certified_faults = search_space.certified_faults(Seed(1)).unwrap();
+    let kind = certified_faults.iter().position(|trouble| trouble.name == "any 1 crash").unwrap();
     let (mut seen, mut runs) = (BTreeSet::new(), 0);
     // Only the brokers; the last machine is the controller.
-    for number in 0..troubles[kind].count - 1 {
-        let inquiry =
-            Inquiry { kind, number, with, window: Duration::from_millis(250), merging, budget_us: None };
-        let (grown, moments) = region.census(Seed(1), &inquiry, Means::BEST).unwrap();
+    for number in 0..certified_faults[kind].count - 1 {
+        let query = EnumerationQuery {
+            kind,
+            number,
+            with,
+            window: Duration::from_millis(250),
+            merging,
+            budget_us: None,
+        };
+        let (grown, moments) = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap();
         if (merging, with, number) == (Merging::Runs, With::Alone, 0) {
-            let (replayed, again) = region.census(Seed(1), &inquiry, Means::Replays).unwrap();
+            let (replayed, again) = search_space.enumeration(Seed(1), &query, BranchMode::Replays).unwrap();
             assert!((&replayed.leaves, again) == (&grown.leaves, moments));
         }
         if with == With::Alone {
@@ -282,8 +309,8 @@ fn deduplication_hides_no_failure() {
     // shows only long after runs are compared.
     for (defect, with, least, check) in [
         ("R07", With::Alone, Merging::Nothing, "high-watermark-on-quorum"),
-        ("R06", With::Lateness, Merging::Moments, "high-watermark-on-quorum"),
-        ("R02", With::Lateness, Merging::Moments, "replicas-converge"),
+        ("R06", With::Lateness, Merging::InjectionPoints, "high-watermark-on-quorum"),
+        ("R02", With::Lateness, Merging::InjectionPoints, "replicas-converge"),
     ] {
         let more = format!("defects = [\"{defect}\"]");
         let [(all, many), (merged, few)] =

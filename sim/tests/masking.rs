@@ -335,7 +335,7 @@ fn run<T: Send>(cases: &[Case], seed: u64, keep: impl Fn(&Outcome) -> T + Sync) 
 
 /// Returns what the checks reported, unless the scenario's own check is violated.
 fn miss(outcome: &Outcome) -> Option<String> {
-    let findings = &outcome.judgement.findings;
+    let findings = &outcome.check_results.findings;
     let own = findings.iter().find(|one| Some(one.check) == outcome.plan.expect.check.as_deref());
     let own = own.expect("a museum scenario names its check");
     let others: Vec<_> =
@@ -389,7 +389,7 @@ fn without_the_bugs_nothing_is_violated_after_the_preludes() {
 }
 
 fn violations(outcome: &Outcome) -> Vec<String> {
-    let violated = outcome.judgement.findings.iter().filter(|one| one.result == CheckResult::Violated);
+    let violated = outcome.check_results.findings.iter().filter(|one| one.result == CheckResult::Violated);
     violated.map(|one| format!("{}: {}", one.check, one.summary().unwrap_or_default())).collect()
 }
 
@@ -421,7 +421,7 @@ fn every_prelude_has_its_effect() {
         .filter(|fault| !is_restoring(fault) && fault.reason != UnfiredReason::NoEffect)
         .collect();
     assert!(unfired.is_empty(), "{unfired:#?}");
-    let has_explained = |cause| outcome.judgement.findings.iter().any(|one| one.causes.contains(&cause));
+    let has_explained = |cause| outcome.check_results.findings.iter().any(|one| one.causes.contains(&cause));
     use CauseKind::*;
     for cause in
         [CommittedSuffixLost, WeakAck, Retention, DeletedByRequest, ClientSetting, SendFailed, Repartitioned]

@@ -10,7 +10,7 @@ mod proof;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use proof::{Piece, pieces, run_all, scenario};
+use proof::{PlannedRun, planned_runs, run_all, scenario};
 use reports::model::{CheckResult, Outcome as Word, Verdict};
 use scenarios::model::ExpectedVerdict;
 use scenarios::{Overrides, Parsed};
@@ -49,7 +49,7 @@ fn expected(parsed: &Parsed) -> String {
 }
 
 fn result_of(outcome: &Outcome, check: &str) -> Option<CheckResult> {
-    outcome.judgement.findings.iter().find(|finding| finding.check == check).map(|finding| finding.result)
+    outcome.check_results.findings.iter().find(|finding| finding.check == check).map(|finding| finding.result)
 }
 
 /// Returns a line for each run that has an unexpected result or an inconsistent report.
@@ -59,25 +59,25 @@ fn failures(
     want: Verdict,
     extra: impl Fn(&Outcome) -> bool + Sync,
 ) -> Vec<String> {
-    let judge = |piece: &Piece, outcome: &Outcome| {
+    let evaluate = |planned: &PlannedRun, outcome: &Outcome| {
         let got = &outcome.conclusion;
         let is_right = got.verdict == want && got.outcome == Word::AsExpected && got.exit_code == 0;
-        let contradictions = report(outcome, &piece.origin).contradictions();
+        let contradictions = report(outcome, &planned.origin).contradictions();
         (!is_right || !extra(outcome) || !contradictions.is_empty()).then(|| {
             let (word, reasons) = (got.outcome, &got.reasons);
             format!("{}: {} {word:?} {reasons:?} {contradictions:?}", outcome.key(), got.verdict)
         })
     };
-    let pieces = pieces(parsed, seeds.clone());
-    run_all(&pieces, WORKERS, RunOptions::default(), judge).into_iter().flatten().collect()
+    let planned_runs = planned_runs(parsed, seeds.clone());
+    run_all(&planned_runs, WORKERS, RunOptions::default(), evaluate).into_iter().flatten().collect()
 }
 
 #[test]
 fn every_defect_has_a_museum_scenario() {
-    let pieces: Vec<String> = files("museum/");
+    let planned_runs: Vec<String> = files("museum/");
     for defect in broker::defects::Defect::ALL {
         let file = format!("museum/{}-{}.toml", defect.id(), defect.name());
-        assert!(pieces.contains(&file), "{file} is missing");
+        assert!(planned_runs.contains(&file), "{file} is missing");
     }
 }
 
@@ -113,7 +113,7 @@ fn controls_are_green(seeds: RangeInclusive<u64>) {
     let mut wrong = Vec::new();
     for file in museum_pieces() {
         let is_clean = |outcome: &Outcome| {
-            let findings = &outcome.judgement.findings;
+            let findings = &outcome.check_results.findings;
             findings.iter().all(|finding| finding.result != CheckResult::Violated)
         };
         // Records of a topic that the scenario deletes are lost on request, with or without the defect.
@@ -154,7 +154,7 @@ fn recipes(seeds: RangeInclusive<u64>) {
                 let (check, counts) = (expected(&recipe), &expect.count);
                 assert!(!counts.is_empty(), "{file} does not say how much it loses");
                 let is_exact = |outcome: &Outcome| {
-                    let found = outcome.judgement.findings.iter().find(|finding| finding.check == check);
+                    let found = outcome.check_results.findings.iter().find(|finding| finding.check == check);
                     let promises = sim::promises::promises(&outcome.plan);
                     let is_predicted = |cause| promises.iter().any(|promise| promise.causes.contains(&cause));
                     found.is_some_and(|finding| {
@@ -190,7 +190,7 @@ const LOSS_CHECKS: [&str; 3] = ["candidates-complete", "leader-complete", "acked
 fn shown_by_random_faults(defect: &str, seeds: u64) -> Option<u64> {
     let set = vec![("defects".to_owned(), format!("[\"{defect}\"]"))];
     let parsed = scenario("chaos/random-faults.toml", &Overrides { set, ..Overrides::default() });
-    let plans: Vec<Plan> = pieces(&parsed, 1..=seeds).into_iter().map(|piece| piece.plan).collect();
+    let plans: Vec<Plan> = planned_runs(&parsed, 1..=seeds).into_iter().map(|planned| planned.plan).collect();
     let is_shown = AtomicBool::new(false);
     let options = SuiteOptions { workers: WORKERS, run: RunOptions::default(), interrupted: &is_shown };
     let results = suite::run(&plans, &Stage::kafka(), &options, |_, outcome| {
@@ -231,9 +231,9 @@ fn nothing_is_proven_without_faults() {
         let parsed = scenario(&file, &Overrides::default());
         let variants = parsed.scenario.variants.iter().map(|known| variant(&file, &known.name));
         let all: Vec<Parsed> = variants.chain([parsed.clone()]).collect();
-        plans.extend(all.iter().flat_map(|parsed| pieces(parsed, [1])));
+        plans.extend(all.iter().flat_map(|parsed| planned_runs(parsed, [1])));
     }
-    plans.retain(|piece| !piece.plan.faults.is_empty());
+    plans.retain(|planned| !planned.plan.faults.is_empty());
     assert!(plans.len() > 10, "the shipped scenarios break nothing any more");
     let inert = RunOptions { inert_faults: true, ..RunOptions::default() };
     let wrong = run_all(&plans, WORKERS, inert, |_, outcome| {

@@ -9,7 +9,7 @@ use sim::language::LANGUAGE;
 use sim::plan::{HostId, Plan};
 use sim::run::determinism::{self, Comparison};
 use sim::run::suite::{self, SuiteOptions};
-use sim::run::{Cast, Outcome, RunOptions, Stage, Unjudged, Until, node_program, simulate};
+use sim::run::{NoChecker, Outcome, ProgramFactory, RunOptions, Stage, Until, node_program, simulate};
 use sim::seed::Seed;
 use sim::trace::{Fact, WorldFact};
 use sim::world::{Boot, Machine, Outputs, Program};
@@ -32,7 +32,7 @@ impl Program for Idle {
     }
 }
 
-impl Cast for Nodes {
+impl ProgramFactory for Nodes {
     fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, String> {
         match plan.node_id(host) {
             Some(_) => node_program(plan, host, None),
@@ -70,7 +70,7 @@ fn plan(seed: u64) -> Plan {
 }
 
 fn stage() -> Stage<'static> {
-    Stage { cast: &Nodes, judge: &|_| Box::new(Unjudged) }
+    Stage { factory: &Nodes, checker: &|_| Box::new(NoChecker) }
 }
 
 fn run(plan: &Plan, options: RunOptions) -> Outcome {
@@ -86,12 +86,12 @@ fn a_run_goes_through_its_phases_and_targets_faults_by_role() {
     assert_eq!(phases, ["start", "run", "settle"]);
     assert_eq!(outcome.unfired, []);
     assert_eq!(outcome.tally.panics, []);
-    let strike = &outcome.tally.faults[0];
-    assert_eq!((strike.fired_at_us, strike.targets.len()), (6_000_000, 1));
-    assert_eq!(strike.healed_at_us, Some(9_000_000));
+    let fault = &outcome.tally.faults[0];
+    assert_eq!((fault.fired_at_us, fault.targets.len()), (6_000_000, 1));
+    assert_eq!(fault.healed_at_us, Some(9_000_000));
     let trace = outcome.trace.expect("a trace was requested");
     let stopped = |fact: &Fact| matches!(fact, Fact::World(WorldFact::Stopped { .. }));
-    assert!(trace.iter().any(|event| stopped(&event.fact) && event.at.0 == strike.fired_at_us));
+    assert!(trace.iter().any(|event| stopped(&event.fact) && event.at.0 == fault.fired_at_us));
     assert!(trace.windows(2).all(|pair| pair[0].event < pair[1].event && pair[0].at <= pair[1].at));
 }
 

@@ -37,7 +37,7 @@ fn assert_lively(outcome: &Outcome) {
     assert_eq!(outcome.end_reason, EndReason::Settled, "{story}");
     assert!(outcome.phases.iter().all(|phase| phase.is_met), "{story}");
     assert!(outcome.tally.panics.is_empty(), "{story}");
-    assert!(outcome.judgement.coverage.acked_records > 0, "{story}");
+    assert!(outcome.check_results.coverage.acked_records > 0, "{story}");
     assert!(outcome.tally.acked > 0 && outcome.tally.consumed > 0, "{story}");
 }
 
@@ -69,7 +69,7 @@ fn a_museum_scenario_is_explained_by_the_same_run_and_proves_nothing_without_its
     let plan = plan("museum/R01-truncate-to-high-watermark.toml", 1);
     let explained = simulate_and_explain(&plan, &Stage::kafka(), RunOptions::default());
     let is_violated =
-        explained.judgement.findings.iter().any(|finding| finding.result == CheckResult::Violated);
+        explained.check_results.findings.iter().any(|finding| finding.result == CheckResult::Violated);
     assert_eq!(is_violated, explained.trace.is_some());
     assert_eq!(explained.warnings, [""; 0]);
     let inert = simulate(&plan, &Stage::kafka(), RunOptions { inert_faults: true, ..RunOptions::default() });
@@ -78,7 +78,7 @@ fn a_museum_scenario_is_explained_by_the_same_run_and_proves_nothing_without_its
 }
 
 /// One instance of every fault type of `[[fault]]`, in each of its modes.
-const STRIKES: &[&str] = &[
+const FAULTS: &[&str] = &[
     r#"disk = { target = "leader(orders/0)", mode = "stall" }"#,
     r#"clock = { target = "leader(orders/0)", freeze = true }"#,
     r#"crash = { target = "leader(orders/0)", mode = "process" }"#,
@@ -125,9 +125,9 @@ const STRIKES: &[&str] = &[
     r#"admin = { unregister = "broker(3)", refused = "BROKER_ID_NOT_REGISTERED" }"#,
 ];
 
-fn one_strike(strike: &str) -> Plan {
+fn with_one_fault(fault: &str) -> Plan {
     let lasts = ["crash", "shutdown", "pause", "partition", "link", "hold", "metadata_lag", "fence"];
-    let verb = strike.split(' ').next().unwrap_or_default();
+    let verb = fault.split(' ').next().unwrap_or_default();
     let length = if lasts.contains(&verb) { "for = \"10s\"" } else { "" };
     let to_heal = if verb == "heal" { "[[fault]]\nat = \"8s\"\npause = \"broker(1)\"" } else { "" };
     let text = format!(
@@ -154,25 +154,26 @@ rate  = "50/s"
 [[fault]]
 id = "it"
 at = "10s"
-{strike}
+{fault}
 {length}
 "#
     );
-    let parsed = LANGUAGE.parse("test.toml", &text).unwrap_or_else(|error| panic!("{strike}: {error}"));
+    let parsed = LANGUAGE.parse("test.toml", &text).unwrap_or_else(|error| panic!("{fault}: {error}"));
     Plan::draw(&parsed, Seed(1)).unwrap()
 }
 
 #[test]
 fn every_fault_type_fires_and_the_cluster_settles_after_it() {
-    let struck: Vec<&str> = STRIKES.iter().filter_map(|strike| strike.split(' ').next()).collect();
+    let injected: Vec<&str> = FAULTS.iter().filter_map(|fault| fault.split(' ').next()).collect();
     for (verb, _) in scenarios::names::verbs() {
-        assert!(struck.contains(&verb), "{verb} has no instance here");
+        assert!(injected.contains(&verb), "{verb} has no instance here");
     }
-    for strike in STRIKES {
-        let outcome = simulate(&one_strike(strike), &Stage::kafka(), RunOptions::default());
-        assert_eq!(outcome.unfired, [], "{strike}");
-        assert_eq!(outcome.end_reason, EndReason::Settled, "{strike}: {:?}", outcome.unsettled);
-        let wrong = outcome.judgement.findings.iter().find(|finding| finding.result == CheckResult::Violated);
-        assert!(wrong.is_none() && outcome.tally.panics.is_empty(), "{strike}: {wrong:?}");
+    for fault in FAULTS {
+        let outcome = simulate(&with_one_fault(fault), &Stage::kafka(), RunOptions::default());
+        assert_eq!(outcome.unfired, [], "{fault}");
+        assert_eq!(outcome.end_reason, EndReason::Settled, "{fault}: {:?}", outcome.unsettled);
+        let wrong =
+            outcome.check_results.findings.iter().find(|finding| finding.result == CheckResult::Violated);
+        assert!(wrong.is_none() && outcome.tally.panics.is_empty(), "{fault}: {wrong:?}");
     }
 }

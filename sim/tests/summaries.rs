@@ -9,26 +9,26 @@ use std::sync::atomic::AtomicBool;
 
 use reports::model::CheckResult;
 use scenarios::Overrides;
-use sim::check::JudgeConfig;
+use sim::check::CheckerConfig;
 use sim::language::LANGUAGE;
 use sim::plan::Plan;
-use sim::run::{Judging, KafkaJudge, RunOptions, Stage, simulate, suite};
+use sim::run::{KafkaChecker, RunChecker, RunOptions, Stage, simulate, suite};
 use sim::seed::Seed;
 use sim::soak::{Kind, file};
 
-fn forgetful(plan: &Plan) -> Box<dyn Judging> {
-    Box::new(KafkaJudge::adjusted(plan, |config| JudgeConfig { recent_records: Some(8), ..config }))
+fn forgetful(plan: &Plan) -> Box<dyn RunChecker> {
+    Box::new(KafkaChecker::adjusted(plan, |config| CheckerConfig { recent_records: Some(8), ..config }))
 }
 
 /// Returns the violated checks, each with its first message.
 fn violations(plan: &Plan, stage: &Stage<'_>) -> Vec<(&'static str, String)> {
     let outcome = simulate(plan, stage, RunOptions::default());
-    let violated = outcome.judgement.findings.iter().filter(|one| one.result == CheckResult::Violated);
+    let violated = outcome.check_results.findings.iter().filter(|one| one.result == CheckResult::Violated);
     violated.map(|one| (one.check, one.summary().unwrap_or_default().to_owned())).collect()
 }
 
 fn assert_none(count: usize, problem: impl Fn(usize, &Stage<'_>) -> Option<String> + Sync) {
-    let stage = || Stage { judge: &forgetful, ..Stage::kafka() };
+    let stage = || Stage { checker: &forgetful, ..Stage::kafka() };
     let problems = suite::spread(count, 2, &AtomicBool::new(false), |index| problem(index, &stage()));
     let problems: Vec<String> = problems.into_iter().flatten().flatten().collect();
     assert!(problems.is_empty(), "\n{}", problems.join("\n"));
@@ -60,12 +60,13 @@ fn summaries_hide_no_museum_bug() {
     let defects = broker::defects::Defect::ALL;
     assert_none(defects.len(), |index, stage| {
         let name = format!("museum/{}-{}.toml", defects[index].id(), defects[index].name());
-        let pieces = proof::pieces(&proof::scenario(&name, &Overrides::default()), 1..=3);
+        let planned_runs = proof::planned_runs(&proof::scenario(&name, &Overrides::default()), 1..=3);
         let is_caught = |plan: &Plan, stage: &Stage<'_>| {
             violations(plan, stage).iter().any(|(check, _)| Some(*check) == plan.expect.check.as_deref())
         };
-        let hidden =
-            pieces.iter().find(|one| !is_caught(&one.plan, stage) && is_caught(&one.plan, &Stage::kafka()));
+        let hidden = planned_runs
+            .iter()
+            .find(|one| !is_caught(&one.plan, stage) && is_caught(&one.plan, &Stage::kafka()));
         hidden.map(|one| format!("{name} passes on seed {}", one.plan.seed))
     });
 }

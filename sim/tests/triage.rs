@@ -11,7 +11,7 @@ use sim::language::LANGUAGE;
 use sim::nemesis::LeftOut;
 use sim::plan::Plan;
 use sim::report::Origin;
-use sim::run::{Detour, Outcome, RunOptions, Stage, median, simulate, suite};
+use sim::run::{BranchPoint, Outcome, RunOptions, Stage, median, simulate, suite};
 use sim::seed::Seed;
 use sim::triage::{Effort, Shrinker, Symptom, explain, traced};
 
@@ -67,7 +67,7 @@ fn run(parsed: &Parsed, seed: u64) -> Outcome {
 /// Returns the runs with a violation, from this seed on.
 fn finds(parsed: &Parsed, first: u64) -> impl Iterator<Item = Outcome> {
     let runs = (first..first + 300).map(|seed| run(parsed, seed));
-    runs.filter(|outcome| outcome.judgement.findings.iter().any(|finding| finding.is_violated()))
+    runs.filter(|outcome| outcome.check_results.findings.iter().any(|finding| finding.is_violated()))
 }
 
 fn shrunk(parsed: &Parsed, outcome: &Outcome, runs: u64) -> Shrinker {
@@ -184,27 +184,31 @@ fn forty_failures_shrink_to_four_faults_and_a_fifth_of_their_events() {
 fn a_run_is_unchanged_up_to_a_branch_point_and_differs_after_it() {
     let plain = run(&parse(CROWDED), 1);
     let after = plain.tally.faults[0].event;
-    let detour = |seed, left_out| {
-        let detour = Some(Detour { after, seed: Seed(seed), left_out });
+    let branch_point = |seed, left_out| {
+        let branch_point = Some(BranchPoint { after, seed: Seed(seed), left_out });
         simulate(
             &plain.plan,
             &Stage::kafka(),
-            RunOptions { detour, trace_until: Some(after), ..RunOptions::default() },
+            RunOptions { branch_point, trace_until: Some(after), ..RunOptions::default() },
         )
     };
-    let [one, same, other] = [7, 7, 8].map(|seed| detour(seed, LeftOut::Nothing));
+    let [one, same, other] = [7, 7, 8].map(|seed| branch_point(seed, LeftOut::Nothing));
     let before = one.trace.as_deref().unwrap();
     assert!(before.last().unwrap().event == after && plain.trace.as_deref().unwrap().starts_with(before));
     assert!(one.fingerprint == same.fingerprint && one.fingerprint != other.fingerprint);
-    assert!(!Symptom::all(&one).is_empty() && Symptom::all(&detour(7, LeftOut::AllHarm)).is_empty());
+    assert!(!Symptom::all(&one).is_empty() && Symptom::all(&branch_point(7, LeftOut::AllHarm)).is_empty());
 }
 
 #[test]
 fn a_fault_is_left_out_even_if_it_fires_as_another_one_ends() {
     let plain = run(&parse(&CROWDED.replace("at = \"5s\"", "after = \"fault-1\"")), 1);
-    let detour =
-        Some(Detour { after: plain.tally.faults[1].event - 1, seed: Seed(1), left_out: LeftOut::Fault(1) });
-    let without = simulate(&plain.plan, &Stage::kafka(), RunOptions { detour, ..RunOptions::default() });
+    let branch_point = Some(BranchPoint {
+        after: plain.tally.faults[1].event - 1,
+        seed: Seed(1),
+        left_out: LeftOut::Fault(1),
+    });
+    let without =
+        simulate(&plain.plan, &Stage::kafka(), RunOptions { branch_point, ..RunOptions::default() });
     assert_eq!([&plain, &without].map(|run| run.tally.faults[1].kind.as_str()), ["partition", "none"]);
 }
 
@@ -252,7 +256,7 @@ fn six_lines_name_the_mechanism_of_an_injected_defect() {
             why.lines.len() <= 6 && why.lines.iter().any(|line| line.what.contains(mechanism)),
             "{why:#?}"
         );
-        let mended = &why.settings[0];
-        assert!(mended.set == ["defects=[]"] && mended.effect == Effect::Prevents, "{mended:?}");
+        let fixed = &why.settings[0];
+        assert!(fixed.set == ["defects=[]"] && fixed.effect == Effect::Prevents, "{fixed:?}");
     }
 }

@@ -1,6 +1,6 @@
 //! Broker registration, heartbeats, and fencing of brokers whose session expires.
 
-use super::elections::{broker_comes, broker_goes, broker_lost};
+use super::elections::{on_broker_down, on_broker_unfenced, on_unclean_shutdown};
 use super::sessions::Sessions;
 use super::{Decision, View};
 use crate::defects::Defect;
@@ -85,8 +85,8 @@ pub(super) fn register(
         return refuse(ErrorCode::DuplicateBrokerRegistration);
     }
     let mut records = match replaced {
-        Some(old) if old.broker_epoch == request.previous_broker_epoch => broker_goes(cluster.view, id),
-        _ if is_new => broker_lost(cluster.view, id),
+        Some(old) if old.broker_epoch == request.previous_broker_epoch => on_broker_down(cluster.view, id),
+        _ if is_new => on_unclean_shutdown(cluster.view, id),
         _ => Vec::new(),
     };
     let broker_epoch = same.map_or(next_offset + records.len() as i64, |b| b.broker_epoch);
@@ -212,7 +212,7 @@ fn transition(view: View<'_>, broker: &BrokerRegistration, next: BrokerState) ->
         BrokerState::Fenced | BrokerState::ShutdownNow if !broker.fenced => fence(view, broker),
         BrokerState::Unfenced if broker.fenced => {
             let mut records = vec![BrokerRegistrationChangeRecord::fenced(id, epoch, false).into()];
-            records.extend(broker_comes(view, id));
+            records.extend(on_broker_unfenced(view, id));
             records
         }
         BrokerState::ControlledShutdown => {
@@ -220,7 +220,7 @@ fn transition(view: View<'_>, broker: &BrokerRegistration, next: BrokerState) ->
             if !broker.in_controlled_shutdown {
                 records.push(BrokerRegistrationChangeRecord::controlled_shutdown(id, epoch).into());
             }
-            records.extend(broker_goes(view, id));
+            records.extend(on_broker_down(view, id));
             records
         }
         BrokerState::Fenced | BrokerState::ShutdownNow | BrokerState::Unfenced => Vec::new(),
@@ -228,7 +228,7 @@ fn transition(view: View<'_>, broker: &BrokerRegistration, next: BrokerState) ->
 }
 
 fn fence(view: View<'_>, broker: &BrokerRegistration) -> Vec<MetadataRecord> {
-    let mut records = broker_goes(view, broker.id);
+    let mut records = on_broker_down(view, broker.id);
     records.push(BrokerRegistrationChangeRecord::fenced(broker.id, broker.broker_epoch, true).into());
     records
 }

@@ -64,14 +64,14 @@ pub(super) fn alter_configs(view: View<'_>, request: &IncrementalAlterConfigsReq
         records.clear();
     }
     let response = IncrementalAlterConfigsResponse::default().with_responses(responses);
-    let cleared = forgotten_elr(view, &records);
+    let cleared = elr_clearing_records(view, &records);
     let records = records.into_iter().map(MetadataRecord::from).chain(cleared).collect();
     Decision { records, response: response.into() }
 }
 
 /// Returns the records that clear the ELR of the partitions affected by a `min.insync.replicas` change in
 /// `records` (ELR-5).
-fn forgotten_elr(view: View<'_>, records: &[ConfigRecord]) -> Vec<MetadataRecord> {
+fn elr_clearing_records(view: View<'_>, records: &[ConfigRecord]) -> Vec<MetadataRecord> {
     let changes = || records.iter().filter(|record| record.name == MIN_ISR);
     if changes().any(|record| record.resource_type == ResourceType::Broker) {
         return elr::forget(view, None);

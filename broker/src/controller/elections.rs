@@ -64,7 +64,7 @@ pub(super) struct PartitionChange<'a> {
     /// `min.insync.replicas` of the topic.
     min_isr: usize,
     /// Whether eligible leader replicas (ELR) are enabled.
-    keeps_eligible: bool,
+    elr_enabled: bool,
     /// A replica that may have lost the tail of its log in an unclean shutdown.
     lost: Option<NodeId>,
     /// Defect R12b: the last known leader is elected even if it cannot lead.
@@ -100,7 +100,7 @@ impl<'a> PartitionChange<'a> {
             target_isr: partition.isr.clone(),
             target_recovery: partition.leader_recovery_state,
             min_isr: usize::try_from(settings.min_insync_replicas).unwrap_or(1).max(1),
-            keeps_eligible: elr::is_enabled(view),
+            elr_enabled: elr::is_enabled(view),
             lost: None,
             trusts_last_leader: view.defects.has(Defect::FencedLastKnownLeader),
             trusts_lost: view.defects.has(Defect::UncleanBrokerStaysEligible),
@@ -189,7 +189,7 @@ impl<'a> PartitionChange<'a> {
     /// could not lead (KAFKA-19522).
     fn last_known_leader(&self, eligible: &[NodeId], can_lead: &impl Fn(NodeId) -> bool) -> Option<NodeId> {
         let [last] = self.partition.last_known_elr[..] else { return None };
-        let is_needed = self.keeps_eligible && self.target_isr.is_empty() && eligible.is_empty();
+        let is_needed = self.elr_enabled && self.target_isr.is_empty() && eligible.is_empty();
         (is_needed && (can_lead(last) || self.trusts_last_leader)).then_some(last)
     }
 
@@ -197,7 +197,7 @@ impl<'a> PartitionChange<'a> {
     /// still be elected by this change, which then clears the ELR.
     fn eligible(&self) -> Vec<NodeId> {
         let (before, replicas, isr) = (self.partition, &self.target.replicas, &self.target_isr);
-        match self.keeps_eligible {
+        match self.elr_enabled {
             true => elr::eligible_after(before, replicas, isr, self.min_isr, self.lost),
             false => before.elr.clone(),
         }
@@ -232,13 +232,13 @@ impl<'a> PartitionChange<'a> {
             }
             Some((_, Origin::Isr)) | None => {}
         }
-        if !self.keeps_eligible {
+        if !self.elr_enabled {
             eligible.clear();
             if isr.is_empty() {
                 isr.clone_from(&before.isr);
             }
         }
-        let last_known = elr::last_known_after(before, &self.target.replicas, leader, self.keeps_eligible);
+        let last_known = elr::last_known_after(before, &self.target.replicas, leader, self.elr_enabled);
         let unless_same = |now: Vec<NodeId>, then: &[NodeId]| (now != then).then_some(now);
         record.isr = unless_same(isr, &before.isr);
         record.elr = unless_same(eligible, &before.elr);
@@ -252,13 +252,13 @@ impl<'a> PartitionChange<'a> {
 
 /// A change in a broker's availability that affects its partitions.
 #[derive(Debug, Clone, Copy)]
-enum Move {
+enum BrokerChange {
     /// The broker is removed from every ISR and cannot lead.
-    Goes(NodeId),
+    Down(NodeId),
     /// The broker may have lost the tails of its logs. It is removed from every ISR and ELR and cannot lead.
     Lost(NodeId),
     /// The broker is being unfenced. It can lead, although the metadata image still shows it as fenced.
-    Comes(NodeId),
+    Unfenced(NodeId),
 }
 
 /// Returns the change records for every partition affected by a change in a broker's availability. Source:
@@ -266,27 +266,27 @@ enum Move {
 ///
 /// Differs from Kafka: a broker that is unfenced during its controlled shutdown cannot lead. Kafka allows it,
 /// since its brokers never make that request.
-fn leader_and_isr_updates(view: View<'_>, what: Move) -> Vec<MetadataRecord> {
+fn leader_and_isr_updates(view: View<'_>, what: BrokerChange) -> Vec<MetadataRecord> {
     let image = view.image;
     let (leaves, lost, comes) = match what {
-        Move::Goes(broker) => (Some(broker), None, None),
-        Move::Lost(broker) => (Some(broker), Some(broker), None),
-        Move::Comes(broker) => (None, None, Some(broker)),
+        BrokerChange::Down(broker) => (Some(broker), None, None),
+        BrokerChange::Lost(broker) => (Some(broker), Some(broker), None),
+        BrokerChange::Unfenced(broker) => (None, None, Some(broker)),
     };
-    let keeps_eligible = elr::is_enabled(view);
+    let elr_enabled = elr::is_enabled(view);
     let stays = |n: NodeId| image.broker(n).is_some_and(|b| !b.in_controlled_shutdown);
     let can_lead = |n: NodeId| Some(n) != leaves && (image.is_active(n) || Some(n) == comes && stays(n));
     let is_concerned = |p: &PartitionRegistration| match what {
-        Move::Goes(broker) => p.isr.contains(&broker),
-        Move::Lost(broker) => p.isr.contains(&broker) || keeps_eligible && p.elr.contains(&broker),
-        Move::Comes(_) => p.leader.is_none(),
+        BrokerChange::Down(broker) => p.isr.contains(&broker),
+        BrokerChange::Lost(broker) => p.isr.contains(&broker) || elr_enabled && p.elr.contains(&broker),
+        BrokerChange::Unfenced(_) => p.leader.is_none(),
     };
     image
         .partitions()
         .filter(|(_, _, partition)| is_concerned(partition))
         .filter_map(|(topic, number, partition)| {
             let isr = partition.isr.iter().copied().filter(|n| Some(*n) != leaves).collect();
-            let skips_election = matches!(what, Move::Goes(broker) if partition.leader == Some(broker))
+            let skips_election = matches!(what, BrokerChange::Down(broker) if partition.leader == Some(broker))
                 && view.defects.has(Defect::NoElectionOnFencing);
             let change = PartitionChange::new(view, topic, number, partition).target_isr(isr).lost(lost);
             change.build(|n| can_lead(n) && !skips_election)
@@ -298,20 +298,20 @@ fn leader_and_isr_updates(view: View<'_>, what: Move) -> Vec<MetadataRecord> {
 /// Returns the records for a broker that is fenced, shutting down, or replaced by a new incarnation after a
 /// clean shutdown. It is removed from every ISR, and the partitions it led get another leader or none
 /// (CTL-6).
-pub(super) fn broker_goes(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
-    leader_and_isr_updates(view, Move::Goes(broker))
+pub(super) fn on_broker_down(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
+    leader_and_isr_updates(view, BrokerChange::Down(broker))
 }
 
 /// Returns the records for a broker that registers after an unclean shutdown and may have lost the tails of
 /// its logs. It is removed from every ISR and ELR (KIP-966).
-pub(super) fn broker_lost(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
-    leader_and_isr_updates(view, Move::Lost(broker))
+pub(super) fn on_unclean_shutdown(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
+    leader_and_isr_updates(view, BrokerChange::Lost(broker))
 }
 
 /// Returns the records for a broker that is unfenced. Leaderless partitions may get a leader, uncleanly where
 /// that is enabled.
-pub(super) fn broker_comes(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
-    leader_and_isr_updates(view, Move::Comes(broker))
+pub(super) fn on_broker_unfenced(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
+    leader_and_isr_updates(view, BrokerChange::Unfenced(broker))
 }
 
 /// Returns a recovered partition with leader and partition epoch 1 and an empty ELR.
@@ -391,7 +391,7 @@ mod tests {
 
     /// Returns a change builder for a partition with min.insync.replicas=2 and ELR enabled.
     fn eligible(p: &PartitionRegistration) -> PartitionChange<'_> {
-        PartitionChange { min_isr: 2, keeps_eligible: true, ..change_of(p) }
+        PartitionChange { min_isr: 2, elr_enabled: true, ..change_of(p) }
     }
 
     #[test]

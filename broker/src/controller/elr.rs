@@ -48,11 +48,11 @@ pub(super) fn last_known_after(
     before: &PartitionRegistration,
     replicas: &[NodeId],
     leader: Option<NodeId>,
-    keeps_eligible: bool,
+    elr_enabled: bool,
 ) -> Vec<NodeId> {
     match before.leader.filter(|last| replicas.contains(last)) {
         _ if leader.is_some() => Vec::new(),
-        Some(last) if keeps_eligible => vec![last],
+        Some(last) if elr_enabled => vec![last],
         _ => before.last_known_elr.iter().copied().filter(|last| replicas.contains(last)).collect(),
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn apply(
     let view = View { image, settings: &config.broker, defects: &config.defects };
     match record {
         MetadataRecord::RegisterBroker(r) => before
-            .registers_anew
+            .is_new_registration
             .then_some(MetadataFact::BrokerRegistered { broker: r.broker_id, broker_epoch: r.broker_epoch }),
         MetadataRecord::UnregisterBroker(r) => Some(MetadataFact::BrokerUnregistered { broker: r.broker_id }),
         MetadataRecord::BrokerRegistrationChange(r) => match (r.fenced, r.in_controlled_shutdown) {
@@ -66,7 +66,7 @@ pub(super) fn apply(
 
 /// The state from before a record is applied that is needed to build its event.
 struct Before {
-    registers_anew: bool,
+    is_new_registration: bool,
     topic: Option<String>,
     partition: Option<PartitionRegistration>,
     next_producer_id: i64,
@@ -74,10 +74,11 @@ struct Before {
 
 impl Before {
     fn of(image: &MetadataImage, record: &MetadataRecord) -> Before {
-        let (mut registers_anew, mut topic, mut partition) = (false, None, None);
+        let (mut is_new_registration, mut topic, mut partition) = (false, None, None);
         match record {
             MetadataRecord::RegisterBroker(r) => {
-                registers_anew = image.broker(r.broker_id).is_none_or(|b| b.broker_epoch != r.broker_epoch);
+                is_new_registration =
+                    image.broker(r.broker_id).is_none_or(|b| b.broker_epoch != r.broker_epoch);
             }
             MetadataRecord::RemoveTopic(r) => topic = image.topic(&r.topic_id).map(|t| t.name.to_string()),
             MetadataRecord::PartitionChange(r) => {
@@ -85,7 +86,7 @@ impl Before {
             }
             _ => {}
         }
-        Before { registers_anew, topic, partition, next_producer_id: image.next_producer_id }
+        Before { is_new_registration, topic, partition, next_producer_id: image.next_producer_id }
     }
 }
 

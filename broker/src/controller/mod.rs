@@ -44,6 +44,7 @@ mod elections;
 mod elr;
 mod facts;
 mod features;
+mod legacy_configs;
 mod log_dirs;
 mod partitions;
 mod placement;
@@ -58,7 +59,6 @@ mod topic_rules;
 mod topics;
 mod unclean;
 mod unregister;
-mod whole_configs;
 
 pub use producer_ids::PRODUCER_ID_BLOCK;
 pub use quorum_controller::Controller;

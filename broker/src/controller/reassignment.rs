@@ -79,8 +79,8 @@ impl Assignment {
         record.replicas = changed(&self.replicas, &partition.replicas);
         record.adding = changed(&self.adding, &partition.adding);
         record.removing = changed(&self.removing, &partition.removing);
-        let somebody_leaves = partition.replicas.iter().any(|n| !self.replicas.contains(n));
-        if somebody_leaves && record.leader.is_none() {
+        let removes_replica = partition.replicas.iter().any(|n| !self.replicas.contains(n));
+        if removes_replica && record.leader.is_none() {
             record.leader = Some(partition.leader);
         }
     }

@@ -13,7 +13,7 @@ use super::producer_ids::allocate_producer_ids;
 use super::sessions::Sessions;
 use super::unclean::elect_unclean_leaders;
 use super::{
-    Decision, View, configs, features, log_dirs, partitions, reassignment, topics, unregister, whole_configs,
+    Decision, View, configs, features, legacy_configs, log_dirs, partitions, reassignment, topics, unregister,
 };
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::defects::{Defect, DefectSet};
@@ -170,7 +170,7 @@ impl Term {
     /// Writes a decision's records and sends its response once they are committed. A decision without records
     /// may have read uncommitted state, so its response also waits (`QuorumController.ControllerWriteEvent`).
     /// Returns false if the write was rejected.
-    fn carry_out(
+    fn write_and_respond(
         &mut self,
         to: ReplyTo,
         decision: Decision,
@@ -217,7 +217,7 @@ impl Term {
             }
             Request::AssignReplicasToDirs(r) => log_dirs::assign(self.view(), r),
             Request::UnregisterBroker(r) => unregister::unregister_broker(self.view(), r),
-            Request::AlterConfigs(r) => whole_configs::replace_configs(self.view(), r),
+            Request::AlterConfigs(r) => legacy_configs::replace_configs(self.view(), r),
             Request::IncrementalAlterConfigs(r) => configs::alter_configs(self.view(), r),
             Request::AlterClientQuotas(r) => alter_client_quotas(self.view(), r),
             Request::UpdateFeatures(r) => features::update_features(&self.current, to.api_version, r),
@@ -226,7 +226,7 @@ impl Term {
             Request::AllocateProducerIds(r) => allocate_producer_ids(&self.current, r),
             _ => return out.reply(to, refusal),
         };
-        self.carry_out(to, decision, refusal, now, log, out);
+        self.write_and_respond(to, decision, refusal, now, log, out);
     }
 
     fn register(
@@ -240,7 +240,7 @@ impl Term {
     ) {
         let cluster = brokers::Cluster { id: &self.cluster_id, view: self.view(), sessions: &self.sessions };
         let registration = brokers::register(&cluster, self.next_offset, request, now);
-        let written = self.carry_out(to, registration.decision, refusal, now, log, out);
+        let written = self.write_and_respond(to, registration.decision, refusal, now, log, out);
         if let (true, Some((broker, epoch))) = (written, registration.registered) {
             self.sessions.register(broker, epoch);
         }
@@ -259,7 +259,7 @@ impl Term {
             return out.reply(to, refusal);
         }
         let Heartbeat { decision, broker, next } = brokers::heartbeat(self.view(), &self.sessions, request);
-        if !self.carry_out(to, decision, refusal, now, log, out) {
+        if !self.write_and_respond(to, decision, refusal, now, log, out) {
             return;
         }
         if let Some(next) = next {

@@ -2,7 +2,7 @@
 
 use super::placement::Refusal;
 use crate::collections::{VecSet, sort_by_key};
-use crate::ids::{METADATA_TOPIC, NodeId, flaw_of_topic_name};
+use crate::ids::{METADATA_TOPIC, NodeId, topic_name_error};
 use crate::metadata::MetadataImage;
 use crate::wire::ErrorCode;
 use crate::wire::messages::create_topics_request::CreatableReplicaAssignment;
@@ -11,7 +11,7 @@ use crate::wire::messages::create_topics_request::CreatableReplicaAssignment;
 /// Kafka's `Topic.validate`, `ReplicationControlManager.validateNewTopicNames`.
 pub(super) fn check_name(image: &MetadataImage, name: &str) -> Result<(), Refusal> {
     let invalid = |why: &str| Err(Refusal::new(ErrorCode::InvalidTopicException, why));
-    if let Some(flaw) = flaw_of_topic_name(name) {
+    if let Some(flaw) = topic_name_error(name) {
         return invalid(&format!("Topic name is invalid: {flaw}"));
     }
     if name == METADATA_TOPIC {

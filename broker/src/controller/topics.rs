@@ -130,7 +130,7 @@ fn new_topic(
         );
         return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
     }
-    Ok(NewTopic { name: asked.name.to_string(), id: draw_topic_id(image, rng), replicas, configs })
+    Ok(NewTopic { name: asked.name.to_string(), id: random_topic_id(image, rng), replicas, configs })
 }
 
 fn check_configs(asked: &CreatableTopic) -> Result<BTreeMap<String, String>, Refusal> {
@@ -165,7 +165,7 @@ fn check_numbers(settings: &BrokerConfig, asked: &CreatableTopic) -> Result<(i32
     Ok((partitions, replication_factor))
 }
 
-fn draw_topic_id(image: &MetadataImage, rng: &mut impl Rng) -> TopicId {
+fn random_topic_id(image: &MetadataImage, rng: &mut impl Rng) -> TopicId {
     loop {
         let mut bytes = [0u8; 16];
         rng.fill_bytes(&mut bytes);
@@ -218,11 +218,11 @@ impl NewTopic {
     /// Fills in the topic's CreateTopics result, including all its effective configs (KIP-525).
     fn describe(&self, result: CreatableTopicResult, layers: &ConfigLayers<'_>) -> CreatableTopicResult {
         let config = |known: &ConfigDef| {
-            let in_force = layers.of(ResourceType::Topic, known, &self.configs);
+            let effective = layers.of(ResourceType::Topic, known, &self.configs);
             CreatableTopicConfigs::default()
                 .with_name(StrBytes::from_static_str(known.name))
-                .with_config_source(in_force.source() as i8)
-                .with_value(in_force.value.map(StrBytes::from_string))
+                .with_config_source(effective.source() as i8)
+                .with_value(effective.value.map(StrBytes::from_string))
         };
         let replication_factor = self.replicas.first().map_or(0, Vec::len);
         result

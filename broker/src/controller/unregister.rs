@@ -1,6 +1,6 @@
 //! UnregisterBroker: permanently removes a broker from the cluster (KIP-500).
 
-use super::elections::broker_goes;
+use super::elections::on_broker_down;
 use super::{Decision, View};
 use crate::ids::NodeId;
 use crate::metadata::UnregisterBrokerRecord;
@@ -19,7 +19,7 @@ pub(super) fn unregister_broker(view: View<'_>, request: &UnregisterBrokerReques
             .with_error_message(Some(message));
         return Decision { records: Vec::new(), response: response.into() };
     };
-    let mut records = broker_goes(view, id);
+    let mut records = on_broker_down(view, id);
     records.push(UnregisterBrokerRecord { broker_id: id, broker_epoch: broker.broker_epoch }.into());
     let response = UnregisterBrokerResponse::default().with_error_message(None);
     Decision { records, response: response.into() }

@@ -9,7 +9,7 @@ use crate::time::Instant;
 
 /// An operation that waits until all offsets below `required` are committed.
 #[derive(Debug)]
-struct Waiting<W> {
+struct Waiter<W> {
     required: Offset,
     deadline: Instant,
     who: W,
@@ -30,7 +30,7 @@ pub struct Active<S: Shard, W> {
     end: Offset,
     high_watermark: Offset,
     /// The waiting operations, sorted by `required` since the end offset only grows.
-    waiting: VecDeque<Waiting<W>>,
+    waiting: VecDeque<Waiter<W>>,
 }
 
 impl<S: Shard, W> Active<S, W> {
@@ -66,7 +66,7 @@ impl<S: Shard, W> Active<S, W> {
 
     /// Registers an operation to complete once all records written so far are committed.
     pub(super) fn wait(&mut self, who: W, deadline: Instant) {
-        self.waiting.push_back(Waiting { required: self.end, deadline, who });
+        self.waiting.push_back(Waiter { required: self.end, deadline, who });
     }
 
     /// Advances the committed state to `high_watermark` and returns the operations that this completes, in

@@ -10,20 +10,20 @@ use crate::time::Instant;
 
 /// The records that a coordinator writes as one batch.
 #[derive(Debug, Clone)]
-pub struct Writing<R> {
+pub struct WriteBatch<R> {
     /// The records. If there are none, nothing is written.
     pub records: Vec<R>,
     /// The producer id and epoch, if the records are part of a transaction.
     pub transaction: Option<(ProducerId, ProducerEpoch)>,
 }
 
-impl<R> From<Vec<R>> for Writing<R> {
+impl<R> From<Vec<R>> for WriteBatch<R> {
     fn from(records: Vec<R>) -> Self {
-        Writing { records, transaction: None }
+        WriteBatch { records, transaction: None }
     }
 }
 
-impl<R> Writing<R> {
+impl<R> WriteBatch<R> {
     /// Encodes the records as a record batch.
     pub(super) fn to_batch<S: Shard<Record = R>>(&self, now: Instant) -> Bytes {
         let mut batch = BatchBuilder::new();

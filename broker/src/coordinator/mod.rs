@@ -30,7 +30,7 @@ mod memory_log;
 mod runtime;
 
 pub use active::Active;
-pub use entry::Writing;
+pub use entry::WriteBatch;
 #[cfg(test)]
 pub(crate) use memory_log::MemoryLog;
 pub use runtime::{CoordinatorLog, Runtime, Shard, Unreadable};

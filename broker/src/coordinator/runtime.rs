@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::active::Active;
-use super::entry::{Entry, Writing};
+use super::entry::{Entry, WriteBatch};
 use crate::collections::VecMap;
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{LeaderEpoch, Offset, ProducerId};
@@ -163,7 +163,7 @@ impl<S: Shard, W> Runtime<S, W> {
     pub fn write(
         &mut self,
         partition: i32,
-        writing: impl Into<Writing<S::Record>>,
+        writing: impl Into<WriteBatch<S::Record>>,
         who: W,
         timeout: Duration,
         log: &mut dyn CoordinatorLog,

@@ -31,7 +31,7 @@ impl Inode {
 
 /// What a sync will make durable.
 #[derive(Debug)]
-enum Promise {
+enum PendingSync {
     /// The first `len` bytes of a file's cached content, as it was before any later truncation.
     File { inode: usize, len: u64, before: Option<Before> },
     /// Nothing: the sync fails with this error.
@@ -61,7 +61,7 @@ pub struct MemoryDisk {
     orphans: Vec<usize>,
     names: Namespace,
     handles: Vec<Option<usize>>,
-    promises: VecMap<SyncToken, Promise>,
+    syncs_in_flight: VecMap<SyncToken, PendingSync>,
     tokens: u64,
     fails_with: Option<DiskError>,
 }
@@ -119,7 +119,7 @@ impl MemoryDisk {
 
     /// Returns the in-flight syncs, oldest first.
     pub fn pending_syncs(&self) -> Vec<SyncToken> {
-        self.promises.keys().copied().collect()
+        self.syncs_in_flight.keys().copied().collect()
     }
 
     /// Returns the total size in bytes of the files whose paths match the predicate.
@@ -141,7 +141,7 @@ impl MemoryDisk {
 
     /// Starts a sync that will report success without making anything durable.
     pub fn feign_sync(&mut self) -> SyncToken {
-        self.promise(Promise::Nothing)
+        self.pending(PendingSync::Nothing)
     }
 
     /// Makes the content of every file durable, regardless of in-flight syncs.
@@ -154,20 +154,20 @@ impl MemoryDisk {
 
     /// Makes an in-flight sync fail with `error` when it completes.
     pub fn fail_sync(&mut self, token: SyncToken, error: DiskError) {
-        self.promises
+        self.syncs_in_flight
             .get_mut(&token)
             .into_iter()
-            .for_each(|promise| *promise = Promise::Failure(error.clone()));
+            .for_each(|pending| *pending = PendingSync::Failure(error.clone()));
     }
 
     /// Completes a sync, making what it covers durable unless it fails. Returns `None` if the sync is no
     /// longer in flight.
     pub fn complete(&mut self, token: SyncToken) -> Option<Result<(), DiskError>> {
-        match self.promises.remove(&token)? {
-            Promise::Failure(error) => return Some(Err(error)),
-            Promise::Nothing => {}
-            Promise::File { inode, len, before } => self.file_synced(token, inode, len, before),
-            Promise::Directory { path, upto } => {
+        match self.syncs_in_flight.remove(&token)? {
+            PendingSync::Failure(error) => return Some(Err(error)),
+            PendingSync::Nothing => {}
+            PendingSync::File { inode, len, before } => self.file_synced(token, inode, len, before),
+            PendingSync::Directory { path, upto } => {
                 self.names.synced(&path, upto);
                 self.forget_orphans();
             }
@@ -185,7 +185,7 @@ impl MemoryDisk {
     /// Simulates a process crash: closes all files and drops in-flight syncs. The page cache survives but
     /// does not become durable.
     pub fn process_crash(&mut self) {
-        self.promises.clear();
+        self.syncs_in_flight.clear();
         self.handles.clear();
         self.inodes.iter_mut().flatten().for_each(|inode| inode.handle = None);
     }
@@ -193,7 +193,7 @@ impl MemoryDisk {
     /// Simulates a power loss. `remains` determines how much unsynced data survives.
     pub fn power_loss(&mut self, remains: Remains<'_>) -> Lost {
         self.process_crash();
-        let lost = power_loss::strike(&mut self.inodes, &mut self.names, remains);
+        let lost = power_loss::apply_power_loss(&mut self.inodes, &mut self.names, remains);
         self.orphans = (0..self.inodes.len()).filter(|&inode| self.inodes[inode].is_some()).collect();
         self.forget_orphans();
         self.orphans.clear();
@@ -260,9 +260,9 @@ impl MemoryDisk {
             return;
         }
         // A sync of a file that is gone must not reach the next file in its slot.
-        for promise in self.promises.values_mut() {
-            if matches!(promise, Promise::File { inode, .. } if self.inodes[*inode].is_none()) {
-                *promise = Promise::Nothing;
+        for pending in self.syncs_in_flight.values_mut() {
+            if matches!(pending, PendingSync::File { inode, .. } if self.inodes[*inode].is_none()) {
+                *pending = PendingSync::Nothing;
             }
         }
     }
@@ -289,10 +289,10 @@ impl MemoryDisk {
         inode.ok_or_else(|| no_such(file))
     }
 
-    fn promise(&mut self, promise: Promise) -> SyncToken {
+    fn pending(&mut self, pending: PendingSync) -> SyncToken {
         let token = SyncToken(self.tokens);
         self.tokens += 1;
-        self.promises.insert(token, promise);
+        self.syncs_in_flight.insert(token, pending);
         token
     }
 
@@ -357,8 +357,8 @@ impl Disk for MemoryDisk {
         if len >= inode.cache.len() {
             return Ok(());
         }
-        for promise in self.promises.values_mut() {
-            if let Promise::File { inode: promised, len: until, before } = promise
+        for pending in self.syncs_in_flight.values_mut() {
+            if let PendingSync::File { inode: promised, len: until, before } = pending
                 && Some(*promised) == truncated
                 && *until > len
             {
@@ -405,15 +405,15 @@ impl Disk for MemoryDisk {
     }
 
     fn sync(&mut self, file: FileId) -> SyncToken {
-        let promise = match self.inode_of(file) {
-            Some(inode) => Promise::File { inode, len: self.len(file), before: None },
-            None => Promise::Failure(no_such(file)),
+        let pending = match self.inode_of(file) {
+            Some(inode) => PendingSync::File { inode, len: self.len(file), before: None },
+            None => PendingSync::Failure(no_such(file)),
         };
-        self.promise(promise)
+        self.pending(pending)
     }
 
     fn sync_dir(&mut self, dir: &str) -> SyncToken {
-        self.promise(Promise::Directory { path: dir.to_owned(), upto: self.names.latest() })
+        self.pending(PendingSync::Directory { path: dir.to_owned(), upto: self.names.latest() })
     }
 
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<SyncToken, DiskError> {

@@ -30,13 +30,17 @@ pub struct Lost {
 }
 
 /// Applies a power loss: decides what survives, and makes the cached and durable state equal.
-pub(super) fn strike(inodes: &mut [Option<Inode>], names: &mut Namespace, mut remains: Remains<'_>) -> Lost {
+pub(super) fn apply_power_loss(
+    inodes: &mut [Option<Inode>],
+    names: &mut Namespace,
+    mut remains: Remains<'_>,
+) -> Lost {
     let mut lost = Lost::default();
     for inode in inodes.iter_mut().flatten() {
         let (content, bytes) = match &mut remains {
             Remains::Nothing => (inode.durable.clone(), inode.cache.len() - inode.clean),
             Remains::Everything => (inode.cache.clone(), 0),
-            Remains::Drawn(dice) => survivor(inode, *dice),
+            Remains::Drawn(random) => survivor(inode, *random),
         };
         lost.bytes += bytes;
         inode.clean = content.len();
@@ -50,7 +54,7 @@ pub(super) fn strike(inodes: &mut [Option<Inode>], names: &mut Namespace, mut re
             _ if restored.iter().any(|directory| directory == change.directory()) => false,
             Remains::Nothing => false,
             Remains::Everything => true,
-            Remains::Drawn(dice) => dice.gen_range(0..2u32) == 0,
+            Remains::Drawn(random) => random.gen_range(0..2u32) == 0,
         };
         if survives {
             change.apply(&mut names.durable);
@@ -71,8 +75,8 @@ fn survivor(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
     if clean == end && inode.durable.len() == clean {
         return (inode.durable.clone(), 0);
     }
-    let was_cut = inode.durable.len() > clean;
-    if was_cut && rng.gen_range(0..2u32) == 0 {
+    let was_truncated = inode.durable.len() > clean;
+    if was_truncated && rng.gen_range(0..2u32) == 0 {
         // The truncation was not written back, so the old content remains and none of the new tail.
         return (inode.durable.clone(), end - clean);
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::classic::GroupState;
 use super::consumer::{Assignment, ConsumerMember};
-use super::groups::{Groups, Live, Waiting};
+use super::groups::{Groups, LoadedGroup, PendingOperation};
 use super::record::GroupRecord;
 use super::scope::{Scope, told};
 use crate::metadata::MetadataImage;
@@ -75,8 +75,8 @@ pub(super) fn describe_consumer_groups(
     scope: &Scope<'_>,
 ) -> ConsumerGroupDescribeResponse {
     let groups = request.group_ids.iter().map(|id| {
-        let found = groups.home(id, scope.image).and_then(|home| {
-            let consumers = &groups.runtime.shard(home)?.committed.consumers;
+        let found = groups.coordinator_partition(id, scope.image).and_then(|coordinator_partition| {
+            let consumers = &groups.runtime.shard(coordinator_partition)?.committed.consumers;
             consumers.get(id.as_str()).ok_or(ErrorCode::GroupIdNotFound)
         });
         let described = DescribedConsumerGroup::default().with_group_id(id.clone());
@@ -112,7 +112,7 @@ pub(super) fn describe_groups(
 ) -> DescribeGroupsResponse {
     let groups = request.groups.iter().map(|id| {
         let described = DescribedGroup::default().with_group_id(id.clone());
-        if let Err(error) = groups.home(id, scope.image) {
+        if let Err(error) = groups.coordinator_partition(id, scope.image) {
             return described.with_error_code(error.code());
         }
         let operations = Operations::Group.authorized(request.include_authorized_operations);
@@ -141,7 +141,7 @@ pub(super) fn delete_groups(
     }
     let deletion = groups.deletions.begin(to, &request.groups_names);
     for (place, id) in request.groups_names.iter().enumerate() {
-        if let Err(error) = delete_group(groups, id, Waiting::Deleted { deletion, place }, scope) {
+        if let Err(error) = delete_group(groups, id, PendingOperation::Deleted { deletion, place }, scope) {
             groups.deletions.settle(deletion, place, Err(told(error)), scope.out);
         }
     }
@@ -150,8 +150,13 @@ pub(super) fn delete_groups(
 /// Writes tombstones for an empty group and its offsets. The group itself is removed last, so that the
 /// request can be retried if an append fails. Fails if this broker does not have the group, the group has
 /// members, or an append fails.
-fn delete_group(groups: &mut Groups, id: &str, who: Waiting, scope: &mut Scope<'_>) -> Result<(), ErrorCode> {
-    let partition = groups.home(id, scope.image)?;
+fn delete_group(
+    groups: &mut Groups,
+    id: &str,
+    who: PendingOperation,
+    scope: &mut Scope<'_>,
+) -> Result<(), ErrorCode> {
+    let partition = groups.coordinator_partition(id, scope.image)?;
     let readers = groups.readers(id, scope.image).ok_or(ErrorCode::GroupIdNotFound)?;
     if !readers.is_empty {
         return Err(ErrorCode::NonEmptyGroup);
@@ -209,7 +214,7 @@ fn described_assignment(assignment: &Assignment, image: &MetadataImage) -> Descr
     DescribedAssignment::default().with_topic_partitions(topics.collect())
 }
 
-fn describe(described: DescribedGroup, live: &Live) -> DescribedGroup {
+fn describe(described: DescribedGroup, live: &LoadedGroup) -> DescribedGroup {
     // The group's protocol is undecided during a rebalance.
     let is_stable = live.group.state() == GroupState::Stable;
     let protocol = live.group.protocol().filter(|_| is_stable).map_or("", |protocol| protocol);

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use super::classic::CONSUMER;
-use super::consumer::{ClassicJoin, told_share};
+use super::consumer::{ClassicJoin, encode_assignment};
 use super::consumer_membership::catch_up;
-use super::groups::{Groups, Waiting};
+use super::groups::{Groups, PendingOperation};
 use super::members::Members;
 use super::migration::{downgrade, remove_consumers};
 use super::scope::{Scope, told};
@@ -41,23 +41,31 @@ fn heartbeat_failed(_: Response, error: ErrorCode) -> Response {
 
 /// Returns the group's `__consumer_offsets` partition if it is a non-empty consumer group that this broker
 /// coordinates.
-pub(super) fn home_of_consumers(groups: &Groups, id: &str, scope: &Scope<'_>) -> Option<i32> {
-    let home = groups.home(id, scope.image).ok()?;
-    groups.consumer_group(home, id).filter(|group| !group.members.is_empty()).map(|_| home)
+pub(super) fn consumer_group_partition(groups: &Groups, id: &str, scope: &Scope<'_>) -> Option<i32> {
+    let coordinator_partition = groups.coordinator_partition(id, scope.image).ok()?;
+    groups
+        .consumer_group(coordinator_partition, id)
+        .filter(|group| !group.members.is_empty())
+        .map(|_| coordinator_partition)
 }
 
 /// Sends an error response immediately, or a successful response once all records written so far are
 /// committed.
 fn answer(
     groups: &mut Groups,
-    home: i32,
+    coordinator_partition: i32,
     to: ReplyTo,
     (done, error): (Response, Option<ErrorCode>),
     failed: fn(Response, ErrorCode) -> Response,
     scope: &mut Scope<'_>,
 ) {
     match error {
-        None => groups.write(home, Vec::new(), Waiting::Client { to, done, failed }, scope),
+        None => groups.write(
+            coordinator_partition,
+            Vec::new(),
+            PendingOperation::Client { to, done, failed },
+            scope,
+        ),
         Some(error) => scope.out.reply(to, failed(done, told(error))),
     }
 }
@@ -70,7 +78,7 @@ fn answer(
 pub(super) fn join_consumers(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     to: ReplyTo,
     request: &JoinGroupRequest,
     client: &str,
@@ -80,7 +88,15 @@ pub(super) fn join_consumers(
         "" => members.fresh_member_id(request.group_instance_id.as_deref().unwrap_or(client)),
         own => Arc::from(own),
     };
-    let joined = classic_joins(groups, members, home, &member, (to.api_version, request), client, scope);
+    let joined = process_classic_join(
+        groups,
+        members,
+        coordinator_partition,
+        &member,
+        (to.api_version, request),
+        client,
+        scope,
+    );
     let error = joined.as_ref().err().copied();
     let (generation, protocol) = joined.unwrap_or_default();
     let response = JoinGroupResponse::default()
@@ -88,23 +104,23 @@ pub(super) fn join_consumers(
         .with_generation_id(generation)
         .with_protocol_type(Some(text(CONSUMER)))
         .with_protocol_name(Some(text(&protocol)));
-    answer(groups, home, to, (response.into(), error), join_failed, scope);
+    answer(groups, coordinator_partition, to, (response.into(), error), join_failed, scope);
 }
 
 /// Adds or updates a classic member and returns the generation and assignor name for its JoinGroup response.
 /// Fails with GROUP_MAX_SIZE_REACHED, INCONSISTENT_GROUP_PROTOCOL (no assignor in common with the other
 /// members), MEMBER_ID_REQUIRED, or an error from [`ClassicJoin::new`] or the group.
-fn classic_joins(
+fn process_classic_join(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     member: &Arc<str>,
     (version, request): (i16, &JoinGroupRequest),
     client: &str,
     scope: &mut Scope<'_>,
 ) -> Result<(i32, Arc<str>), ErrorCode> {
     let id: Arc<str> = Arc::from(request.group_id.as_str());
-    let group = groups.consumer_group(home, &id).ok_or(ErrorCode::UnknownMemberId)?;
+    let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     if !group.members.contains_key(member) && groups.is_full(group) {
         return Err(ErrorCode::GroupMaxSizeReached);
     }
@@ -119,14 +135,14 @@ fn classic_joins(
     let replaces_consumer = before.is_some_and(|(_, before)| !before.is_classic());
     let join = ClassicJoin::new(member.clone(), client, request)?;
     let owned = join.owned(scope.image);
-    groups.advance(home, &id, scope, |group| group.admit_classic(&join))?;
-    catch_up(groups, members, home, &id, member, Some(&owned), scope)?;
-    members.expect_sync(groups, home, &id, member, scope);
-    let group = groups.consumer_group(home, &id).ok_or(ErrorCode::UnknownMemberId)?;
+    groups.advance(coordinator_partition, &id, scope, |group| group.admit_classic(&join))?;
+    catch_up(groups, members, coordinator_partition, &id, member, Some(&owned), scope)?;
+    members.expect_sync(groups, coordinator_partition, &id, member, scope);
+    let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let epoch = group.members.get(member).ok_or(ErrorCode::UnknownMemberId)?.current.epoch;
     if replaces_consumer {
         // If the append fails, the group stays a consumer group until the next member leaves.
-        let _ = downgrade(groups, members, home, &id, &[], scope);
+        let _ = downgrade(groups, members, coordinator_partition, &id, &[], scope);
     }
     Ok((epoch, request.protocols.first().map(|first| Arc::from(first.name.as_str())).unwrap_or_default()))
 }
@@ -135,28 +151,28 @@ fn classic_joins(
 pub(super) fn sync_consumers(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     to: ReplyTo,
     request: &SyncGroupRequest,
     scope: &mut Scope<'_>,
 ) {
-    let synced = classic_syncs(groups, members, home, request, scope);
+    let synced = process_classic_sync(groups, members, coordinator_partition, request, scope);
     let error = synced.as_ref().err().copied();
-    answer(groups, home, to, (synced.unwrap_or_default().into(), error), sync_failed, scope);
+    answer(groups, coordinator_partition, to, (synced.unwrap_or_default().into(), error), sync_failed, scope);
 }
 
 /// Builds the SyncGroup response for a classic member. Fails with UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID,
 /// ILLEGAL_GENERATION, INCONSISTENT_GROUP_PROTOCOL, or REBALANCE_IN_PROGRESS if the member must rejoin.
-fn classic_syncs(
+fn process_classic_sync(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     request: &SyncGroupRequest,
     scope: &mut Scope<'_>,
 ) -> Result<SyncGroupResponse, ErrorCode> {
     let (id, member): (Arc<str>, Arc<str>) =
         (request.group_id.as_str().into(), request.member_id.as_str().into());
-    let group = groups.consumer_group(home, &id).ok_or(ErrorCode::UnknownMemberId)?;
+    let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let instance = request.group_instance_id.as_deref();
     let (known, classic) = group.classic_member(&member, instance, request.generation_id)?;
     let (protocol, metadata) = classic.protocols.first().ok_or(ErrorCode::InconsistentGroupProtocol)?;
@@ -165,12 +181,12 @@ fn classic_syncs(
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
     if group.is_behind(known) {
-        members.expect_join(groups, home, &id, &member, scope);
+        members.expect_join(groups, coordinator_partition, &id, &member, scope);
         return Err(ErrorCode::RebalanceInProgress);
     }
-    let share = told_share(known.current.assigned.iter(), metadata, scope.image);
+    let share = encode_assignment(known.current.assigned.iter(), metadata, scope.image);
     members.expect_no_sync(&id, &member);
-    members.expect_consumer(groups, home, &id, &member, false, scope);
+    members.expect_consumer(groups, coordinator_partition, &id, &member, false, scope);
     Ok(SyncGroupResponse::default()
         .with_protocol_type(request.protocol_type.clone())
         .with_protocol_name(request.protocol_name.clone())
@@ -181,33 +197,40 @@ fn classic_syncs(
 pub(super) fn heartbeat_consumers(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     to: ReplyTo,
     request: &HeartbeatRequest,
     scope: &mut Scope<'_>,
 ) {
-    let error = classic_beats(groups, members, home, request, scope).err();
-    answer(groups, home, to, (HeartbeatResponse::default().into(), error), heartbeat_failed, scope);
+    let error = process_classic_heartbeat(groups, members, coordinator_partition, request, scope).err();
+    answer(
+        groups,
+        coordinator_partition,
+        to,
+        (HeartbeatResponse::default().into(), error),
+        heartbeat_failed,
+        scope,
+    );
 }
 
 /// Validates a classic member's heartbeat and renews its session. Fails with UNKNOWN_MEMBER_ID,
 /// FENCED_INSTANCE_ID, ILLEGAL_GENERATION, or REBALANCE_IN_PROGRESS if the member must rejoin.
-fn classic_beats(
+fn process_classic_heartbeat(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     request: &HeartbeatRequest,
     scope: &mut Scope<'_>,
 ) -> Result<(), ErrorCode> {
     let (id, member): (Arc<str>, Arc<str>) =
         (request.group_id.as_str().into(), request.member_id.as_str().into());
-    let group = groups.consumer_group(home, &id).ok_or(ErrorCode::UnknownMemberId)?;
+    let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let instance = request.group_instance_id.as_deref();
     let (known, _) = group.classic_member(&member, instance, request.generation_id)?;
     let must_rejoin = group.must_rejoin(&member, known);
-    members.expect_consumer(groups, home, &id, &member, false, scope);
+    members.expect_consumer(groups, coordinator_partition, &id, &member, false, scope);
     if must_rejoin {
-        members.expect_join(groups, home, &id, &member, scope);
+        members.expect_join(groups, coordinator_partition, &id, &member, scope);
         return Err(ErrorCode::RebalanceInProgress);
     }
     Ok(())
@@ -222,17 +245,17 @@ fn classic_beats(
 pub(super) fn leave_consumers(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     id: &Arc<str>,
     member: &str,
     instance: Option<&str>,
     scope: &mut Scope<'_>,
 ) -> Result<(), ErrorCode> {
-    let group = groups.consumer_group(home, id).ok_or(ErrorCode::UnknownMemberId)?;
+    let group = groups.consumer_group(coordinator_partition, id).ok_or(ErrorCode::UnknownMemberId)?;
     let named = match instance.filter(|_| member.is_empty()) {
         Some(instance) => group.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?.0.clone(),
         None => Arc::from(member),
     };
     group.member_of(&named, instance)?;
-    remove_consumers(groups, members, home, id, &[named], scope)
+    remove_consumers(groups, members, coordinator_partition, id, &[named], scope)
 }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use super::classic::GroupState;
 use super::consumer::{
-    Assignment as Share, Beat, ConsumerRecord, JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH,
+    Assignment as PartitionSet, ConsumerRecord, JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH, MemberHeartbeat,
     accepted_heartbeat,
 };
-use super::groups::{Groups, Waiting};
+use super::groups::{Groups, PendingOperation};
 use super::members::Members;
 use super::migration::{remove_consumers, upgrade};
-use super::scope::{Scope, own_time, told};
+use super::scope::{Scope, group_duration_config, told};
 use crate::defects::Defect;
 use crate::metadata::GROUP_VERSION;
 use crate::rpc::ReplyTo;
@@ -31,12 +31,13 @@ fn heartbeat_failed(_: Response, error: ErrorCode) -> Response {
 /// Validates the request's fields. Fails with INVALID_REQUEST if it is malformed.
 fn check_request(request: &ConsumerGroupHeartbeatRequest, version: i16) -> Result<(), ErrorCode> {
     let is_empty = |text: &Option<StrBytes>| text.as_ref().is_some_and(|text| text.is_empty());
-    let has_wishes = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
+    let has_subscription =
+        request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
     let is_right = match request.member_epoch {
         JOIN_EPOCH => {
             let owns_nothing = request.topic_partitions.as_ref().is_some_and(Vec::is_empty);
             let has_id = version < OWN_ID_VERSION || !request.member_id.is_empty();
-            request.rebalance_timeout_ms != -1 && has_wishes && owns_nothing && has_id
+            request.rebalance_timeout_ms != -1 && has_subscription && owns_nothing && has_id
         }
         LEAVE_STATIC_EPOCH => !request.member_id.is_empty() && request.instance_id.is_some(),
         epoch => epoch >= LEAVE_EPOCH && !request.member_id.is_empty(),
@@ -68,20 +69,30 @@ pub(super) fn consumer_group_heartbeat(
         {
             return Err(ErrorCode::UnsupportedAssignor);
         }
-        groups.home(&request.group_id, scope.image)
+        groups.coordinator_partition(&request.group_id, scope.image)
     });
     let id: Arc<str> = Arc::from(request.group_id.as_str());
-    let answered = found.and_then(|home| {
+    let answered = found.and_then(|coordinator_partition| {
         let answer = match request.member_epoch {
-            LEAVE_EPOCH | LEAVE_STATIC_EPOCH => consumer_leaves(groups, members, home, &id, request, scope),
-            _ => consumer_stays(groups, members, home, &id, request, client, scope),
+            LEAVE_EPOCH | LEAVE_STATIC_EPOCH => {
+                consumer_leaves(groups, members, coordinator_partition, &id, request, scope)
+            }
+            _ => process_consumer_heartbeat(
+                groups,
+                members,
+                coordinator_partition,
+                &id,
+                request,
+                client,
+                scope,
+            ),
         };
-        Ok((home, answer?))
+        Ok((coordinator_partition, answer?))
     });
     match answered {
-        Ok((home, answer)) => {
-            let who = Waiting::Client { to, done: answer.into(), failed: heartbeat_failed };
-            groups.write(home, Vec::new(), who, scope);
+        Ok((coordinator_partition, answer)) => {
+            let who = PendingOperation::Client { to, done: answer.into(), failed: heartbeat_failed };
+            groups.write(coordinator_partition, Vec::new(), who, scope);
         }
         Err(error) => {
             let error = told(error).code();
@@ -90,10 +101,10 @@ pub(super) fn consumer_group_heartbeat(
     }
 }
 
-fn consumer_stays(
+fn process_consumer_heartbeat(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     id: &Arc<str>,
     request: &ConsumerGroupHeartbeatRequest,
     client: &str,
@@ -103,26 +114,29 @@ fn consumer_stays(
         "" => members.fresh_id(),
         own => Arc::from(own),
     };
-    let beat = Beat::new(member.clone(), client, request);
-    prepare_consumer_group(groups, members, home, id, &beat, scope)?;
+    let beat = MemberHeartbeat::new(member.clone(), client, request);
+    prepare_consumer_group(groups, members, coordinator_partition, id, &beat, scope)?;
     let may_rejoin = !groups.defects.has(Defect::RejectEpochZero);
     let (known, mut chosen) = (groups.config.group_consumer_assignors.clone(), None);
     let mut epoch = JOIN_EPOCH;
-    groups.advance(home, id, scope, |group| {
+    groups.advance(coordinator_partition, id, scope, |group| {
         epoch = group.members.get(&member).map_or(JOIN_EPOCH, |known| known.current.epoch);
         chosen = request.server_assignor.as_ref().map(|_| group.assignor(&known).to_owned());
         group.admit(&beat, may_rejoin)
     })?;
-    groups.state(home, accepted_heartbeat(id, &member, request.member_epoch, epoch), scope);
+    groups.state(coordinator_partition, accepted_heartbeat(id, &member, request.member_epoch, epoch), scope);
     if let Some(before) = chosen {
-        groups.advance(home, id, scope, |group| Ok(group.look_at_assignor(&before, &known)))?;
+        groups.advance(coordinator_partition, id, scope, |group| {
+            Ok(group.check_preferred_assignor(&before, &known))
+        })?;
     }
-    let has_other_share = catch_up(groups, members, home, id, &member, beat.owned.as_ref(), scope)?;
-    let group = groups.consumer_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
+    let assignment_changed =
+        catch_up(groups, members, coordinator_partition, id, &member, beat.owned.as_ref(), scope)?;
+    let group = groups.consumer_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let current = &group.members.get(&member).ok_or(ErrorCode::UnknownMemberId)?.current;
-    let interval = own_time(id, "consumer.heartbeat.interval.ms", scope.image)
+    let interval = group_duration_config(id, "consumer.heartbeat.interval.ms", scope.image)
         .unwrap_or(groups.config.group_consumer_heartbeat_interval);
-    let is_told = beat.request.member_epoch == JOIN_EPOCH || beat.is_full() || has_other_share;
+    let is_told = beat.request.member_epoch == JOIN_EPOCH || beat.is_full() || assignment_changed;
     Ok(ConsumerGroupHeartbeatResponse::default()
         .with_member_id(Some(StrBytes::from_string(member.to_string())))
         .with_member_epoch(current.epoch)
@@ -146,33 +160,34 @@ fn consumer_stays(
 pub(super) fn catch_up(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     id: &Arc<str>,
     member: &Arc<str>,
-    owned: Option<&Share>,
+    owned: Option<&PartitionSet>,
     scope: &mut Scope<'_>,
 ) -> Result<bool, ErrorCode> {
     let (image, now, topics_version) = (scope.image, scope.now, members.topics_version);
     let known = groups.config.group_consumer_assignors.clone();
-    groups.advance(home, id, scope, |group| Ok(group.resolve(image, topics_version, now)))?;
-    groups.advance(home, id, scope, |group| Ok(group.look_at_topics(image)))?;
-    let interval = own_time(id, "consumer.assignment.interval.ms", image)
+    groups
+        .advance(coordinator_partition, id, scope, |group| Ok(group.resolve(image, topics_version, now)))?;
+    groups.advance(coordinator_partition, id, scope, |group| Ok(group.check_topic_metadata(image)))?;
+    let interval = group_duration_config(id, "consumer.assignment.interval.ms", image)
         .unwrap_or(groups.config.group_consumer_assignment_interval);
-    groups.advance(home, id, scope, |group| {
+    groups.advance(coordinator_partition, id, scope, |group| {
         // Do not delay the assignment for a classic member: it would be told to rejoin repeatedly.
         let waits = group.members.get(member).is_some_and(|known| !known.is_classic());
         Ok(group.assign(image, &known, if waits { interval } else { Duration::ZERO }, now))
     })?;
-    let mut has_other_share = false;
-    let has_moved = groups.advance(home, id, scope, |group| {
+    let mut assignment_changed = false;
+    let has_moved = groups.advance(coordinator_partition, id, scope, |group| {
         let next = group.reconcile(member, owned, &group.unwanted(member, image));
         let now = group.members.get(member).map(|known| &known.current.assigned);
-        has_other_share = next.as_ref().is_some_and(|next| Some(&next.assigned) != now);
+        assignment_changed = next.as_ref().is_some_and(|next| Some(&next.assigned) != now);
         let record = next.map(|next| ConsumerRecord::Current { member: member.clone(), value: Some(next) });
         Ok(record.into_iter().collect())
     })?;
-    members.expect_consumer(groups, home, id, member, has_moved, scope);
-    Ok(has_other_share)
+    members.expect_consumer(groups, coordinator_partition, id, member, has_moved, scope);
+    Ok(assignment_changed)
 }
 
 /// Prepares the consumer group for a heartbeat. When a member joins, an empty classic group of the same name
@@ -181,23 +196,23 @@ pub(super) fn catch_up(
 fn prepare_consumer_group(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     id: &Arc<str>,
-    beat: &Beat<'_>,
+    beat: &MemberHeartbeat<'_>,
     scope: &mut Scope<'_>,
 ) -> Result<(), ErrorCode> {
     let is_joining = beat.request.member_epoch == JOIN_EPOCH;
-    if let Some(group) = groups.consumer_group(home, id) {
+    if let Some(group) = groups.consumer_group(coordinator_partition, id) {
         let is_new = is_joining && !group.members.contains_key(&beat.member);
         return if is_new && groups.is_full(group) { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) };
     }
-    if !is_joining || groups.streams_group(home, id).is_some() {
+    if !is_joining || groups.streams_group(coordinator_partition, id).is_some() {
         return Err(ErrorCode::GroupIdNotFound);
     }
     if groups.classic.get(id).is_some_and(|live| live.group.state() != GroupState::Empty) {
-        return upgrade(groups, members, home, id, beat, scope);
+        return upgrade(groups, members, coordinator_partition, id, beat, scope);
     }
-    groups.forget_group(home, id, scope);
+    groups.forget_group(coordinator_partition, id, scope);
     Ok(())
 }
 
@@ -206,20 +221,20 @@ fn prepare_consumer_group(
 fn consumer_leaves(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     id: &Arc<str>,
     request: &ConsumerGroupHeartbeatRequest,
     scope: &mut Scope<'_>,
 ) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
     let member: Arc<str> = Arc::from(request.member_id.as_str());
-    let group = groups.consumer_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
+    let group = groups.consumer_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let known = group.member_of(&member, request.instance_id.as_deref())?;
     if request.member_epoch == LEAVE_STATIC_EPOCH {
-        let away = group.leave_for_a_while(&member, known);
-        groups.advance(home, id, scope, |_| Ok(away))?;
+        let away = group.leave_temporarily(&member, known);
+        groups.advance(coordinator_partition, id, scope, |_| Ok(away))?;
         members.expect_no_revocation(id, &member);
     } else {
-        remove_consumers(groups, members, home, id, &[member], scope)?;
+        remove_consumers(groups, members, coordinator_partition, id, &[member], scope)?;
     }
     Ok(ConsumerGroupHeartbeatResponse::default()
         .with_member_id(Some(request.member_id.clone()))

@@ -4,17 +4,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::classic::{ClassicGroup, GroupState, GroupTimer, Store, Turn};
+use super::classic::{ClassicGroup, GroupContext, GroupState, GroupTimer, Store};
 use super::consumer::{ConsumerGroup, ConsumerRecord, everything, facts};
 use super::deletions::Deletions;
-use super::readers::Readers;
+use super::readers::GroupSummary;
 use super::record::GroupRecord;
 use super::scope::{OFFSETS_TOPIC, Scope, partition_of, told};
 use super::shard::GroupShard;
-use super::streams::{StreamsGroup, StreamsMember, StreamsRecord, Unwritten};
+use super::streams::{StreamsGroup, StreamsMember, StreamsRecord, TransientState};
 use crate::collections::VecMap;
 use crate::config::{BrokerConfig, NodeConfig};
-use crate::coordinator::{Runtime, Writing};
+use crate::coordinator::{Runtime, WriteBatch};
 use crate::defects::{Defect, DefectSet};
 use crate::ids::Offset;
 use crate::metadata::MetadataImage;
@@ -25,9 +25,9 @@ use crate::wire::{ErrorCode, Response};
 
 /// An operation to complete once its records are committed.
 #[derive(Debug)]
-pub(super) enum Waiting {
+pub(super) enum PendingOperation {
     /// No operation is waiting.
-    Nobody,
+    NoResponse,
     /// A client request. The response is `done` on success; on failure `failed` turns it into an error
     /// response.
     Client { to: ReplyTo, done: Response, failed: fn(Response, ErrorCode) -> Response },
@@ -43,7 +43,7 @@ pub(super) enum Waiting {
 
 /// The in-memory state of a classic group, with its `__consumer_offsets` partition.
 #[derive(Debug)]
-pub(super) struct Live {
+pub(super) struct LoadedGroup {
     pub(super) partition: i32,
     pub(super) group: ClassicGroup,
 }
@@ -54,9 +54,9 @@ pub(super) struct Live {
 pub(super) struct Groups {
     pub config: BrokerConfig,
     pub defects: DefectSet,
-    pub runtime: Runtime<GroupShard, Waiting>,
-    pub classic: BTreeMap<Arc<str>, Live>,
-    pub streams: VecMap<Arc<str>, Unwritten>,
+    pub runtime: Runtime<GroupShard, PendingOperation>,
+    pub classic: BTreeMap<Arc<str>, LoadedGroup>,
+    pub streams: VecMap<Arc<str>, TransientState>,
     pub deletions: Deletions,
     timers: TimerQueue<GroupTimer>,
 }
@@ -81,15 +81,15 @@ impl Groups {
         let mut turn = turn(&self.config, &self.defects, &mut self.timers, scope);
         for (id, stored) in &shard.written.groups {
             let group = ClassicGroup::of_stored(id.clone(), stored, &mut turn);
-            self.classic.insert(id.clone(), Live { partition, group });
+            self.classic.insert(id.clone(), LoadedGroup { partition, group });
         }
     }
 
     /// Unloads the groups of a partition that this broker no longer leads. Pending JoinGroup and SyncGroup
     /// requests fail with NOT_COORDINATOR.
     pub fn close(&mut self, partition: i32, scope: &mut Scope<'_>) {
-        self.streams.retain(|_, unwritten| unwritten.home != partition);
-        let is_gone = |_: &Arc<str>, live: &mut Live| live.partition == partition;
+        self.streams.retain(|_, unwritten| unwritten.coordinator_partition != partition);
+        let is_gone = |_: &Arc<str>, live: &mut LoadedGroup| live.partition == partition;
         let gone: Vec<_> = self.classic.extract_if(.., is_gone).collect();
         let mut turn = turn(&self.config, &self.defects, &mut self.timers, scope);
         gone.into_iter().for_each(|(_, live)| live.group.close(ErrorCode::NotCoordinator, &mut turn));
@@ -137,30 +137,32 @@ impl Groups {
     /// # Errors
     ///
     /// NOT_COORDINATOR if this broker is not the group's coordinator.
-    pub fn home(&self, group: &str, image: &MetadataImage) -> Result<i32, ErrorCode> {
+    pub fn coordinator_partition(&self, group: &str, image: &MetadataImage) -> Result<i32, ErrorCode> {
         let topic = image.topic_by_name(OFFSETS_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
         let partition = partition_of(group, topic.partitions.len() as i32);
         self.runtime.shard(partition).map(|_| partition)
     }
 
     /// Returns a consumer group's latest state, including uncommitted records.
-    pub fn consumer_group(&self, home: i32, id: &str) -> Option<&ConsumerGroup> {
-        self.runtime.shard(home).ok()?.written.consumers.get(id)
+    pub fn consumer_group(&self, coordinator_partition: i32, id: &str) -> Option<&ConsumerGroup> {
+        self.runtime.shard(coordinator_partition).ok()?.written.consumers.get(id)
     }
 
     /// Returns a streams group's latest state, including uncommitted records.
-    pub fn streams_group(&self, home: i32, id: &str) -> Option<&StreamsGroup> {
-        self.runtime.shard(home).ok()?.written.streams.get(id)
+    pub fn streams_group(&self, coordinator_partition: i32, id: &str) -> Option<&StreamsGroup> {
+        self.runtime.shard(coordinator_partition).ok()?.written.streams.get(id)
     }
 
     /// Returns a member (a stream thread) of a streams group.
-    pub fn thread(&self, home: i32, id: &str, member: &str) -> Option<&StreamsMember> {
-        self.streams_group(home, id)?.members.get(member)
+    pub fn thread(&self, coordinator_partition: i32, id: &str, member: &str) -> Option<&StreamsMember> {
+        self.streams_group(coordinator_partition, id)?.members.get(member)
     }
 
     /// Returns the state of a streams group that is kept only in memory, creating it if necessary.
-    pub fn unwritten(&mut self, home: i32, id: &Arc<str>) -> &mut Unwritten {
-        self.streams.entry(id.clone()).or_insert_with(|| Unwritten { home, ..Unwritten::default() })
+    pub fn unwritten(&mut self, coordinator_partition: i32, id: &Arc<str>) -> &mut TransientState {
+        self.streams
+            .entry(id.clone())
+            .or_insert_with(|| TransientState { coordinator_partition, ..TransientState::default() })
     }
 
     /// Returns whether the group has reached `group.consumer.max.size`.
@@ -176,20 +178,20 @@ impl Groups {
 
     /// Returns a summary of a group's membership and subscriptions, if the group exists and this broker
     /// coordinates it.
-    pub fn readers(&self, id: &str, image: &MetadataImage) -> Option<Readers> {
-        let home = self.home(id, image).ok()?;
-        if let Some(group) = self.consumer_group(home, id) {
+    pub fn readers(&self, id: &str, image: &MetadataImage) -> Option<GroupSummary> {
+        let coordinator_partition = self.coordinator_partition(id, image).ok()?;
+        if let Some(group) = self.consumer_group(coordinator_partition, id) {
             let topics = group.subscribed_topics().into_iter().cloned().collect();
-            return Some(Readers {
-                home,
+            return Some(GroupSummary {
+                coordinator_partition,
                 is_empty: group.members.is_empty(),
                 is_rebalancing: false,
                 topics: Some(topics),
             });
         }
-        if let Some(group) = self.streams_group(home, id) {
-            return Some(Readers {
-                home,
+        if let Some(group) = self.streams_group(coordinator_partition, id) {
+            return Some(GroupSummary {
+                coordinator_partition,
                 is_empty: group.members.is_empty(),
                 is_rebalancing: false,
                 topics: Some(group.sources()),
@@ -198,7 +200,12 @@ impl Groups {
         let group = &self.classic.get(id)?.group;
         let is_empty = group.state() == GroupState::Empty;
         let is_rebalancing = !is_empty && group.state() != GroupState::Stable;
-        Some(Readers { home, is_empty, is_rebalancing, topics: group.subscribed_topics() })
+        Some(GroupSummary {
+            coordinator_partition,
+            is_empty,
+            is_rebalancing,
+            topics: group.subscribed_topics(),
+        })
     }
 
     /// Runs an operation on a classic group and persists the group's metadata if the operation asks for it.
@@ -206,16 +213,16 @@ impl Groups {
         &mut self,
         group: &Arc<str>,
         scope: &mut Scope<'_>,
-        act: impl FnOnce(&mut ClassicGroup, &mut Turn<'_>) -> Store,
+        act: impl FnOnce(&mut ClassicGroup, &mut GroupContext<'_>) -> Store,
     ) {
         let Some(live) = self.classic.get_mut(group) else { return };
         let mut turn = turn(&self.config, &self.defects, &mut self.timers, scope);
         let who = match act(&mut live.group, &mut turn) {
             Store::No => return,
-            Store::State => Waiting::Nobody,
-            Store::Return { id, before } => Waiting::Returned { group: group.clone(), id, before },
+            Store::State => PendingOperation::NoResponse,
+            Store::Return { id, before } => PendingOperation::Returned { group: group.clone(), id, before },
             Store::Assignment => {
-                Waiting::Members { group: group.clone(), generation: live.group.generation() }
+                PendingOperation::Members { group: group.clone(), generation: live.group.generation() }
             }
         };
         let value = Some(live.group.to_stored(scope.now));
@@ -231,12 +238,12 @@ impl Groups {
     /// The error of `decide` or of a failed append. The group is then unchanged.
     pub fn advance(
         &mut self,
-        home: i32,
+        coordinator_partition: i32,
         id: &Arc<str>,
         scope: &mut Scope<'_>,
         decide: impl FnOnce(&ConsumerGroup) -> Result<Vec<ConsumerRecord>, ErrorCode>,
     ) -> Result<bool, ErrorCode> {
-        let group = self.consumer_group(home, id);
+        let group = self.consumer_group(coordinator_partition, id);
         let is_new = group.is_none();
         let records = decide(group.unwrap_or(&ConsumerGroup::blank()))?;
         if records.is_empty() {
@@ -244,13 +251,13 @@ impl Groups {
         }
         let written =
             records.iter().map(|record| GroupRecord::Consumer { group: id.clone(), record: record.clone() });
-        self.append(home, written.collect(), scope)?;
-        let nobody = ConsumerGroup::default();
-        let group = self.consumer_group(home, id).unwrap_or(&nobody);
+        self.append(coordinator_partition, written.collect(), scope)?;
+        let empty = ConsumerGroup::default();
+        let group = self.consumer_group(coordinator_partition, id).unwrap_or(&empty);
         // For a new group, first reset whatever observers know of an earlier group of this name.
-        let first = is_new.then(|| everything(id, &nobody, scope.image));
+        let first = is_new.then(|| everything(id, &empty, scope.image));
         let facts = first.into_iter().chain(facts(id, group, &records, scope.image)).collect();
-        self.state(home, facts, scope);
+        self.state(coordinator_partition, facts, scope);
         Ok(true)
     }
 
@@ -261,7 +268,7 @@ impl Groups {
     /// The error of a failed append. The group is then unchanged.
     pub fn write_streams(
         &mut self,
-        home: i32,
+        coordinator_partition: i32,
         id: &Arc<str>,
         records: Vec<StreamsRecord>,
         scope: &mut Scope<'_>,
@@ -269,14 +276,15 @@ impl Groups {
         if records.is_empty() {
             return Ok(());
         }
-        let nobody = StreamsGroup::default();
+        let empty = StreamsGroup::default();
         // For a new group, first reset whatever observers know of an earlier group of this name.
-        let first = self.streams_group(home, id).is_none().then(|| nobody.everything(id));
+        let first = self.streams_group(coordinator_partition, id).is_none().then(|| empty.everything(id));
         let written =
             records.iter().map(|record| GroupRecord::Streams { group: id.clone(), record: record.clone() });
-        self.append(home, written.collect(), scope)?;
-        let facts = self.streams_group(home, id).unwrap_or(&nobody).facts(id, &records, scope.image);
-        self.state(home, first.into_iter().chain(facts).collect(), scope);
+        self.append(coordinator_partition, written.collect(), scope)?;
+        let facts =
+            self.streams_group(coordinator_partition, id).unwrap_or(&empty).facts(id, &records, scope.image);
+        self.state(coordinator_partition, first.into_iter().chain(facts).collect(), scope);
         Ok(())
     }
 
@@ -285,33 +293,47 @@ impl Groups {
     /// # Errors
     ///
     /// The error of a failed append.
-    pub fn dissolve(&mut self, home: i32, id: &Arc<str>, scope: &mut Scope<'_>) -> Result<(), ErrorCode> {
-        if self.consumer_group(home, id).is_some() {
-            self.advance(home, id, scope, |group| Ok(group.dissolve()))?;
+    pub fn dissolve(
+        &mut self,
+        coordinator_partition: i32,
+        id: &Arc<str>,
+        scope: &mut Scope<'_>,
+    ) -> Result<(), ErrorCode> {
+        if self.consumer_group(coordinator_partition, id).is_some() {
+            self.advance(coordinator_partition, id, scope, |group| Ok(group.dissolve()))?;
         }
-        if let Some(group) = self.streams_group(home, id) {
-            self.write_streams(home, id, group.dissolve(), scope)?;
+        if let Some(group) = self.streams_group(coordinator_partition, id) {
+            self.write_streams(coordinator_partition, id, group.dissolve(), scope)?;
             self.streams.remove(id);
         }
         Ok(())
     }
 
     /// Deletes an empty group but keeps its committed offsets.
-    pub fn forget_group(&mut self, home: i32, id: &Arc<str>, scope: &mut Scope<'_>) {
+    pub fn forget_group(&mut self, coordinator_partition: i32, id: &Arc<str>, scope: &mut Scope<'_>) {
         // If the append fails the empty group remains, which is harmless.
-        let _ = self.dissolve(home, id, scope);
+        let _ = self.dissolve(coordinator_partition, id, scope);
         self.classic.remove(id);
-        let is_stored = self.runtime.shard(home).is_ok_and(|shard| shard.written.groups.contains_key(id));
+        let is_stored = self
+            .runtime
+            .shard(coordinator_partition)
+            .is_ok_and(|shard| shard.written.groups.contains_key(id));
         if is_stored {
             let gone = GroupRecord::Group { group: id.clone(), value: None };
-            self.write(home, vec![gone], Waiting::Nobody, scope);
+            self.write(coordinator_partition, vec![gone], PendingOperation::NoResponse, scope);
         }
     }
 
     /// Emits events once all records written so far are committed, without a timeout.
-    pub fn state(&mut self, home: i32, facts: Vec<Observation>, scope: &mut Scope<'_>) {
+    pub fn state(&mut self, coordinator_partition: i32, facts: Vec<Observation>, scope: &mut Scope<'_>) {
         if !facts.is_empty() {
-            self.write_within(Duration::MAX, home, Vec::new(), Waiting::Facts(facts), scope);
+            self.write_within(
+                Duration::MAX,
+                coordinator_partition,
+                Vec::new(),
+                PendingOperation::Facts(facts),
+                scope,
+            );
         }
     }
 
@@ -320,8 +342,8 @@ impl Groups {
     pub fn write(
         &mut self,
         partition: i32,
-        writing: impl Into<Writing<GroupRecord>>,
-        who: Waiting,
+        writing: impl Into<WriteBatch<GroupRecord>>,
+        who: PendingOperation,
         scope: &mut Scope<'_>,
     ) {
         self.write_within(self.config.offsets_commit_timeout, partition, writing, who, scope);
@@ -338,9 +360,8 @@ impl Groups {
         records: Vec<GroupRecord>,
         scope: &mut Scope<'_>,
     ) -> Result<(), ErrorCode> {
-        let (nobody, timeout) = (Waiting::Nobody, self.config.offsets_commit_timeout);
-        let written =
-            self.runtime.write(partition, records, nobody, timeout, scope.log, scope.now, scope.out);
+        let (empty, timeout) = (PendingOperation::NoResponse, self.config.offsets_commit_timeout);
+        let written = self.runtime.write(partition, records, empty, timeout, scope.log, scope.now, scope.out);
         written.map_err(|(error, _)| error)
     }
 
@@ -349,8 +370,8 @@ impl Groups {
         &mut self,
         timeout: Duration,
         partition: i32,
-        writing: impl Into<Writing<GroupRecord>>,
-        who: Waiting,
+        writing: impl Into<WriteBatch<GroupRecord>>,
+        who: PendingOperation,
         scope: &mut Scope<'_>,
     ) {
         let writing = writing.into();
@@ -371,23 +392,30 @@ impl Groups {
     }
 
     /// Completes pending operations with the result of their write.
-    pub fn finish(&mut self, waiting: Vec<Waiting>, result: Result<(), ErrorCode>, scope: &mut Scope<'_>) {
+    pub fn finish(
+        &mut self,
+        waiting: Vec<PendingOperation>,
+        result: Result<(), ErrorCode>,
+        scope: &mut Scope<'_>,
+    ) {
         let result = result.map_err(told);
         for who in waiting {
             match (who, result) {
-                (Waiting::Nobody, _) | (Waiting::Facts(_), Err(_)) => {}
-                (Waiting::Facts(facts), Ok(())) => facts.into_iter().for_each(|fact| scope.out.fact(fact)),
-                (Waiting::Client { to, done, .. }, Ok(())) => scope.out.reply(to, done),
-                (Waiting::Client { to, done, failed }, Err(error)) => {
+                (PendingOperation::NoResponse, _) | (PendingOperation::Facts(_), Err(_)) => {}
+                (PendingOperation::Facts(facts), Ok(())) => {
+                    facts.into_iter().for_each(|fact| scope.out.fact(fact))
+                }
+                (PendingOperation::Client { to, done, .. }, Ok(())) => scope.out.reply(to, done),
+                (PendingOperation::Client { to, done, failed }, Err(error)) => {
                     scope.out.reply(to, failed(done, error))
                 }
-                (Waiting::Members { group, generation }, result) => {
+                (PendingOperation::Members { group, generation }, result) => {
                     self.act(&group, scope, |group, turn| group.assigned(generation, result, turn));
                 }
-                (Waiting::Returned { group, id, before }, result) => {
+                (PendingOperation::Returned { group, id, before }, result) => {
                     self.act(&group, scope, |group, turn| group.returned(&id, before, result, turn));
                 }
-                (Waiting::Deleted { deletion, place }, result) => {
+                (PendingOperation::Deleted { deletion, place }, result) => {
                     self.deletions.settle(deletion, place, result, scope.out);
                 }
             }
@@ -401,7 +429,7 @@ fn turn<'a>(
     defects: &'a DefectSet,
     timers: &'a mut TimerQueue<GroupTimer>,
     scope: &'a mut Scope<'_>,
-) -> Turn<'a> {
+) -> GroupContext<'a> {
     let initial_delay = config.group_initial_rebalance_delay;
-    Turn { now: scope.now, initial_delay, timers, out: scope.out, defects }
+    GroupContext { now: scope.now, initial_delay, timers, out: scope.out, defects }
 }

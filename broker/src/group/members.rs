@@ -7,7 +7,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::consumer::MemberState;
 use super::groups::Groups;
-use super::scope::{Scope, own_time};
+use super::scope::{Scope, group_duration_config};
 use crate::ids::{Offset, Uuid};
 use crate::time::{Duration, Instant, TimerQueue};
 
@@ -55,10 +55,11 @@ impl MemberTimer {
     }
 
     /// Returns whether the member, in its current state, has still not done what this timer was waiting for.
-    pub fn is_missed(&self, groups: &Groups, home: i32) -> bool {
-        let consumer =
-            groups.consumer_group(home, &self.group).and_then(|group| group.members.get(&self.member));
-        let thread = groups.thread(home, &self.group, &self.member);
+    pub fn is_missed(&self, groups: &Groups, coordinator_partition: i32) -> bool {
+        let consumer = groups
+            .consumer_group(coordinator_partition, &self.group)
+            .and_then(|group| group.members.get(&self.member));
+        let thread = groups.thread(coordinator_partition, &self.group, &self.member);
         let state = consumer.map(|one| one.current.state).or(thread.map(|one| one.current.state));
         match self.limit {
             Limit::Session => state.is_some(),
@@ -103,20 +104,21 @@ impl Members {
     pub fn expect_consumer(
         &mut self,
         groups: &Groups,
-        home: i32,
+        coordinator_partition: i32,
         id: &Arc<str>,
         member: &Arc<str>,
         has_moved: bool,
         scope: &Scope<'_>,
     ) {
-        let known = groups.consumer_group(home, id).and_then(|group| group.members.get(member));
+        let known =
+            groups.consumer_group(coordinator_partition, id).and_then(|group| group.members.get(member));
         let classic = known.and_then(|known| known.subscription.classic.as_ref());
         let session = classic.map(|classic| millis(classic.session_timeout_ms));
-        let must_give_up =
+        let must_revoke =
             known.filter(|known| !known.is_classic() && known.current.state == MemberState::Unrevoked);
-        let rebalance = must_give_up.map(|known| millis(known.subscription.rebalance_timeout_ms));
+        let rebalance = must_revoke.map(|known| millis(known.subscription.rebalance_timeout_ms));
         let session = session
-            .or_else(|| own_time(id, "consumer.session.timeout.ms", scope.image))
+            .or_else(|| group_duration_config(id, "consumer.session.timeout.ms", scope.image))
             .unwrap_or(groups.config.group_consumer_session_timeout);
         self.expect((id, member), session, has_moved.then_some(rebalance), scope.now);
     }
@@ -125,16 +127,17 @@ impl Members {
     pub fn expect_thread(
         &mut self,
         groups: &Groups,
-        home: i32,
+        coordinator_partition: i32,
         id: &Arc<str>,
         member: &Arc<str>,
         has_moved: bool,
         scope: &Scope<'_>,
     ) {
-        let session = own_time(id, "streams.session.timeout.ms", scope.image);
-        let must_give_up =
-            groups.thread(home, id, member).filter(|known| known.current.state == MemberState::Unrevoked);
-        let rebalance = must_give_up.map(|known| millis(known.metadata.rebalance_timeout_ms));
+        let session = group_duration_config(id, "streams.session.timeout.ms", scope.image);
+        let must_revoke = groups
+            .thread(coordinator_partition, id, member)
+            .filter(|known| known.current.state == MemberState::Unrevoked);
+        let rebalance = must_revoke.map(|known| millis(known.metadata.rebalance_timeout_ms));
         let session = session.unwrap_or(groups.config.group_streams_session_timeout);
         self.expect((id, member), session, has_moved.then_some(rebalance), scope.now);
     }
@@ -161,13 +164,14 @@ impl Members {
     pub fn expect_join(
         &mut self,
         groups: &Groups,
-        home: i32,
+        coordinator_partition: i32,
         id: &Arc<str>,
         member: &Arc<str>,
         scope: &Scope<'_>,
     ) {
         let timer = Limit::Join.of(id, member);
-        let known = groups.consumer_group(home, id).and_then(|group| group.members.get(member));
+        let known =
+            groups.consumer_group(coordinator_partition, id).and_then(|group| group.members.get(member));
         if let (Some(known), None) = (known, self.timers.deadline(&timer)) {
             let timeout = millis(known.subscription.rebalance_timeout_ms);
             self.timers.schedule(timer, scope.now + timeout);
@@ -179,13 +183,14 @@ impl Members {
     pub fn expect_sync(
         &mut self,
         groups: &Groups,
-        home: i32,
+        coordinator_partition: i32,
         id: &Arc<str>,
         member: &Arc<str>,
         scope: &Scope<'_>,
     ) {
         self.timers.cancel(&Limit::Join.of(id, member));
-        let known = groups.consumer_group(home, id).and_then(|group| group.members.get(member));
+        let known =
+            groups.consumer_group(coordinator_partition, id).and_then(|group| group.members.get(member));
         if let Some(known) = known {
             let timeout = millis(known.subscription.rebalance_timeout_ms);
             self.timers.schedule(Limit::Sync.of(id, member), scope.now + timeout);

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::classic::{ClassicGroup, Store, refused_join};
 use super::classic_members::{
-    heartbeat_consumers, home_of_consumers, join_consumers, leave_consumers, sync_consumers,
+    consumer_group_partition, heartbeat_consumers, join_consumers, leave_consumers, sync_consumers,
 };
-use super::groups::{Groups, Live, Waiting};
+use super::groups::{Groups, LoadedGroup, PendingOperation};
 use super::members::Members;
 use super::scope::{Scope, told};
 use crate::rpc::ReplyTo;
@@ -40,8 +40,8 @@ pub(super) fn join_group(
     if let Err(error) = check_join(groups, request, scope) {
         return scope.out.reply(to, refused_join(&to, &request.member_id, error));
     }
-    if let Some(home) = home_of_consumers(groups, &group, scope) {
-        return join_consumers(groups, members, home, to, request, client, scope);
+    if let Some(coordinator_partition) = consumer_group_partition(groups, &group, scope) {
+        return join_consumers(groups, members, coordinator_partition, to, request, client, scope);
     }
     if let Err(error) = prepare_join(groups, &group, request, scope) {
         return scope.out.reply(to, refused_join(&to, &request.member_id, error));
@@ -55,7 +55,7 @@ fn check_join(groups: &Groups, request: &JoinGroupRequest, scope: &Scope<'_>) ->
     if request.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    groups.home(&request.group_id, scope.image)?;
+    groups.coordinator_partition(&request.group_id, scope.image)?;
     let session = u128::try_from(request.session_timeout_ms).unwrap_or(0);
     let allowed = groups.config.group_min_session_timeout..=groups.config.group_max_session_timeout;
     if session < allowed.start().as_millis() || session > allowed.end().as_millis() {
@@ -72,7 +72,7 @@ fn prepare_join(
     request: &JoinGroupRequest,
     scope: &mut Scope<'_>,
 ) -> Result<(), ErrorCode> {
-    let partition = groups.home(group, scope.image)?;
+    let partition = groups.coordinator_partition(group, scope.image)?;
     if groups.streams_group(partition, group).is_some_and(|streams| !streams.members.is_empty()) {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
@@ -81,7 +81,9 @@ fn prepare_join(
         if !request.member_id.is_empty() {
             return Err(ErrorCode::UnknownMemberId);
         }
-        groups.classic.insert(group.clone(), Live { partition, group: ClassicGroup::new(group.clone()) });
+        groups
+            .classic
+            .insert(group.clone(), LoadedGroup { partition, group: ClassicGroup::new(group.clone()) });
     }
     Ok(())
 }
@@ -100,8 +102,8 @@ pub(super) fn sync_group(
         let error = ErrorCode::InconsistentGroupProtocol.code();
         return scope.out.reply(to, SyncGroupResponse::default().with_error_code(error));
     }
-    if let Some(home) = home_of_consumers(groups, &request.group_id, scope) {
-        return sync_consumers(groups, members, home, to, request, scope);
+    if let Some(coordinator_partition) = consumer_group_partition(groups, &request.group_id, scope) {
+        return sync_consumers(groups, members, coordinator_partition, to, request, scope);
     }
     match find(groups, &request.group_id, scope) {
         Ok(group) => groups.act(&group, scope, |group, turn| group.sync(to, request, turn)),
@@ -117,8 +119,8 @@ pub(super) fn heartbeat(
     request: &HeartbeatRequest,
     scope: &mut Scope<'_>,
 ) {
-    if let Some(home) = home_of_consumers(groups, &request.group_id, scope) {
-        return heartbeat_consumers(groups, members, home, to, request, scope);
+    if let Some(coordinator_partition) = consumer_group_partition(groups, &request.group_id, scope) {
+        return heartbeat_consumers(groups, members, coordinator_partition, to, request, scope);
     }
     let answer = |error: ErrorCode| HeartbeatResponse::default().with_error_code(error.code());
     match find(groups, &request.group_id, scope) {
@@ -140,7 +142,7 @@ pub(super) fn leave_group(
     request: &LeaveGroupRequest,
     scope: &mut Scope<'_>,
 ) {
-    let consumers = home_of_consumers(groups, &request.group_id, scope);
+    let consumers = consumer_group_partition(groups, &request.group_id, scope);
     let group = match consumers {
         Some(_) => Ok(Arc::from(request.group_id.as_str())),
         None => find(groups, &request.group_id, scope),
@@ -154,8 +156,8 @@ pub(super) fn leave_group(
     };
     let mut leave = |id: &str, instance: Option<&str>| {
         // Check for each member: removing the last consumer-protocol member downgrades the group.
-        if let Some(home) = home_of_consumers(groups, &group, scope) {
-            let left = leave_consumers(groups, members, home, &group, id, instance, scope);
+        if let Some(coordinator_partition) = consumer_group_partition(groups, &group, scope) {
+            let left = leave_consumers(groups, members, coordinator_partition, &group, id, instance, scope);
             return left.err().map_or(NO_ERROR, |error| told(error).code());
         }
         let mut error_code = ErrorCode::UnknownMemberId.code();
@@ -178,9 +180,9 @@ pub(super) fn leave_group(
         LeaveGroupResponse::default().with_members(answers.collect())
     };
     match consumers {
-        Some(home) => {
-            let who = Waiting::Client { to, done: response.into(), failed: leave_failed };
-            groups.write(home, Vec::new(), who, scope);
+        Some(coordinator_partition) => {
+            let who = PendingOperation::Client { to, done: response.into(), failed: leave_failed };
+            groups.write(coordinator_partition, Vec::new(), who, scope);
         }
         None => scope.out.reply(to, response),
     }
@@ -192,7 +194,7 @@ fn find(groups: &Groups, group: &str, scope: &Scope<'_>) -> Result<Arc<str>, Err
     if group.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    groups.home(group, scope.image)?;
+    groups.coordinator_partition(group, scope.image)?;
     let known = groups.classic.get_key_value(group);
     known.map(|(id, _)| id.clone()).ok_or(ErrorCode::UnknownMemberId)
 }

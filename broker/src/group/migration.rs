@@ -18,10 +18,10 @@ use std::sync::Arc;
 
 use super::classic::{CONSUMER, ClassicGroup, GroupState, Member, Store, from_millis, millis};
 use super::consumer::{
-    Assignment, Beat, ClassicMetadata, ConsumerGroup, ConsumerRecord, CurrentAssignment, GroupEpoch,
-    Subscription, TargetEpoch, by_id, everything, hash, told_share, without,
+    Assignment, ClassicMetadata, ConsumerGroup, ConsumerRecord, CurrentAssignment, GroupEpoch,
+    MemberHeartbeat, Subscription, TargetEpoch, by_id, encode_assignment, everything, hash, without,
 };
-use super::groups::{Groups, Live};
+use super::groups::{Groups, LoadedGroup};
 use super::members::Members;
 use super::record::GroupRecord;
 use super::scope::Scope;
@@ -121,7 +121,7 @@ fn classic_of(
         converted.client_id = wants.client_id.clone();
         converted.session_timeout = from_millis(classic.session_timeout_ms);
         converted.rebalance_timeout = from_millis(wants.rebalance_timeout_ms);
-        converted.assignment = told_share(member.current.held(), metadata, image);
+        converted.assignment = encode_assignment(member.current.held(), metadata, image);
         Some((id.clone(), converted))
     });
     ClassicGroup::of_consumers(id.clone(), group.epoch.epoch, members.collect())
@@ -141,9 +141,9 @@ fn records_of(id: &Arc<str>, records: Vec<ConsumerRecord>) -> impl Iterator<Item
 pub(super) fn upgrade(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     id: &Arc<str>,
-    beat: &Beat<'_>,
+    beat: &MemberHeartbeat<'_>,
     scope: &mut Scope<'_>,
 ) -> Result<(), ErrorCode> {
     let classic = &groups.classic.get(id).ok_or(ErrorCode::GroupIdNotFound)?.group;
@@ -160,13 +160,19 @@ pub(super) fn upgrade(
     let mut facts = vec![everything(id, &group, scope.image)];
     records.extend(group.admit(beat, true)?);
     let gone = GroupRecord::Group { group: id.clone(), value: None };
-    groups.append(home, [gone].into_iter().chain(records_of(id, records)).collect(), scope)?;
+    groups.append(
+        coordinator_partition,
+        [gone].into_iter().chain(records_of(id, records)).collect(),
+        scope,
+    )?;
     groups.close_classic(id, scope);
-    if let Some(group) = groups.consumer_group(home, id) {
+    if let Some(group) = groups.consumer_group(coordinator_partition, id) {
         facts.push(everything(id, group, scope.image));
         let names: Vec<Arc<str>> = group.members.keys().cloned().collect();
-        names.iter().for_each(|member| members.expect_consumer(groups, home, id, member, false, scope));
-        groups.state(home, facts, scope);
+        names.iter().for_each(|member| {
+            members.expect_consumer(groups, coordinator_partition, id, member, false, scope)
+        });
+        groups.state(coordinator_partition, facts, scope);
     }
     Ok(())
 }
@@ -180,13 +186,13 @@ pub(super) fn upgrade(
 pub(super) fn remove_consumers(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     id: &Arc<str>,
     gone: &[Arc<str>],
     scope: &mut Scope<'_>,
 ) -> Result<(), ErrorCode> {
-    if !downgrade(groups, members, home, id, gone, scope)? {
-        groups.advance(home, id, scope, |group| Ok(group.remove(gone)))?;
+    if !downgrade(groups, members, coordinator_partition, id, gone, scope)? {
+        groups.advance(coordinator_partition, id, scope, |group| Ok(group.remove(gone)))?;
     }
     gone.iter().for_each(|member| members.expect_nothing(id, member));
     Ok(())
@@ -201,22 +207,28 @@ pub(super) fn remove_consumers(
 pub(super) fn downgrade(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     id: &Arc<str>,
     gone: &[Arc<str>],
     scope: &mut Scope<'_>,
 ) -> Result<bool, ErrorCode> {
     let is_allowed = groups.config.group_consumer_migration_policy.downgrades;
-    let group = groups.consumer_group(home, id).filter(|group| is_allowed && group.is_classic_without(gone));
+    let group = groups
+        .consumer_group(coordinator_partition, id)
+        .filter(|group| is_allowed && group.is_classic_without(gone));
     let Some(group) = group else { return Ok(false) };
     let classic = classic_of(id, group, gone, scope.image);
     let names: Vec<Arc<str>> = group.members.keys().cloned().collect();
     let fact = without(id, group, gone);
     let stored = GroupRecord::Group { group: id.clone(), value: Some(classic.to_stored(scope.now)) };
-    groups.append(home, records_of(id, group.dissolve()).chain([stored]).collect(), scope)?;
+    groups.append(
+        coordinator_partition,
+        records_of(id, group.dissolve()).chain([stored]).collect(),
+        scope,
+    )?;
     names.iter().for_each(|member| members.expect_nothing(id, member));
-    groups.classic.insert(id.clone(), Live { partition: home, group: classic });
-    groups.state(home, vec![fact], scope);
+    groups.classic.insert(id.clone(), LoadedGroup { partition: coordinator_partition, group: classic });
+    groups.state(coordinator_partition, vec![fact], scope);
     groups.act(id, scope, |group, turn| {
         group.wake(turn);
         Store::No

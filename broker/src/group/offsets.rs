@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::classic::{CONSUMER, ClassicGroup, Store};
 #[cfg(doc)]
 use super::consumer::ConsumerGroup;
-use super::groups::{Groups, Live, Waiting};
+use super::groups::{Groups, LoadedGroup, PendingOperation};
 use super::record::{CommittedOffset, GroupRecord};
 use super::scope::Scope;
 use super::shard::GroupShard;
@@ -68,7 +68,7 @@ pub(super) fn commit_offsets(
 ) {
     let (response, accepted) = accept_offsets(groups, request, to.api_version, None, scope);
     let Some((partition, records)) = accepted else { return scope.out.reply(to, response) };
-    let who = Waiting::Client { to, done: response.into(), failed: commit_failed };
+    let who = PendingOperation::Client { to, done: response.into(), failed: commit_failed };
     groups.write(partition, records, who, scope);
 }
 
@@ -141,7 +141,7 @@ fn check_commit(
     is_transactional: bool,
     scope: &mut Scope<'_>,
 ) -> Result<i32, ErrorCode> {
-    let partition = groups.home(group, scope.image)?;
+    let partition = groups.coordinator_partition(group, scope.image)?;
     let (id, generation) = (&*request.member_id, request.generation_id_or_member_epoch);
     let is_assigned =
         groups.consumer_group(partition, group).is_some() || groups.streams_group(partition, group).is_some();
@@ -154,7 +154,9 @@ fn check_commit(
                 ErrorCode::IllegalGeneration
             });
         }
-        groups.classic.insert(group.clone(), Live { partition, group: ClassicGroup::new(group.clone()) });
+        groups
+            .classic
+            .insert(group.clone(), LoadedGroup { partition, group: ClassicGroup::new(group.clone()) });
     }
     let instance = request.group_instance_id.as_deref();
     let is_anonymous = generation < 0 && id.is_empty() && instance.is_none();
@@ -188,7 +190,7 @@ fn check_commit(
 /// Validates the member id and member epoch of an offset commit for a consumer or streams group.
 fn check_member_epoch(
     groups: &Groups,
-    home: i32,
+    coordinator_partition: i32,
     request: &OffsetCommitRequest,
     version: i16,
     scope: &Scope<'_>,
@@ -200,12 +202,12 @@ fn check_member_epoch(
         };
         topic.partitions.iter().filter(is_taken).map(|one| (topic.name.as_str(), one.partition_index))
     });
-    if let Some(streams) = groups.streams_group(home, group) {
+    if let Some(streams) = groups.streams_group(coordinator_partition, group) {
         return streams.check_commit(id, epoch, version, partitions);
     }
     let by_id = partitions.filter_map(|(topic, number)| Some((scope.image.topic_id(topic)?, number)));
     groups
-        .consumer_group(home, group)
+        .consumer_group(coordinator_partition, group)
         .ok_or(ErrorCode::GroupIdNotFound)?
         .check_commit(id, epoch, version, by_id)
 }
@@ -255,7 +257,9 @@ fn offsets_of(
     scope: &Scope<'_>,
 ) -> OffsetFetchResponseGroup {
     let answer = OffsetFetchResponseGroup::default().with_group_id(group.clone());
-    let shard = groups.home(group, scope.image).and_then(|partition| groups.runtime.shard(partition));
+    let shard = groups
+        .coordinator_partition(group, scope.image)
+        .and_then(|partition| groups.runtime.shard(partition));
     let checked = shard.and_then(|shard| {
         // Validate the member against the latest written state. A newly elected coordinator does not yet know
         // that all of it is committed, and would otherwise reject its own members as unknown.
@@ -298,8 +302,9 @@ pub(super) fn delete_offsets(
     scope: &mut Scope<'_>,
 ) {
     let group: Arc<str> = Arc::from(request.group_id.as_str());
-    let home = groups.home(&group, scope.image);
-    let found = home.and_then(|_| groups.readers(&group, scope.image).ok_or(ErrorCode::GroupIdNotFound));
+    let coordinator_partition = groups.coordinator_partition(&group, scope.image);
+    let found = coordinator_partition
+        .and_then(|_| groups.readers(&group, scope.image).ok_or(ErrorCode::GroupIdNotFound));
     let is_foreign = groups.classic.get(&group).is_some_and(|live| **live.group.protocol_type() != *CONSUMER);
     let found = found.and_then(|readers| {
         (readers.is_empty || !is_foreign).then_some(readers).ok_or(ErrorCode::NonEmptyGroup)
@@ -336,7 +341,12 @@ pub(super) fn delete_offsets(
         OffsetDeleteResponseTopic::default().with_name(topic.name.clone()).with_partitions(answers.collect())
     });
     let done = OffsetDeleteResponse::default().with_topics(topics.collect()).into();
-    groups.write(readers.home, records, Waiting::Client { to, done, failed: delete_failed }, scope);
+    groups.write(
+        readers.coordinator_partition,
+        records,
+        PendingOperation::Client { to, done, failed: delete_failed },
+        scope,
+    );
 }
 
 fn committed(

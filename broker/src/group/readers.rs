@@ -6,9 +6,9 @@ use crate::collections::VecSet;
 
 /// A summary of a group's membership and subscriptions.
 #[derive(Debug)]
-pub(super) struct Readers {
+pub(super) struct GroupSummary {
     /// The group's `__consumer_offsets` partition.
-    pub home: i32,
+    pub coordinator_partition: i32,
     /// Whether the group has no members.
     pub is_empty: bool,
     /// Whether this is a classic group in a rebalance, so that its membership is undecided.
@@ -17,7 +17,7 @@ pub(super) struct Readers {
     pub topics: Option<VecSet<Arc<str>>>,
 }
 
-impl Readers {
+impl GroupSummary {
     /// Returns whether a member subscribes to the topic, or might because the subscriptions are unknown.
     pub fn read(&self, topic: &str) -> bool {
         !self.is_empty && self.topics.as_ref().is_none_or(|topics| topics.contains(topic))

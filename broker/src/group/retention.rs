@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::groups::{Groups, Waiting};
+use super::groups::{Groups, PendingOperation};
 use super::record::GroupRecord;
 use super::scope::Scope;
 use super::shard::{GroupOffsets, GroupShard};
@@ -32,7 +32,7 @@ pub(super) fn forget_topics(groups: &mut Groups, gone: &[Arc<str>], scope: &mut 
                 scope.out.fact(Observation::OffsetForgotten { group, partition });
             }
         }
-        groups.write(partition, records, Waiting::Nobody, scope);
+        groups.write(partition, records, PendingOperation::NoResponse, scope);
     }
 }
 
@@ -51,7 +51,7 @@ pub(super) fn expire_offsets(groups: &mut Groups, scope: &mut Scope<'_>) {
         let Some(readers) = groups.readers(&id, scope.image).filter(|readers| !readers.is_rebalancing) else {
             continue;
         };
-        let Ok(shard) = groups.runtime.shard(readers.home) else { continue };
+        let Ok(shard) = groups.runtime.shard(readers.coordinator_partition) else { continue };
         let nothing = GroupOffsets::new();
         let offsets = shard.written.offsets.get(&id).unwrap_or(&nothing);
         // For an empty classic group, the stored timestamp is when the last member left.
@@ -73,10 +73,10 @@ pub(super) fn expire_offsets(groups: &mut Groups, scope: &mut Scope<'_>) {
         let is_gone =
             readers.is_empty && records.len() == offsets.len() && !shard.written.pending.has_any(&id);
         if !records.is_empty() {
-            groups.write(readers.home, records, Waiting::Nobody, scope);
+            groups.write(readers.coordinator_partition, records, PendingOperation::NoResponse, scope);
         }
         if is_gone {
-            groups.forget_group(readers.home, &id, scope);
+            groups.forget_group(readers.coordinator_partition, &id, scope);
         }
     }
 }

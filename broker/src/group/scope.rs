@@ -32,15 +32,15 @@ pub fn partition_of(group: &str, partitions: i32) -> i32 {
 
 /// Returns a dynamic group config: the value set on this group, or else the cluster-wide dynamic broker
 /// config of that name with the prefix `group.` (KIP-848).
-pub(super) fn own_config<'a>(group: &str, name: &str, image: &'a MetadataImage) -> Option<&'a str> {
+pub(super) fn group_config<'a>(group: &str, name: &str, image: &'a MetadataImage) -> Option<&'a str> {
     let of_all =
         || image.broker_config(None).iter().find(|(twin, _)| twin.strip_prefix("group.") == Some(name));
     Some(image.config(ResourceType::Group, group).get_key_value(name).or_else(of_all)?.1)
 }
 
 /// Returns a dynamic group config that is given in milliseconds, as a duration.
-pub(super) fn own_time(group: &str, name: &str, image: &MetadataImage) -> Option<Duration> {
-    crate::config::ms(name, own_config(group, name, image)?).ok()
+pub(super) fn group_duration_config(group: &str, name: &str, image: &MetadataImage) -> Option<Duration> {
+    crate::config::ms(name, group_config(group, name, image)?).ok()
 }
 
 /// Maps the error of a failed write to the error returned to clients, which makes them rediscover the

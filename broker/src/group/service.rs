@@ -124,9 +124,9 @@ impl GroupCoordinator {
 
     /// Restores the groups of a newly loaded partition. Every member gets a full session timeout, and a full
     /// rebalance timeout if it has partitions to revoke.
-    fn open(&mut self, home: i32, scope: &mut Scope<'_>) {
-        self.groups.open(home, scope);
-        let Ok(shard) = self.groups.runtime.shard(home) else { return };
+    fn open(&mut self, coordinator_partition: i32, scope: &mut Scope<'_>) {
+        self.groups.open(coordinator_partition, scope);
+        let Ok(shard) = self.groups.runtime.shard(coordinator_partition) else { return };
         let (mut facts, mut members) = (Vec::new(), Vec::new());
         for (id, group) in &shard.written.consumers {
             facts.push(everything(id, group, scope.image));
@@ -138,12 +138,21 @@ impl GroupCoordinator {
         }
         for (id, member) in members {
             self.members.expect_nothing(&id, &member);
-            match self.groups.streams_group(home, &id) {
-                Some(_) => self.members.expect_thread(&self.groups, home, &id, &member, true, scope),
-                None => self.members.expect_consumer(&self.groups, home, &id, &member, true, scope),
+            match self.groups.streams_group(coordinator_partition, &id) {
+                Some(_) => {
+                    self.members.expect_thread(&self.groups, coordinator_partition, &id, &member, true, scope)
+                }
+                None => self.members.expect_consumer(
+                    &self.groups,
+                    coordinator_partition,
+                    &id,
+                    &member,
+                    true,
+                    scope,
+                ),
             }
         }
-        self.groups.state(home, facts, scope);
+        self.groups.state(coordinator_partition, facts, scope);
     }
 
     /// Notifies the coordinator that topics were created or deleted. `gone` names the deleted ones, whose
@@ -181,18 +190,28 @@ impl GroupCoordinator {
     fn member_due(&mut self, timer: MemberTimer, scope: &mut Scope<'_>) {
         let GroupCoordinator { groups, members, .. } = self;
         let (id, member) = (&timer.group, &timer.member);
-        let Some(home) = groups.home(id, scope.image).ok().filter(|home| timer.is_missed(groups, *home))
+        let Some(coordinator_partition) = groups
+            .coordinator_partition(id, scope.image)
+            .ok()
+            .filter(|coordinator_partition| timer.is_missed(groups, *coordinator_partition))
         else {
             return;
         };
         if timer.is_session() {
             scope.out.fact(Observation::SessionExpired { group: id.clone() });
         }
-        let removed = match groups.thread(home, id, member) {
-            Some(_) => streams_membership::remove_thread(groups, members, home, id, member, scope),
-            None => {
-                migration::remove_consumers(groups, members, home, id, std::slice::from_ref(member), scope)
+        let removed = match groups.thread(coordinator_partition, id, member) {
+            Some(_) => {
+                streams_membership::remove_thread(groups, members, coordinator_partition, id, member, scope)
             }
+            None => migration::remove_consumers(
+                groups,
+                members,
+                coordinator_partition,
+                id,
+                std::slice::from_ref(member),
+                scope,
+            ),
         };
         if removed.is_err() {
             members.try_again(timer, scope.now);

@@ -9,10 +9,12 @@ use std::sync::Arc;
 
 use super::classic::GroupState;
 use super::consumer::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH, accepted_heartbeat};
-use super::groups::{Groups, Waiting};
+use super::groups::{Groups, PendingOperation};
 use super::members::Members;
-use super::scope::{Scope, own_config, own_time, told};
-use super::streams::{Beat, Layout, StreamsGroup, StreamsMember, StreamsRecord, Unwritten, check_request};
+use super::scope::{Scope, group_config, group_duration_config, told};
+use super::streams::{
+    Layout, MemberHeartbeat, StreamsGroup, StreamsMember, StreamsRecord, TransientState, check_request,
+};
 use crate::metadata::{MetadataImage, STREAMS_VERSION};
 use crate::rpc::ReplyTo;
 use crate::wire::streams::{
@@ -52,19 +54,27 @@ pub(super) fn streams_group_heartbeat(
     scope: &mut Scope<'_>,
 ) -> Vec<TopicInfo> {
     let checked = check_feature(scope.image).and_then(|()| check_request(request));
-    let answered = checked.and_then(|()| groups.home(&request.group_id, scope.image)).and_then(|home| {
-        let answer = match request.member_epoch {
-            LEAVE_EPOCH | LEAVE_STATIC_EPOCH => {
-                (thread_leaves(groups, members, home, request, scope)?, Vec::new())
-            }
-            _ => thread_stays(groups, members, home, &Beat { request, client_id: client }, scope)?,
-        };
-        Ok((home, answer))
-    });
+    let answered = checked
+        .and_then(|()| groups.coordinator_partition(&request.group_id, scope.image))
+        .and_then(|coordinator_partition| {
+            let answer = match request.member_epoch {
+                LEAVE_EPOCH | LEAVE_STATIC_EPOCH => {
+                    (thread_leaves(groups, members, coordinator_partition, request, scope)?, Vec::new())
+                }
+                _ => process_streams_heartbeat(
+                    groups,
+                    members,
+                    coordinator_partition,
+                    &MemberHeartbeat { request, client_id: client },
+                    scope,
+                )?,
+            };
+            Ok((coordinator_partition, answer))
+        });
     match answered {
-        Ok((home, (answer, missing))) => {
-            let who = Waiting::Client { to, done: answer.into(), failed: heartbeat_failed };
-            groups.write(home, Vec::new(), who, scope);
+        Ok((coordinator_partition, (answer, missing))) => {
+            let who = PendingOperation::Client { to, done: answer.into(), failed: heartbeat_failed };
+            groups.write(coordinator_partition, Vec::new(), who, scope);
             missing
         }
         Err(error) => {
@@ -74,46 +84,51 @@ pub(super) fn streams_group_heartbeat(
     }
 }
 
-fn thread_stays(
+fn process_streams_heartbeat(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
-    beat: &Beat<'_>,
+    coordinator_partition: i32,
+    beat: &MemberHeartbeat<'_>,
     scope: &mut Scope<'_>,
 ) -> Result<(StreamsGroupHeartbeatResponse, Vec<TopicInfo>), ErrorCode> {
     let (request, image) = (beat.request, scope.image);
     let (id, member) = (&request.group_id, &request.member_id);
-    let (before, layout) = admit_thread(groups, home, beat, scope)?;
-    groups.state(home, accepted_heartbeat(id, member, request.member_epoch, before.current.epoch), scope);
-    let delay = share_out_tasks(groups, home, id, &layout, scope)?;
-    let next =
-        groups.streams_group(home, id).and_then(|group| group.reconcile(member, beat.owned().as_ref()));
+    let (before, layout) = admit_thread(groups, coordinator_partition, beat, scope)?;
+    groups.state(
+        coordinator_partition,
+        accepted_heartbeat(id, member, request.member_epoch, before.current.epoch),
+        scope,
+    );
+    let delay = update_target_assignment(groups, coordinator_partition, id, &layout, scope)?;
+    let next = groups
+        .streams_group(coordinator_partition, id)
+        .and_then(|group| group.reconcile(member, beat.owned().as_ref()));
     let has_moved = next.is_some();
     let record = next.map(|next| StreamsRecord::Current { member: member.clone(), value: Some(next) });
-    groups.write_streams(home, id, record.into_iter().collect(), scope)?;
-    members.expect_thread(groups, home, id, member, has_moved, scope);
+    groups.write_streams(coordinator_partition, id, record.into_iter().collect(), scope)?;
+    members.expect_thread(groups, coordinator_partition, id, member, has_moved, scope);
 
-    let now = groups.thread(home, id, member).ok_or(ErrorCode::UnknownMemberId)?.clone();
+    let now = groups.thread(coordinator_partition, id, member).ok_or(ErrorCode::UnknownMemberId)?.clone();
     let (endpoint, has_other_tasks) =
         (&now.metadata.user_endpoint, now.current.assigned != before.current.assigned);
-    let unwritten = groups.unwritten(home, id);
+    let unwritten = groups.unwritten(coordinator_partition, id);
     let is_news = *endpoint != before.metadata.user_endpoint || has_other_tasks && endpoint.is_some();
     unwritten.endpoint_epoch += i32::from(is_news);
     let (endpoint_epoch, shutdown_by) = (unwritten.endpoint_epoch, unwritten.shutdown_by.clone());
-    let group = groups.streams_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
+    let group = groups.streams_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let stale = group.topology.as_ref().filter(|own| own.epoch > now.metadata.topology_epoch);
     let status = [
         stale
             .map(|own| Status::new(Status::STALE_TOPOLOGY, format!("The group has topology {}.", own.epoch))),
         delay,
-        layout.trouble,
+        layout.not_ready,
         shutdown_by
             .map(|by| Status::new(Status::SHUTDOWN_APPLICATION, format!("{by} has asked all to end."))),
     ];
     let is_behind = beat.owned().is_some_and(|owned| owned != now.current.assigned);
     let is_told = request.member_epoch == JOIN_EPOCH || has_other_tasks || is_behind;
     let share = is_told.then_some(&now.current.assigned);
-    let interval = own_time(id, "streams.heartbeat.interval.ms", image);
+    let interval = group_duration_config(id, "streams.heartbeat.interval.ms", image);
     let answer = StreamsGroupHeartbeatResponse {
         member_id: member.clone(),
         member_epoch: now.current.epoch,
@@ -137,16 +152,18 @@ fn thread_stays(
 /// GROUP_MAX_SIZE_REACHED, an error from [`StreamsGroup::admit`], or the error of a failed append.
 fn admit_thread(
     groups: &mut Groups,
-    home: i32,
-    beat: &Beat<'_>,
+    coordinator_partition: i32,
+    beat: &MemberHeartbeat<'_>,
     scope: &mut Scope<'_>,
 ) -> Result<(StreamsMember, Layout), ErrorCode> {
     let (request, id, blank) = (beat.request, &beat.request.group_id, StreamsGroup::blank());
-    let is_taken = groups.consumer_group(home, id).is_some()
+    let is_taken = groups.consumer_group(coordinator_partition, id).is_some()
         || groups.classic.get(id).is_some_and(|live| live.group.state() != GroupState::Empty);
     let may_begin = request.member_epoch == JOIN_EPOCH && !is_taken;
-    let group =
-        groups.streams_group(home, id).or(may_begin.then_some(&blank)).ok_or(ErrorCode::GroupIdNotFound)?;
+    let group = groups
+        .streams_group(coordinator_partition, id)
+        .or(may_begin.then_some(&blank))
+        .ok_or(ErrorCode::GroupIdNotFound)?;
     let occupant = request.instance_id.as_ref().and_then(|instance| group.static_member(instance));
     let before = occupant.map(|(_, known)| known).or(group.members.get(&request.member_id)).cloned();
     let is_full = group.members.len() >= groups.config.group_streams_max_size as usize;
@@ -156,34 +173,37 @@ fn admit_thread(
     let (records, layout) = group.admit(beat, standbys(groups, id, scope.image), scope.image)?;
     let was_empty = group.members.is_empty();
     if groups.classic.contains_key(id) {
-        groups.forget_group(home, id, scope);
+        groups.forget_group(coordinator_partition, id, scope);
     }
-    groups.write_streams(home, id, records, scope)?;
-    let wait = own_time(id, "streams.initial.rebalance.delay.ms", scope.image);
+    groups.write_streams(coordinator_partition, id, records, scope)?;
+    let wait = group_duration_config(id, "streams.initial.rebalance.delay.ms", scope.image);
     let until = scope.now + wait.unwrap_or(groups.config.group_streams_initial_rebalance_delay);
-    let unwritten = groups.unwritten(home, id);
+    let unwritten = groups.unwritten(coordinator_partition, id);
     if was_empty {
         (unwritten.first_wait_until, unwritten.shutdown_by) = (until, None);
     }
-    unwritten.hear(request);
+    unwritten.record_heartbeat(request);
     Ok((before.unwrap_or_default(), layout))
 }
 
 fn standbys(groups: &Groups, id: &str, image: &MetadataImage) -> usize {
-    let own = own_config(id, "streams.num.standby.replicas", image).and_then(|text| text.trim().parse().ok());
+    let own =
+        group_config(id, "streams.num.standby.replicas", image).and_then(|text| text.trim().parse().ok());
     own.unwrap_or(groups.config.group_streams_standby_replicas as usize)
 }
 
 /// Computes a new target assignment if the group epoch has advanced, or returns the status that explains why
 /// it is delayed. Fails if the append fails.
-fn share_out_tasks(
+fn update_target_assignment(
     groups: &mut Groups,
-    home: i32,
+    coordinator_partition: i32,
     id: &Arc<str>,
     layout: &Layout,
     scope: &mut Scope<'_>,
 ) -> Result<Option<Status>, ErrorCode> {
-    let (Some(group), Some(unwritten)) = (groups.streams_group(home, id), groups.streams.get(id)) else {
+    let (Some(group), Some(unwritten)) =
+        (groups.streams_group(coordinator_partition, id), groups.streams.get(id))
+    else {
         return Ok(None);
     };
     if scope.now < unwritten.first_wait_until {
@@ -192,14 +212,14 @@ fn share_out_tasks(
     if group.target.epoch >= group.epoch.epoch {
         return Ok(None);
     }
-    let interval = own_time(id, "streams.assignment.interval.ms", scope.image);
+    let interval = group_duration_config(id, "streams.assignment.interval.ms", scope.image);
     if group.target.is_within(interval.unwrap_or(groups.config.group_streams_assignment_interval), scope.now)
     {
         return Ok(Some(Status::new(Status::ASSIGNMENT_DELAYED, "Tasks were shared out a moment ago.")));
     }
     let offsets = |member: &str| unwritten.offsets.get(member).map_or(&[][..], |told| &told[0]);
     let records = group.assign(layout, standbys(groups, id, scope.image), offsets, scope.now);
-    groups.write_streams(home, id, records, scope).map(|()| None)
+    groups.write_streams(coordinator_partition, id, records, scope).map(|()| None)
 }
 
 /// Handles a heartbeat with which a member leaves the group, or a static member leaves temporarily. Fails
@@ -207,22 +227,22 @@ fn share_out_tasks(
 fn thread_leaves(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     request: &StreamsGroupHeartbeatRequest,
     scope: &mut Scope<'_>,
 ) -> Result<StreamsGroupHeartbeatResponse, ErrorCode> {
     let (id, member) = (&request.group_id, &request.member_id);
-    let group = groups.streams_group(home, id).ok_or(ErrorCode::GroupIdNotFound)?;
+    let group = groups.streams_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let away = group.member_of(member, request.instance_id.as_deref()).map(StreamsMember::away);
     // Even a member that was already removed may request an application shutdown.
-    groups.unwritten(home, id).hear_of_shutdown(request);
+    groups.unwritten(coordinator_partition, id).record_shutdown_request(request);
     let away = away?;
     if request.member_epoch == LEAVE_STATIC_EPOCH {
         let record = StreamsRecord::Current { member: member.clone(), value: Some(away) };
-        groups.write_streams(home, id, vec![record], scope)?;
+        groups.write_streams(coordinator_partition, id, vec![record], scope)?;
         members.expect_no_revocation(id, member);
     } else {
-        remove_thread(groups, members, home, id, member, scope)?;
+        remove_thread(groups, members, coordinator_partition, id, member, scope)?;
     }
     let (member_id, member_epoch) = (member.clone(), request.member_epoch);
     Ok(StreamsGroupHeartbeatResponse {
@@ -241,14 +261,14 @@ fn thread_leaves(
 pub(super) fn remove_thread(
     groups: &mut Groups,
     members: &mut Members,
-    home: i32,
+    coordinator_partition: i32,
     id: &Arc<str>,
     member: &Arc<str>,
     scope: &mut Scope<'_>,
 ) -> Result<(), ErrorCode> {
-    let records = groups.streams_group(home, id).map(|group| group.remove(member));
-    groups.write_streams(home, id, records.unwrap_or_default(), scope)?;
-    groups.unwritten(home, id).offsets.remove(member);
+    let records = groups.streams_group(coordinator_partition, id).map(|group| group.remove(member));
+    groups.write_streams(coordinator_partition, id, records.unwrap_or_default(), scope)?;
+    groups.unwritten(coordinator_partition, id).offsets.remove(member);
     members.expect_nothing(id, member);
     Ok(())
 }
@@ -261,9 +281,17 @@ pub(super) fn describe_streams_groups(
     scope: &Scope<'_>,
 ) -> StreamsGroupDescribeResponse {
     let groups = request.group_ids.iter().map(|id| {
-        let found = check_feature(scope.image).and_then(|()| groups.home(id, scope.image)).and_then(|home| {
-            groups.runtime.shard(home)?.committed.streams.get(id).ok_or(ErrorCode::GroupIdNotFound)
-        });
+        let found = check_feature(scope.image)
+            .and_then(|()| groups.coordinator_partition(id, scope.image))
+            .and_then(|coordinator_partition| {
+                groups
+                    .runtime
+                    .shard(coordinator_partition)?
+                    .committed
+                    .streams
+                    .get(id)
+                    .ok_or(ErrorCode::GroupIdNotFound)
+            });
         let is_told = request.include_authorized_operations && found.is_ok();
         let described = match found {
             Ok(group) => describe(group, groups.streams.get(id), scope.image),
@@ -290,7 +318,11 @@ fn endpoints(group: &StreamsGroup, image: &MetadataImage) -> Vec<EndpointPartiti
     reachable.collect()
 }
 
-fn describe(group: &StreamsGroup, unwritten: Option<&Unwritten>, image: &MetadataImage) -> DescribedGroup {
+fn describe(
+    group: &StreamsGroup,
+    unwritten: Option<&TransientState>,
+    image: &MetadataImage,
+) -> DescribedGroup {
     let members = group.members.iter().map(|(id, StreamsMember { metadata, current })| {
         let told = unwritten.and_then(|unwritten| unwritten.offsets.get(id));
         let [task_offsets, task_end_offsets] = told.cloned().unwrap_or_default();

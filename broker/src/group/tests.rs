@@ -178,11 +178,11 @@ fn group_ids_map_to_the_same_partitions_as_in_kafka() {
 #[test]
 fn a_commit_is_acknowledged_and_visible_once_replicated() {
     let mut harness = Harness::new();
-    let home = partition_of("g", PARTITIONS);
+    let coordinator_partition = partition_of("g", PARTITIONS);
     harness.commit("g", 1, 42, -1);
     assert_eq!(harness.committed(), None);
     assert_eq!(harness.offsets("g"), Ok(vec![]), "not committed yet");
-    harness.call(|groups, scope| groups.follow(home, Some((1, 1)), scope));
+    harness.call(|groups, scope| groups.follow(coordinator_partition, Some((1, 1)), scope));
     assert_eq!(harness.committed(), Some(NO_ERROR));
     assert_eq!(harness.offsets("g"), Ok(vec![(1, 42, 3, "note".to_owned())]));
 }
@@ -223,7 +223,7 @@ fn rejected_commits_return_the_right_error_codes() {
     let mut harness = Harness::new();
     harness.commit("g", 7, 5, -1);
     assert_eq!(harness.committed(), Some(ErrorCode::UnknownTopicOrPartition.code()));
-    harness.commit("nobody", 0, 5, 3);
+    harness.commit("other", 0, 5, 3);
     assert_eq!(harness.committed(), Some(ErrorCode::GroupIdNotFound.code()));
     harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas);
     harness.commit("g", 0, 5, -1);
@@ -240,9 +240,9 @@ fn rejected_commits_return_the_right_error_codes() {
 
 #[test]
 fn admin_requests_list_groups_and_delete_empty_ones() {
-    let (mut harness, home) = (Harness::new(), partition_of("g", PARTITIONS));
+    let (mut harness, coordinator_partition) = (Harness::new(), partition_of("g", PARTITIONS));
     harness.commit("g", 0, 5, -1);
-    harness.call(|groups, scope| groups.follow(home, Some((1, 1)), scope));
+    harness.call(|groups, scope| groups.follow(coordinator_partition, Some((1, 1)), scope));
     let listed = crate::group::admin::list_groups(&harness.coordinator.groups, &ListGroupsRequest::default());
     assert_eq!((listed.groups.len(), listed.groups[0].group_state.as_str()), (1, "Empty"));
     let request = DescribeGroupsRequest::default().with_groups(vec![GroupId(text("g")), GroupId(text("x"))]);

@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use super::groups::{Groups, Waiting};
+use super::groups::{Groups, PendingOperation};
 use super::offsets::accept_offsets;
 use super::record::{CommittedOffset, GroupRecord};
 use super::scope::Scope;
 use crate::collections::VecMap;
-use crate::coordinator::Writing;
+use crate::coordinator::WriteBatch;
 use crate::ids::ProducerId;
 use crate::rpc::ReplyTo;
 use crate::wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -99,8 +99,8 @@ pub(super) fn commit_offsets_in_transaction(
     let done: Response = as_transactional(checked).into();
     let Some((partition, records)) = accepted else { return scope.out.reply(to, done) };
     let transaction = Some((request.producer_id.0, request.producer_epoch));
-    let who = Waiting::Client { to, done, failed: commit_failed };
-    groups.write(partition, Writing { records, transaction }, who, scope);
+    let who = PendingOperation::Client { to, done, failed: commit_failed };
+    groups.write(partition, WriteBatch { records, transaction }, who, scope);
 }
 
 fn as_plain(request: &TxnOffsetCommitRequest) -> OffsetCommitRequest {

@@ -315,7 +315,7 @@ impl PartitionLog {
                 out.fact(Observation::TransactionAborted { log, producer_id, first_offset, last_offset });
             }
         }
-        self.state_first_undecided(out);
+        self.emit_first_undecided(out);
         Ok(())
     }
 

@@ -144,7 +144,7 @@ impl PartitionLog {
 
     /// Returns the end offset that the leader may count as its own: the recovery point during a flush
     /// required by `flush.messages`, otherwise the log end offset.
-    pub fn promised_end(&self) -> Offset {
+    pub fn acknowledgeable_end(&self) -> Offset {
         if self.awaits_flush() { self.sync.recovery_point } else { self.log_end_offset() }
     }
 
@@ -166,7 +166,7 @@ impl PartitionLog {
         let mut last_token = None;
         if self.sync.metadata == Metadata::Unknown
             && let Ok(token) =
-                disk.replace(&metadata_path(&self.dir), metadata_text(self.id.topic_id, self.home))
+                disk.replace(&metadata_path(&self.dir), metadata_text(self.id.topic_id, self.location))
         {
             self.sync.metadata = Metadata::Syncing(token);
         }
@@ -359,8 +359,8 @@ mod tests {
         assert!(log.log.wants_flush());
         log.log.flush_if_wanted(&mut log.disk);
         assert!(!log.log.wants_flush(), "a flush is already in flight");
-        assert!(log.log.awaits_flush() && log.log.promised_end() == 0, "nothing is durable yet");
+        assert!(log.log.awaits_flush() && log.log.acknowledgeable_end() == 0, "nothing is durable yet");
         log.flush();
-        assert!(!log.log.awaits_flush() && log.log.promised_end() == 2);
+        assert!(!log.log.awaits_flush() && log.log.acknowledgeable_end() == 2);
     }
 }

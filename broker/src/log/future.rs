@@ -11,7 +11,7 @@
 
 use bytes::Bytes;
 
-use super::log_dir::{Home, LogDir};
+use super::log_dir::{LogDir, LogLocation};
 use super::partition_log::PartitionLog;
 use super::partition_metadata::{directory, metadata_path, parse_metadata};
 use super::segment::Segment;
@@ -43,9 +43,9 @@ struct Copy {
 
 /// The state of a log directory move after a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Moving {
+pub enum MoveStatus {
     /// More data remains to be copied, or syncs are in flight.
-    UnderWay,
+    InProgress,
     /// The copy has caught up and is being synced.
     CaughtUp,
     /// The log now uses its new directory. Once this sync completes, the old one can be removed with
@@ -113,25 +113,25 @@ impl FutureLog {
         budget: &mut u64,
         now: Instant,
         disk: &mut dyn Disk,
-    ) -> Result<Moving, DiskError> {
+    ) -> Result<MoveStatus, DiskError> {
         if !self.syncs.is_empty() {
-            return Ok(Moving::UnderWay);
+            return Ok(MoveStatus::InProgress);
         }
         self.follow(log, disk)?;
         if self.is_covered {
             self.copy(log, &mut { u64::MAX }, disk)?;
-            return self.take_over(log, now, disk).map(Moving::Moved);
+            return self.take_over(log, now, disk).map(MoveStatus::Moved);
         }
         self.copy(log, budget, disk)?;
         if self.size_bytes() < log.size_bytes() {
-            log.promise_up_to(None, disk);
-            return Ok(Moving::UnderWay);
+            log.limit_recovery_point(None, disk);
+            return Ok(MoveStatus::InProgress);
         }
         self.syncs.extend(self.segments.values().map(|copy| disk.sync(copy.file)));
         self.syncs.insert(disk.sync_dir(&self.dir));
         self.is_covered = true;
-        log.promise_up_to(Some(log.log_end_offset()), disk);
-        Ok(Moving::CaughtUp)
+        log.limit_recovery_point(Some(log.log_end_offset()), disk);
+        Ok(MoveStatus::CaughtUp)
     }
 
     /// Drops the copies of segments that were truncated or deleted, and copies auxiliary files that changed.
@@ -181,11 +181,15 @@ impl FutureLog {
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<SyncToken, DiskError> {
-        let home =
-            Home { since: now.as_micros().max(log.home.since.saturating_add(1)), log_dir: self.log_dir };
-        let before =
-            (std::mem::replace(&mut log.home, home), std::mem::replace(&mut log.dir, self.dir.clone()));
-        let token = log.write_identity(disk).inspect_err(|_| (log.home, log.dir) = before)?;
+        let location = LogLocation {
+            since: now.as_micros().max(log.location.since.saturating_add(1)),
+            log_dir: self.log_dir,
+        };
+        let before = (
+            std::mem::replace(&mut log.location, location),
+            std::mem::replace(&mut log.dir, self.dir.clone()),
+        );
+        let token = log.write_identity(disk).inspect_err(|_| (log.location, log.dir) = before)?;
         let write = log.sync.next_write();
         for segment in &mut log.segments {
             let copy = &self.segments[&segment.file];
@@ -202,12 +206,12 @@ impl PartitionLog {
     /// Ends a log directory move, leaving the log in its current directory.
     pub fn stop_moving(&mut self, disk: &mut dyn Disk) {
         self.is_moving = false;
-        self.promise_up_to(None, disk);
+        self.limit_recovery_point(None, disk);
     }
 
     /// Sets the upper limit on the recovery point. Repeats the flush if the previous limit may have discarded
     /// one.
-    fn promise_up_to(&mut self, ceiling: Option<Offset>, disk: &mut dyn Disk) {
+    fn limit_recovery_point(&mut self, ceiling: Option<Offset>, disk: &mut dyn Disk) {
         if std::mem::replace(&mut self.sync.ceiling, ceiling).is_some() {
             self.flush(disk);
         }
@@ -254,10 +258,10 @@ mod tests {
 
     fn open(disk: &mut MemoryDisk) -> PartitionLog {
         let id = LogId { partition: TopicPartition::new("t", 0), topic_id: Uuid::from_u128(5) };
-        let home = find_logs(disk).first().map(|(_, home)| *home).unwrap_or_default();
+        let location = find_logs(disk).first().map(|(_, location)| *location).unwrap_or_default();
         let settings = LogSettings { segment_bytes: 300, ..LogSettings::default() };
         PartitionLog::open_at(
-            home,
+            location,
             id,
             settings,
             RecoveryHints::default(),
@@ -269,12 +273,12 @@ mod tests {
     }
 
     /// Runs appends, move steps and syncs in random order, and stops at a random point.
-    fn moving(dice: &mut ChaCha8Rng, disk: &mut MemoryDisk) -> PartitionLog {
+    fn moving(rng: &mut ChaCha8Rng, disk: &mut MemoryDisk) -> PartitionLog {
         let (mut log, out) = (open(disk), &mut Outbox::default());
         let mut future = FutureLog::begin(&mut log, LogDir(1), disk).unwrap();
-        let mut last = Moving::UnderWay;
-        for _ in 0..dice.gen_range(0..60) {
-            match (dice.gen_range(0..6), disk.pending_syncs().choose(dice).copied()) {
+        let mut last = MoveStatus::InProgress;
+        for _ in 0..rng.gen_range(0..60) {
+            match (rng.gen_range(0..6), disk.pending_syncs().choose(rng).copied()) {
                 (0, _) => {
                     let mut batch = BatchBuilder::new();
                     batch.push(0, None, Some(b"v"), &[]);
@@ -287,7 +291,7 @@ mod tests {
                 (_, Some(token)) => {
                     log.on_synced(token, &disk.complete(token).unwrap(), out);
                     future.on_synced(token);
-                    if last == Moving::Moved(token) {
+                    if last == MoveStatus::Moved(token) {
                         remove_leftover(LogDir::FIRST, &log.id.partition, disk).unwrap();
                     }
                 }
@@ -301,11 +305,11 @@ mod tests {
     fn crash_during_a_move_loses_nothing_and_power_loss_keeps_flushed_records() {
         let mut homes = VecSet::new();
         for seed in 0..3_000 {
-            let (mut dice, mut disk) = (ChaCha8Rng::seed_from_u64(seed), MemoryDisk::new());
-            let before = moving(&mut dice, &mut disk);
+            let (mut rng, mut disk) = (ChaCha8Rng::seed_from_u64(seed), MemoryDisk::new());
+            let before = moving(&mut rng, &mut disk);
             let (remains, due) = match seed % 3 {
                 0 => (Remains::Everything, before.log_end_offset()),
-                _ => (Remains::Drawn(&mut dice), before.recovery_point()),
+                _ => (Remains::Drawn(&mut rng), before.recovery_point()),
             };
             disk.power_loss(remains);
             let after = open(&mut disk);

@@ -21,7 +21,7 @@ use super::cleaner::{Extents, extents_path, finish_swaps};
 use super::error::LogError;
 use super::flush::SyncState;
 use super::leader_epochs::LeaderEpochCache;
-use super::log_dir::Home;
+use super::log_dir::LogLocation;
 use super::partition_log::{LogSettings, PartitionLog, RecoveryHints};
 use super::partition_metadata::{directory, metadata_path, parse_metadata};
 use super::producers::ProducerStates;
@@ -53,16 +53,16 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<PartitionLog, LogError> {
-        PartitionLog::open_at(Home::default(), id, settings, hints, now, disk, out)
+        PartitionLog::open_at(LogLocation::default(), id, settings, hints, now, disk, out)
     }
 
-    /// Opens or creates the log in the log directory given by `home`.
+    /// Opens or creates the log in the log directory given by `location`.
     ///
     /// # Errors
     ///
     /// `Disk`, `InconsistentTopicId` or `Metadata`.
     pub fn open_at(
-        home: Home,
+        location: LogLocation,
         id: LogId,
         settings: LogSettings,
         hints: RecoveryHints,
@@ -70,7 +70,7 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<PartitionLog, LogError> {
-        let dir = directory(home.log_dir, &id.partition);
+        let dir = directory(location.log_dir, &id.partition);
         let existed = has_identity(&id, &dir, disk)?;
         finish_swaps(&dir, disk)?;
         if existed && !id.is_metadata() {
@@ -93,7 +93,7 @@ impl PartitionLog {
             loaded.seen_generation = Some(first.generation);
             loaded.segments.push(Segment::create(&dir, first, 0, disk)?);
         }
-        let is_trusted = hints.clean_shutdown && existed && had_segments && !loaded.was_cut;
+        let is_trusted = hints.clean_shutdown && existed && had_segments && !loaded.was_truncated;
         let log_end = loaded.segments.last().map_or(0, Segment::next_offset);
         let is_durable = is_trusted || settings.defects.has(Defect::RecoveredCountsAsFlushed);
         let recovery_point = if is_durable { log_end } else { hints.recovery_point.min(log_end) };
@@ -102,7 +102,7 @@ impl PartitionLog {
         let seen = loaded.seen_generation.unwrap_or(0);
         let mut log = PartitionLog {
             id,
-            home,
+            location,
             dir,
             is_moving: false,
             settings,
@@ -220,8 +220,8 @@ impl PartitionLog {
             high_watermark: self.high_watermark,
             batches: self.batch_facts().collect(),
         });
-        self.state_producers(out);
-        self.state_first_undecided(out);
+        self.emit_producer_state(out);
+        self.emit_first_undecided(out);
     }
 }
 
@@ -261,7 +261,7 @@ struct Loaded {
     /// Paths of segments that a cleaned segment has replaced.
     replaced: Vec<String>,
     segments: Vec<Segment>,
-    was_cut: bool,
+    was_truncated: bool,
     /// The log end offset before recovery truncated the log, as far as headers were readable.
     claimed_end: Offset,
     /// The highest generation mentioned in the directory. A new segment must not reuse the name of a lost
@@ -289,7 +289,7 @@ fn load_segments(
     let mut loaded = Loaded {
         replaced: Vec::new(),
         segments: Vec::new(),
-        was_cut: false,
+        was_truncated: false,
         claimed_end: 0,
         seen_generation: newest.max(recorded.map(|recorded| recorded.generation)),
     };
@@ -313,7 +313,7 @@ fn load_segments(
         let is_first = name.previous.is_none() || recorded.is_some_and(|recorded| recorded.names(&name));
         if !is_first && before.is_none() {
             disk.remove(&segment.path)?;
-            loaded.was_cut = true;
+            loaded.was_truncated = true;
             continue;
         }
         candidates.push(Candidate { segment, before, has_bad_tail });
@@ -323,13 +323,13 @@ fn load_segments(
         let Candidate { mut segment, has_bad_tail, .. } = candidate;
         let Some(at) = chain.iter().position(|member| *member == index) else {
             disk.remove(&segment.path)?;
-            loaded.was_cut = true;
+            loaded.was_truncated = true;
             continue;
         };
         if has_bad_tail {
             disk.truncate(segment.file, segment.size)?;
             segment.dirty = Some(0);
-            loaded.was_cut = true;
+            loaded.was_truncated = true;
         }
         loaded.segments.push(segment);
         crate::invariant!(at + 1 == loaded.segments.len(), "{dir}: segments out of order");
@@ -339,7 +339,7 @@ fn load_segments(
         let segment = &mut loaded.segments[next - 1];
         if base_offset < segment.next_offset() {
             segment.truncate(base_offset, 0, disk)?;
-            loaded.was_cut = true;
+            loaded.was_truncated = true;
         }
     }
     Ok(loaded)
@@ -367,7 +367,7 @@ fn begin_at_recorded(
     };
     for segment in loaded.segments.drain(..dead) {
         disk.remove(&segment.path)?;
-        loaded.was_cut = true;
+        loaded.was_truncated = true;
     }
     crate::invariant!(first <= recorded.offset || is_empty, "{dir}: starts at {first} > {}", recorded.offset);
     Ok(recorded.offset)

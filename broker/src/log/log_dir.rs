@@ -32,7 +32,7 @@ impl LogDir {
 /// The location of a log. If two directories hold the same log, the greater value wins, and the other copy is
 /// left over from a move or a directory failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub struct Home {
+pub struct LogLocation {
     /// The time at which the log was placed here, in microseconds on the broker's clock. 0 on a broker with
     /// one log directory.
     pub since: u64,

@@ -14,7 +14,7 @@
 //! | `validate.rs` | leader-side record validation |
 //! | [`PartitionLog`] (`partition_log.rs`) | log state: offsets, epochs, high watermark |
 //! | `loader.rs` | log loading and crash recovery (LOG-4) |
-//! | [`LogDir`], [`Home`] (`log_dir.rs`) | which of `log.dirs` holds a log |
+//! | [`LogDir`], [`LogLocation`] (`log_dir.rs`) | which of `log.dirs` holds a log |
 //! | [`FutureLog`] (`future.rs`) | moving a log to another log directory (KIP-113) |
 //! | `adopt.rs` | importing a directory that Kafka wrote |
 //! | `append.rs`, `read.rs`, `truncate.rs`, `flush.rs` | the operations of [`PartitionLog`] |
@@ -63,12 +63,12 @@ pub use batch_builder::BatchBuilder;
 pub use checkpoint::{
     CLEANED_ENDS, HIGH_WATERMARKS, RECOVERY_POINTS, read_offset_checkpoint, write_offset_checkpoint,
 };
-pub use cleaner::{Cleaning, CompactionSettings, Dirt};
+pub use cleaner::{Cleaning, CompactionSettings, DirtyRange};
 pub(crate) use compression::ZSTD;
 pub use error::{AppendError, LogError, RecordFlaw};
-pub use future::{FutureLog, Moving, has_leftover, remove_leftover};
+pub use future::{FutureLog, MoveStatus, has_leftover, remove_leftover};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
-pub use log_dir::{Home, LogDir};
+pub use log_dir::{LogDir, LogLocation};
 pub use partition_log::{AppendInfo, LogSettings, PartitionLog, RecoveryHints};
 pub use partition_metadata::{directory, find_logs, list_partitions};
 pub use producers::{ProducerBatch, ProducerState, ProducerStates, SequenceCheck, next_sequence};

@@ -4,7 +4,7 @@ use super::cleaner::{CompactionSettings, Pass};
 use super::error::LogError;
 use super::flush::SyncState;
 use super::leader_epochs::{EpochEnd, LeaderEpochCache};
-use super::log_dir::{Home, LogDir};
+use super::log_dir::{LogDir, LogLocation};
 use super::partition_metadata::{metadata_path, metadata_text};
 use super::producers::ProducerStates;
 use super::segment::Segment;
@@ -125,7 +125,7 @@ pub struct AppendInfo {
 #[derive(Debug)]
 pub struct PartitionLog {
     pub(super) id: LogId,
-    pub(super) home: Home,
+    pub(super) location: LogLocation,
     pub(super) dir: String,
     /// Whether a [`FutureLog`](super::FutureLog) is copying this log.
     pub(super) is_moving: bool,
@@ -162,7 +162,7 @@ impl PartitionLog {
 
     /// Returns the log directory that holds the log.
     pub fn log_dir(&self) -> LogDir {
-        self.home.log_dir
+        self.location.log_dir
     }
 
     /// Returns whether the log is being moved to another log directory. The cleaner must skip it meanwhile.
@@ -176,7 +176,8 @@ impl PartitionLog {
     ///
     /// Any disk error.
     pub fn write_identity(&mut self, disk: &mut dyn Disk) -> Result<SyncToken, DiskError> {
-        let token = disk.replace(&metadata_path(&self.dir), metadata_text(self.id.topic_id, self.home))?;
+        let token =
+            disk.replace(&metadata_path(&self.dir), metadata_text(self.id.topic_id, self.location))?;
         self.sync.note_metadata(token);
         Ok(token)
     }
@@ -322,13 +323,13 @@ impl PartitionLog {
         }
         let from = std::mem::replace(&mut self.high_watermark, to);
         self.transactions.replicated(to);
-        self.state_first_undecided(out);
+        self.emit_first_undecided(out);
         out.fact(Observation::HighWatermark { log: self.id.clone(), from, to, log_start, log_end, leader });
     }
 
     /// Emits an event if the first unstable offset (the start of the earliest undecided transaction) has
     /// changed.
-    pub(super) fn state_first_undecided(&mut self, out: &mut Outbox) {
+    pub(super) fn emit_first_undecided(&mut self, out: &mut Outbox) {
         let offset = self.transactions.first_undecided();
         if offset != self.first_undecided {
             self.first_undecided = offset;
@@ -338,7 +339,7 @@ impl PartitionLog {
 
     /// Emits the producer state as an event, so that a checker can compare it with the log's batches (IDM-4,
     /// D-3). Does nothing for the metadata log, which has no producers.
-    pub fn state_producers(&self, out: &mut Outbox) {
+    pub fn emit_producer_state(&self, out: &mut Outbox) {
         if self.id.is_metadata() {
             return;
         }
@@ -357,13 +358,13 @@ impl PartitionLog {
     /// # Errors
     ///
     /// Any disk error.
-    pub fn taken_for(
+    pub fn with_reassigned_topic_id(
         mut self,
         topic_id: TopicId,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<PartitionLog, LogError> {
-        let token = disk.replace(&metadata_path(&self.dir), metadata_text(topic_id, self.home))?;
+        let token = disk.replace(&metadata_path(&self.dir), metadata_text(topic_id, self.location))?;
         self.sync.note_metadata(token);
         out.fact(Observation::LogDeleted { log: self.id.clone() });
         self.id.topic_id = topic_id;
@@ -389,7 +390,7 @@ impl PartitionLog {
         self.abort_cleaning(disk)?;
         disk.remove_dir(&self.dir)?;
         disk.sync_dir(&self.dir);
-        super::checkpoint::forget(self.home.log_dir, &self.id.partition, disk)?;
+        super::checkpoint::forget(self.location.log_dir, &self.id.partition, disk)?;
         out.fact(Observation::LogDeleted { log: self.id });
         Ok(())
     }

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use super::log_dir::{Home, LogDir};
+use super::log_dir::{LogDir, LogLocation};
 use crate::collections::VecMap;
 use crate::ids::*;
 use crate::io::Disk;
@@ -22,9 +22,9 @@ pub(super) fn metadata_path(dir: &str) -> String {
 
 /// The content of `partition.metadata`, in Kafka's text format.
 ///
-/// Differs from Kafka: with several log directories a third line has [`Home::since`].
-pub(super) fn metadata_text(topic_id: TopicId, home: Home) -> Bytes {
-    let since = if home.since > 0 { format!("since: {}\n", home.since) } else { String::new() };
+/// Differs from Kafka: with several log directories a third line has [`LogLocation::since`].
+pub(super) fn metadata_text(topic_id: TopicId, location: LogLocation) -> Bytes {
+    let since = if location.since > 0 { format!("since: {}\n", location.since) } else { String::new() };
     format!("version: 0\ntopic_id: {}\n{since}", encode_id(topic_id)).into()
 }
 
@@ -40,18 +40,18 @@ pub(super) fn parse_metadata(content: &[u8]) -> Option<TopicId> {
 
 /// Scans the disk for logs, as a broker does at startup, in order of directory name. Skips directories
 /// without a readable `partition.metadata`, because nothing in them was ever reported as durable.
-pub fn find_logs(disk: &dyn Disk) -> Vec<(LogId, Home)> {
+pub fn find_logs(disk: &dyn Disk) -> Vec<(LogId, LogLocation)> {
     let mounted = disk.list("").into_iter().map(|name| LogDir::of(&name)).filter(|dir| *dir != LogDir::FIRST);
     let mut found = Vec::new();
     for log_dir in [LogDir::FIRST].into_iter().chain(mounted) {
         found.extend(disk.list(&log_dir.root()).iter().filter_map(|name| log_in(log_dir, name, disk)));
     }
-    let mut newest: VecMap<LogId, Home> = VecMap::new();
-    for (id, home) in &found {
+    let mut newest: VecMap<LogId, LogLocation> = VecMap::new();
+    for (id, location) in &found {
         let known = newest.entry(id.clone()).or_default();
-        *known = (*known).max(*home);
+        *known = (*known).max(*location);
     }
-    found.retain(|(id, home)| newest[id] == *home);
+    found.retain(|(id, location)| newest[id] == *location);
     found
 }
 
@@ -60,7 +60,7 @@ pub fn list_partitions(disk: &dyn Disk) -> Vec<LogId> {
     find_logs(disk).into_iter().map(|(id, _)| id).collect()
 }
 
-fn log_in(log_dir: LogDir, name: &str, disk: &dyn Disk) -> Option<(LogId, Home)> {
+fn log_in(log_dir: LogDir, name: &str, disk: &dyn Disk) -> Option<(LogId, LogLocation)> {
     let (topic, number) = name.rsplit_once('-')?;
     let partition = TopicPartition::new(topic, number.parse().ok()?);
     let content = disk.read_file(&metadata_path(&log_dir.path(name))).ok()??;
@@ -70,7 +70,7 @@ fn log_in(log_dir: LogDir, name: &str, disk: &dyn Disk) -> Option<(LogId, Home)>
         .find_map(|line| line.strip_prefix("since: ")?.parse().ok());
     Some((
         LogId { partition, topic_id: parse_metadata(&content)? },
-        Home { since: since.unwrap_or(0), log_dir },
+        LogLocation { since: since.unwrap_or(0), log_dir },
     ))
 }
 
@@ -113,7 +113,7 @@ mod tests {
         let mut disk = MemoryDisk::new();
         let id = Uuid::from_u128(5);
         for dir in ["with-dash-12", "plain-0", "nothing", "bad-x"] {
-            disk.replace(&metadata_path(dir), metadata_text(id, Home::default())).unwrap();
+            disk.replace(&metadata_path(dir), metadata_text(id, LogLocation::default())).unwrap();
         }
         disk.open("remains-0/00000000000000000000.log", true).unwrap();
         disk.replace(&metadata_path("torn-0"), "version: 0\n".into()).unwrap();
@@ -125,7 +125,7 @@ mod tests {
         #[test]
         fn topic_ids_round_trip(bits in any::<u128>()) {
             let id = Uuid::from_u128(bits);
-            prop_assert_eq!(parse_metadata(&metadata_text(id, Home::default())), Some(id));
+            prop_assert_eq!(parse_metadata(&metadata_text(id, LogLocation::default())), Some(id));
         }
     }
 }

@@ -44,11 +44,11 @@ impl PartitionLog {
         let (start, from) = (self.log_start_offset(), self.log_end_offset());
         let first = self.batch_facts().next();
         if to < start || first.map_or(to < from, |first| to <= first.last_offset) {
-            return self.start_anew(to.min(start), reason, disk, out);
+            return self.reset_to(to.min(start), reason, disk, out);
         }
         if to < from {
-            let cut = self.cut_segments(to, disk);
-            self.settle_cut(from, reason, disk, out)?;
+            let cut = self.truncate_segments(to, disk);
+            self.finish_truncation(from, reason, disk, out)?;
             cut?;
         } else if self.settings.defects.has(Defect::EpochsKeptOnEmptyTruncate) {
             return Ok(());
@@ -60,7 +60,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    fn cut_segments(&mut self, to: Offset, disk: &mut dyn Disk) -> Result<(), LogError> {
+    fn truncate_segments(&mut self, to: Offset, disk: &mut dyn Disk) -> Result<(), LogError> {
         self.abort_cleaning(disk)?;
         let was_cleaned = to < self.first_dirty_offset();
         self.roll_next = true;
@@ -78,7 +78,7 @@ impl PartitionLog {
     }
 
     /// Updates the in-memory state and emits events after the segments were truncated.
-    fn settle_cut(
+    fn finish_truncation(
         &mut self,
         from: Offset,
         reason: TruncationReason,
@@ -89,8 +89,8 @@ impl PartitionLog {
         self.sync.lower(to);
         let folded = self.fold_producers(disk);
         out.fact(Observation::Truncated { log: self.id.clone(), from, to, reason });
-        self.state_producers(out);
-        self.state_first_undecided(out);
+        self.emit_producer_state(out);
+        self.emit_first_undecided(out);
         self.set_high_watermark(self.high_watermark.min(to), None, out);
         Ok(folded?)
     }
@@ -107,7 +107,7 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), LogError> {
-        self.start_anew(offset, TruncationReason::OutOfRange, disk, out)
+        self.reset_to(offset, TruncationReason::OutOfRange, disk, out)
     }
 
     /// Deletes all records and restarts the log at `offset`, the end offset of a snapshot that replaces them
@@ -116,16 +116,16 @@ impl PartitionLog {
     /// # Errors
     ///
     /// Any disk error.
-    pub fn start_anew_behind_snapshot(
+    pub fn reset_to_snapshot_end(
         &mut self,
         offset: Offset,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), LogError> {
-        self.start_anew(offset, TruncationReason::Snapshot, disk, out)
+        self.reset_to(offset, TruncationReason::Snapshot, disk, out)
     }
 
-    fn start_anew(
+    fn reset_to(
         &mut self,
         offset: Offset,
         reason: TruncationReason,
@@ -150,8 +150,8 @@ impl PartitionLog {
         self.transactions = Transactions::default();
         self.epochs = LeaderEpochCache::default();
         out.fact(Observation::Truncated { log: self.id.clone(), from, to: offset, reason });
-        self.state_producers(out);
-        self.state_first_undecided(out);
+        self.emit_producer_state(out);
+        self.emit_first_undecided(out);
         self.set_high_watermark(offset, None, out);
         let epochs = self.epochs.clone();
         Ok(self.write_epochs(&epochs, disk)?)

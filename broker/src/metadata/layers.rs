@@ -28,14 +28,14 @@ pub enum ConfigSource {
 
 /// The effective value of one config on a node, with its synonyms.
 #[derive(Debug)]
-pub struct InForce {
+pub struct EffectiveConfig {
     /// The effective value, or `None` if the config has no value.
     pub value: Option<String>,
     /// The source, name and value of every synonym, highest precedence first.
     pub synonyms: Vec<(ConfigSource, String, String)>,
 }
 
-impl InForce {
+impl EffectiveConfig {
     /// Returns the source of the effective value.
     pub fn source(&self) -> ConfigSource {
         self.synonyms.first().map_or(ConfigSource::Default, |first| first.0)
@@ -72,14 +72,19 @@ impl<'a> ConfigLayers<'a> {
     }
 
     /// Resolves a broker config. Source: `ConfigHelper.configSynonyms`.
-    pub fn of_broker(&self, config: &ConfigDef) -> InForce {
+    pub fn of_broker(&self, config: &ConfigDef) -> EffectiveConfig {
         let mut synonyms = self.synonyms(config);
         synonyms.drain(..synonyms.iter().take_while(|(_, name, _)| name != config.name).count());
-        InForce { value: synonyms.first().map(|(.., value)| config.canonical(value)), synonyms }
+        EffectiveConfig { value: synonyms.first().map(|(.., value)| config.canonical(value)), synonyms }
     }
 
     /// Resolves a config of a topic, group or client metrics subscription whose overrides are `own`.
-    pub fn of(&self, resource: ResourceType, config: &ConfigDef, own: &BTreeMap<String, String>) -> InForce {
+    pub fn of(
+        &self,
+        resource: ResourceType,
+        config: &ConfigDef,
+        own: &BTreeMap<String, String>,
+    ) -> EffectiveConfig {
         let default = (config.default != "null").then(|| config.default.to_owned());
         let twin = config.synonyms().next().and_then(|twin| ConfigDef::find("broker", twin));
         let mut synonyms = twin.map_or_else(Vec::new, |twin| self.of_broker(twin).synonyms);
@@ -89,7 +94,7 @@ impl<'a> ConfigLayers<'a> {
         let Some(value) = own.get(config.name).map(|value| config.canonical(value)) else {
             let set = self.synonyms(config).into_iter().find(|(source, ..)| *source != ConfigSource::Default);
             let inherited = set.map(|(_, name, value)| in_milliseconds(&name, config.canonical(&value)));
-            return InForce { value: inherited.or(default), synonyms };
+            return EffectiveConfig { value: inherited.or(default), synonyms };
         };
         let source = match resource {
             ResourceType::Group => ConfigSource::Group,
@@ -97,7 +102,7 @@ impl<'a> ConfigLayers<'a> {
             _ => ConfigSource::Topic,
         };
         synonyms.insert(0, (source, config.name.into(), value.clone()));
-        InForce { value: Some(value), synonyms }
+        EffectiveConfig { value: Some(value), synonyms }
     }
 
     fn synonyms(&self, config: &ConfigDef) -> Vec<(ConfigSource, String, String)> {

@@ -38,7 +38,7 @@ pub use features::{
 };
 pub use frame::RecordError;
 pub use image::{MetadataImage, TopicImage};
-pub use layers::{ConfigLayers, ConfigSource, InForce};
+pub use layers::{ConfigLayers, ConfigSource, EffectiveConfig};
 pub use record::*;
 pub use registration::{
     BrokerRegistration, CORDONED_TAG, Endpoint, LOST_DIR, LeaderRecoveryState, PartitionRegistration,

@@ -3,7 +3,7 @@
 use crate::collections::VecSet;
 use crate::config::NodeConfig;
 use crate::group::OFFSETS_TOPIC;
-use crate::ids::{NodeId, TopicId, flaw_of_topic_name};
+use crate::ids::{NodeId, TopicId, topic_name_error};
 use crate::io::Listener;
 use crate::metadata::{
     BrokerRegistration, FEATURES, KRAFT_VERSION, MetadataImage, PartitionRegistration, TopicImage,
@@ -47,7 +47,7 @@ pub(super) fn api_versions(
     image: Option<&MetadataImage>,
 ) -> ApiVersionsResponse {
     let offered =
-        wire::SUPPORTED.iter().filter(|&&key| wire::answered_by(listener, key).is_some()).map(|&key| {
+        wire::SUPPORTED.iter().filter(|&&key| wire::handled_by(listener, key).is_some()).map(|&key| {
             let (min, max) = wire::versions(key);
             // Produce v0 is advertised although unsupported: otherwise librdkafka assumes that the broker
             // does not support compression (KAFKA-18659).
@@ -101,7 +101,7 @@ pub(super) fn metadata(
         None => image.topics.values().map(|topic| known_topic(topic, image)).collect(),
         Some(topics) => {
             let by_id = once_each(topics.iter().map(|topic| topic.topic_id).filter(|id| !id.is_nil()));
-            let by_name = names_asked(request).map(|name| topic_by_name(name, image));
+            let by_name = requested_names(request).map(|name| topic_by_name(name, image));
             by_id.map(|id| topic_by_id(id, image)).chain(by_name).collect()
         }
     };
@@ -121,7 +121,7 @@ pub(super) fn metadata(
 
 /// Returns the topics requested by name. Returns none if any topic is requested by id, because Java clients
 /// send an empty name with an id.
-pub(super) fn names_asked(request: &MetadataRequest) -> impl Iterator<Item = &TopicName> {
+pub(super) fn requested_names(request: &MetadataRequest) -> impl Iterator<Item = &TopicName> {
     let topics = request.topics.iter().filter(|topics| topics.iter().all(|topic| topic.topic_id.is_nil()));
     once_each(topics.flatten().filter_map(|topic| topic.name.as_ref()))
 }
@@ -142,14 +142,14 @@ fn topic_by_name(name: &TopicName, image: &MetadataImage) -> MetadataResponseTop
         Some(topic) => known_topic(topic, image),
         None => MetadataResponseTopic::default()
             .with_name(Some(name.clone()))
-            .with_error_code(error_about(name).code()),
+            .with_error_code(missing_topic_error(name).code()),
     }
 }
 
 /// Returns the error for a topic name that does not exist: INVALID_TOPIC_EXCEPTION if the name is illegal,
 /// otherwise UNKNOWN_TOPIC_OR_PARTITION.
-pub(super) fn error_about(name: &str) -> ErrorCode {
-    flaw_of_topic_name(name).map_or(ErrorCode::UnknownTopicOrPartition, |_| ErrorCode::InvalidTopicException)
+pub(super) fn missing_topic_error(name: &str) -> ErrorCode {
+    topic_name_error(name).map_or(ErrorCode::UnknownTopicOrPartition, |_| ErrorCode::InvalidTopicException)
 }
 
 pub(super) fn is_internal(topic: &str) -> bool {

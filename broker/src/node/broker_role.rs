@@ -4,13 +4,13 @@
 use rand::{RngCore, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use super::auto_topic_creation::AutoTopicCreator;
 use super::channels::Finished;
 use super::forward::Forwarder;
 use super::lifecycle::{Lifecycle, LifecycleEvent};
-use super::metadata_answers::MetadataAnswers;
+use super::metadata_cache::MetadataResponseCache;
 use super::metadata_flow::Backlog;
 use super::producer_ids::ProducerIds;
-use super::topic_maker::TopicMaker;
 use super::verification::Verifications;
 use crate::config::NodeConfig;
 use crate::group::GroupCoordinator;
@@ -30,13 +30,13 @@ pub(super) struct BrokerRole {
     pub backlog: Backlog,
     /// The changes to the image that have not been published yet.
     news: MetadataDelta,
-    has_news: bool,
+    has_unpublished: bool,
     pub replica: ReplicaManager,
     pub groups: GroupCoordinator,
     pub transactions: TransactionCoordinator,
     pub verifications: Verifications,
-    pub topics: TopicMaker,
-    pub metadata_answers: MetadataAnswers,
+    pub topics: AutoTopicCreator,
+    pub metadata_cache: MetadataResponseCache,
     pub lifecycle: Lifecycle,
     pub producer_ids: ProducerIds,
     pub producer_quota: ClientQuotaManager,
@@ -69,13 +69,13 @@ impl BrokerRole {
         Ok(BrokerRole {
             image: MetadataImage::default(),
             news: MetadataDelta::default(),
-            has_news: false,
+            has_unpublished: false,
             replica,
             groups: GroupCoordinator::new(config, rng.next_u64(), now),
             transactions: TransactionCoordinator::new(config, now),
             verifications: Verifications::new(config.broker.request_timeout),
-            topics: TopicMaker::default(),
-            metadata_answers: MetadataAnswers::default(),
+            topics: AutoTopicCreator::default(),
+            metadata_cache: MetadataResponseCache::default(),
             lifecycle,
             producer_ids: ProducerIds::new(config.node_id, config.broker.request_timeout),
             producer_quota: ClientQuotaManager::new(QuotaKey::ProducerByteRate, &config.broker),
@@ -93,7 +93,7 @@ impl BrokerRole {
     ///
     /// Fails if a record cannot be decoded, which halts the node.
     pub fn load(&mut self, batch: &CommittedBatch) -> Result<(), String> {
-        self.has_news = true;
+        self.has_unpublished = true;
         self.image
             .apply_batch(batch, &mut self.news)
             .map_err(|error| format!("metadata batch at offset {} is unreadable: {error}", batch.base_offset))
@@ -103,7 +103,7 @@ impl BrokerRole {
     /// while may see a leader epoch jump. Source: `MetadataLoader.handleCommit`, which publishes once for all
     /// batches committed together.
     pub fn publish(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
-        if !std::mem::take(&mut self.has_news) {
+        if !std::mem::take(&mut self.has_unpublished) {
             return;
         }
         let delta = std::mem::take(&mut self.news);
@@ -196,7 +196,7 @@ impl BrokerRole {
                 LifecycleEvent::ShutDownNow => self.lifecycle.close_until(now + self.shutdown_time),
             },
             Caller::Forward if ProducerIds::owns(id) => self.producer_ids.handle_result(id, result, now, out),
-            Caller::Forward if TopicMaker::owns(id) => self.topics.handle_result(id),
+            Caller::Forward if AutoTopicCreator::owns(id) => self.topics.handle_result(id),
             Caller::Forward => self.forwarder.handle_result(id, result, out),
             Caller::TransactionVerifications => self.opened(id, result, now, disk, out),
             Caller::TransactionMarkers => self.transactions.handle_result(id, from, result, now),

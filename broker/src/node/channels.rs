@@ -81,7 +81,7 @@ impl Channels {
         out: &mut Effects,
     ) -> Option<Finished> {
         let key = (call.caller, call.to);
-        let give_up =
+        let fail =
             |error| Some(Finished { caller: call.caller, id: call.id, from: call.to, result: Err(error) });
         let api_key = call.request.api_key();
         let (_, version) = wire::versions(api_key);
@@ -91,11 +91,11 @@ impl Channels {
             Ok(frame) => frame,
             Err(error) => {
                 tracing::warn!(%error, ?api_key, "a request cannot be encoded in its API version");
-                return give_up(CallError::Unreadable);
+                return fail(CallError::Unreadable);
             }
         };
         if !self.channels.contains_key(&key) {
-            let Some(to) = address else { return give_up(CallError::Disconnected) };
+            let Some(to) = address else { return fail(CallError::Disconnected) };
             self.open(key, to, out);
         }
         let channel = self.channels.get_mut(&key)?;

@@ -46,7 +46,7 @@ impl BrokerRole {
     /// until idle, because a coordinator's reaction can cause further changes.
     pub(super) fn coordinate(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         loop {
-            while let Some(news) = self.replica.next_news() {
+            while let Some(news) = self.replica.next_coordinator_update() {
                 let (partition, lead) = (news.partition, news.lead);
                 if news.topic == OFFSETS_TOPIC {
                     self.with_groups(now, disk, out, |groups, scope| groups.follow(partition, lead, scope));

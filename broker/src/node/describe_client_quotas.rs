@@ -33,7 +33,7 @@ pub(super) fn describe_client_quotas(
                 .with_entries(None);
         }
     };
-    let found = quotas.iter().filter(|(entity, _)| is_asked_for(entity, &filter, request.strict));
+    let found = quotas.iter().filter(|(entity, _)| matches_filter(entity, &filter, request.strict));
     let entries = found.map(|(entity, limits)| {
         let parts = entity.parts().map(|(kind, name)| {
             let name = name.map(|name| StrBytes::from_string(name.to_string()));
@@ -47,7 +47,7 @@ pub(super) fn describe_client_quotas(
     DescribeClientQuotasResponse::default().with_error_message(None).with_entries(Some(entries.collect()))
 }
 
-fn is_asked_for(entity: &QuotaEntity, filter: &Filter<'_>, is_strict: bool) -> bool {
+fn matches_filter(entity: &QuotaEntity, filter: &Filter<'_>, is_strict: bool) -> bool {
     let parts: VecMap<_, _> = entity.parts().collect();
     let has = |(kind, wanted): (&&str, &Match<'_>)| match (parts.get(kind), wanted) {
         (Some(name), Match::Exact(wanted)) => name == wanted,

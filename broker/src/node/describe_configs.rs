@@ -3,8 +3,8 @@
 
 use super::api::text;
 use crate::config::{ConfigDef, NodeConfig};
-use crate::ids::flaw_of_topic_name;
-use crate::metadata::{ConfigLayers, ConfigSource, InForce, MetadataImage, ResourceType};
+use crate::ids::topic_name_error;
+use crate::metadata::{ConfigLayers, ConfigSource, EffectiveConfig, MetadataImage, ResourceType};
 use crate::wire::ErrorCode;
 use crate::wire::messages::describe_configs_request::DescribeConfigsResource;
 use crate::wire::messages::describe_configs_response::{
@@ -51,7 +51,7 @@ fn resource_of(
     let (name, me) = (asked.resource_name.as_str(), config.node_id);
     let invalid = |why| Err((ErrorCode::InvalidRequest, why));
     match ResourceType::of_code(asked.resource_type) {
-        Some(ResourceType::Topic) if image.topic_id(name).is_none() => Err(match flaw_of_topic_name(name) {
+        Some(ResourceType::Topic) if image.topic_id(name).is_none() => Err(match topic_name_error(name) {
             Some(flaw) => (ErrorCode::InvalidTopicException, format!("Topic name is invalid: {flaw}")),
             None => (ErrorCode::UnknownTopicOrPartition, format!("The topic '{name}' does not exist.")),
         }),
@@ -90,8 +90,10 @@ fn describe(
     };
     for (name, value) in own {
         if all.iter().all(|told| told.name.as_str() != name) {
-            let set =
-                InForce { value: Some(value.clone()), synonyms: vec![(source, name.clone(), value.clone())] };
+            let set = EffectiveConfig {
+                value: Some(value.clone()),
+                synonyms: vec![(source, name.clone(), value.clone())],
+            };
             all.push(entry(name, ConfigDef::find(resource.word(), name), set));
         }
     }
@@ -100,10 +102,10 @@ fn describe(
 
 /// Builds the response entry for one config. An unknown config is treated as sensitive, because it could be a
 /// plugin's password.
-fn entry(name: &str, known: Option<&ConfigDef>, in_force: InForce) -> DescribeConfigsResourceResult {
+fn entry(name: &str, known: Option<&ConfigDef>, effective: EffectiveConfig) -> DescribeConfigsResourceResult {
     let is_sensitive = known.is_none_or(ConfigDef::is_sensitive);
     let told = |value: &str| (!is_sensitive).then(|| text(value));
-    let synonyms = in_force.synonyms.iter().map(|(source, name, value)| {
+    let synonyms = effective.synonyms.iter().map(|(source, name, value)| {
         DescribeConfigsSynonym::default()
             .with_name(text(name))
             .with_value(told(value))
@@ -111,11 +113,11 @@ fn entry(name: &str, known: Option<&ConfigDef>, in_force: InForce) -> DescribeCo
     });
     DescribeConfigsResourceResult::default()
         .with_name(text(name))
-        .with_value(in_force.value.as_deref().and_then(told))
+        .with_value(effective.value.as_deref().and_then(told))
         .with_synonyms(synonyms.collect())
         .with_is_sensitive(is_sensitive)
         .with_read_only(known.is_none_or(ConfigDef::is_read_only))
-        .with_config_source(in_force.source() as i8)
+        .with_config_source(effective.source() as i8)
         .with_config_type(known.map_or(0, ConfigDef::type_code))
         .with_documentation(None)
 }

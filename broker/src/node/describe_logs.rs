@@ -21,7 +21,7 @@ pub(super) fn describe_producers(
             match topic.map(|topic| replicas.partition(&topic.id, *index)) {
                 Some(Some(partition)) => answer.with_active_producers(producers(&partition.log)),
                 Some(None) => answer.with_error_code(ErrorCode::NotLeaderOrFollower.code()),
-                None => answer.with_error_code(super::api::error_about(&asked.name).code()),
+                None => answer.with_error_code(super::api::missing_topic_error(&asked.name).code()),
             }
         });
         TopicResponse::default().with_name(asked.name.clone()).with_partitions(partitions.collect())

@@ -1,6 +1,6 @@
 //! DescribeTopicPartitions: paginated topic metadata, including the eligible leader replicas (KIP-966).
 
-use super::api::{error_about, ids, is_internal, known_partition, text};
+use super::api::{ids, is_internal, known_partition, missing_topic_error, text};
 use crate::metadata::{MetadataImage, TopicImage};
 use crate::wire::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition as Partition,
@@ -34,22 +34,22 @@ pub(super) fn describe_topic_partitions(
     names.sort_unstable();
     names.dedup();
     let (first_topic, first_index) = cursor.unwrap_or_default();
-    let mut room = request.response_partition_limit.clamp(1, PAGE) as usize;
+    let mut remaining = request.response_partition_limit.clamp(1, PAGE) as usize;
     for name in names.into_iter().filter(|name| *name >= first_topic) {
         let next = |index| {
             Some(Cursor::default().with_topic_name(TopicName(text(name))).with_partition_index(index))
         };
-        if room == 0 {
+        if remaining == 0 {
             return response.with_next_cursor(next(0));
         }
         let told = named(name).with_topic_authorized_operations(Operations::Topic.authorized(true));
         let Some(topic) = image.topic_by_name(name) else {
-            response.topics.push(told.with_error_code(error_about(name).code()));
+            response.topics.push(told.with_error_code(missing_topic_error(name).code()));
             continue;
         };
         let mut rest = partitions(topic, if name == first_topic { first_index } else { 0 }, image);
-        let page: Vec<_> = rest.by_ref().take(room).collect();
-        room -= page.len();
+        let page: Vec<_> = rest.by_ref().take(remaining).collect();
+        remaining -= page.len();
         response.topics.push(told.with_topic_id(topic.id).with_partitions(page));
         if let Some(partition) = rest.next() {
             return response.with_next_cursor(next(partition.partition_index));

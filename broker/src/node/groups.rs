@@ -47,7 +47,7 @@ impl BrokerRole {
     }
 
     /// Passes a request to the group coordinator. See [`GroupCoordinator::handle`].
-    pub(super) fn answer_about_groups(
+    pub(super) fn handle_group_request(
         &mut self,
         to: ReplyTo,
         request: Request,

@@ -23,7 +23,7 @@ use crate::wire::{ErrorCode, NO_ERROR, Request, Response, StrBytes};
 
 /// How long a broker waits for the controller to approve a controlled shutdown before it stops anyway.
 /// Source: `KafkaBroker.shutdown`.
-pub const ASKS_TO_GO: Duration = Duration::from_secs(300);
+pub const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The state name that a broker reports while it waits for approval of its controlled shutdown.
 pub const SHUTTING_DOWN: &str = "shutting-down";
@@ -96,11 +96,11 @@ pub struct Lifecycle {
     is_closing: bool,
     log_dirs: LogDirIds,
     /// Whether the log directories have changed since the last heartbeat was sent.
-    has_news: bool,
+    log_dirs_changed: bool,
     log_dir_failure_timeout: Duration,
     /// The time at which the broker halts unless the controller has acknowledged a failed log directory.
     /// Until then it may lead partitions that it cannot serve.
-    unheard_until: Option<Instant>,
+    log_dir_failure_deadline: Option<Instant>,
 }
 
 impl Lifecycle {
@@ -134,9 +134,9 @@ impl Lifecycle {
             ends_at: None,
             is_closing: false,
             log_dirs,
-            has_news: false,
+            log_dirs_changed: false,
             log_dir_failure_timeout: config.broker.log_dir_failure_timeout,
-            unheard_until: None,
+            log_dir_failure_deadline: None,
         }
     }
 
@@ -148,10 +148,10 @@ impl Lifecycle {
     /// Updates the state of the log directories. A change triggers an immediate heartbeat (KIP-858).
     pub fn set_log_dirs(&mut self, log_dirs: LogDirIds, now: Instant) {
         if log_dirs.offline != self.log_dirs.offline {
-            self.unheard_until.get_or_insert(now + self.log_dir_failure_timeout);
+            self.log_dir_failure_deadline.get_or_insert(now + self.log_dir_failure_timeout);
         }
         if log_dirs != self.log_dirs {
-            (self.log_dirs, self.has_news, self.next_at) = (log_dirs, true, now);
+            (self.log_dirs, self.log_dirs_changed, self.next_at) = (log_dirs, true, now);
         }
     }
 
@@ -180,7 +180,7 @@ impl Lifecycle {
         if self.has_run {
             self.enter(State::ShuttingDown, out);
             self.next_at = now;
-            self.ends_at.get_or_insert(now + ASKS_TO_GO);
+            self.ends_at.get_or_insert(now + CONTROLLED_SHUTDOWN_TIMEOUT);
         }
         self.has_run
     }
@@ -198,14 +198,14 @@ impl Lifecycle {
 
     /// Returns when the next request to the controller is due or a timeout expires.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let talks_at = (self.waiting_for.is_none() && self.controller.is_some() && !self.is_closing)
+        let next_request_at = (self.waiting_for.is_none() && self.controller.is_some() && !self.is_closing)
             .then_some(self.next_at);
-        earliest(talks_at, earliest(self.ends_at, self.unheard_until))
+        earliest(next_request_at, earliest(self.ends_at, self.log_dir_failure_deadline))
     }
 
     /// Sends a registration or heartbeat if one is due. `applied` is the last applied metadata offset.
     pub fn handle_timer(&mut self, applied: Offset, now: Instant, out: &mut Outbox) {
-        if self.unheard_until.is_some_and(|at| at <= now) {
+        if self.log_dir_failure_deadline.is_some_and(|at| at <= now) {
             return out
                 .halt("a failed log directory could not be reported to the controller within log.dir.failure.timeout.ms");
         }
@@ -217,7 +217,7 @@ impl Lifecycle {
             State::Starting => self.registration(),
             _ => self.heartbeat(applied),
         };
-        self.has_news &= self.state == State::Starting;
+        self.log_dirs_changed &= self.state == State::Starting;
         self.next_call += 1;
         self.waiting_for = Some(self.next_call);
         out.call(Call {
@@ -287,9 +287,9 @@ impl Lifecycle {
         if error_code != NO_ERROR {
             return LifecycleEvent::None;
         }
-        match self.has_news {
+        match self.log_dirs_changed {
             true => self.next_at = now,
-            false => self.unheard_until = None,
+            false => self.log_dir_failure_deadline = None,
         }
         match self.state {
             State::ShuttingDown if should_shut_down => {

@@ -33,6 +33,7 @@
 //! *Invariant:* components never call each other directly. Every interaction passes through this module.
 
 mod api;
+mod auto_topic_creation;
 mod broker_role;
 mod channels;
 mod coordinators;
@@ -44,7 +45,7 @@ mod find_coordinator;
 mod forward;
 mod groups;
 mod lifecycle;
-mod metadata_answers;
+mod metadata_cache;
 mod metadata_flow;
 #[expect(clippy::module_inception, reason = "the file is named for its main type")]
 mod node;
@@ -53,9 +54,8 @@ mod route;
 mod security;
 mod server;
 mod throttle;
-mod topic_maker;
 mod transactions;
 mod verification;
 
-pub use lifecycle::{ASKS_TO_GO, SHUTTING_DOWN};
+pub use lifecycle::{CONTROLLED_SHUTDOWN_TIMEOUT, SHUTTING_DOWN};
 pub use node::{BootError, Node};

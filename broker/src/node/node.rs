@@ -112,7 +112,7 @@ impl Node {
             self.is_booting = false;
             for connection in self.server.release() {
                 let next = self.server.next(connection, out);
-                self.carry_out(next, now, disk);
+                self.dispatch_next(next, now, disk);
             }
             self.drain(now, disk, out);
         }
@@ -160,10 +160,10 @@ impl Node {
         out: &mut Effects,
     ) {
         let next = self.server.received(connection, frame, out);
-        self.carry_out(next, now, disk);
+        self.dispatch_next(next, now, disk);
     }
 
-    pub(super) fn carry_out(&mut self, next: Next, now: Instant, disk: &mut dyn Disk) {
+    pub(super) fn dispatch_next(&mut self, next: Next, now: Instant, disk: &mut dyn Disk) {
         if let Next::Request { to, request } = next {
             let mut outbox = std::mem::take(&mut self.outbox);
             self.route(to, request, now, disk, &mut outbox);
@@ -185,7 +185,7 @@ impl Node {
     fn timer_due(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         let late = self.channels.expire(now, out);
         self.finish_calls(late, now, disk);
-        self.listen_again(now, disk, out);
+        self.unmute_throttled(now, disk, out);
         if self.raft.next_deadline().is_some_and(|at| at <= now) {
             self.raft.handle_timer(now, disk, &mut self.outbox);
         }
@@ -285,18 +285,18 @@ impl Node {
                 self.throttle(to, Some(&mut response), now);
                 self.server.reply(to, &response, out);
                 let next = self.server.next(to.connection, out);
-                self.carry_out(next, now, disk);
+                self.dispatch_next(next, now, disk);
             }
             Outgoing::ReplyWritten { to, body } => {
                 self.server.reply_written(to, &body, out);
                 let next = self.server.next(to.connection, out);
-                self.carry_out(next, now, disk);
+                self.dispatch_next(next, now, disk);
             }
             Outgoing::NoReply { to } => {
                 self.throttle(to, None, now);
                 self.server.unmute(to);
                 let next = self.server.next(to.connection, out);
-                self.carry_out(next, now, disk);
+                self.dispatch_next(next, now, disk);
             }
             Outgoing::Disconnect { to } => {
                 self.server.disconnect(to.connection, out);

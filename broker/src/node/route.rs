@@ -41,20 +41,20 @@ impl Node {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
-        let component = wire::answered_by(to.listener, to.api_key);
+        let component = wire::handled_by(to.listener, to.api_key);
         match (component, &mut self.controller, &mut self.broker) {
-            (Some(Component::Quorum), ..) => self.answer_as_quorum(to, request, now, disk, out),
+            (Some(Component::Quorum), ..) => self.handle_quorum_request(to, request, now, disk, out),
             (Some(Component::Controller), Some(controller), _) => {
                 controller.handle_request(to, request, now, &mut self.raft, out);
             }
-            (Some(Component::Broker), _, Some(_)) => self.answer_as_broker(to, request, now, disk, out),
+            (Some(Component::Broker), _, Some(_)) => self.handle_broker_request(to, request, now, disk, out),
             (Some(Component::Groups), _, Some(broker)) => {
                 let client = self.server.client_id(to.connection);
-                let missing = broker.answer_about_groups(to, request, client, now, disk, out);
+                let missing = broker.handle_group_request(to, request, client, now, disk, out);
                 broker.topics.make_for_streams(&missing, broker.controller, &self.config.broker, out);
             }
             (Some(Component::Transactions), _, Some(broker)) => {
-                broker.answer_about_transactions(to, request, now, disk, out);
+                broker.handle_transaction_request(to, request, now, disk, out);
                 broker.poll(now, out);
             }
             (Some(Component::Relay), _, Some(broker)) => {
@@ -64,7 +64,7 @@ impl Node {
         }
     }
 
-    fn answer_as_quorum(
+    fn handle_quorum_request(
         &mut self,
         to: ReplyTo,
         request: Request,
@@ -92,7 +92,7 @@ impl Node {
         self.controller.as_ref().map(Controller::image).or_else(|| self.broker.as_ref().map(|b| &b.image))
     }
 
-    fn answer_as_broker(
+    fn handle_broker_request(
         &mut self,
         to: ReplyTo,
         request: Request,
@@ -121,7 +121,7 @@ impl Node {
             Request::Metadata(request) => {
                 let (image, config) = (&broker.image, &self.config.broker);
                 broker.topics.make_missing(&request, image, broker.controller, config, out);
-                broker.metadata_answers.answer(to, *request, &self.config.cluster_id, image, out);
+                broker.metadata_cache.answer(to, *request, &self.config.cluster_id, image, out);
             }
             Request::AlterReplicaLogDirs(request) => {
                 broker.with_replica(now, disk, out, |replica, scope| {

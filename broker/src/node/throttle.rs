@@ -35,10 +35,10 @@ impl Node {
     }
 
     /// Resumes reading from the connections whose throttle time has ended.
-    pub(super) fn listen_again(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
+    pub(super) fn unmute_throttled(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         while let Some(connection) = self.server.pop_throttled(now) {
             let next = self.server.next(connection, out);
-            self.carry_out(next, now, disk);
+            self.dispatch_next(next, now, disk);
         }
     }
 }

@@ -33,7 +33,7 @@ impl BrokerRole {
     }
 
     /// Handles a request routed to [`Component::Transactions`](crate::wire::Component).
-    pub(super) fn answer_about_transactions(
+    pub(super) fn handle_transaction_request(
         &mut self,
         to: ReplyTo,
         request: Request,

@@ -82,7 +82,7 @@ impl Verifications {
             id: self.last_call,
             to,
             listener: Listener::Replication,
-            request: question(id, waiting.is_adding, &waiting.verifications).into(),
+            request: verification_request(id, waiting.is_adding, &waiting.verifications).into(),
             timeout: self.timeout,
         });
         self.waiting.insert(self.last_call, waiting);
@@ -90,7 +90,11 @@ impl Verifications {
     }
 }
 
-fn question(id: &str, is_adding: bool, verifications: &[Verification]) -> AddPartitionsToTxnRequest {
+fn verification_request(
+    id: &str,
+    is_adding: bool,
+    verifications: &[Verification],
+) -> AddPartitionsToTxnRequest {
     let mut topics: VecMap<&str, Vec<i32>> = VecMap::new();
     for Verification { partition, .. } in verifications {
         topics.entry(&partition.topic).or_default().push(partition.partition);
@@ -138,7 +142,7 @@ fn results_of(verifications: &[Verification], result: CallResult) -> Verificatio
 
 /// Maps a verification error to the Produce error for this API version. Transient coordinator errors become
 /// errors that the producer retries (`ReplicaManager.handleProduceAppend`).
-fn told_to_producer(error: ErrorCode, version: i16) -> ErrorCode {
+fn produce_error(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::NetworkException
         | ErrorCode::CoordinatorLoadInProgress
@@ -197,8 +201,11 @@ impl BrokerRole {
         });
         let topic = self.image.topic_by_name(OFFSETS_TOPIC).filter(|_| has_any);
         let verification = topic.and_then(|topic| {
-            let home = partition_of(&request.group_id, topic.partitions.len() as i32);
-            self.replica.verification_of((topic.id, home), (request.producer_id.0, request.producer_epoch))
+            let offsets_partition = partition_of(&request.group_id, topic.partitions.len() as i32);
+            self.replica.verification_of(
+                (topic.id, offsets_partition),
+                (request.producer_id.0, request.producer_epoch),
+            )
         });
         let verifications = verification.into_iter().collect();
         let is_adding = to.api_version >= ADDING_COMMIT_VERSION;
@@ -215,13 +222,20 @@ impl BrokerRole {
     /// responded.
     fn hold(&mut self, id: &str, waiting: Waiting, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if waiting.verifications.is_empty() {
-            return self.carry_out(waiting.to, waiting.request, &VerificationResults::new(), now, disk, out);
+            return self.dispatch_next(
+                waiting.to,
+                waiting.request,
+                &VerificationResults::new(),
+                now,
+                disk,
+                out,
+            );
         }
         if let Some(waiting) = self.verifications.ask(id, waiting, &self.image, out) {
             let error = Err(ErrorCode::CoordinatorNotAvailable);
             let verified =
                 waiting.verifications.iter().map(|verification| (verification.key, error)).collect();
-            self.carry_out(waiting.to, waiting.request, &verified, now, disk, out);
+            self.dispatch_next(waiting.to, waiting.request, &verified, now, disk, out);
         }
     }
 
@@ -243,10 +257,10 @@ impl BrokerRole {
                 verification.guard = self.replica.guard(&verification.key, verification.producer.0)
             });
         }
-        self.carry_out(to, request, &results_of(&verifications, result), now, disk, out);
+        self.dispatch_next(to, request, &results_of(&verifications, result), now, disk, out);
     }
 
-    fn carry_out(
+    fn dispatch_next(
         &mut self,
         to: ReplyTo,
         request: Held,
@@ -258,7 +272,7 @@ impl BrokerRole {
         match request {
             Held::Produce(request) => {
                 let told =
-                    |result: &Result<_, _>| result.map_err(|error| told_to_producer(error, to.api_version));
+                    |result: &Result<_, _>| result.map_err(|error| produce_error(error, to.api_version));
                 let verified = verified.iter().map(|(key, result)| (*key, told(result))).collect();
                 self.with_replica(now, disk, out, |replica, scope| {
                     replica.produce(to, request, &verified, scope)

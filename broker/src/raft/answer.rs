@@ -1,20 +1,20 @@
 //! A common representation of the responses to all Raft requests.
 
 use super::fetch_messages::{Fetched, read_fetch_response};
-use super::messages::{AnswerHead, read_begin_response, read_end_response, read_vote_response};
+use super::messages::{ResponseHead, read_begin_response, read_end_response, read_vote_response};
 use super::snapshot_messages::{SnapshotPart, read_snapshot_response};
 use crate::wire::Response;
 
 /// A parsed response from a Raft peer.
 pub enum Answer {
     /// A Vote response, and whether the vote was granted.
-    Vote(AnswerHead, bool),
+    Vote(ResponseHead, bool),
     /// A BeginQuorumEpoch or EndQuorumEpoch response.
-    Noted(AnswerHead),
+    Noted(ResponseHead),
     /// A Fetch response.
     Fetched(Fetched),
     /// A FetchSnapshot response.
-    Part(AnswerHead, SnapshotPart),
+    Part(ResponseHead, SnapshotPart),
 }
 
 impl Answer {
@@ -35,7 +35,7 @@ impl Answer {
     }
 
     /// Returns the response's error, and the epoch and leader known to the peer.
-    pub fn head(&self) -> AnswerHead {
+    pub fn head(&self) -> ResponseHead {
         match self {
             Answer::Vote(head, _) | Answer::Noted(head) | Answer::Part(head, _) => *head,
             Answer::Fetched(fetched) => fetched.head,

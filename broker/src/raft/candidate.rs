@@ -19,7 +19,7 @@ pub struct Candidate {
 
 impl Candidate {
     /// Starts the election backoff, after too many rejections or the election timeout.
-    pub fn give_up(&mut self, timing: &mut Timing, now: Instant) {
+    pub fn start_backoff(&mut self, timing: &mut Timing, now: Instant) {
         self.backing_off_until.get_or_insert_with(|| now + timing.election_backoff(self.retries + 1));
     }
 

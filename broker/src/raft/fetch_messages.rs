@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use super::Leadership;
-use super::messages::{AnswerHead, code, metadata_topic, node, wire_id};
+use super::messages::{ResponseHead, code, metadata_topic, node, wire_id};
 use super::snapshot_file::SnapshotId;
 use super::timing::{MAX_FETCH_SIZE_BYTES, MAX_FETCH_WAIT};
 use crate::ids::{LeaderEpoch, METADATA_TOPIC, METADATA_TOPIC_ID, NodeId, Offset, Uuid};
@@ -88,7 +88,7 @@ pub fn read_fetch_request(request: &FetchRequest) -> Option<ReplicaFetch> {
 
 /// The outcome of a Fetch request for the metadata log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FetchAnswer {
+pub enum FetchOutcome {
     /// An error: the sender is in another epoch, or this node cannot serve the request.
     Refused(ErrorCode),
     /// The replica's log diverges from the leader's and must be truncated to this epoch and end offset.
@@ -105,7 +105,7 @@ pub enum FetchAnswer {
 }
 
 /// Builds a Fetch response. `high_watermark` is `None` while a new leader has not established one (KIP-595).
-pub fn fetch_response(answer: FetchAnswer, at: Leadership, high_watermark: Option<Offset>) -> FetchResponse {
+pub fn fetch_response(answer: FetchOutcome, at: Leadership, high_watermark: Option<Offset>) -> FetchResponse {
     let mut partition = fetch_response::PartitionData::default()
         .with_partition_index(0)
         .with_log_start_offset(0)
@@ -116,16 +116,16 @@ pub fn fetch_response(answer: FetchAnswer, at: Leadership, high_watermark: Optio
                 .with_leader_epoch(at.epoch),
         );
     match answer {
-        FetchAnswer::Refused(error) => partition.error_code = code(Some(error)),
-        FetchAnswer::Diverging { epoch, end_offset } => {
+        FetchOutcome::Refused(error) => partition.error_code = code(Some(error)),
+        FetchOutcome::Diverging { epoch, end_offset } => {
             partition.diverging_epoch =
                 fetch_response::EpochEndOffset::default().with_epoch(epoch).with_end_offset(end_offset);
         }
-        FetchAnswer::Snapshot(id) => {
+        FetchOutcome::Snapshot(id) => {
             partition.snapshot_id =
                 fetch_response::SnapshotId::default().with_end_offset(id.end_offset).with_epoch(id.epoch);
         }
-        FetchAnswer::Records(records) => partition.records = Some(records),
+        FetchOutcome::Records(records) => partition.records = Some(records),
     }
     let topic = fetch_response::FetchableTopicResponse::default()
         .with_topic(metadata_topic())
@@ -155,7 +155,7 @@ pub fn read_endpoints(response: &FetchResponse) -> impl Iterator<Item = (NodeId,
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fetched {
     /// The error, and the epoch and leader known to the responder.
-    pub head: AnswerHead,
+    pub head: ResponseHead,
     /// The leader's high watermark, if it knows one.
     pub high_watermark: Option<Offset>,
     /// The diverging epoch and its end offset, if the replica's log diverges from the leader's.
@@ -169,7 +169,7 @@ pub struct Fetched {
 /// Parses a Fetch response for the metadata log. Returns `None` if it is malformed.
 pub fn read_fetch_response(response: &FetchResponse) -> Option<Fetched> {
     if response.error_code != NO_ERROR {
-        let head = AnswerHead::refused(response.error_code);
+        let head = ResponseHead::refused(response.error_code);
         return Some(Fetched {
             head,
             high_watermark: None,
@@ -185,7 +185,7 @@ pub fn read_fetch_response(response: &FetchResponse) -> Option<Fetched> {
     let [p] = topic.partitions.as_slice() else { return None };
     let (d, id) = (&p.diverging_epoch, &p.snapshot_id);
     Some(Fetched {
-        head: AnswerHead::new(p.error_code, p.current_leader.leader_epoch, p.current_leader.leader_id.0),
+        head: ResponseHead::new(p.error_code, p.current_leader.leader_epoch, p.current_leader.leader_id.0),
         high_watermark: (p.high_watermark >= 0).then_some(p.high_watermark),
         diverging: (d.epoch >= 0 && d.end_offset >= 0).then_some((d.epoch, d.end_offset)),
         snapshot: (id.epoch >= 0 && id.end_offset >= 0)
@@ -230,15 +230,15 @@ mod tests {
     fn every_kind_of_fetch_response_round_trips() {
         let at = Leadership { epoch: 3, leader: Some(NodeId(1)) };
         let read = |answer, hw| read_fetch_response(&fetch_response(answer, at, hw)).unwrap();
-        let head = AnswerHead { error: 0, leadership: Some(at) };
+        let head = ResponseHead { error: 0, leadership: Some(at) };
         let records = Bytes::from_static(b"r");
-        let got = read(FetchAnswer::Records(records.clone()), None);
+        let got = read(FetchOutcome::Records(records.clone()), None);
         assert_eq!(got, Fetched { head, high_watermark: None, diverging: None, snapshot: None, records });
-        let got = read(FetchAnswer::Diverging { epoch: 2, end_offset: 0 }, Some(5));
+        let got = read(FetchOutcome::Diverging { epoch: 2, end_offset: 0 }, Some(5));
         assert_eq!((got.diverging, got.high_watermark), (Some((2, 0)), Some(5)));
         let id = SnapshotId { end_offset: 7, epoch: 2 };
-        assert_eq!(read(FetchAnswer::Snapshot(id), Some(9)).snapshot, Some(id));
-        let got = read(FetchAnswer::Refused(ErrorCode::FencedLeaderEpoch), None);
+        assert_eq!(read(FetchOutcome::Snapshot(id), Some(9)).snapshot, Some(id));
+        let got = read(FetchOutcome::Refused(ErrorCode::FencedLeaderEpoch), None);
         assert_eq!(got.head.error, ErrorCode::FencedLeaderEpoch.code());
     }
 }

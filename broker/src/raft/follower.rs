@@ -28,7 +28,7 @@ pub struct Fetcher {
     /// A fetched snapshot that is being written to disk. It replaces the log once it is durable.
     installs: Option<SnapshotId>,
     /// Whether an observer is fetching from random voters to discover the leader, after a fetch timeout.
-    asks_anyone: bool,
+    is_discovering: bool,
 }
 
 impl Fetcher {
@@ -45,12 +45,12 @@ impl Fetcher {
     /// Returns when the next fetch may be sent. Returns `None` while one is in flight, or while a voter (or
     /// potential voter) has unflushed records: its fetch offset asserts that everything below is on disk.
     pub fn ready_at(&self, state: &RaftState) -> Option<Instant> {
-        let has_whom_to_ask = state.quorum.leader.is_some() || !state.membership.is_voter();
+        let has_target = state.quorum.leader.is_some() || !state.membership.is_voter();
         let is_flushed = !must_flush(state)
             || state.log.flushed() == state.log.end()
             || state.defects.has(Defect::UnsyncedFetchCounts);
         let is_idle = self.in_flight.is_none() && self.installs.is_none();
-        (has_whom_to_ask && is_flushed && is_idle).then_some(self.not_before)
+        (has_target && is_flushed && is_idle).then_some(self.not_before)
     }
 
     /// Flushes the log if required, and sends a fetch if one is due.
@@ -61,11 +61,11 @@ impl Fetcher {
         if self.ready_at(state).is_none_or(|at| at > now) {
             return;
         }
-        let leader = state.quorum.leader.filter(|_| !self.asks_anyone);
-        let Some(target) = leader.or_else(|| anybody_else(state)) else { return };
+        let leader = state.quorum.leader.filter(|_| !self.is_discovering);
+        let Some(target) = leader.or_else(|| pick_fetch_target(state)) else { return };
         let id = match &self.download {
             Some(download) => download.ask(target, state),
-            None => ask_for_records(target, state),
+            None => send_fetch(target, state),
         };
         self.in_flight = Some((id, state.log.end()));
     }
@@ -79,7 +79,7 @@ impl Fetcher {
 
     /// Applies a Fetch response to the local log. Returns whether the next fetch may be sent immediately,
     /// which is false after an unusable response because it would only be repeated.
-    fn take_in(
+    fn apply_fetched(
         &mut self,
         fetched: Fetched,
         state: &mut RaftState,
@@ -87,9 +87,10 @@ impl Fetcher {
         disk: &mut dyn Disk,
     ) -> Result<bool, RaftError> {
         if let Some((epoch, end_offset)) = fetched.diverging {
-            let was_cut = state.log.truncate_diverging(epoch, end_offset, disk, &mut state.held.outbox)?;
+            let was_truncated =
+                state.log.truncate_diverging(epoch, end_offset, disk, &mut state.held.outbox)?;
             state.note_truncated();
-            return Ok(was_cut);
+            return Ok(was_truncated);
         }
         if let Some(id) = fetched.snapshot {
             self.begin_snapshot(id, state, disk)?;
@@ -173,7 +174,7 @@ fn must_flush(state: &RaftState) -> bool {
 
 /// Picks a random node to fetch from: another voter, or a leader that this node does not yet know as a voter
 /// and otherwise could never rediscover (KAFKA-19354).
-fn anybody_else(state: &mut RaftState) -> Option<NodeId> {
+fn pick_fetch_target(state: &mut RaftState) -> Option<NodeId> {
     let newcomer = state.quorum.leader.filter(|leader| !state.membership.voters().contains(leader));
     let known = state.membership.voters().iter().copied().chain(newcomer);
     let others: Vec<NodeId> = known.filter(|n| *n != state.me).collect();
@@ -181,7 +182,7 @@ fn anybody_else(state: &mut RaftState) -> Option<NodeId> {
 }
 
 /// Sends a Fetch request to `target` and returns the call id.
-fn ask_for_records(target: NodeId, state: &mut RaftState) -> u64 {
+fn send_fetch(target: NodeId, state: &mut RaftState) -> u64 {
     let fetch = ReplicaFetch {
         replica: state.me,
         directory_id: state.directory_id,
@@ -213,8 +214,8 @@ pub struct Follower {
 
 impl Follower {
     /// Handles an observer's fetch timeout: it starts fetching from random voters to discover the leader.
-    pub fn ask_anyone(&mut self, state: &RaftState, now: Instant) {
-        self.fetcher = Fetcher { asks_anyone: true, ..Fetcher::new(now) };
+    pub fn discover_leader(&mut self, state: &RaftState, now: Instant) {
+        self.fetcher = Fetcher { is_discovering: true, ..Fetcher::new(now) };
         self.fetch_deadline = now + state.timing.fetch_timeout;
     }
 
@@ -237,9 +238,9 @@ impl Follower {
             Some(Answer::Fetched(fetched))
                 if fetched.head.error == NO_ERROR && asked_at == Some(state.log.end()) =>
             {
-                (self.has_fetched, self.fetcher.asks_anyone) = (true, false);
-                let goes_on = self.fetcher.take_in(fetched, state, now, disk)?;
-                state.hand_up_committed(disk)?;
+                (self.has_fetched, self.fetcher.is_discovering) = (true, false);
+                let goes_on = self.fetcher.apply_fetched(fetched, state, now, disk)?;
+                state.deliver_committed(disk)?;
                 goes_on
             }
             Some(Answer::Part(head, part)) => {
@@ -265,7 +266,7 @@ impl Follower {
 #[cfg(test)]
 mod tests {
     use super::super::RaftEvent;
-    use super::super::fetch_messages::{FetchAnswer, read_fetch_request};
+    use super::super::fetch_messages::{FetchOutcome, read_fetch_request};
     use super::super::messages::begin_request;
     use super::super::testing::{Harness, TWO, batch, calls};
     use super::*;
@@ -291,7 +292,7 @@ mod tests {
     fn a_voter_flushes_fetched_records_before_the_next_fetch() {
         let (mut harness, fetch) = follower();
         assert_eq!((fetch.to, offset(&fetch)), (TWO, 0));
-        let list = harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
+        let list = harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(0));
         assert!(calls(&list).is_empty());
         assert_eq!(harness.raft.log_end_offset(), 1);
         let next = calls(&harness.sync());
@@ -301,14 +302,14 @@ mod tests {
     #[test]
     fn the_high_watermark_is_learned_and_committed_batches_are_delivered_once() {
         let (mut harness, fetch) = follower();
-        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(9));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(9));
         assert_eq!(harness.raft.high_watermark(), 1, "not beyond the own end");
         let committed = |harness: &Harness| {
             harness.events.iter().filter(|e| matches!(e, RaftEvent::Committed(_))).count()
         };
         assert_eq!(committed(&harness), 1);
         let fetch = calls(&harness.sync()).pop().unwrap();
-        harness.fetched(&fetch, 5, FetchAnswer::Records(Default::default()), Some(0));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(Default::default()), Some(0));
         assert_eq!((harness.raft.high_watermark(), committed(&harness)), (1, 1));
     }
 
@@ -316,12 +317,12 @@ mod tests {
     fn a_diverging_log_is_truncated_but_never_below_the_high_watermark() {
         let (mut harness, fetch) = follower();
         let records = [batch(0, 3), batch(1, 4)].concat();
-        harness.fetched(&fetch, 5, FetchAnswer::Records(records.into()), Some(1));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(records.into()), Some(1));
         let fetch = calls(&harness.sync()).pop().unwrap();
-        let list = harness.fetched(&fetch, 5, FetchAnswer::Diverging { epoch: 3, end_offset: 1 }, Some(1));
+        let list = harness.fetched(&fetch, 5, FetchOutcome::Diverging { epoch: 3, end_offset: 1 }, Some(1));
         assert_eq!(harness.raft.log_end_offset(), 1);
         let fetch = calls(&list).pop().expect("the remaining log is flushed, so the next fetch is sent");
-        let list = harness.fetched(&fetch, 5, FetchAnswer::Diverging { epoch: 2, end_offset: 0 }, Some(1));
+        let list = harness.fetched(&fetch, 5, FetchOutcome::Diverging { epoch: 2, end_offset: 0 }, Some(1));
         assert!(
             matches!(&list[..], [.., Outgoing::Halt { reason }] if reason.contains("high watermark")),
             "{list:?}"
@@ -331,12 +332,12 @@ mod tests {
     #[test]
     fn a_node_reports_its_log_changes_before_it_halts() {
         let (mut harness, fetch) = follower();
-        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(0));
         let fetch = calls(&harness.sync()).pop().unwrap();
         let file = harness.disk.list("__cluster_metadata-0").into_iter().find(|name| name.ends_with(".log"));
         const MAGIC: u64 = 16;
         assert!(harness.disk.flip(&format!("__cluster_metadata-0/{}", file.unwrap()), MAGIC));
-        let list = harness.fetched(&fetch, 5, FetchAnswer::Records(batch(1, 5)), Some(2));
+        let list = harness.fetched(&fetch, 5, FetchOutcome::Records(batch(1, 5)), Some(2));
         assert!(
             matches!(&list[..], [Outgoing::Fact(Observation::Appended { .. }), .., Outgoing::Halt { .. }]),
             "{list:?}"
@@ -346,15 +347,15 @@ mod tests {
     #[test]
     fn records_that_do_not_fit_change_nothing() {
         let (mut harness, fetch) = follower();
-        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(7, 5)), Some(8));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(batch(7, 5)), Some(8));
         assert_eq!((harness.raft.log_end_offset(), harness.raft.high_watermark()), (0, 0));
         let fetch = calls(&harness.tick()).pop().unwrap();
-        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 6)), Some(1));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 6)), Some(1));
         assert_eq!(harness.raft.log_end_offset(), 0, "a batch from a future epoch is rejected");
         let fetch = calls(&harness.tick()).pop().unwrap();
         let mut torn = batch(0, 5).to_vec();
         torn[30] ^= 1;
-        harness.fetched(&fetch, 5, FetchAnswer::Records(torn.into()), Some(1));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(torn.into()), Some(1));
         assert_eq!(harness.raft.log_end_offset(), 0);
     }
 
@@ -362,16 +363,16 @@ mod tests {
     fn an_unexpected_response_is_ignored() {
         let (mut harness, fetch) = follower();
         let stranger = Call { id: 4711, ..fetch.clone() };
-        assert!(harness.fetched(&stranger, 9, FetchAnswer::Records(batch(0, 9)), Some(1)).is_empty());
+        assert!(harness.fetched(&stranger, 9, FetchOutcome::Records(batch(0, 9)), Some(1)).is_empty());
         harness.result(&fetch, Err(CallError::TimedOut));
-        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(1));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(1));
         assert_eq!((harness.raft.epoch(), harness.raft.log_end_offset()), (5, 0));
     }
 
     #[test]
     fn a_higher_epoch_in_a_response_is_adopted_and_its_records_are_dropped() {
         let (mut harness, fetch) = follower();
-        harness.fetched(&fetch, 6, FetchAnswer::Records(batch(0, 6)), Some(1));
+        harness.fetched(&fetch, 6, FetchOutcome::Records(batch(0, 6)), Some(1));
         harness.sync();
         assert_eq!(
             (harness.raft.epoch(), harness.raft.leader(), harness.raft.log_end_offset()),
@@ -383,7 +384,7 @@ mod tests {
     fn a_second_leader_of_the_epoch_halts_the_node() {
         let (mut harness, fetch) = follower();
         let at = super::super::Leadership { epoch: 5, leader: Some(NodeId(3)) };
-        let answer = FetchAnswer::Refused(ErrorCode::NotLeaderOrFollower);
+        let answer = FetchOutcome::Refused(ErrorCode::NotLeaderOrFollower);
         let list =
             harness.result(&fetch, Ok(super::super::fetch_messages::fetch_response(answer, at, None).into()));
         assert!(
@@ -406,7 +407,7 @@ mod tests {
     #[test]
     fn a_voter_reports_its_fetch_offset() {
         let (mut harness, fetch) = follower();
-        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(0));
         let said = harness.sync();
         let fetched =
             |o: &Outgoing| matches!(o, Outgoing::Fact(Observation::QuorumFetched { epoch: 5, offset: 1 }));
@@ -418,7 +419,7 @@ mod tests {
         let mut harness = Harness::with_defects(1, [Defect::UnsyncedFetchCounts]);
         harness.ask(begin_request("c", NodeId(1), TWO, 5));
         let fetch = calls(&harness.sync()).pop().unwrap();
-        let list = harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
+        let list = harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(0));
         assert_eq!(calls(&list).iter().map(offset).collect::<Vec<_>>(), [1], "nothing of it is synced");
     }
 
@@ -427,7 +428,7 @@ mod tests {
         let mut harness = Harness::unsynced(4);
         let asked = calls(&harness.sync()).pop().unwrap();
         let at = super::super::Leadership { epoch: 5, leader: Some(TWO) };
-        let answer = FetchAnswer::Refused(ErrorCode::FencedLeaderEpoch);
+        let answer = FetchOutcome::Refused(ErrorCode::FencedLeaderEpoch);
         harness.result(&asked, Ok(super::super::fetch_messages::fetch_response(answer, at, None).into()));
         let fetch = calls(&harness.sync()).pop().unwrap();
         assert_eq!(fetch.to, TWO);
@@ -442,7 +443,7 @@ mod tests {
         let leader = NodeId(9);
         let at = super::super::Leadership { epoch: 5, leader: Some(leader) };
         let refuses = || {
-            let answer = FetchAnswer::Refused(ErrorCode::NotLeaderOrFollower);
+            let answer = FetchOutcome::Refused(ErrorCode::NotLeaderOrFollower);
             Ok(super::super::fetch_messages::fetch_response(answer, at, None).into())
         };
         let asked = calls(&harness.sync()).pop().unwrap();

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::control_records::leader_change;
 use super::describe::{Leading, ReplicaProgress};
-use super::fetch_messages::{FetchAnswer, ReplicaFetch, fetch_response};
+use super::fetch_messages::{FetchOutcome, ReplicaFetch, fetch_response};
 use super::leader_fetch::FetchPurgatory;
 use super::messages::{begin_request, with_leader_endpoint};
 use super::metadata_log::Position;
@@ -257,7 +257,7 @@ impl Leader {
         self.fetches.wake(self.high_watermark, state, now, disk)?;
         for voter in self.begin.due(now) {
             let request = begin_request(&state.cluster_id, voter, state.me, self.epoch);
-            let request = with_leader_endpoint(request, state.membership.address_to_tell());
+            let request = with_leader_endpoint(request, state.membership.advertised_address());
             self.begin.sent(voter, state.call(voter, request));
         }
         if let Some(committed) = self.high_watermark {
@@ -311,7 +311,7 @@ impl Leader {
             };
             state.log.raise_high_watermark(reached, Some(view), &mut state.held.outbox);
         }
-        state.hand_up_committed(disk)?;
+        state.deliver_committed(disk)?;
         if !self.is_announced && self.high_watermark.is_some() {
             self.is_announced = true;
             state.held.events.push(RaftEvent::BecameLeader { epoch: self.epoch });
@@ -339,8 +339,11 @@ impl Leader {
             && !is_voter
             && state.membership.sets().ever_had(fetch.replica)
         {
-            let refusal =
-                fetch_response(FetchAnswer::Refused(ErrorCode::InconsistentVoterSet), state.recorded(), None);
+            let refusal = fetch_response(
+                FetchOutcome::Refused(ErrorCode::InconsistentVoterSet),
+                state.recorded(),
+                None,
+            );
             state.held.reply(to, refusal);
             return Ok(());
         }
@@ -348,9 +351,9 @@ impl Leader {
         // A replica's fetch offset is not counted unless its log is a prefix of the leader's.
         let unusable = match state.log.position_of(fetch.offset, fetch.last_epoch) {
             Position::Prefix => None,
-            Position::Diverging(epoch, end_offset) => Some(FetchAnswer::Diverging { epoch, end_offset }),
-            Position::Snapshot(id) => Some(FetchAnswer::Snapshot(id)),
-            Position::Gone => Some(FetchAnswer::Refused(ErrorCode::OffsetOutOfRange)),
+            Position::Diverging(epoch, end_offset) => Some(FetchOutcome::Diverging { epoch, end_offset }),
+            Position::Snapshot(id) => Some(FetchOutcome::Snapshot(id)),
+            Position::Gone => Some(FetchOutcome::Refused(ErrorCode::OffsetOutOfRange)),
         };
         if let Some(answer) = unusable {
             self.fetches.answer((to, &fetch), answer, self.high_watermark, state);

@@ -1,7 +1,7 @@
 //! Serving Fetch (KIP-595) and FetchSnapshot (KIP-630) for the metadata log: request validation and long
 //! polling.
 
-use super::fetch_messages::{FetchAnswer, ReplicaFetch, fetch_response, read_fetch_request, with_endpoint};
+use super::fetch_messages::{FetchOutcome, ReplicaFetch, fetch_response, read_fetch_request, with_endpoint};
 use super::snapshot_messages::{SnapshotFetch, SnapshotPart, read_snapshot_request, snapshot_response};
 use super::state::{Held, RaftState};
 use super::timing::MAX_FETCH_SIZE_BYTES;
@@ -33,8 +33,8 @@ pub fn admit(
     }
     let fetch = read_fetch_request(request).ok_or_else(|| refuse(ErrorCode::InvalidRequest))?;
     let Some(error) = fetch_error(fetch.epoch, at, state.me) else { return Ok(fetch) };
-    let refusal = fetch_response(FetchAnswer::Refused(error), at, None);
-    Err(Box::new(match state.endpoint_to_tell(at) {
+    let refusal = fetch_response(FetchOutcome::Refused(error), at, None);
+    Err(Box::new(match state.leader_endpoint_hint(at) {
         Some((leader, address)) => with_endpoint(refusal, leader, address),
         None => refusal,
     }))
@@ -170,7 +170,7 @@ impl FetchPurgatory {
         if parked.deadline <= now || fetch.offset < state.log.end() || known < high_watermark {
             let records =
                 state.log.read(fetch.offset, usize::try_from(fetch.max_bytes).unwrap_or(0), disk)?;
-            self.answer((parked.to, fetch), FetchAnswer::Records(records), high_watermark, state);
+            self.answer((parked.to, fetch), FetchOutcome::Records(records), high_watermark, state);
         } else {
             self.parked.push(parked);
         }
@@ -181,7 +181,7 @@ impl FetchPurgatory {
     pub fn answer(
         &mut self,
         (to, fetch): (ReplyTo, &ReplicaFetch),
-        answer: FetchAnswer,
+        answer: FetchOutcome,
         high_watermark: Option<Offset>,
         state: &mut RaftState,
     ) {
@@ -200,7 +200,7 @@ impl FetchPurgatory {
         for parked in self.parked {
             held.reply(
                 parked.to,
-                fetch_response(FetchAnswer::Refused(ErrorCode::NotLeaderOrFollower), at, None),
+                fetch_response(FetchOutcome::Refused(ErrorCode::NotLeaderOrFollower), at, None),
             );
         }
     }

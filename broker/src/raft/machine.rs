@@ -237,7 +237,7 @@ impl Raft {
     /// this node is not the leader.
     pub fn resign(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if !self.halted {
-            self.role.give_up_leading(&mut self.state, now);
+            self.role.resign_leadership(&mut self.state, now);
             self.settle(Ok(()), now, disk, out);
         }
     }
@@ -313,8 +313,8 @@ impl Raft {
     /// crash what it has sent.
     fn waits_for_disk(&self) -> bool {
         // Messages also carry the directory id (KIP-853), so it must be durable too.
-        let has_no_name = self.directory.is_writing();
-        has_no_name || self.file.is_writing() && !self.state.defects.has(Defect::VoteNotDurable)
+        let is_id_unsynced = self.directory.is_writing();
+        is_id_unsynced || self.file.is_writing() && !self.state.defects.has(Defect::VoteNotDurable)
     }
 
     /// Finishes the handling of every input: halts the node on an error, and otherwise runs the state machine
@@ -332,7 +332,7 @@ impl Raft {
         }
         if let Err(error) = outcome.and_then(|()| self.drive_until_quiet(now, disk, out)) {
             self.halted = true;
-            self.state_deeds(out);
+            self.emit_log_events(out);
             out.halt(format!("metadata quorum: {error}"));
         }
     }
@@ -348,7 +348,7 @@ impl Raft {
                 self.file.write(self.state.quorum, disk)?;
             }
             if self.waits_for_disk() {
-                self.state_deeds(out);
+                self.emit_log_events(out);
                 return Ok(());
             }
             self.release(out);
@@ -367,8 +367,8 @@ impl Raft {
 
     /// Emits the held events that describe changes to the log. These changes have already happened, and the
     /// node may stop before the other held outputs are released.
-    fn state_deeds(&mut self, out: &mut Outbox) {
-        let is_deed = |one: &Outgoing| {
+    fn emit_log_events(&mut self, out: &mut Outbox) {
+        let is_log_event = |one: &Outgoing| {
             matches!(
                 one,
                 Outgoing::Fact(
@@ -382,11 +382,11 @@ impl Raft {
                 )
             )
         };
-        let (deeds, promises) =
-            std::mem::take(&mut self.state.held.outbox.list).into_iter().partition(is_deed);
-        self.state.held.outbox.list = promises;
-        let deeds: Vec<Outgoing> = deeds;
-        out.list.extend(deeds);
+        let (log_events, still_held) =
+            std::mem::take(&mut self.state.held.outbox.list).into_iter().partition(is_log_event);
+        self.state.held.outbox.list = still_held;
+        let log_events: Vec<Outgoing> = log_events;
+        out.list.extend(log_events);
     }
 
     /// Releases the held outputs and events, now that the state they depend on is durable.

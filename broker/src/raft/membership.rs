@@ -20,7 +20,7 @@ pub(super) struct Membership {
     /// The node ids of the latest voter set in `sets`.
     ids: VecSet<NodeId>,
     own_address: Address,
-    told_addresses: VecMap<NodeId, Address>,
+    learned_addresses: VecMap<NodeId, Address>,
 }
 
 impl Membership {
@@ -35,7 +35,7 @@ impl Membership {
             sets: VoterSets::new(&config.voters),
             ids: config.voters.keys().copied().collect(),
             own_address: Address::new(config.host.clone(), Listener::Controller.port()),
-            told_addresses: VecMap::new(),
+            learned_addresses: VecMap::new(),
         }
     }
 
@@ -78,17 +78,17 @@ impl Membership {
 
     /// Records leader addresses received from peers. These leaders may not be in any known voter set.
     pub fn learn_addresses(&mut self, told: impl IntoIterator<Item = (NodeId, Address)>) {
-        self.told_addresses.extend(told);
+        self.learned_addresses.extend(told);
     }
 
     /// Returns a node's controller listener, from the latest voter set or else as advertised by a peer.
     pub fn address_of(&self, id: NodeId) -> Option<&Address> {
         let voter = self.sets.latest().get(&id).and_then(|voter| voter.address.as_ref());
-        voter.or_else(|| self.told_addresses.get(&id))
+        voter.or_else(|| self.learned_addresses.get(&id))
     }
 
     /// Returns this node's controller listener, if peers cannot know it from their configuration.
-    pub fn address_to_tell(&self) -> Option<&Address> {
+    pub fn advertised_address(&self) -> Option<&Address> {
         if self.sets.is_configured(self.me) { None } else { Some(&self.own_address) }
     }
 

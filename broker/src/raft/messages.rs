@@ -16,7 +16,7 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 
 /// The fields common to all Raft responses: the error, and the epoch and leader known to the responder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AnswerHead {
+pub struct ResponseHead {
     /// Kafka's error code, 0 if none.
     pub error: i16,
     /// The epoch and leader known to the responder. `None` if it rejected the whole request (wrong cluster
@@ -24,16 +24,16 @@ pub struct AnswerHead {
     pub leadership: Option<Leadership>,
 }
 
-impl AnswerHead {
+impl ResponseHead {
     /// Builds the head from a response's fields. A negative epoch means that none was sent.
     pub fn new(error: i16, epoch: LeaderEpoch, leader: i32) -> Self {
         let leadership = (epoch >= 0).then_some(Leadership { epoch, leader: node(leader) });
-        AnswerHead { error, leadership }
+        ResponseHead { error, leadership }
     }
 
     /// Builds the head of a response that has only a top-level error and no partition.
     pub fn refused(error: i16) -> Self {
-        AnswerHead { error, leadership: None }
+        ResponseHead { error, leadership: None }
     }
 }
 
@@ -165,13 +165,13 @@ pub fn read_vote_endpoints(response: &VoteResponse) -> impl Iterator<Item = (Nod
 }
 
 /// Parses a Vote response into its head and whether the vote was granted. Returns `None` if it is malformed.
-pub fn read_vote_response(response: &VoteResponse) -> Option<(AnswerHead, bool)> {
+pub fn read_vote_response(response: &VoteResponse) -> Option<(ResponseHead, bool)> {
     if response.error_code != NO_ERROR {
-        return Some((AnswerHead::refused(response.error_code), false));
+        return Some((ResponseHead::refused(response.error_code), false));
     }
     let p = metadata_partition!(response.topics)?;
     Some((
-        AnswerHead::new(p.error_code, p.leader_epoch, p.leader_id.0),
+        ResponseHead::new(p.error_code, p.leader_epoch, p.leader_id.0),
         p.vote_granted && p.error_code == NO_ERROR,
     ))
 }
@@ -233,12 +233,12 @@ pub fn begin_response(error: Option<ErrorCode>, at: Leadership) -> BeginQuorumEp
 }
 
 /// Parses a BeginQuorumEpoch response. Returns `None` if it is malformed.
-pub fn read_begin_response(response: &BeginQuorumEpochResponse) -> Option<AnswerHead> {
+pub fn read_begin_response(response: &BeginQuorumEpochResponse) -> Option<ResponseHead> {
     if response.error_code != NO_ERROR {
-        return Some(AnswerHead::refused(response.error_code));
+        return Some(ResponseHead::refused(response.error_code));
     }
     let p = metadata_partition!(response.topics)?;
-    Some(AnswerHead::new(p.error_code, p.leader_epoch, p.leader_id.0))
+    Some(ResponseHead::new(p.error_code, p.leader_epoch, p.leader_id.0))
 }
 
 /// Builds the EndQuorumEpoch request with which a leader resigns. `successors` are the voters, most preferred
@@ -290,12 +290,12 @@ pub fn end_response(error: Option<ErrorCode>, at: Leadership) -> EndQuorumEpochR
 }
 
 /// Parses an EndQuorumEpoch response. Returns `None` if it is malformed.
-pub fn read_end_response(response: &EndQuorumEpochResponse) -> Option<AnswerHead> {
+pub fn read_end_response(response: &EndQuorumEpochResponse) -> Option<ResponseHead> {
     if response.error_code != NO_ERROR {
-        return Some(AnswerHead::refused(response.error_code));
+        return Some(ResponseHead::refused(response.error_code));
     }
     let p = metadata_partition!(response.topics)?;
-    Some(AnswerHead::new(p.error_code, p.leader_epoch, p.leader_id.0))
+    Some(ResponseHead::new(p.error_code, p.leader_epoch, p.leader_id.0))
 }
 
 #[cfg(test)]
@@ -316,7 +316,7 @@ mod tests {
         let successors = vec![NodeId(3), NodeId(2)];
         let end = end_request("c", NodeId(1), 5, &successors);
         assert_eq!(read_end_request(&end), Some((5, NodeId(1), successors)));
-        let head = AnswerHead { error: 0, leadership: Some(AT) };
+        let head = ResponseHead { error: 0, leadership: Some(AT) };
         assert_eq!(read_vote_response(&vote_response(None, AT, true)), Some((head, true)));
         assert_eq!(read_begin_response(&begin_response(None, AT)), Some(head));
         assert_eq!(read_end_response(&end_response(None, AT)), Some(head));

@@ -87,7 +87,7 @@ impl MetadataLog {
         if let Some(id) = newest.as_ref().map(SnapshotContent::id)
             && !log.continues(id)
         {
-            log.start_anew(id, disk, out)?;
+            log.reset_to_snapshot(id, disk, out)?;
         }
         Ok((log, newest))
     }
@@ -104,13 +104,13 @@ impl MetadataLog {
     /// # Errors
     ///
     /// Returns any disk error.
-    pub fn start_anew(
+    pub fn reset_to_snapshot(
         &mut self,
         id: SnapshotId,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), RaftError> {
-        self.log.start_anew_behind_snapshot(id.end_offset, disk, out)?;
+        self.log.reset_to_snapshot_end(id.end_offset, disk, out)?;
         self.snapshots.remove_below(id, disk)?;
         self.sync_requested_to = self.log.recovery_point();
         Ok(())

@@ -40,7 +40,7 @@ mod tests {
     }
 
     /// Returns a follower of node 2 in epoch 5 whose fetch timeout expired, and the requests it sent.
-    fn abandoned(defects: impl IntoIterator<Item = Defect>) -> (Harness, Vec<Call>) {
+    fn timed_out_follower(defects: impl IntoIterator<Item = Defect>) -> (Harness, Vec<Call>) {
         let mut harness = Harness::with_defects(1, defects);
         harness.answer(begin_request("c", NodeId(1), TWO, 5));
         let mut asked = calls(&harness.tick());
@@ -50,7 +50,7 @@ mod tests {
 
     #[test]
     fn a_pre_vote_persists_nothing_and_a_majority_makes_a_candidate() {
-        let (mut harness, asked) = abandoned([]);
+        let (mut harness, asked) = timed_out_follower([]);
         assert!(asked.iter().all(is_pre_vote) && asked.len() == 2);
         assert!(harness.disk.pending_syncs().is_empty(), "the role lives in memory only");
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (5, Some(TWO)));
@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn a_voter_that_loses_a_pre_vote_follows_again_and_retries_after_a_full_timeout() {
-        let (mut harness, asked) = abandoned([]);
+        let (mut harness, asked) = timed_out_follower([]);
         harness.voted(&asked[0], 5, false);
         let list = harness.voted(&asked[1], 5, false);
         let role = |o: &Outgoing| match o {
@@ -86,7 +86,7 @@ mod tests {
         let (newcomer, address) = (NodeId(9), Address::new("nine", 9093));
         let mut peer = Harness::new(2);
         peer.answer(with_leader_endpoint(begin_request("c", TWO, newcomer, 6), Some(&address)));
-        let (mut harness, asked) = abandoned([]);
+        let (mut harness, asked) = timed_out_follower([]);
         let refusal = peer.answer(asked[0].request.clone()).unwrap();
         harness.result(&asked[0], Ok(refusal));
         assert_eq!(
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn k06_bumps_the_epoch_without_a_pre_vote() {
-        let (harness, asked) = abandoned([Defect::NoPreVote]);
+        let (harness, asked) = timed_out_follower([Defect::NoPreVote]);
         assert!(!asked.iter().any(is_pre_vote));
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (6, None));
     }

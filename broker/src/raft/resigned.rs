@@ -40,7 +40,7 @@ impl Resigned {
 #[cfg(test)]
 mod tests {
     use super::super::RaftEvent;
-    use super::super::fetch_messages::FetchAnswer;
+    use super::super::fetch_messages::FetchOutcome;
     use super::super::machine::SHUTDOWN_TIMEOUT;
     use super::super::messages::{begin_request, read_end_request};
     use super::super::testing::{Harness, THREE, TWO, batch, calls};
@@ -101,9 +101,9 @@ mod tests {
     fn an_observer_that_shuts_down_waits_until_its_log_is_on_the_disk() {
         let mut harness = Harness::unsynced(4);
         let asked = calls(&harness.sync()).pop().unwrap();
-        harness.fetched(&asked, 5, FetchAnswer::Records(Default::default()), None);
+        harness.fetched(&asked, 5, FetchOutcome::Records(Default::default()), None);
         let fetch = calls(&harness.sync()).pop().unwrap();
-        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(1));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(1));
         harness.sync();
         assert!(
             harness.raft.state.log.flushed() < harness.raft.state.log.end(),

@@ -141,7 +141,7 @@ impl Role {
             Role::Leader(leader) => {
                 leader.drive(state, now, disk)?;
                 if leader.is_removed(state) {
-                    self.give_up_leading(state, now);
+                    self.resign_leadership(state, now);
                 }
             }
             Role::Resigned(resigned) => resigned.drive(state, now),
@@ -152,7 +152,7 @@ impl Role {
     /// Handles the role's expired timeouts. A node that is shutting down starts no election.
     pub fn on_timer(&mut self, state: &mut RaftState, now: Instant) {
         match self {
-            Role::Leader(leader) if leader.has_lost_quorum(now) => self.give_up_leading(state, now),
+            Role::Leader(leader) if leader.has_lost_quorum(now) => self.resign_leadership(state, now),
             Role::Resigned(resigned) if resigned.election_deadline <= now => self.leave_led_epoch(state, now),
             _ if state.shutdown_deadline.is_some() => {}
             Role::Unattached { election_deadline: Some(at), .. } if *at <= now => {
@@ -160,7 +160,7 @@ impl Role {
             }
             Role::Follower(follower) if follower.fetch_deadline <= now => match state.membership.is_voter() {
                 true => self.stand_for_election(0, state, now),
-                false => follower.ask_anyone(state, now),
+                false => follower.discover_leader(state, now),
             },
             Role::Prospective(prospective) if prospective.election_deadline <= now => {
                 self.pre_vote_lost(state, now)
@@ -170,7 +170,7 @@ impl Role {
                 self.stand_for_election(retries, state, now);
             }
             Role::Candidate(candidate) if candidate.election_deadline <= now => {
-                candidate.give_up(&mut state.timing, now)
+                candidate.start_backoff(&mut state.timing, now)
             }
             _ => {}
         }
@@ -202,7 +202,7 @@ impl Role {
             Role::Candidate(candidate) => {
                 candidate.election.on_answer(from, answer, state, now);
                 if candidate.election.is_lost() {
-                    candidate.give_up(&mut state.timing, now);
+                    candidate.start_backoff(&mut state.timing, now);
                 }
             }
             Role::Leader(leader) => leader.on_answer(from, state, now),
@@ -359,14 +359,14 @@ impl Role {
     /// until the new state is durable.
     fn become_leader(&mut self, granting: Vec<NodeId>, state: &mut RaftState, now: Instant) {
         state.quorum.leader = Some(state.me);
-        let patience = state.timing.check_quorum_timeout();
+        let timeout = state.timing.check_quorum_timeout();
         let (end, defects) = (state.log.end(), &state.defects);
-        let leader = Leader::new(state.me, state.membership.voters(), granting, end, patience, defects, now);
+        let leader = Leader::new(state.me, state.membership.voters(), granting, end, timeout, defects, now);
         self.set_role(Role::Leader(Box::new(leader)), state);
     }
 
     /// Resigns within the current epoch, if this node is the leader.
-    pub fn give_up_leading(&mut self, state: &mut RaftState, now: Instant) {
+    pub fn resign_leadership(&mut self, state: &mut RaftState, now: Instant) {
         if let Role::Leader(leader) = self {
             let successors = leader.successors();
             self.become_resigned(successors, state, now);

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::Leadership;
-use super::messages::{AnswerHead, code, metadata_topic, node, wire_id};
+use super::messages::{ResponseHead, code, metadata_topic, node, wire_id};
 use super::snapshot_file::SnapshotId;
 use crate::ids::{LeaderEpoch, METADATA_TOPIC, NodeId, Uuid};
 use crate::wire::messages::{
@@ -106,7 +106,7 @@ pub fn snapshot_response(answer: Result<SnapshotPart, ErrorCode>, at: Leadership
 
 /// Parses a FetchSnapshot response. Returns `None` if it is malformed. The chunk is meaningless if the head
 /// has an error.
-pub fn read_snapshot_response(response: &FetchSnapshotResponse) -> Option<(AnswerHead, SnapshotPart)> {
+pub fn read_snapshot_response(response: &FetchSnapshotResponse) -> Option<(ResponseHead, SnapshotPart)> {
     let nothing = SnapshotPart {
         id: SnapshotId { end_offset: -1, epoch: -1 },
         size: -1,
@@ -114,11 +114,11 @@ pub fn read_snapshot_response(response: &FetchSnapshotResponse) -> Option<(Answe
         bytes: Bytes::new(),
     };
     if response.error_code != NO_ERROR {
-        return Some((AnswerHead::refused(response.error_code), nothing));
+        return Some((ResponseHead::refused(response.error_code), nothing));
     }
     let [topic] = response.topics.as_slice() else { return None };
     let [p] = topic.partitions.as_slice() else { return None };
-    let head = AnswerHead::new(p.error_code, p.current_leader.leader_epoch, p.current_leader.leader_id.0);
+    let head = ResponseHead::new(p.error_code, p.current_leader.leader_epoch, p.current_leader.leader_id.0);
     let part = SnapshotPart {
         id: SnapshotId { end_offset: p.snapshot_id.end_offset, epoch: p.snapshot_id.epoch },
         size: p.size,
@@ -145,8 +145,8 @@ mod tests {
             max_bytes: 70,
         };
         assert_eq!(read_snapshot_request(&snapshot_request("c", &asked)), Some(asked));
-        let nobody = SnapshotFetch { replica: NodeId(-1), ..asked };
-        assert_eq!(read_snapshot_request(&snapshot_request("c", &nobody)), None);
+        let without_id = SnapshotFetch { replica: NodeId(-1), ..asked };
+        assert_eq!(read_snapshot_request(&snapshot_request("c", &without_id)), None);
         assert_eq!(read_snapshot_request(&FetchSnapshotRequest::default()), None);
     }
 
@@ -154,7 +154,7 @@ mod tests {
     fn every_kind_of_response_round_trips() {
         let at = Leadership { epoch: 3, leader: Some(NodeId(1)) };
         let part = SnapshotPart { id: ID, size: 7, position: 5, bytes: Bytes::from_static(b"ab") };
-        let head = AnswerHead { error: 0, leadership: Some(at) };
+        let head = ResponseHead { error: 0, leadership: Some(at) };
         assert_eq!(read_snapshot_response(&snapshot_response(Ok(part.clone()), at)), Some((head, part)));
         let refused = snapshot_response(Err(ErrorCode::SnapshotNotFound), at);
         let head = read_snapshot_response(&refused).map(|(head, _)| head.error);

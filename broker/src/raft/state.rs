@@ -56,7 +56,7 @@ pub struct RaftState {
     /// During a graceful shutdown, the time until which the node waits for another leader.
     pub shutdown_deadline: Option<Instant>,
     pub defects: DefectSet,
-    handed_up_to: Offset,
+    delivered_to: Offset,
     next_call: u64,
 }
 
@@ -87,14 +87,14 @@ impl RaftState {
             events: Vec::new(),
             shutdown_deadline: None,
             defects: config.defects.clone(),
-            handed_up_to: 0,
+            delivered_to: 0,
             next_call: 0,
         };
         if let Some(content) = snapshot {
             state.load(content);
         }
-        let unread = state.log.control_batches(state.handed_up_to, disk)?;
-        state.note_appended(state.handed_up_to, unread);
+        let unread = state.log.control_batches(state.delivered_to, disk)?;
+        state.note_appended(state.delivered_to, unread);
         let (offset, voters) = state.membership.known();
         state.held.fact(Observation::VotersKnown { offset, voters });
         Ok(state)
@@ -107,7 +107,7 @@ impl RaftState {
 
     /// Returns the leader of `at` and its address, if peers cannot know the address from their configuration
     /// (KIP-853).
-    pub fn endpoint_to_tell(&self, at: Leadership) -> Option<(NodeId, &Address)> {
+    pub fn leader_endpoint_hint(&self, at: Leadership) -> Option<(NodeId, &Address)> {
         let leader = at.leader.filter(|leader| !self.membership.sets().is_configured(*leader))?;
         Some((leader, self.membership.address_of(leader)?))
     }
@@ -135,11 +135,11 @@ impl RaftState {
     }
 
     /// Delivers to the node every committed batch that has not been delivered yet.
-    pub fn hand_up_committed(&mut self, disk: &dyn Disk) -> Result<(), RaftError> {
-        if self.handed_up_to < self.log.high_watermark() {
+    pub fn deliver_committed(&mut self, disk: &dyn Disk) -> Result<(), RaftError> {
+        if self.delivered_to < self.log.high_watermark() {
             self.membership.note_committed(self.log.high_watermark());
-            for batch in self.log.committed_from(self.handed_up_to, disk)? {
-                self.handed_up_to = batch.last_offset + 1;
+            for batch in self.log.committed_from(self.delivered_to, disk)? {
+                self.delivered_to = batch.last_offset + 1;
                 self.snapshot_policy.committed(&batch);
                 self.held.events.push(RaftEvent::Committed(batch));
             }
@@ -158,7 +158,7 @@ impl RaftState {
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
         self.may_begin_at(content.metadata.end_offset)?;
-        self.log.start_anew(content.id(), disk, &mut self.held.outbox)?;
+        self.log.reset_to_snapshot(content.id(), disk, &mut self.held.outbox)?;
         self.load(content);
         Ok(())
     }
@@ -184,7 +184,7 @@ impl RaftState {
         if *self.membership.sets().latest() != before {
             self.voters_changed();
         }
-        self.handed_up_to = offset;
+        self.delivered_to = offset;
         self.held.fact(Observation::SnapshotLoaded { offset, epoch, digest });
         self.held.events.push(RaftEvent::SnapshotLoaded(metadata));
     }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::fetch_messages::FetchAnswer;
+use super::fetch_messages::FetchOutcome;
 use super::fetch_messages::{Fetched, ReplicaFetch, fetch_request, fetch_response, read_fetch_response};
 use super::messages::{Candidacy, vote_request, vote_response};
 use super::{Leadership, Raft, RaftEvent};
@@ -201,7 +201,7 @@ impl Harness {
         &mut self,
         call: &Call,
         epoch: LeaderEpoch,
-        answer: FetchAnswer,
+        answer: FetchOutcome,
         hw: Option<Offset>,
     ) -> Vec<Outgoing> {
         let at = Leadership { epoch, leader: Some(call.to) };

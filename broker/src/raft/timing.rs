@@ -15,14 +15,14 @@ pub const MAX_FETCH_SIZE_BYTES: i32 = 8 * 1024 * 1024;
 const ELECTION_BACKOFF_UNIT_MS: u64 = 100;
 
 /// The random stream for Raft, which separates it from other uses of the same seed ("raft" in ASCII).
-const DICE_STREAM: u64 = 0x7261_6674;
+const RNG_STREAM: u64 = 0x7261_6674;
 
 /// The quorum's timeouts (`controller.quorum.*`) and the node's random number generator for Raft.
 ///
 /// *Invariant:* all randomness in elections comes from here, so the seed determines every election.
 #[derive(Debug, Clone)]
 pub struct Timing {
-    dice: ChaCha8Rng,
+    rng: ChaCha8Rng,
     /// Defect K07: timeouts are not randomized, so all nodes wait equally long.
     is_fixed: bool,
     election_timeout: Duration,
@@ -41,10 +41,10 @@ impl Timing {
     /// Creates the timing from a node's config and seed.
     pub fn new(config: &BrokerConfig, defects: &DefectSet, seed: u64) -> Self {
         // A separate stream, because other components of the node may use the same seed.
-        let mut dice = ChaCha8Rng::seed_from_u64(seed);
-        dice.set_stream(DICE_STREAM);
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        rng.set_stream(RNG_STREAM);
         Timing {
-            dice,
+            rng,
             is_fixed: defects.has(Defect::FixedElectionTimeout),
             election_timeout: config.quorum_election_timeout,
             backoff_max: config.quorum_election_backoff_max,
@@ -62,7 +62,7 @@ impl Timing {
 
     /// Returns a random number in `least..=most`.
     fn draw(&mut self, least: u64, most: u64) -> u64 {
-        if self.is_fixed { least } else { self.dice.gen_range(least..=most) }
+        if self.is_fixed { least } else { self.rng.gen_range(least..=most) }
     }
 
     /// Returns how long a leader continues without hearing from a majority: 1.5 times the fetch timeout
@@ -101,7 +101,7 @@ impl Timing {
 
     /// Returns a random element of `choices`, or `None` if it is empty.
     pub fn pick<T: Copy>(&mut self, choices: &[T]) -> Option<T> {
-        if choices.is_empty() { None } else { Some(choices[self.dice.gen_range(0..choices.len())]) }
+        if choices.is_empty() { None } else { Some(choices[self.rng.gen_range(0..choices.len())]) }
     }
 }
 

@@ -406,7 +406,7 @@ mod tests {
         let mut all = facts;
         all.extend(harness.sync());
         let fetch = super::super::testing::calls(&all).pop().expect("a fetch");
-        let diverging = super::super::fetch_messages::FetchAnswer::Diverging { epoch, end_offset: 1 };
+        let diverging = super::super::fetch_messages::FetchOutcome::Diverging { epoch, end_offset: 1 };
         let list = harness.fetched(&fetch, epoch + 1, diverging, Some(0));
         assert_eq!(voters(&harness), [1, 2, 3]);
         let changed = |o: &crate::rpc::Outgoing| {

@@ -57,7 +57,7 @@ pub fn on_vote_request(
         });
     }
     let at = role.leadership(state);
-    with_vote_endpoint(vote_response(error, at, granted), state.endpoint_to_tell(at))
+    with_vote_endpoint(vote_response(error, at, granted), state.leader_endpoint_hint(at))
 }
 
 /// Returns whether a candidate in the current epoch gets the vote. A node that has voted grants it only to
@@ -151,7 +151,7 @@ fn claim_error(epoch: i32, leader: NodeId, state: &RaftState) -> Option<ErrorCod
 
 #[cfg(test)]
 mod tests {
-    use super::super::fetch_messages::FetchAnswer;
+    use super::super::fetch_messages::FetchOutcome;
     use super::super::messages::{begin_request, end_request, vote_request, with_voter_directory};
     use super::super::testing::{Harness, THREE, TWO, batch, calls};
     use super::*;
@@ -288,7 +288,7 @@ mod tests {
         assert!(calls(&list).is_empty());
         let fetch = calls(&harness.sync()).pop().unwrap();
         assert!(harness.pre_vote(THREE, 5, 5, 0), "a leader that was only announced");
-        harness.fetched(&fetch, 5, FetchAnswer::Records(batch(0, 5)), Some(0));
+        harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(0));
         let before = (harness.raft.epoch(), harness.raft.leader(), harness.disk.pending_syncs());
         assert!(!harness.pre_vote(THREE, 5, 5, 1), "the leader answered a fetch");
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (before.0, before.1));

@@ -6,7 +6,7 @@ use crate::defects::{Defect, DefectSet};
 use crate::ids::{BrokerEpoch, NodeId, TopicId};
 use crate::io::Listener;
 use crate::replica::PartitionKey;
-use crate::replica::partition::{IsrAnswer, IsrProposal};
+use crate::replica::partition::{IsrProposal, IsrResponse};
 use crate::rpc::{Call, CallResult, Caller, Outbox};
 use crate::time::{Duration, Instant};
 use crate::wire::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
@@ -38,7 +38,7 @@ struct InFlight {
 }
 
 /// The response to one proposal: the partition, the proposal number and the controller's result.
-pub type Answered = (PartitionKey, u64, IsrAnswer);
+pub type ProposalResponse = (PartitionKey, u64, IsrResponse);
 
 impl AlterPartitions {
     /// Creates an empty queue of proposals.
@@ -126,7 +126,7 @@ impl AlterPartitions {
 
     /// Handles the response to request `id`. Proposals that it does not cover stay pending and are resent
     /// after the backoff.
-    pub fn answered(&mut self, id: u64, result: CallResult, now: Instant) -> Vec<Answered> {
+    pub fn answered(&mut self, id: u64, result: CallResult, now: Instant) -> Vec<ProposalResponse> {
         let call = match self.in_flight.take_if(|call| call.id == id) {
             Some(call) => call,
             None if self.takes_any_answer => InFlight { id, sent: Vec::new() },
@@ -144,7 +144,7 @@ impl AlterPartitions {
             let asked = self.waiting.iter().map(|(key, proposal)| (*key, proposal.number));
             return asked.filter_map(|(key, number)| Some((key, number, answers.remove(&key)?))).collect();
         }
-        let answered: Vec<Answered> = call
+        let answered: Vec<ProposalResponse> = call
             .sent
             .iter()
             .filter_map(|(key, number)| answers.remove(key).map(|answer| (*key, *number, answer)))
@@ -161,11 +161,11 @@ impl AlterPartitions {
     }
 }
 
-fn answers_by_partition(answer: &AlterPartitionResponse) -> VecMap<(TopicId, i32), IsrAnswer> {
+fn answers_by_partition(answer: &AlterPartitionResponse) -> VecMap<(TopicId, i32), IsrResponse> {
     let mut answers = VecMap::new();
     for topic in &answer.topics {
         for data in &topic.partitions {
-            let answer = IsrAnswer {
+            let answer = IsrResponse {
                 error: ErrorCode::try_from_code(data.error_code),
                 leader_epoch: data.leader_epoch,
                 partition_epoch: data.partition_epoch,
@@ -201,7 +201,7 @@ mod tests {
 
     /// Sends proposal 1 to a controller that responds only after it has been replaced and proposal 2 is in
     /// flight. Returns the result of handling that late response.
-    fn late_answer(defects: &DefectSet) -> Vec<Answered> {
+    fn late_answer(defects: &DefectSet) -> Vec<ProposalResponse> {
         let mut alter = AlterPartitions::new(defects);
         let mut out = Outbox::default();
         for (controller, proposal) in [(9, proposal(1, &[1, 2])), (8, proposal(2, &[1, 2, 3]))] {

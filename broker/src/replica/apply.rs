@@ -43,11 +43,11 @@ impl Reconciler<'_> {
     /// Applies a full metadata image, and deletes logs that the image no longer assigns to this broker.
     pub fn apply_image(&mut self, scope: &mut Scope<'_>) {
         if self.partitions.rules().defects.has(Defect::OldLogForNewTopic) {
-            self.partitions.mistake_namesakes(scope);
+            self.partitions.reuse_logs_by_name(scope);
         }
         self.partitions.configure_broker(scope.image);
         if self.partitions.log_dirs().has_failed() {
-            self.partitions.take_missing_for_offline(scope.image);
+            self.partitions.mark_missing_offline(scope.image);
         }
         for key in self.partitions.strays(scope.image) {
             self.drop_partition(&key, scope.disk, scope.out);

@@ -12,27 +12,27 @@ pub const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 
 /// The checkpoints and clean shutdown marker that the previous process left in one log directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Left {
+pub struct PreviousRun {
     /// The previous broker epoch after a clean shutdown, or `None` after a crash.
     pub clean_shutdown: Option<BrokerEpoch>,
     high_watermarks: VecMap<TopicPartition, Offset>,
     recovery_points: VecMap<TopicPartition, Offset>,
 }
 
-impl Left {
+impl PreviousRun {
     /// Reads the checkpoints and the marker, then deletes the marker so that a later crash counts as an
     /// unclean shutdown.
     ///
     /// # Errors
     ///
     /// Any disk error.
-    pub fn take(log_dir: LogDir, disk: &mut dyn Disk) -> Result<Left, DiskError> {
+    pub fn take(log_dir: LogDir, disk: &mut dyn Disk) -> Result<PreviousRun, DiskError> {
         let marker = disk.read_file(&log_dir.path(CLEAN_SHUTDOWN))?;
         if marker.is_some() {
             disk.remove(&log_dir.path(CLEAN_SHUTDOWN))?;
             disk.sync_dir(&log_dir.root());
         }
-        Ok(Left {
+        Ok(PreviousRun {
             clean_shutdown: marker.map(|bytes| broker_epoch_in(&bytes)),
             high_watermarks: read_offset_checkpoint(&log_dir.path(HIGH_WATERMARKS), disk),
             recovery_points: read_offset_checkpoint(&log_dir.path(RECOVERY_POINTS), disk),
@@ -114,8 +114,8 @@ mod tests {
     fn clean_shutdown_marker_is_consumed_at_boot() {
         let mut disk = MemoryDisk::new();
         write_marker(LogDir::FIRST, 42, &mut disk).unwrap();
-        assert_eq!(Left::take(LogDir::FIRST, &mut disk).unwrap().clean_shutdown, Some(42));
-        assert_eq!(Left::take(LogDir::FIRST, &mut disk).unwrap().clean_shutdown, None);
+        assert_eq!(PreviousRun::take(LogDir::FIRST, &mut disk).unwrap().clean_shutdown, Some(42));
+        assert_eq!(PreviousRun::take(LogDir::FIRST, &mut disk).unwrap().clean_shutdown, None);
     }
 
     #[test]
@@ -130,7 +130,7 @@ mod tests {
         let offsets = VecMap::from_iter([(TopicPartition::new("t", 0), 5)]);
         assert!(checkpoint.write(LogDir::FIRST, offsets.clone(), &mut disk).unwrap().is_some());
         assert!(checkpoint.write(LogDir::FIRST, offsets, &mut disk).unwrap().is_none());
-        let left = Left::take(LogDir::FIRST, &mut disk).unwrap();
+        let left = PreviousRun::take(LogDir::FIRST, &mut disk).unwrap();
         assert_eq!(left.hints(&TopicPartition::new("t", 0)).high_watermark, 5);
         assert_eq!(left.hints(&TopicPartition::new("t", 1)).high_watermark, 0);
     }

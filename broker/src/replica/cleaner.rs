@@ -21,7 +21,7 @@ const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
 #[derive(Debug, Default)]
 pub(super) struct Cleaner {
     /// The partition being cleaned.
-    in_hand: Option<PartitionKey>,
+    current: Option<PartitionKey>,
     /// Partitions marked uncleanable because their logs could not be read (KIP-346).
     uncleanable: VecSet<PartitionKey>,
     /// The time of the next round, or `None` while no log needs the cleaner.
@@ -36,7 +36,7 @@ impl Cleaner {
 
     /// Returns whether a cleaning pass is in progress, which a completed sync may advance.
     pub fn is_busy(&self) -> bool {
-        self.in_hand.is_some()
+        self.current.is_some()
     }
 
     /// Starts the cleaner once the broker has a compacted log. Logs of internal topics, which nearly every
@@ -54,11 +54,11 @@ impl Cleaner {
     pub fn work(&mut self, partitions: &mut Partitions, flushing: &mut Flushing, scope: &mut Scope<'_>) {
         self.next = Some(scope.now + partitions.config().cleaner_backoff.max(SHORTEST_PAUSE));
         loop {
-            let key = self.in_hand.or_else(|| self.dirtiest(partitions, scope.now));
+            let key = self.current.or_else(|| self.dirtiest(partitions, scope.now));
             match key.map(|key| self.clean(key, partitions, scope)) {
                 Some(Cleaning::Syncing) => return,
                 Some(Cleaning::Throttled(until)) => return self.next = Some(until),
-                Some(Cleaning::Over) | None => self.in_hand = None,
+                Some(Cleaning::Over) | None => self.current = None,
             }
             flushing.write_cleaned_ends(partitions, scope.disk, scope.out);
             let is_its = |(key, log): &(&PartitionKey, &PartitionLog)| {
@@ -75,7 +75,7 @@ impl Cleaner {
     /// Stops the cleaner for broker shutdown, aborting any pass in progress.
     pub fn stop(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.next = None;
-        let log = self.in_hand.take().and_then(|key| partitions.log_mut(&key));
+        let log = self.current.take().and_then(|key| partitions.log_mut(&key));
         if let Some(log) = log
             && let Err(error) = log.abort_cleaning(disk)
         {
@@ -89,13 +89,14 @@ impl Cleaner {
         let logs = partitions.logs().filter(|(key, log)| {
             partitions.get(key).is_some() && !log.is_moving() && !self.uncleanable.contains(key)
         });
-        logs.filter_map(|(key, log)| Some((log.dirt(now)?.ratio_ppm, *key))).max().map(|(_, key)| key)
+        logs.filter_map(|(key, log)| Some((log.dirty_range(now)?.ratio_ppm, *key))).max().map(|(_, key)| key)
     }
 
     fn clean(&mut self, key: PartitionKey, partitions: &mut Partitions, scope: &mut Scope<'_>) -> Cleaning {
         let Some(log) = partitions.log_mut(&key) else { return Cleaning::Over };
-        let dirt = if self.in_hand.replace(key).is_none() { log.dirt(scope.now) } else { None };
-        let begun = dirt.map_or(Ok(()), |dirt| log.begin_cleaning(dirt, scope.now, scope.disk, scope.out));
+        let dirty_range = if self.current.replace(key).is_none() { log.dirty_range(scope.now) } else { None };
+        let begun = dirty_range
+            .map_or(Ok(()), |dirty_range| log.begin_cleaning(dirty_range, scope.now, scope.disk, scope.out));
         match begun.and_then(|()| log.clean(scope.now, scope.disk, scope.out)) {
             Ok(cleaning) => return cleaning,
             Err(LogError::Disk(error)) => {

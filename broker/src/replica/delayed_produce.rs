@@ -312,7 +312,7 @@ mod tests {
     fn lost_leadership_fails_only_that_partition() {
         let (mut purgatory, mut out) = (DelayedProduces::default(), Outbox::default());
         purgatory.park(produce(&[(A, 5), (B, 3)]));
-        purgatory.fail(&A, &LeaderHint::nobody(), &mut out);
+        purgatory.fail(&A, &LeaderHint::no_leader(), &mut out);
         purgatory.replicated(&B, 3, None, &mut out);
         assert_eq!(answers(&out), [[6, 0]]);
     }

@@ -98,15 +98,15 @@ impl Pass {
     }
 
     /// Adds UNKNOWN_TOPIC_OR_PARTITION errors for requested topics that do not exist.
-    pub fn refuse(&mut self, strangers: Vec<FetchTopic>) {
-        self.is_urgent |= !strangers.is_empty();
-        self.response.responses = strangers.into_iter().map(refuse_stranger).collect();
+    pub fn refuse(&mut self, unknown_topics: Vec<FetchTopic>) {
+        self.is_urgent |= !unknown_topics.is_empty();
+        self.response.responses = unknown_topics.into_iter().map(unknown_topic_response).collect();
     }
 
     /// Builds the response. Also returns the number of unknown topics, which come first in it.
     pub fn into_response(self, job: &FetchJob) -> (FetchResponse, usize) {
         let mut response = self.response;
-        let strangers = response.responses.len();
+        let unknown_topics = response.responses.len();
         for (key, data) in self.news {
             if let Some(topic) = response.responses.last_mut().filter(|topic| topic.topic_id == key.0) {
                 topic.partitions.push(data);
@@ -119,7 +119,7 @@ impl Pass {
                 .with_partitions(vec![data]);
             response.responses.push(topic);
         }
-        (response, strangers)
+        (response, unknown_topics)
     }
 }
 
@@ -145,19 +145,19 @@ pub(super) fn identify(request: &mut FetchRequest, version: i16, image: &Metadat
     if version >= TOPIC_ID_VERSION {
         return Vec::new();
     }
-    let (known, strangers) = std::mem::take(&mut request.topics)
+    let (known, unknown_topics) = std::mem::take(&mut request.topics)
         .into_iter()
         .partition(|topic| image.topic_id(topic.topic.0.as_str()).is_some());
     request.topics = known;
     for topic in &mut request.topics {
         topic.topic_id = image.topic_id(topic.topic.0.as_str()).unwrap_or_default();
     }
-    strangers
+    unknown_topics
 }
 
 /// Reads every dirty partition of the session. `progress` is given only for the first pass, when the request
 /// arrives, so that a follower's progress is recorded once.
-pub(super) fn read_news(
+pub(super) fn read_dirty_partitions(
     partitions: &mut Partitions,
     job: &FetchJob,
     session: &mut FetchSession,
@@ -197,7 +197,7 @@ pub(super) fn read_news(
                 data
             }
         };
-        if session.is_news(&key, &data) {
+        if session.must_respond(&key, &data) {
             pass.news.push((key, data));
         }
     }
@@ -243,12 +243,12 @@ fn note_progress(
         }
     };
     let is_current = read.data.high_watermark == partition.log.high_watermark();
-    if is_settled && is_current && !session.is_news(key, &read.data) {
+    if is_settled && is_current && !session.must_respond(key, &read.data) {
         session.mark_quiet(key, partition.leader_epoch());
     }
 }
 
-fn refuse_stranger(topic: FetchTopic) -> FetchableTopicResponse {
+fn unknown_topic_response(topic: FetchTopic) -> FetchableTopicResponse {
     let refusal = |asked| refused(asked, ErrorCode::UnknownTopicOrPartition);
     let answers = topic.partitions.iter().map(|asked| refusal(asked.partition)).collect();
     FetchableTopicResponse::default().with_topic(topic.topic).with_partitions(answers)

@@ -116,7 +116,7 @@ impl Flushing {
     }
 
     /// Stops waiting for the syncs of a failed log directory.
-    pub fn give_up(&mut self, log_dir: LogDir, partitions: &mut Partitions, scope: &mut Scope<'_>) {
+    pub fn forget_log_dir(&mut self, log_dir: LogDir, partitions: &mut Partitions, scope: &mut Scope<'_>) {
         self.files.0.retain(|_, of| *of != log_dir);
         if !self.ends.is_empty() {
             self.flush_all(partitions, scope.disk, scope.out);

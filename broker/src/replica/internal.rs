@@ -36,18 +36,18 @@ impl InternalTopics {
     }
 
     /// Returns the next partition that has changed since its last notification.
-    pub(super) fn next_news(&mut self, partitions: &Partitions) -> Option<CoordinatorNews> {
+    pub(super) fn next_coordinator_update(&mut self, partitions: &Partitions) -> Option<CoordinatorUpdate> {
         let key = self.news.pop_first()?;
         let topic = self.names.get(&key.0)?;
         let partition = partitions.get(&key).filter(|partition| partition.is_leader());
         let lead = partition.map(|partition| (partition.leader_epoch(), partition.log.high_watermark()));
-        Some(CoordinatorNews { topic, partition: key.1, lead })
+        Some(CoordinatorUpdate { topic, partition: key.1, lead })
     }
 }
 
 /// A notification to a coordinator that a partition of its internal topic has changed.
 #[derive(Debug)]
-pub struct CoordinatorNews {
+pub struct CoordinatorUpdate {
     /// The topic's name.
     pub topic: &'static str,
     /// The partition's number.

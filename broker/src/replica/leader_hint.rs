@@ -16,7 +16,7 @@ const PRODUCE_VERSION: i16 = 10;
 /// The first Fetch version whose response includes the current leader's endpoint.
 const FETCH_VERSION: i16 = 16;
 /// The node id that means "no leader".
-const NOBODY: NodeId = NodeId(-1);
+const NO_LEADER: NodeId = NodeId(-1);
 
 /// The leader of a partition as known to this broker, with id -1 if there is none.
 #[derive(Debug, Clone, Copy)]
@@ -37,16 +37,16 @@ pub(super) fn leader_hint<'a>(
     let (leader, leader_epoch) = match (partitions.get(key), image.partition(&key.0, key.1)) {
         (Some(partition), _) => (partition.leader(), partition.leader_epoch()),
         (None, Some(registration)) => (registration.leader, registration.leader_epoch),
-        (None, None) => return LeaderHint::nobody(),
+        (None, None) => return LeaderHint::no_leader(),
     };
     let broker = leader.and_then(|id| image.broker(id)).filter(|broker| !broker.fenced);
-    LeaderHint { leader: leader.unwrap_or(NOBODY), leader_epoch, broker }
+    LeaderHint { leader: leader.unwrap_or(NO_LEADER), leader_epoch, broker }
 }
 
 impl LeaderHint<'_> {
     /// Returns the hint for an unknown leader.
-    pub(super) fn nobody() -> Self {
-        LeaderHint { leader: NOBODY, leader_epoch: NO_EPOCH, broker: None }
+    pub(super) fn no_leader() -> Self {
+        LeaderHint { leader: NO_LEADER, leader_epoch: NO_EPOCH, broker: None }
     }
 
     fn endpoint(&self, listener: Listener) -> Option<(Address, Option<StrBytes>)> {

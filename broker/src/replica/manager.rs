@@ -15,7 +15,7 @@ use crate::replica::delete_records::DelayedDeletes;
 use crate::replica::fetch::Progress;
 use crate::replica::flushing::Flushing;
 use crate::replica::follower::Fetchers;
-use crate::replica::internal::{CoordinatorNews, InternalTopics};
+use crate::replica::internal::{CoordinatorUpdate, InternalTopics};
 use crate::replica::leader_hint::leader_hint;
 use crate::replica::log_dirs::{self, Assignments, LogDirIds, Moves};
 use crate::replica::partition::{Partition, Settled};
@@ -296,14 +296,14 @@ impl ReplicaManager {
     pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, scope: &mut Scope<'_>) {
         if self.partitions.log_dirs().get(log_dir).is_online {
             self.reconciler().fail_log_dir(log_dir, reason, scope);
-            self.flushing.give_up(log_dir, &mut self.partitions, scope);
+            self.flushing.forget_log_dir(log_dir, &mut self.partitions, scope);
             self.settle(scope);
         }
     }
 
     /// Returns the next change to an internal topic's partition that its coordinator must handle.
-    pub fn next_news(&mut self) -> Option<CoordinatorNews> {
-        self.internal.next_news(&self.partitions)
+    pub fn next_coordinator_update(&mut self) -> Option<CoordinatorUpdate> {
+        self.internal.next_coordinator_update(&self.partitions)
     }
 
     /// Appends a coordinator's batch with acks=all semantics and returns the offset after it. The batch is
@@ -514,7 +514,7 @@ impl ReplicaManager {
     fn proposals_answered(&mut self, id: u64, result: CallResult, scope: &mut Scope<'_>) {
         for (key, number, answer) in self.proposals.answered(id, result, scope.now) {
             let settled = match self.partitions.get_mut(&key) {
-                Some(partition) => partition.isr_answered(number, answer, scope.out),
+                Some(partition) => partition.on_isr_response(number, answer, scope.out),
                 None => Settled::Ignored,
             };
             match settled {

@@ -80,7 +80,7 @@ pub use checkpoints::CLEAN_SHUTDOWN;
 pub use isr::Isr;
 pub use log_dirs::LogDirIds;
 pub use manager::ReplicaManager;
-pub use partition::{IsrAnswer, IsrProposal, Leadership, Partition, Role, Rules, Settled};
+pub use partition::{IsrProposal, IsrResponse, Leadership, Partition, Role, Rules, Settled};
 pub use remote::Remote;
 pub use verification::{Guard, Verification, VerificationResults};
 

@@ -146,7 +146,7 @@ fn led<'a>(
     let id = id.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     image.partition(&id, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let partition =
-        partitions.get(&(id, partition)).ok_or_else(|| partitions.why_absent(&(id, partition)))?;
+        partitions.get(&(id, partition)).ok_or_else(|| partitions.error_for_absent(&(id, partition)))?;
     partition.check_epoch(epoch)?;
     if partition.is_leader() { Ok(partition) } else { Err(ErrorCode::NotLeaderOrFollower) }
 }

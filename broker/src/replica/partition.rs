@@ -80,7 +80,7 @@ pub struct IsrProposal {
 
 /// The controller's response to one [`IsrProposal`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct IsrAnswer {
+pub struct IsrResponse {
     /// The error, or `None` if the proposal was accepted.
     pub error: Option<ErrorCode>,
     /// The partition's leader epoch at the controller.
@@ -91,7 +91,7 @@ pub struct IsrAnswer {
     pub isr: Vec<NodeId>,
 }
 
-/// The outcome of handling an [`IsrAnswer`] (REP-9).
+/// The outcome of handling an [`IsrResponse`] (REP-9).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Settled {
     /// The response is stale or does not match the in-flight proposal.
@@ -248,9 +248,9 @@ impl Partition {
                 partition_epoch: self.partition_epoch,
                 epoch_start,
             });
-            self.log.state_producers(scope.out);
+            self.log.emit_producer_state(scope.out);
         }
-        self.state_committed_isr(scope.out);
+        self.emit_committed_isr(scope.out);
         self.advance_high_watermark(rules, scope);
         Ok(())
     }
@@ -351,7 +351,7 @@ impl Partition {
 
     /// Records retroactively that a follower was fully caught up, at `offset`, when it last fetched at time
     /// `at`.
-    pub fn follower_had_everything(
+    pub fn follower_was_caught_up(
         &mut self,
         follower: NodeId,
         broker_epoch: BrokerEpoch,
@@ -408,7 +408,7 @@ impl Partition {
 
     /// Handles the controller's response to proposal `number` (REP-9). Ignores a response that does not match
     /// the in-flight proposal (R23).
-    pub fn isr_answered(&mut self, number: u64, answer: IsrAnswer, out: &mut Outbox) -> Settled {
+    pub fn on_isr_response(&mut self, number: u64, answer: IsrResponse, out: &mut Outbox) -> Settled {
         let Role::Leader(leadership) = &mut self.role else { return Settled::Ignored };
         if leadership.isr.pending() != Some(number) {
             return Settled::Ignored;
@@ -422,7 +422,7 @@ impl Partition {
             None => {
                 leadership.isr.commit(answer.isr);
                 self.partition_epoch = answer.partition_epoch;
-                self.state_committed_isr(out);
+                self.emit_committed_isr(out);
                 Settled::Committed
             }
             Some(ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted) => {
@@ -441,7 +441,7 @@ impl Partition {
         }
     }
 
-    fn state_committed_isr(&self, out: &mut Outbox) {
+    fn emit_committed_isr(&self, out: &mut Outbox) {
         if let Some(leadership) = self.leadership() {
             out.fact(Observation::IsrCommitted {
                 log: self.log.id().clone(),
@@ -463,7 +463,7 @@ impl Partition {
             return false;
         }
         let leader_end = self.log.log_end_offset();
-        let mut to = self.log.promised_end();
+        let mut to = self.log.acknowledgeable_end();
         for remote in &leadership.remotes {
             let end = remote.log_end.unwrap_or(-1);
             if end < to && holds_back(remote, &leadership.isr, leader_end, scope.image, rules, scope.now) {

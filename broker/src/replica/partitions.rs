@@ -9,10 +9,10 @@ use crate::defects::DefectSet;
 use crate::ids::{BrokerEpoch, LeaderEpoch, LogId, NO_EPOCH, TopicId, TopicPartition, Uuid};
 use crate::io::Disk;
 use crate::log::{
-    CompactionSettings, Home, LogDir, LogError, LogSettings, PartitionLog, RecoveryHints, find_logs,
+    CompactionSettings, LogDir, LogError, LogLocation, LogSettings, PartitionLog, RecoveryHints, find_logs,
 };
 use crate::metadata::{LOST_DIR, MetadataImage, PartitionRegistration, TopicImage};
-use crate::replica::checkpoints::Left;
+use crate::replica::checkpoints::PreviousRun;
 use crate::replica::log_dirs::LogDirs;
 use crate::replica::partition::{IsrProposal, Partition, Rules};
 use crate::replica::{PartitionKey, Scope};
@@ -102,13 +102,13 @@ impl Partitions {
         for log_dir in (0..self.log_dirs.all().len() as u32).map(LogDir) {
             let mut open = || {
                 // Remove the marker first, so that it does not survive a boot that fails on a full directory.
-                let left = Left::take(log_dir, disk)?;
+                let left = PreviousRun::take(log_dir, disk)?;
                 self.log_dirs.identify(log_dir, seed, disk)?;
-                for (id, home) in
-                    logs.iter().filter(|(id, home)| home.log_dir == log_dir && !id.is_metadata())
+                for (id, location) in
+                    logs.iter().filter(|(id, location)| location.log_dir == log_dir && !id.is_metadata())
                 {
                     let log = PartitionLog::open_at(
-                        *home,
+                        *location,
                         id.clone(),
                         settings.clone(),
                         left.hints(&id.partition),
@@ -156,7 +156,7 @@ impl Partitions {
 
     /// Marks every assigned replica that was not found as offline, because it may be in a log directory that
     /// failed during boot.
-    pub fn take_missing_for_offline(&mut self, image: &MetadataImage) {
+    pub fn mark_missing_offline(&mut self, image: &MetadataImage) {
         for (topic, number, registration) in image.partitions() {
             if registration.replicas.contains(&self.rules.me) && !self.found.contains_key(&(topic.id, number))
             {
@@ -181,7 +181,7 @@ impl Partitions {
     }
 
     /// Returns the error code for a partition that exists but is not hosted here.
-    pub fn why_absent(&self, key: &PartitionKey) -> ErrorCode {
+    pub fn error_for_absent(&self, key: &PartitionKey) -> ErrorCode {
         if self.is_offline(key) { ErrorCode::KafkaStorageError } else { ErrorCode::NotLeaderOrFollower }
     }
 
@@ -196,15 +196,15 @@ impl Partitions {
         self.preferred.insert(key, log_dir);
     }
 
-    fn new_home(&mut self, key: &PartitionKey, scope: &Scope<'_>) -> Home {
+    fn choose_location(&mut self, key: &PartitionKey, scope: &Scope<'_>) -> LogLocation {
         if !self.log_dirs.are_several() {
-            return Home::default();
+            return LogLocation::default();
         }
         let assigned =
             scope.image.partition(&key.0, key.1).map_or(LOST_DIR, |known| known.directory(self.rules.me));
         let wanted = self.preferred.remove(key).map_or(assigned, |place| self.log_dirs.get(place).id);
         let log_dir = self.log_dirs.choose(wanted, &self.config, |place| self.logs_in(place).count());
-        Home { since: scope.now.as_micros(), log_dir }
+        LogLocation { since: scope.now.as_micros(), log_dir }
     }
 
     /// Returns the effective broker config.
@@ -318,12 +318,14 @@ impl Partitions {
 
     /// Implements defect R22 (KAFKA-14616): reuses the log of a deleted topic for a re-created topic with the
     /// same name.
-    pub fn mistake_namesakes(&mut self, scope: &mut Scope<'_>) {
+    pub fn reuse_logs_by_name(&mut self, scope: &mut Scope<'_>) {
         for (key, log) in std::mem::take(&mut self.found) {
             let namesake = scope.image.topic_id(&log.id().partition.topic).filter(|id| *id != key.0);
             let namesake = namesake.filter(|id| scope.image.partition(id, key.1).is_some());
             let adopted = match namesake {
-                Some(id) => log.taken_for(id, scope.disk, scope.out).map(|log| ((id, key.1), log)),
+                Some(id) => {
+                    log.with_reassigned_topic_id(id, scope.disk, scope.out).map(|log| ((id, key.1), log))
+                }
                 None => Ok((key, log)),
             };
             match adopted {
@@ -348,9 +350,9 @@ impl Partitions {
             None => {
                 let partition = TopicPartition::new(topic.name.clone(), key.1);
                 let id = LogId { partition, topic_id: key.0 };
-                let (home, hints) = (self.new_home(&key, scope), RecoveryHints::default());
+                let (location, hints) = (self.choose_location(&key, scope), RecoveryHints::default());
                 match PartitionLog::open_at(
-                    home,
+                    location,
                     id.clone(),
                     settings,
                     hints,
@@ -360,10 +362,11 @@ impl Partitions {
                 ) {
                     Ok(log) => log,
                     Err(error) => {
-                        self.offline.insert(key, (id, self.log_dirs.get(home.log_dir).id));
-                        return scope
-                            .out
-                            .fail(home.log_dir, format!("failed to open {}-{}: {error}", topic.name, key.1));
+                        self.offline.insert(key, (id, self.log_dirs.get(location.log_dir).id));
+                        return scope.out.fail(
+                            location.log_dir,
+                            format!("failed to open {}-{}: {error}", topic.name, key.1),
+                        );
                     }
                 }
             }

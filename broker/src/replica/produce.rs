@@ -231,7 +231,7 @@ pub(super) fn append(
     }
     let Some(partition) = partitions.get_mut(&key) else {
         let error = if scope.image.partition(&key.0, key.1).is_some() {
-            partitions.why_absent(&key)
+            partitions.error_for_absent(&key)
         } else {
             ErrorCode::UnknownTopicOrPartition
         };

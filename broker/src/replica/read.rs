@@ -92,7 +92,7 @@ pub(super) fn read_one(
     image.topic(&key.0).ok_or(ErrorCode::UnknownTopicId)?;
     let Some(partition) = partitions.get(key) else {
         return Err(match image.partition(&key.0, key.1) {
-            Some(_) => partitions.why_absent(key),
+            Some(_) => partitions.error_for_absent(key),
             None => ErrorCode::UnknownTopicOrPartition,
         });
     };

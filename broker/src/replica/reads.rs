@@ -8,11 +8,11 @@ use crate::ids::{LogId, TopicPartition};
 use crate::io::ConnectionId;
 use crate::metadata::{MetadataImage, QuotaKey};
 use crate::quota::ClientQuotaManager;
-use crate::replica::fetch::{FetchJob, Pass, Progress, identify, read_news, reader_of};
+use crate::replica::fetch::{FetchJob, Pass, Progress, identify, read_dirty_partitions, reader_of};
 use crate::replica::partitions::Partitions;
 use crate::replica::purgatory::{OperationId, Purgatory};
 use crate::replica::read::{Reader, Watch, readable_end};
-use crate::replica::session::{FetchSession, NO_SESSION, SessionId, Sessions, is_stated, next_epoch};
+use crate::replica::session::{FetchSession, NO_SESSION, SessionId, Sessions, is_reported_epoch, next_epoch};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outbox, ReplyTo};
 use crate::time::{Duration, Instant};
@@ -53,7 +53,7 @@ impl Reads {
         mut request: FetchRequest,
         scope: &mut Scope<'_>,
     ) -> Result<(), ErrorCode> {
-        let strangers = identify(&mut request, to.api_version, scope.image);
+        let unknown_topics = identify(&mut request, to.api_version, scope.image);
         let reader = reader_of(&request, to.api_version);
         let mut job = FetchJob::new(to, reader, &request, partitions.config());
         if !reader.is_follower() && !scope.image.client_quotas.is_empty() {
@@ -62,8 +62,8 @@ impl Reads {
         let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
         let mut session = self.session_of(partitions, reader, request, scope)?;
         job.session = session.id;
-        let mut pass = read_news(partitions, &job, &mut session, Some(progress), scope);
-        pass.refuse(strangers);
+        let mut pass = read_dirty_partitions(partitions, &job, &mut session, Some(progress), scope);
+        pass.refuse(unknown_topics);
         if pass.is_enough_for(&job) || max_wait.is_zero() || session.is_empty() {
             self.answer_fetch(partitions, job, session, pass, scope);
         } else {
@@ -163,7 +163,7 @@ impl Reads {
             self.delayed.take(id);
             return;
         };
-        let pass = read_news(partitions, job, &mut session, None, scope);
+        let pass = read_dirty_partitions(partitions, job, &mut session, None, scope);
         if is_due(&pass, job)
             && let Some(job) = self.delayed.take(id)
         {
@@ -182,10 +182,10 @@ impl Reads {
         pass: Pass,
         scope: &mut Scope<'_>,
     ) {
-        let (mut response, strangers) = pass.into_response(&job);
+        let (mut response, unknown_topics) = pass.into_response(&job);
         let throttled = self.throttle(&job, &response, scope.image, scope.now);
         if throttled.is_zero() {
-            for topic in &response.responses[strangers..] {
+            for topic in &response.responses[unknown_topics..] {
                 for data in &topic.partitions {
                     session.tell(&(topic.topic_id, data.partition_index), data);
                 }
@@ -254,7 +254,7 @@ impl Reads {
         }
         session.rack = request.rack_id;
         session.used_at = scope.now;
-        if is_stated(epoch) {
+        if is_reported_epoch(epoch) {
             state(&session, epoch, scope.image, scope.out);
         }
         Ok(session)
@@ -294,14 +294,14 @@ impl Reads {
         }
         if wants_session && !session.is_kept {
             let slots = usize::try_from(partitions.config().fetch_session_cache_slots).unwrap_or(0);
-            if let Ok(evicted) = self.sessions.make_room(&session, slots, now) {
+            if let Ok(evicted) = self.sessions.try_evict(&session, slots, now) {
                 if let Some(evicted) = evicted.and_then(|id| self.sessions.take(id)) {
                     self.end_session(partitions, evicted);
                 }
                 self.sessions.keep(&mut session);
             }
         }
-        let id = session.told_id();
+        let id = session.response_id();
         if session.is_kept {
             self.sessions.put(session)
         } else {
@@ -315,7 +315,7 @@ impl Reads {
     fn end_session(&mut self, partitions: &mut Partitions, mut session: FetchSession) {
         mark_all_dirty(partitions, &mut session);
         if session.waiting.is_some() {
-            self.sessions.let_go(&mut session);
+            self.sessions.uncache(&mut session);
             self.sessions.put(session);
         } else {
             self.sessions.end(session);
@@ -332,7 +332,7 @@ fn mark_dirty(partitions: &mut Partitions, session: &mut FetchSession, key: &Par
     };
     let partition = partitions.get_mut(key).filter(|partition| partition.leader_epoch() == epoch);
     if let (Some(partition), Some(asked)) = (partition, session.asked(key)) {
-        partition.follower_had_everything(id, broker_epoch, asked.fetch_offset, session.used_at);
+        partition.follower_was_caught_up(id, broker_epoch, asked.fetch_offset, session.used_at);
     }
 }
 

@@ -59,8 +59,8 @@ impl TransactionCoordinator {
     ) -> DescribeTransactionsResponse {
         let described = request.transactional_ids.iter().map(|id| {
             let answer = Described::default().with_transactional_id(id.clone());
-            let found = self.home(id, scope.image).and_then(|home| {
-                let transactions = &self.runtime.shard(home)?.committed.transactions;
+            let found = self.coordinator_partition(id, scope.image).and_then(|coordinator_partition| {
+                let transactions = &self.runtime.shard(coordinator_partition)?.committed.transactions;
                 transactions.get(id.as_str()).ok_or(ErrorCode::TransactionalIdNotFound)
             });
             match found {

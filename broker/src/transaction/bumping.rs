@@ -66,14 +66,15 @@ impl TransactionCoordinator {
     /// Handles EndTxn version 5 and later, whose response carries the producer's next id and epoch.
     pub(super) fn end_and_bump(&mut self, to: ReplyTo, request: &EndTxnRequest, scope: &mut Scope<'_>) {
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
-        let ended = self.find(&request.transactional_id, scope.image).and_then(|(home, known)| {
-            let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
-            let new_id = || (scope.new_producer_id)().ok_or(ErrorCode::CoordinatorLoadInProgress);
-            let now_ms = scope.now.as_unix_ms();
-            let ended = known.ended_and_bumped(producer, request.committed, now_ms, new_id)?;
-            let continued = ended.as_ref().unwrap_or(&known).continued_as();
-            Ok((home, ended, continued))
-        });
+        let ended =
+            self.find(&request.transactional_id, scope.image).and_then(|(coordinator_partition, known)| {
+                let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
+                let new_id = || (scope.new_producer_id)().ok_or(ErrorCode::CoordinatorLoadInProgress);
+                let now_ms = scope.now.as_unix_ms();
+                let ended = known.ended_and_bumped(producer, request.committed, now_ms, new_id)?;
+                let continued = ended.as_ref().unwrap_or(&known).continued_as();
+                Ok((coordinator_partition, ended, continued))
+            });
         let done = |continued: ProducerIdAndEpoch| {
             EndTxnResponse::default()
                 .with_producer_id(continued.id.into())
@@ -85,9 +86,15 @@ impl TransactionCoordinator {
                 self.refuse(client, error, scope);
             }
             Ok((_, None, continued)) => scope.out.reply(to, done(continued)),
-            Ok((home, ended, continued)) => {
+            Ok((coordinator_partition, ended, continued)) => {
                 let client = Client { to, done: done(continued).into(), failed: end_failed };
-                self.write(home, request.transactional_id.as_str().into(), ended, Some(client), scope);
+                self.write(
+                    coordinator_partition,
+                    request.transactional_id.as_str().into(),
+                    ended,
+                    Some(client),
+                    scope,
+                );
             }
         }
     }

@@ -24,9 +24,9 @@ const RETRY: Duration = Duration::from_millis(50);
 
 /// A transaction in `PrepareCommit` or `PrepareAbort` whose markers are being written.
 #[derive(Debug)]
-struct Decided {
+struct PreparedTransaction {
     /// The transaction's `__transaction_state` partition.
-    home: i32,
+    coordinator_partition: i32,
     coordinator_epoch: LeaderEpoch,
     producer: ProducerIdAndEpoch,
     is_commit: bool,
@@ -50,7 +50,7 @@ enum Channel {
 #[derive(Debug)]
 pub(super) struct Markers {
     request_timeout: Duration,
-    decided: VecMap<Arc<str>, Decided>,
+    decided: VecMap<Arc<str>, PreparedTransaction>,
     channels: VecMap<NodeId, Channel>,
     last_call: u64,
     /// Whether anything other than the metadata has changed since the last send.
@@ -76,13 +76,13 @@ impl Markers {
     /// Queues the markers of a transaction whose `Prepare*` record is committed.
     pub(super) fn decided(
         &mut self,
-        home: i32,
+        coordinator_partition: i32,
         id: Arc<str>,
         transaction: &TransactionMetadata,
         coordinator_epoch: LeaderEpoch,
     ) {
-        let decided = Decided {
-            home,
+        let decided = PreparedTransaction {
+            coordinator_partition,
             coordinator_epoch,
             producer: transaction.producer,
             is_commit: transaction.state == TransactionState::PrepareCommit,
@@ -94,8 +94,8 @@ impl Markers {
     }
 
     /// Drops the pending markers of a `__transaction_state` partition that this broker no longer leads.
-    pub(super) fn resigned(&mut self, home: i32) {
-        self.decided.retain(|_, decided| decided.home != home);
+    pub(super) fn resigned(&mut self, coordinator_partition: i32) {
+        self.decided.retain(|_, decided| decided.coordinator_partition != coordinator_partition);
     }
 
     /// Returns whether there may be markers to send or transactions to complete now.
@@ -124,7 +124,7 @@ impl Markers {
         }
         let done =
             self.decided.iter().filter(|(_, decided)| decided.left.is_empty() && decided.retry_at <= now);
-        done.map(|(id, decided)| (decided.home, id.clone())).collect()
+        done.map(|(id, decided)| (decided.coordinator_partition, id.clone())).collect()
     }
 
     /// Finishes a transaction whose `Complete*` record was appended, or schedules a retry if `is_written` is
@@ -187,11 +187,11 @@ impl Markers {
         for id in told {
             let Some(decided) = self.decided.get_mut(&id) else { continue };
             match decided.heard(from, &answers) {
-                Heard::Written => {}
-                Heard::NotWritten => {
+                MarkerResult::Written => {}
+                MarkerResult::NotWritten => {
                     self.channels.insert(from, Channel::Paused { until: now + RETRY });
                 }
-                Heard::Fenced => {
+                MarkerResult::Fenced => {
                     self.decided.remove(&id);
                 }
             }
@@ -200,7 +200,7 @@ impl Markers {
 }
 
 /// The result of a WriteTxnMarkers request for one transaction.
-enum Heard {
+enum MarkerResult {
     /// The broker wrote all markers.
     Written,
     /// At least one marker was not written.
@@ -209,7 +209,7 @@ enum Heard {
     Fenced,
 }
 
-impl Decided {
+impl PreparedTransaction {
     fn marker(&self, partitions: &VecSet<TopicPartition>) -> WritableTxnMarker {
         let mut topics: Vec<WritableTxnMarkerTopic> = Vec::new();
         for TopicPartition { topic, partition } in partitions {
@@ -231,14 +231,14 @@ impl Decided {
     }
 
     /// Applies a broker's response to the partitions whose markers were sent to it.
-    fn heard(&mut self, from: NodeId, answers: &[WritableTxnMarkerResult]) -> Heard {
+    fn heard(&mut self, from: NodeId, answers: &[WritableTxnMarkerResult]) -> MarkerResult {
         let own = answers.iter().filter(|answer| answer.producer_id == self.producer.id);
         let errors: VecMap<(&str, i32), i16> = own
             .flat_map(|answer| &answer.topics)
             .flat_map(|topic| topic.partitions.iter().map(move |result| (&**topic.name, result)))
             .map(|(topic, result)| ((topic, result.partition_index), result.error_code))
             .collect();
-        let mut heard = Heard::Written;
+        let mut heard = MarkerResult::Written;
         let fenced = [ErrorCode::TransactionCoordinatorFenced, ErrorCode::InvalidProducerEpoch];
         self.left.retain(|TopicPartition { topic, partition }, asked| {
             if *asked != Some(from) {
@@ -247,9 +247,11 @@ impl Decided {
             *asked = None;
             match errors.get(&(&**topic, *partition)) {
                 Some(&NO_ERROR) => return false,
-                Some(code) if fenced.iter().any(|error| error.code() == *code) => heard = Heard::Fenced,
-                _ if matches!(heard, Heard::Fenced) => {}
-                _ => heard = Heard::NotWritten,
+                Some(code) if fenced.iter().any(|error| error.code() == *code) => {
+                    heard = MarkerResult::Fenced
+                }
+                _ if matches!(heard, MarkerResult::Fenced) => {}
+                _ => heard = MarkerResult::NotWritten,
             }
             true
         });

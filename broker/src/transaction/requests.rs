@@ -67,7 +67,7 @@ impl TransactionCoordinator {
         let client = Client { to, done: InitProducerIdResponse::default().into(), failed: init_failed };
         match self.initialized(request, scope) {
             Err(error) => self.refuse(client, error, scope),
-            Ok((home, id, value)) => {
+            Ok((coordinator_partition, id, value)) => {
                 let done = match value.state {
                     TransactionState::Empty => InitProducerIdResponse::default()
                         .with_producer_id(value.producer.id.into())
@@ -76,7 +76,7 @@ impl TransactionCoordinator {
                     // An open transaction must be aborted first, so the client has to retry.
                     _ => init_failed(client.done, ErrorCode::ConcurrentTransactions),
                 };
-                self.write(home, id, Some(value), Some(Client { done, ..client }), scope);
+                self.write(coordinator_partition, id, Some(value), Some(Client { done, ..client }), scope);
             }
         }
     }
@@ -96,14 +96,14 @@ impl TransactionCoordinator {
         if !(1..=self.config.transaction_max_timeout_ms).contains(&timeout_ms) && !id.is_empty() {
             return Err(ErrorCode::InvalidTransactionTimeout);
         }
-        let (home, known) = self.find(&id, scope.image)?;
+        let (coordinator_partition, known) = self.find(&id, scope.image)?;
         let now_ms = scope.now.as_unix_ms();
         let mut new_id = || (scope.new_producer_id)().ok_or(ErrorCode::CoordinatorLoadInProgress);
         let value = match known {
             Some(known) => known.init(expected, timeout_ms, now_ms, new_id)?,
             None => TransactionMetadata::new(new_id()?, timeout_ms, now_ms),
         };
-        Ok((home, id, value))
+        Ok((coordinator_partition, id, value))
     }
 
     /// Handles AddPartitionsToTxn, which adds either all partitions or none (TXN-4). An unknown partition
@@ -171,8 +171,8 @@ impl TransactionCoordinator {
         let Some(topic) = scope.image.topic_by_name(OFFSETS_TOPIC) else {
             return self.refuse(client, ErrorCode::CoordinatorNotAvailable, scope);
         };
-        let home = partition_of(&request.group_id, topic.partitions.len() as i32);
-        let partitions = VecSet::from_iter([TopicPartition::new(OFFSETS_TOPIC, home)]);
+        let coordinator_partition = partition_of(&request.group_id, topic.partitions.len() as i32);
+        let partitions = VecSet::from_iter([TopicPartition::new(OFFSETS_TOPIC, coordinator_partition)]);
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
         self.change(&request.transactional_id, client, scope, |value, now_ms| {
             value.with_partitions(producer, &partitions, now_ms)
@@ -202,15 +202,15 @@ impl TransactionCoordinator {
         scope: &mut Scope<'_>,
         change: impl FnOnce(&TransactionMetadata, i64) -> Result<Option<TransactionMetadata>, ErrorCode>,
     ) {
-        let changed = self.find(id, scope.image).and_then(|(home, known)| {
+        let changed = self.find(id, scope.image).and_then(|(coordinator_partition, known)| {
             let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
-            Ok((home, change(&known, scope.now.as_unix_ms())?))
+            Ok((coordinator_partition, change(&known, scope.now.as_unix_ms())?))
         });
         match changed {
             Err(error) => self.refuse(client, error, scope),
             Ok((_, None)) => scope.out.reply(client.to, client.done),
-            Ok((home, value)) => {
-                self.write(home, Arc::from(id), value, Some(client), scope);
+            Ok((coordinator_partition, value)) => {
+                self.write(coordinator_partition, Arc::from(id), value, Some(client), scope);
             }
         }
     }

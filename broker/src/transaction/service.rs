@@ -44,9 +44,9 @@ pub(super) struct Client {
 
 /// An operation to complete once its records are committed.
 #[derive(Debug)]
-pub(super) enum Waiting {
+pub(super) enum PendingOperation {
     /// A state change of a transaction, which may need markers once it is committed.
-    Changed { home: i32, record: TransactionRecord },
+    Changed { coordinator_partition: i32, record: TransactionRecord },
     /// A client request that waits for its response.
     Client(Client),
 }
@@ -55,7 +55,7 @@ pub(super) enum Waiting {
 #[derive(Debug)]
 pub struct TransactionCoordinator {
     pub(super) config: BrokerConfig,
-    pub(super) runtime: Runtime<TransactionShard, Waiting>,
+    pub(super) runtime: Runtime<TransactionShard, PendingOperation>,
     markers: Markers,
     abort_due: Instant,
     expiration_due: Instant,
@@ -63,7 +63,7 @@ pub struct TransactionCoordinator {
 
 /// Maps the error of a failed append to the error returned to clients
 /// (`TransactionStateManager.appendTransactionToLog`).
-fn told(error: ErrorCode) -> ErrorCode {
+fn client_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::NotEnoughReplicas
         | ErrorCode::NotEnoughReplicasAfterAppend
@@ -90,38 +90,48 @@ impl TransactionCoordinator {
     /// Loads, updates or unloads a partition of [`TRANSACTION_STATE_TOPIC`]. `lead` holds the leader epoch
     /// and high watermark if this broker leads the partition, and is `None` otherwise. Call this whenever
     /// either value changes.
-    pub fn follow(&mut self, home: i32, lead: Option<(LeaderEpoch, Offset)>, scope: &mut Scope<'_>) {
+    pub fn follow(
+        &mut self,
+        coordinator_partition: i32,
+        lead: Option<(LeaderEpoch, Offset)>,
+        scope: &mut Scope<'_>,
+    ) {
         let Some((epoch, high_watermark)) = lead else {
-            self.markers.resigned(home);
-            let waiting = self.runtime.resigned(home);
+            self.markers.resigned(coordinator_partition);
+            let waiting = self.runtime.resigned(coordinator_partition);
             return self.finish(waiting, Err(ErrorCode::NotCoordinator), scope);
         };
-        if self.runtime.shard(home).is_ok_and(|shard| shard.epoch == epoch) {
-            let waiting = self.runtime.committed(home, high_watermark);
+        if self.runtime.shard(coordinator_partition).is_ok_and(|shard| shard.epoch == epoch) {
+            let waiting = self.runtime.committed(coordinator_partition, high_watermark);
             return self.finish(waiting, Ok(()), scope);
         }
-        self.markers.resigned(home);
-        match self.runtime.elected(home, epoch, scope.log) {
+        self.markers.resigned(coordinator_partition);
+        match self.runtime.elected(coordinator_partition, epoch, scope.log) {
             Ok(waiting) => {
                 self.finish(waiting, Err(ErrorCode::NotCoordinator), scope);
-                self.find_all(home, scope);
-                let waiting = self.runtime.committed(home, high_watermark);
+                self.find_all(coordinator_partition, scope);
+                let waiting = self.runtime.committed(coordinator_partition, high_watermark);
                 self.finish(waiting, Ok(()), scope);
             }
             // As in Kafka the transactional ids of this partition then have no coordinator.
             Err(error) => {
-                tracing::error!(home, %error, "failed to load a partition of {TRANSACTION_STATE_TOPIC}");
+                tracing::error!(coordinator_partition, %error, "failed to load a partition of {TRANSACTION_STATE_TOPIC}");
             }
         }
     }
 
     /// Resumes every transaction that an earlier coordinator persisted, as soon as its record is committed
     /// (TXN-8).
-    fn find_all(&mut self, home: i32, scope: &mut Scope<'_>) {
-        let Ok(shard) = self.runtime.shard(home) else { return };
+    fn find_all(&mut self, coordinator_partition: i32, scope: &mut Scope<'_>) {
+        let Ok(shard) = self.runtime.shard(coordinator_partition) else { return };
         for (id, value) in shard.written.transactions.clone() {
             let record = TransactionRecord { id, value: Some(value) };
-            self.wait(home, Waiting::Changed { home, record }, Duration::MAX, scope);
+            self.wait(
+                coordinator_partition,
+                PendingOperation::Changed { coordinator_partition, record },
+                Duration::MAX,
+                scope,
+            );
         }
     }
 
@@ -130,13 +140,13 @@ impl TransactionCoordinator {
     /// # Errors
     ///
     /// INVALID_REQUEST if the id is empty, or NOT_COORDINATOR.
-    pub(super) fn home(&self, id: &str, image: &MetadataImage) -> Result<i32, ErrorCode> {
+    pub(super) fn coordinator_partition(&self, id: &str, image: &MetadataImage) -> Result<i32, ErrorCode> {
         if id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
         }
         let topic = image.topic_by_name(TRANSACTION_STATE_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
-        let home = partition_of(id, topic.partitions.len() as i32);
-        self.runtime.shard(home).map(|_| home)
+        let coordinator_partition = partition_of(id, topic.partitions.len() as i32);
+        self.runtime.shard(coordinator_partition).map(|_| coordinator_partition)
     }
 
     /// Returns the `__transaction_state` partition of a transactional id, and its metadata if the id is
@@ -144,18 +154,18 @@ impl TransactionCoordinator {
     ///
     /// # Errors
     ///
-    /// An error from [`TransactionCoordinator::home`], or CONCURRENT_TRANSACTIONS while a change is not yet
+    /// An error from [`TransactionCoordinator::coordinator_partition`], or CONCURRENT_TRANSACTIONS while a change is not yet
     /// committed (TXN-2).
     pub(super) fn find(
         &self,
         id: &str,
         image: &MetadataImage,
     ) -> Result<(i32, Option<Arc<TransactionMetadata>>), ErrorCode> {
-        let home = self.home(id, image)?;
-        let shard = self.runtime.shard(home)?;
+        let coordinator_partition = self.coordinator_partition(id, image)?;
+        let shard = self.runtime.shard(coordinator_partition)?;
         let (written, committed) = (shard.written.transactions.get(id), shard.committed.transactions.get(id));
         match written.map(Arc::as_ptr) == committed.map(Arc::as_ptr) {
-            true => Ok((home, written.cloned())),
+            true => Ok((coordinator_partition, written.cloned())),
             false => Err(ErrorCode::ConcurrentTransactions),
         }
     }
@@ -165,53 +175,85 @@ impl TransactionCoordinator {
     /// changed and the client has been sent an error.
     pub(super) fn write(
         &mut self,
-        home: i32,
+        coordinator_partition: i32,
         id: Arc<str>,
         value: Option<TransactionMetadata>,
         client: Option<Client>,
         scope: &mut Scope<'_>,
     ) -> bool {
-        let patience = value.as_ref().map_or(0, |value| value.timeout_ms.max(0) as u64);
+        let timeout = value.as_ref().map_or(0, |value| value.timeout_ms.max(0) as u64);
         let record = TransactionRecord { id, value: value.map(Arc::new) };
-        let (records, who) = (vec![record.clone()], Waiting::Changed { home, record });
-        let written = self.runtime.write(home, records, who, Duration::MAX, scope.log, scope.now, scope.out);
+        let (records, who) =
+            (vec![record.clone()], PendingOperation::Changed { coordinator_partition, record });
+        let written = self.runtime.write(
+            coordinator_partition,
+            records,
+            who,
+            Duration::MAX,
+            scope.log,
+            scope.now,
+            scope.out,
+        );
         let is_written = written.is_ok();
-        match (client.map(Waiting::Client), written) {
+        match (client.map(PendingOperation::Client), written) {
             (None, _) => {}
             (Some(client), Err((error, _))) => self.finish(vec![client], Err(error), scope),
-            (Some(client), Ok(())) => self.wait(home, client, Duration::from_millis(patience), scope),
+            (Some(client), Ok(())) => {
+                self.wait(coordinator_partition, client, Duration::from_millis(timeout), scope)
+            }
         }
         is_written
     }
 
     /// Completes the operation `who` once all records written so far are committed.
-    fn wait(&mut self, home: i32, who: Waiting, patience: Duration, scope: &mut Scope<'_>) {
-        let waits = self.runtime.write(home, Vec::new(), who, patience, scope.log, scope.now, scope.out);
+    fn wait(
+        &mut self,
+        coordinator_partition: i32,
+        who: PendingOperation,
+        timeout: Duration,
+        scope: &mut Scope<'_>,
+    ) {
+        let waits = self.runtime.write(
+            coordinator_partition,
+            Vec::new(),
+            who,
+            timeout,
+            scope.log,
+            scope.now,
+            scope.out,
+        );
         if let Err((error, who)) = waits {
             self.finish(vec![who], Err(error), scope);
         }
     }
 
-    fn finish(&mut self, waiting: Vec<Waiting>, result: Result<(), ErrorCode>, scope: &mut Scope<'_>) {
+    fn finish(
+        &mut self,
+        waiting: Vec<PendingOperation>,
+        result: Result<(), ErrorCode>,
+        scope: &mut Scope<'_>,
+    ) {
         for who in waiting {
             match (who, result) {
-                (Waiting::Client(client), Ok(())) => scope.out.reply(client.to, client.done),
-                (Waiting::Client(client), Err(error)) => {
-                    scope.out.reply(client.to, (client.failed)(client.done, told(error)));
+                (PendingOperation::Client(client), Ok(())) => scope.out.reply(client.to, client.done),
+                (PendingOperation::Client(client), Err(error)) => {
+                    scope.out.reply(client.to, (client.failed)(client.done, client_error(error)));
                 }
-                (Waiting::Changed { home, record }, Ok(())) => self.committed(home, record, scope),
-                (Waiting::Changed { .. }, Err(_)) => {}
+                (PendingOperation::Changed { coordinator_partition, record }, Ok(())) => {
+                    self.committed(coordinator_partition, record, scope)
+                }
+                (PendingOperation::Changed { .. }, Err(_)) => {}
             }
         }
     }
 
     /// Handles a committed state change: emits its event and, for a prepared transaction, queues the markers
     /// (TXN-5, TXN-8).
-    fn committed(&mut self, home: i32, record: TransactionRecord, scope: &mut Scope<'_>) {
-        let Ok(shard) = self.runtime.shard(home) else { return };
+    fn committed(&mut self, coordinator_partition: i32, record: TransactionRecord, scope: &mut Scope<'_>) {
+        let Ok(shard) = self.runtime.shard(coordinator_partition) else { return };
         let (coordinator_epoch, TransactionRecord { id, value }) = (shard.epoch, record);
         if let Some(decided) = value.as_ref().filter(|value| value.state.is_prepared()) {
-            self.markers.decided(home, id.clone(), decided, coordinator_epoch);
+            self.markers.decided(coordinator_partition, id.clone(), decided, coordinator_epoch);
         }
         let value = value.as_deref();
         scope.out.fact(Observation::TransactionChanged {
@@ -233,11 +275,17 @@ impl TransactionCoordinator {
     /// Completes the transactions whose markers are all acknowledged, and sends the outstanding markers.
     pub fn write_markers(&mut self, scope: &mut Scope<'_>) {
         let now_ms = scope.now.as_unix_ms();
-        for (home, id) in self.markers.acknowledged(scope.image, scope.now) {
-            if let Ok(shard) = self.runtime.shard(home)
+        for (coordinator_partition, id) in self.markers.acknowledged(scope.image, scope.now) {
+            if let Ok(shard) = self.runtime.shard(coordinator_partition)
                 && let Some(decided) = shard.written.transactions.get(&id)
             {
-                let is_written = self.write(home, id.clone(), Some(decided.completed(now_ms)), None, scope);
+                let is_written = self.write(
+                    coordinator_partition,
+                    id.clone(),
+                    Some(decided.completed(now_ms)),
+                    None,
+                    scope,
+                );
                 self.markers.completed(&id, is_written, scope.now);
             }
         }
@@ -265,16 +313,16 @@ impl TransactionCoordinator {
         let now_ms = scope.now.as_unix_ms();
         if self.abort_due <= scope.now {
             self.abort_due = scope.now + self.config.transaction_abort_interval;
-            for (home, id, value) in self.settled(|value| value.is_overdue(now_ms)) {
+            for (coordinator_partition, id, value) in self.settled(|value| value.is_overdue(now_ms)) {
                 scope.out.fact(Observation::TransactionTimedOut { transactional_id: id.clone() });
-                self.write(home, id, Some(value.fenced(now_ms)), None, scope);
+                self.write(coordinator_partition, id, Some(value.fenced(now_ms)), None, scope);
             }
         }
         if self.expiration_due <= scope.now {
             self.expiration_due = scope.now + self.config.transactional_id_expiration_interval;
             let oldest_ms = now_ms - self.config.transactional_id_expiration.as_millis() as i64;
-            for (home, id, _) in self.settled(|value| value.is_expired(oldest_ms)) {
-                self.write(home, id, None, None, scope);
+            for (coordinator_partition, id, _) in self.settled(|value| value.is_expired(oldest_ms)) {
+                self.write(coordinator_partition, id, None, None, scope);
             }
         }
     }
@@ -286,10 +334,10 @@ impl TransactionCoordinator {
         is_wanted: impl Fn(&TransactionMetadata) -> bool,
     ) -> Vec<(i32, Arc<str>, Arc<TransactionMetadata>)> {
         let mut found = Vec::new();
-        for (home, shard) in self.runtime.partitions() {
+        for (coordinator_partition, shard) in self.runtime.partitions() {
             for (id, value) in shard.committed.transactions.iter().filter(|(_, value)| is_wanted(value)) {
                 if shard.written.transactions.get(id).is_some_and(|written| Arc::ptr_eq(written, value)) {
-                    found.push((home, id.clone(), value.clone()));
+                    found.push((coordinator_partition, id.clone(), value.clone()));
                 }
             }
         }

@@ -11,7 +11,7 @@ use crate::records::{Field, Reader, Writer};
 /// A message body: the part of a frame after the header.
 pub(super) trait Body: Sized {
     /// The lowest and the highest supported version.
-    const SPOKEN: (i16, i16);
+    const SUPPORTED_VERSIONS: (i16, i16);
 
     /// Returns the header version for this version of the message.
     fn header(version: i16) -> i16;
@@ -35,17 +35,17 @@ pub(super) trait Body: Sized {
 }
 
 /// A request message, which has an API key.
-pub(super) trait Asks {
+pub(super) trait HasApiKey {
     /// The request's API key.
     const KEY: i16;
 }
 
-impl<R: Request> Asks for R {
+impl<R: Request> HasApiKey for R {
     const KEY: i16 = R::KEY;
 }
 
 impl<M: Message + HeaderVersion + Decodable + Encodable> Body for M {
-    const SPOKEN: (i16, i16) = (M::VERSIONS.min, M::VERSIONS.max);
+    const SUPPORTED_VERSIONS: (i16, i16) = (M::VERSIONS.min, M::VERSIONS.max);
 
     fn header(version: i16) -> i16 {
         M::header_version(version)
@@ -86,7 +86,7 @@ pub(super) fn put_table(message: &impl Field, out: &mut Vec<u8>) {
 /// Declares two `record!` structs as the request and response of the API with this key, in version 0.
 macro_rules! api_of_tables {
     ($key:literal: $request:ident => $response:ident) => {
-        impl $crate::wire::body::Asks for $request {
+        impl $crate::wire::body::HasApiKey for $request {
             const KEY: i16 = $key;
         }
         api_of_tables!($request after header 2);
@@ -94,7 +94,7 @@ macro_rules! api_of_tables {
     };
     ($message:ident after header $header:literal) => {
         impl $crate::wire::body::Body for $message {
-            const SPOKEN: (i16, i16) = (0, 0);
+            const SUPPORTED_VERSIONS: (i16, i16) = (0, 0);
 
             fn header(_: i16) -> i16 {
                 $header

@@ -25,7 +25,7 @@ use crate::collections::VecSet;
 
 /// The largest count that is accepted regardless of the input size. That many elements cost only a few
 /// megabytes briefly, and the tags of tagged fields are varints too (KIP-482).
-const HARMLESS: usize = 1 << 14;
+const ALWAYS_ACCEPTED_COUNT: usize = 1 << 14;
 /// The minimum number of input bytes per element of a longer array.
 const ELEMENT_BYTES: usize = 16;
 /// The maximum size in bytes of a 32-bit varint.
@@ -66,7 +66,7 @@ pub(super) fn decode_bounded<M, E>(
         decode(&mut body).map(|message| (message, body.rest.len()))
     };
     let mut message = run(Pass::Doubt);
-    if message.is_err() && bytes.len() > HARMLESS {
+    if message.is_err() && bytes.len() > ALWAYS_ACCEPTED_COUNT {
         // This pass misreads everything after a false count. That is harmless, because the next pass stops
         // there.
         let _ = run(Pass::Search);
@@ -95,7 +95,7 @@ pub(super) struct BoundedBytes {
 impl BoundedBytes {
     /// Returns the largest array count that is plausible for the remaining bytes.
     fn count_max(&self) -> usize {
-        (self.rest.len() / ELEMENT_BYTES).max(HARMLESS)
+        (self.rest.len() / ELEMENT_BYTES).max(ALWAYS_ACCEPTED_COUNT)
     }
 
     /// Returns whether the number at this position is too large for a count and not known to be a string
@@ -227,9 +227,10 @@ mod tests {
             let data = PartitionProduceData::default().with_records(Some(vec![7; bytes].into()));
             TopicProduceData::default().with_partition_data(vec![data])
         };
-        let request = ProduceRequest::default()
-            .with_timeout_ms(HARMLESS as i32 + 9)
-            .with_topic_data([HARMLESS + 1, 0, 99, 10 * HARMLESS].map(of_size).into());
+        let request =
+            ProduceRequest::default().with_timeout_ms(ALWAYS_ACCEPTED_COUNT as i32 + 9).with_topic_data(
+                [ALWAYS_ACCEPTED_COUNT + 1, 0, 99, 10 * ALWAYS_ACCEPTED_COUNT].map(of_size).into(),
+            );
         for version in [PLAIN, FLEXIBLE] {
             assert_eq!(decode(&encode(&request, version), version).as_ref(), Some(&request), "v{version}");
         }
@@ -239,7 +240,7 @@ mod tests {
     fn long_arrays_pass_in_both_layouts() {
         let name = StrBytes::from_static_str("a name of 18 bytes");
         let topic = MetadataRequestTopic::default().with_name(Some(name.into()));
-        let request = MetadataRequest::default().with_topics(Some(vec![topic; 3 * HARMLESS]));
+        let request = MetadataRequest::default().with_topics(Some(vec![topic; 3 * ALWAYS_ACCEPTED_COUNT]));
         for version in [PLAIN, FLEXIBLE] {
             assert_eq!(decode(&encode(&request, version), version).as_ref(), Some(&request), "v{version}");
         }
@@ -247,8 +248,13 @@ mod tests {
 
     #[test]
     fn a_count_that_is_too_large_for_the_bytes_is_refused() {
-        let zeros = [0; 10 * HARMLESS];
-        for count in [HARMLESS + 1, 9 * HARMLESS, 11 * HARMLESS, i32::MAX as usize] {
+        let zeros = [0; 10 * ALWAYS_ACCEPTED_COUNT];
+        for count in [
+            ALWAYS_ACCEPTED_COUNT + 1,
+            9 * ALWAYS_ACCEPTED_COUNT,
+            11 * ALWAYS_ACCEPTED_COUNT,
+            i32::MAX as usize,
+        ] {
             let plain = [&(count as i32).to_be_bytes()[..], &zeros].concat();
             assert_eq!(decode::<MetadataRequest>(&plain, PLAIN), None, "{count}");
             let varint = [0, 7, 14, 21].map(|shift| (count >> shift) as u8 | 0x80);

@@ -13,7 +13,7 @@
 //! | `body.rs` | a common interface for encoding and decoding all messages |
 //! | `bounded.rs` | protection against large allocations from false lengths |
 //! | `apis!` | the table of APIs: their messages, listeners and handling components |
-//! | [`SUPPORTED`], [`versions`], [`answered_by`] | lookups in that table |
+//! | [`SUPPORTED`], [`versions`], [`handled_by`] | lookups in that table |
 //! | [`Operations`] | the authorized operations reported to clients |
 
 mod body;
@@ -34,7 +34,7 @@ pub use operations::Operations;
 pub use versioned::{decode_versioned, encode_versioned};
 
 use crate::io::Listener;
-use body::{Asks, Body};
+use body::{Body, HasApiKey};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::Encodable;
 use streams::{
@@ -75,12 +75,12 @@ macro_rules! apis {
         /// The key of a supported API, with Kafka's numeric value.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[repr(i16)]
-        pub enum ApiKey { $(#[doc = concat!("Kafka's `", stringify!($name), "`.")] $name = <$request as Asks>::KEY),+ }
+        pub enum ApiKey { $(#[doc = concat!("Kafka's `", stringify!($name), "`.")] $name = <$request as HasApiKey>::KEY),+ }
 
         impl ApiKey {
             /// Returns the API with this key, if it is supported.
             pub fn of_code(code: i16) -> Option<ApiKey> {
-                match code { $(<$request as Asks>::KEY => Some(ApiKey::$name),)+ _ => None }
+                match code { $(<$request as HasApiKey>::KEY => Some(ApiKey::$name),)+ _ => None }
             }
 
             /// Returns the request header version for this version of the API.
@@ -112,7 +112,7 @@ macro_rules! apis {
 
         /// Returns the component that handles an API on a listener, or `None` if the listener does not offer
         /// it.
-        pub fn answered_by(listener: Listener, api_key: ApiKey) -> Option<Component> {
+        pub fn handled_by(listener: Listener, api_key: ApiKey) -> Option<Component> {
             match (listener, api_key) {
                 $($((Listener::$listener, ApiKey::$name) => Some(Component::$component),)+)+
                 _ => None,
@@ -122,7 +122,7 @@ macro_rules! apis {
         /// Returns the lowest and the highest supported version of an API.
         pub fn versions(api_key: ApiKey) -> (i16, i16) {
             let (asked, answered) = match api_key {
-                $(ApiKey::$name => (<$request as Body>::SPOKEN, <$response as Body>::SPOKEN)),+
+                $(ApiKey::$name => (<$request as Body>::SUPPORTED_VERSIONS, <$response as Body>::SUPPORTED_VERSIONS)),+
             };
             (asked.0.max(answered.0), asked.1.min(answered.1))
         }

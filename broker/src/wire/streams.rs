@@ -237,7 +237,7 @@ impl Status {
 record! {
     /// The task assignment of a member. Kafka 4.4 never assigns warm-up tasks.
     #[derive(Default)]
-    pub struct Share {
+    pub struct TaskAssignment {
         /// The active tasks, which the member runs.
         active: Tasks,
         /// The standby tasks, whose state stores the member replicates.
@@ -347,9 +347,9 @@ record! {
         /// The end offsets of the tasks' changelogs.
         task_end_offsets: Vec<TaskOffset>,
         /// The member's current assignment.
-        assignment: Share,
+        assignment: TaskAssignment,
         /// The member's target assignment.
-        target_assignment: Share,
+        target_assignment: TaskAssignment,
         [is_classic: bool = |_| false],
     }
 }

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 
 use crate::changes::{change, changed};
 use crate::frames::{self, Frame, framed, relabelled};
-use crate::{cases, frugal};
+use crate::{assert_bounded_memory, cases};
 
 fn good_frames() -> &'static [Frame] {
     static FRAMES: OnceLock<Vec<Frame>> = OnceLock::new();
@@ -42,7 +42,7 @@ fn a_large_frame_does_not_allocate_an_array_that_it_does_not_contain() {
         for (before, announced) in [(0, &plain[..]), (4, &plain), (0, &compact), (4, &compact)] {
             let body = [&[0; 4][..before], announced, &[0; BYTES]].concat();
             let bytes = framed(frame.api_key, frame.version, frame.is_request, &body);
-            frugal(&bytes, |bytes| decode(frame, bytes));
+            assert_bounded_memory(&bytes, |bytes| decode(frame, bytes));
         }
     }
 }
@@ -58,7 +58,7 @@ proptest! {
     ) {
         let bytes = changed(&frame.bytes, &changes);
         let bytes = if is_relabelled { relabelled(bytes) } else { bytes.freeze() };
-        frugal(&bytes, |bytes| decode(&frame, bytes));
+        assert_bounded_memory(&bytes, |bytes| decode(&frame, bytes));
     }
 
     #[test]
@@ -69,10 +69,10 @@ proptest! {
     ) {
         let bytes = Bytes::from(bytes);
         let labelled = relabelled(BytesMut::from(&[&[0; 4], &bytes[..]].concat()[..]));
-        frugal(&bytes, |bytes| _ = wire::decode_request(bytes));
-        frugal(&labelled, |bytes| _ = wire::decode_request(bytes));
-        frugal(&labelled, |bytes| _ = wire::decode_response(api_key, version, bytes));
-        frugal(&bytes, |bytes| _ = wire::decode_versioned::<ConsumerProtocolSubscription>(bytes));
-        frugal(&bytes, |bytes| _ = wire::decode_versioned::<ConsumerProtocolAssignment>(bytes));
+        assert_bounded_memory(&bytes, |bytes| _ = wire::decode_request(bytes));
+        assert_bounded_memory(&labelled, |bytes| _ = wire::decode_request(bytes));
+        assert_bounded_memory(&labelled, |bytes| _ = wire::decode_response(api_key, version, bytes));
+        assert_bounded_memory(&bytes, |bytes| _ = wire::decode_versioned::<ConsumerProtocolSubscription>(bytes));
+        assert_bounded_memory(&bytes, |bytes| _ = wire::decode_versioned::<ConsumerProtocolAssignment>(bytes));
     }
 }

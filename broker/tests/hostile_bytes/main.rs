@@ -45,7 +45,7 @@ fn cases(fewest: u32) -> ProptestConfig {
 }
 
 /// Runs `read` and asserts that its allocations stay within the limit.
-fn frugal(bytes: &Bytes, read: impl FnOnce(Bytes)) {
+fn assert_bounded_memory(bytes: &Bytes, read: impl FnOnce(Bytes)) {
     let input = bytes.clone();
     let most = allocation_counter::measure(|| read(input)).bytes_max;
     let allowed = FREE_BYTES + BYTES_PER_BYTE * bytes.len() as u64;

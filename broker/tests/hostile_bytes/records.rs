@@ -6,7 +6,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::changes::{change, changed};
-use crate::{cases, frugal};
+use crate::{assert_bounded_memory, cases};
 
 const AT_CRC: usize = 17;
 const AT_ATTRIBUTES: usize = 21;
@@ -44,7 +44,7 @@ proptest! {
                 prop_assert_eq!(&batch.bytes[AT_ATTRIBUTES..], &good[AT_ATTRIBUTES..]);
             }
         }
-        frugal(&bytes, read_batches);
+        assert_bounded_memory(&bytes, read_batches);
     }
 
     #[test]
@@ -56,6 +56,6 @@ proptest! {
             let length = bytes.len() as u32 - 12;
             bytes[8..12].copy_from_slice(&length.to_be_bytes());
         }
-        frugal(&bytes.into(), read_batches);
+        assert_bounded_memory(&bytes.into(), read_batches);
     }
 }

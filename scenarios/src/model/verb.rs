@@ -1,5 +1,5 @@
 //! Fault types and their parameters. To add one, add a variant of [`Verb`], a row in [`VERBS`], a table if it
-//! has several parameters, and an arm in `sim/engine/src/nemesis/strike.rs` that injects it.
+//! has several parameters, and an arm in `sim/engine/src/nemesis/injection.rs` that injects it.
 
 use serde::{Deserialize, Serialize};
 

@@ -12,7 +12,7 @@ use super::findings::{Findings, Step, Witness, tolerated_if};
 use super::graph::Dependency::{self, Realtime, Wr, Ww};
 use super::graph::Graph;
 use super::model::Sighting;
-use super::order::{Order, Told};
+use super::order::{Access, Order};
 
 /// The number of operations in a component from which the shortest cycle is searched.
 const STARTS: usize = 16;
@@ -78,10 +78,10 @@ fn future_reads(order: &Order<'_>, found: &mut Findings<'_>) -> bool {
 fn dependencies(order: &Order<'_>) -> Graph {
     let history = order.history;
     let ops = &history.ops;
-    let writers: Vec<Option<usize>> = order.fates.iter().map(|fate| Some(fate.writer?.op)).collect();
-    let mut moments: Vec<usize> =
+    let writers: Vec<Option<usize>> = order.record_infos.iter().map(|info| Some(info.writer?.op)).collect();
+    let mut completion_times: Vec<usize> =
         ops.iter().filter(|op| op.is_ok() && op.moves_records()).map(|op| op.last_event()).collect();
-    moments.sort_unstable();
+    completion_times.sort_unstable();
     let mut graph = Graph::with_capacity(ops.iter().map(|op| op.reads.len() + op.sends.len() + 3).sum());
     for (number, op) in ops.iter().enumerate() {
         let sends = history.seen(&op.sends).filter(|_| history.options.has_ww_deps);
@@ -91,13 +91,13 @@ fn dependencies(order: &Order<'_>) -> Graph {
             .chain(read)
             .filter(|(other, _)| *other != number)
             .for_each(|(other, why)| graph.link(other, why));
-        let past = moments.partition_point(|at| Some(*at) < op.invoked);
+        let past = completion_times.partition_point(|at| Some(*at) < op.invoked);
         if past > 0 && op.moves_records() && op.completed.is_some() {
             graph.link(ops.len() + past - 1, Realtime);
         }
         graph.close_node();
     }
-    for (number, at) in moments.iter().enumerate() {
+    for (number, at) in completion_times.iter().enumerate() {
         graph.link(history.events[*at].op, Realtime);
         if number > 0 {
             graph.link(ops.len() + number - 1, Realtime);
@@ -108,9 +108,9 @@ fn dependencies(order: &Order<'_>) -> Graph {
 }
 
 /// Returns the send of the record that precedes this one in the log.
-fn previous_writer(order: &Order<'_>, seen: Sighting) -> Option<Told> {
+fn previous_writer(order: &Order<'_>, seen: Sighting) -> Option<Access> {
     let slot = &order.logs[seen.key][order.index[seen.record]?.checked_sub(1)?];
-    order.fates[slot.claims[0].seen.record].writer
+    order.record_infos[slot.claims[0].seen.record].writer
 }
 
 /// Returns a short cycle with edges of these kinds, if the component has one. Nodes numbered `ops` and above
@@ -131,8 +131,8 @@ fn witness(order: &Order<'_>, cycle: &[(usize, Dependency)]) -> Witness {
     let steps = cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|(&(number, why), &(next, _))| {
         let next = &history.ops[next];
         let line = history.events[next.last_event()].line;
-        let is_own = |writer: &Told| writer.op == number;
-        let sent = |writer: Option<Told>| {
+        let is_own = |writer: &Access| writer.op == number;
+        let sent = |writer: Option<Access>| {
             writer.map_or("a record".to_owned(), |writer| history.describe(writer.seen))
         };
         let (name, words) = match why {
@@ -142,8 +142,10 @@ fn witness(order: &Order<'_>, cycle: &[(usize, Dependency)]) -> Witness {
                 ("ww", format!("sent {}, just before a record of line {line}", sent(writer)))
             }
             Wr => {
-                let writer =
-                    history.seen(&next.reads).filter_map(|seen| order.fates[seen.record].writer).find(is_own);
+                let writer = history
+                    .seen(&next.reads)
+                    .filter_map(|seen| order.record_infos[seen.record].writer)
+                    .find(is_own);
                 ("wr", format!("sent {}, which was read in line {line}", sent(writer)))
             }
             Realtime => ("realtime", format!("completed before the operation of line {line} began")),

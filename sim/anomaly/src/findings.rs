@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::catalogue::{Anomaly, Source};
 use super::model::{History, Outcome};
-use super::order::Told;
+use super::order::Access;
 
 /// The maximum number of findings per anomaly and severity that get a witness. All are counted.
 const WITNESSED: u64 = 1_000;
@@ -16,7 +16,7 @@ const WITNESSED: u64 = 1_000;
 #[derive(Debug, Clone)]
 pub enum Step {
     /// An operation sent or read a record.
-    Told(Told),
+    Access(Access),
     /// An operation, with a description of what it did.
     Words(usize, String),
 }
@@ -25,13 +25,13 @@ pub enum Step {
 pub type Witness = (Vec<Step>, Value);
 
 /// Builds a witness that consists only of sends and reads.
-pub fn witness(told: impl IntoIterator<Item = Told>, detail: Value) -> Witness {
-    (told.into_iter().map(Step::Told).collect(), detail)
+pub fn witness(told: impl IntoIterator<Item = Access>, detail: Value) -> Witness {
+    (told.into_iter().map(Step::Access).collect(), detail)
 }
 
 /// Returns `Tolerated` if the condition holds, and `Error` otherwise.
-pub fn tolerated_if(is_excused: bool) -> Severity {
-    if is_excused { Severity::Tolerated } else { Severity::Error }
+pub fn tolerated_if(is_tolerated: bool) -> Severity {
+    if is_tolerated { Severity::Tolerated } else { Severity::Error }
 }
 
 /// Returns `Unsure` if the history lacks the information to decide, and `Error` otherwise.
@@ -114,7 +114,7 @@ impl<'a> Findings<'a> {
     fn step(&self, step: Step) -> (i64, HistoryStep) {
         let history = self.history;
         let (op, what) = match step {
-            Step::Told(Told { op, seen, is_read }) => {
+            Step::Access(Access { op, seen, is_read }) => {
                 (op, format!("{} {}", if is_read { "read" } else { "sent" }, history.describe(seen)))
             }
             Step::Words(op, words) => (op, words),

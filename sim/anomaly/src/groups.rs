@@ -11,7 +11,7 @@ use serde_json::json;
 use super::Anomaly;
 use super::findings::{Findings, Step};
 use super::model::{Function, Name, Op, Sighting};
-use super::order::{Order, Told};
+use super::order::{Access, Order};
 
 /// An offset, and the operation that reported it.
 type Mark = (Offset, usize);
@@ -55,8 +55,8 @@ pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
                 progress.seeks.insert(op.process, (progress.reached.map_or(0, |reached| reached.0), number));
                 progress.reached = progress.reached.max(Some((offset, number)));
             } else {
-                progress.judge_regression(order, key, (offset, number), found);
-                progress.judge_reach(order, key, (offset, number), has_markers, found);
+                progress.check_regression(order, key, (offset, number), found);
+                progress.check_commit_beyond_read(order, key, (offset, number), has_markers, found);
                 progress.commits.push((offset, number));
             }
         }
@@ -82,7 +82,7 @@ impl Progress {
         let commit = self.ignored_commit(&history.ops, op, seen);
         let severity = if commit.is_some() { Severity::Error } else { Severity::Info };
         found.add(Anomaly::GroupDoubleDelivery, severity, Some(seen.key), || {
-            let read = |op| Some(Step::Told(Told::read(op, seen)));
+            let read = |op| Some(Step::Access(Access::read(op, seen)));
             let steps =
                 [read(first), commit.map(|commit| step(order, "committed", seen.key, commit)), read(number)];
             (
@@ -104,7 +104,7 @@ impl Progress {
         (seen.offset? < offset && !is_zombie).then_some((offset, commit))
     }
 
-    fn judge_regression(&self, order: &Order<'_>, key: usize, commit: Mark, found: &mut Findings<'_>) {
+    fn check_regression(&self, order: &Order<'_>, key: usize, commit: Mark, found: &mut Findings<'_>) {
         let Some(&before) = self.commits.last().filter(|before| commit.0 < before.0) else { return };
         let ops = &order.history.ops;
         let (earlier, later) = (&ops[before.1], &ops[commit.1]);
@@ -125,7 +125,7 @@ impl Progress {
 
     /// Reports a commit beyond the highest position read. Transaction markers and compaction leave gaps that
     /// a position may pass without a read.
-    fn judge_reach(
+    fn check_commit_beyond_read(
         &self,
         order: &Order<'_>,
         key: usize,
@@ -146,7 +146,7 @@ impl Progress {
                     step(order, "committed", key, commit),
                 ];
                 (
-                    steps.into_iter().chain(missed.map(Step::Told)).collect(),
+                    steps.into_iter().chain(missed.map(Step::Access)).collect(),
                     json!({"committed": commit.0, "position": reached.0}),
                 )
             });

@@ -1,5 +1,5 @@
 //! Checks the client history of any Kafka cluster for anomalies, without a simulator trace: [`read`] a
-//! history file, then [`judge`] it.
+//! history file, then [`check_history`] it.
 //!
 //! The model and the names are those of Jepsen's Kafka workload. A *key* is a partition, a *value* is unique
 //! within its key, and a *process* is a client. An operation ends as `ok` (it took effect), `fail` (it did
@@ -19,7 +19,7 @@
 //! | `groups.rs` | deliveries and commits of consumer groups |
 //! | `cycles.rs`, `graph.rs` | dependency cycles between operations |
 //! | `findings.rs` | witnesses and severities |
-//! | `verdict.rs` | [`judge`]: runs all checks and builds the report |
+//! | `verdict.rs` | [`check_history`]: runs all checks and builds the report |
 //!
 //! *Invariant:* time and memory grow with the size of the file, never with the value of an offset. Hash maps
 //! are used only for lookups and never iterated.
@@ -45,4 +45,4 @@ mod verdict;
 pub use catalogue::Anomaly;
 pub use model::{History, Options};
 pub use read::{HistoryError, read};
-pub use verdict::judge;
+pub use verdict::check_history;

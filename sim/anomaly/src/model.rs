@@ -22,7 +22,7 @@ pub struct History {
     pub(super) texts: Vec<String>,
     pub(super) faults: u64,
     /// Whether the recorder reports each partition's final log end offset in [`Key::log_end`].
-    pub(super) tells_ends: bool,
+    pub(super) reports_log_ends: bool,
     /// Whether the header announced an end line that is missing.
     pub(super) is_cut_off: bool,
     /// Problems reported by the recorder that make the result inconclusive.

@@ -11,19 +11,19 @@ use super::model::{History, Op, Outcome, Sighting};
 
 /// A send or read of a record by one operation.
 #[derive(Debug, Clone, Copy)]
-pub struct Told {
+pub struct Access {
     pub op: usize,
     pub seen: Sighting,
     pub is_read: bool,
 }
 
-impl Told {
-    pub fn read(op: usize, seen: Sighting) -> Told {
-        Told { op, seen, is_read: true }
+impl Access {
+    pub fn read(op: usize, seen: Sighting) -> Access {
+        Access { op, seen, is_read: true }
     }
 
-    pub fn sent(op: usize, seen: Sighting) -> Told {
-        Told { op, seen, is_read: false }
+    pub fn sent(op: usize, seen: Sighting) -> Access {
+        Access { op, seen, is_read: false }
     }
 }
 
@@ -33,18 +33,18 @@ pub struct Slot {
     pub offset: Offset,
     /// Each record observed at this offset, with its first observation. The first entry represents the
     /// offset.
-    pub claims: Vec<Told>,
+    pub claims: Vec<Access>,
     /// The number of earlier slots whose record every consumer must receive.
     pub owed_before: usize,
 }
 
 /// What the history shows about one record.
 #[derive(Debug, Clone, Default)]
-pub struct Fate {
+pub struct RecordInfo {
     /// The send of the record. Of several, the one with the best outcome (`ok`, then `info`, then `fail`).
-    pub writer: Option<Told>,
+    pub writer: Option<Access>,
     /// The first read of the record, preferring one that ended `ok`.
-    pub reader: Option<Told>,
+    pub reader: Option<Access>,
     /// Each index at which the record was observed, ascending, with its position among that slot's claims.
     pub places: Vec<(usize, usize)>,
 }
@@ -55,7 +55,7 @@ pub struct Order<'a> {
     /// The log of each key.
     pub logs: Vec<Vec<Slot>>,
     /// The writer, reader and positions of each record.
-    pub fates: Vec<Fate>,
+    pub record_infos: Vec<RecordInfo>,
     /// For each record, whether an operation that ended `ok` read it.
     pub is_read: Vec<bool>,
     /// For each record, the last index that it represents.
@@ -71,7 +71,7 @@ impl<'a> Order<'a> {
         let mut order = Order {
             history,
             logs: history.keys.iter().map(|_| Vec::new()).collect(),
-            fates: vec![Fate::default(); records],
+            record_infos: vec![RecordInfo::default(); records],
             is_read: vec![false; records],
             index: vec![None; records],
             is_committed: Vec::new(),
@@ -83,8 +83,8 @@ impl<'a> Order<'a> {
     }
 
     /// Returns the send of a record, if that send must have taken effect.
-    pub fn committed_writer(&self, record: usize) -> Option<Told> {
-        self.fates[record].writer.filter(|writer| self.is_committed[writer.op])
+    pub fn committed_writer(&self, record: usize) -> Option<Access> {
+        self.record_infos[record].writer.filter(|writer| self.is_committed[writer.op])
     }
 
     /// Returns a sighting's offset, or else the offset at which other operations saw the record.
@@ -97,14 +97,16 @@ impl<'a> Order<'a> {
         let rank = |op: &Op| (op.is_ok(), op.outcome == Outcome::Info);
         for (number, op) in history.ops.iter().enumerate() {
             for seen in history.seen(&op.sends) {
-                let writer = &mut self.fates[seen.record].writer;
+                let writer = &mut self.record_infos[seen.record].writer;
                 if writer.is_none_or(|known| rank(&history.ops[known.op]) < rank(op)) {
-                    *writer = Some(Told::sent(number, seen));
+                    *writer = Some(Access::sent(number, seen));
                 }
             }
             for seen in history.seen(&op.reads) {
-                if !self.is_read[seen.record] && (op.is_ok() || self.fates[seen.record].reader.is_none()) {
-                    self.fates[seen.record].reader = Some(Told::read(number, seen));
+                if !self.is_read[seen.record]
+                    && (op.is_ok() || self.record_infos[seen.record].reader.is_none())
+                {
+                    self.record_infos[seen.record].reader = Some(Access::read(number, seen));
                     self.is_read[seen.record] = op.is_ok();
                 }
             }
@@ -117,7 +119,7 @@ impl<'a> Order<'a> {
     }
 
     /// Returns each sighting from a read or a committed send once, ordered by key and offset.
-    fn claims(&self) -> Vec<Told> {
+    fn claims(&self) -> Vec<Access> {
         let history = self.history;
         let (mut claims, mut is_claimed) = (Vec::new(), vec![false; history.sightings.len()]);
         for (op, one) in history.ops.iter().enumerate() {
@@ -125,7 +127,7 @@ impl<'a> Order<'a> {
             for (list, is_read) in [(sends, false), (&one.reads[..], true)] {
                 for number in list.iter().map(|number| *number as usize) {
                     if !std::mem::replace(&mut is_claimed[number], true) {
-                        claims.push(Told { op, seen: history.sightings[number], is_read });
+                        claims.push(Access { op, seen: history.sightings[number], is_read });
                     }
                 }
             }
@@ -143,7 +145,7 @@ impl<'a> Order<'a> {
             let index = self.logs[key].len();
             self.index[record] = Some(index);
             for (place, claim) in claims.iter().enumerate() {
-                self.fates[claim.seen.record].places.push((index, place));
+                self.record_infos[claim.seen.record].places.push((index, place));
             }
             self.logs[key].push(Slot { offset, claims: claims.to_vec(), owed_before: owed[key] });
             owed[key] += usize::from(self.is_owed(claims[0].seen));
@@ -155,7 +157,8 @@ impl<'a> Order<'a> {
     pub fn is_owed(&self, seen: Sighting) -> bool {
         let history = self.history;
         let is_open =
-            |writer: Told| !self.is_committed[writer.op] && history.is_read_early(&history.ops[writer.op]);
-        !history.keys[seen.key].may_lack(seen.offset) && !self.fates[seen.record].writer.is_some_and(is_open)
+            |writer: Access| !self.is_committed[writer.op] && history.is_read_early(&history.ops[writer.op]);
+        !history.keys[seen.key].may_lack(seen.offset)
+            && !self.record_infos[seen.record].writer.is_some_and(is_open)
     }
 }

@@ -9,13 +9,13 @@ use serde_json::json;
 use super::Anomaly;
 use super::findings::{Findings, Step, witness};
 use super::model::{Function, Name, Op};
-use super::order::{Order, Told};
+use super::order::{Access, Order};
 
 /// The state established by the operations completed before an event.
 struct Past<'a> {
     order: &'a Order<'a>,
     /// For each key, the acknowledged record with the highest offset.
-    highest: Vec<Option<(Offset, Told)>>,
+    highest: Vec<Option<(Offset, Access)>>,
     /// For each process, the keys that it is assigned or subscribed to.
     assigned: AHashMap<Name, &'a [usize]>,
     /// For each process and key, the next offset to read.
@@ -33,8 +33,8 @@ pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
     for (at, event) in history.events.iter().enumerate() {
         let op = &history.ops[event.op];
         if op.is_ok() && op.invoked == Some(at) {
-            past.judge_sends(event.op, at, found);
-            past.judge_empty_poll(event.op, found);
+            past.check_sends(event.op, at, found);
+            past.check_empty_poll(event.op, found);
         } else if op.is_ok() {
             past.add(event.op, op);
         }
@@ -49,7 +49,7 @@ impl<'a> Past<'a> {
             if let Some(offset) =
                 order.offset(seen).filter(|offset| highest.is_none_or(|(top, _)| top < *offset))
             {
-                *highest = Some((offset, Told::sent(number, seen)));
+                *highest = Some((offset, Access::sent(number, seen)));
             }
         }
         let seen = |number: &u32| history.sightings[*number as usize];
@@ -64,7 +64,7 @@ impl<'a> Past<'a> {
         }
     }
 
-    fn judge_sends(&self, number: usize, at: usize, found: &mut Findings<'_>) {
+    fn check_sends(&self, number: usize, at: usize, found: &mut Findings<'_>) {
         let history = self.order.history;
         for seen in history.seen(&history.ops[number].sends) {
             let Some(offset) = self.order.offset(seen) else { continue };
@@ -72,7 +72,7 @@ impl<'a> Past<'a> {
                 found.error(Anomaly::NonrealtimeAppend, seen.key, || {
                     let values = [earlier.seen, seen].map(|seen| history.value(seen.record));
                     witness(
-                        [earlier, Told::sent(number, seen)],
+                        [earlier, Access::sent(number, seen)],
                         json!({"offsets": [top, offset], "values": values}),
                     )
                 });
@@ -91,7 +91,7 @@ impl<'a> Past<'a> {
 
     /// Reports an empty poll although an acknowledged record was unread. This is not an error: a poll may
     /// return before its fetch completes, and the high watermark may lag.
-    fn judge_empty_poll(&self, number: usize, found: &mut Findings<'_>) {
+    fn check_empty_poll(&self, number: usize, found: &mut Findings<'_>) {
         let op = &self.order.history.ops[number];
         if op.function != Function::Poll || !op.reads.is_empty() {
             return;
@@ -107,7 +107,7 @@ impl<'a> Past<'a> {
             found.add(Anomaly::StaleRead, Severity::Info, Some(sent.seen.key), || {
                 (
                     vec![
-                        Step::Told(sent),
+                        Step::Access(sent),
                         Step::Words(number, "polled later and received no records".into()),
                     ],
                     json!({"offset": offset}),

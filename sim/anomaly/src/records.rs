@@ -6,7 +6,7 @@ use serde_json::json;
 use super::Anomaly;
 use super::findings::{Findings, Step, tolerated_if, unsure_if, witness};
 use super::model::{Function, Name, Outcome};
-use super::order::{Order, Told};
+use super::order::{Access, Order};
 
 pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
     inconsistent_offsets(order, found);
@@ -27,7 +27,7 @@ fn inconsistent_offsets(order: &Order<'_>, found: &mut Findings<'_>) {
                 json!({"index": index, "offset": slot.offset, "values": values})
             };
             found.error(Anomaly::InconsistentOffsets, key, || witness(claims().take(2), detail()));
-            let was_sent = |claim: &Told| order.fates[claim.seen.record].writer.is_some();
+            let was_sent = |claim: &Access| order.record_infos[claim.seen.record].writer.is_some();
             if let (Some(sent), Some(other)) = (claims().find(was_sent), claims().find(|one| !was_sent(one)))
             {
                 found.error(Anomaly::ValueCorruption, key, || witness([sent, other], detail()));
@@ -37,10 +37,10 @@ fn inconsistent_offsets(order: &Order<'_>, found: &mut Findings<'_>) {
 }
 
 fn duplicates(order: &Order<'_>, found: &mut Findings<'_>) {
-    for (record, fate) in order.fates.iter().enumerate().filter(|(_, fate)| fate.places.len() > 1) {
+    for (record, info) in order.record_infos.iter().enumerate().filter(|(_, info)| info.places.len() > 1) {
         let key = order.history.records[record].key;
         found.error(Anomaly::Duplicate, key, || {
-            let claims = fate.places.iter().map(|(index, place)| order.logs[key][*index].claims[*place]);
+            let claims = info.places.iter().map(|(index, place)| order.logs[key][*index].claims[*place]);
             let offsets: Vec<_> = claims.clone().map(|claim| claim.seen.offset).collect();
             witness(
                 claims.take(2),
@@ -56,9 +56,9 @@ fn duplicates(order: &Order<'_>, found: &mut Findings<'_>) {
 fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
     let history = order.history;
     let mut farthest = vec![None; history.keys.len()];
-    for (record, fate) in order.fates.iter().enumerate().filter(|(record, _)| order.is_read[*record]) {
+    for (record, info) in order.record_infos.iter().enumerate().filter(|(record, _)| order.is_read[*record]) {
         let known = &mut farthest[history.records[record].key];
-        *known = fate.places.first().map(|(index, _)| (*index, record)).max(*known);
+        *known = info.places.first().map(|(index, _)| (*index, record)).max(*known);
     }
     // A consumer that seeks beyond a record does not pass it.
     let mut sought = vec![0; history.keys.len()];
@@ -71,19 +71,19 @@ fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
     {
         sought[key] = sought[key].max(offset);
     }
-    let mut is_lost = vec![false; order.fates.len()];
-    for (record, fate) in order.fates.iter().enumerate() {
-        let (Some(writer), Some(&(last, _))) = (order.committed_writer(record), fate.places.last()) else {
+    let mut is_lost = vec![false; order.record_infos.len()];
+    for (record, info) in order.record_infos.iter().enumerate() {
+        let (Some(writer), Some(&(last, _))) = (order.committed_writer(record), info.places.last()) else {
             continue;
         };
-        let (key, first) = (writer.seen.key, fate.places[0].0);
+        let (key, first) = (writer.seen.key, info.places[0].0);
         let offset = order.logs[key][last].offset;
         let is_missed =
             !order.is_read[record] && sought[key] <= offset && !history.keys[key].may_lack(Some(offset));
         if let Some((bound, beyond)) = farthest[key].filter(|(bound, _)| is_missed && last <= *bound) {
             is_lost[record] = true;
             found.error(Anomaly::LostWrite, key, || {
-                let told = [Some(writer), proof(order, writer.op), order.fates[beyond].reader];
+                let told = [Some(writer), proof(order, writer.op), order.record_infos[beyond].reader];
                 witness(
                     told.into_iter().flatten(),
                     json!({"index": first, "max-read-index": bound, "value": history.value(record)}),
@@ -107,15 +107,15 @@ fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
 }
 
 /// Returns the read that proves that an operation took effect, if it did not end `ok`.
-fn proof(order: &Order<'_>, op: usize) -> Option<Told> {
+fn proof(order: &Order<'_>, op: usize) -> Option<Access> {
     let op = Some(&order.history.ops[op]).filter(|op| !op.is_ok())?;
     let read = order.history.seen(&op.sends).find(|seen| order.is_read[seen.record])?;
-    order.fates[read.record].reader
+    order.record_infos[read.record].reader
 }
 
 /// Returns whether a record was written, retained and never read. A write proven only by another record of
 /// its transaction counts only if the final log end offset is known.
-fn is_unseen(order: &Order<'_>, writer: Told) -> bool {
+fn is_unseen(order: &Order<'_>, writer: Access) -> bool {
     let (op, key) = (&order.history.ops[writer.op], &order.history.keys[writer.seen.key]);
     let is_written = op.is_ok()
         || (key.log_end.is_some() && order.is_committed[writer.op] && order.history.is_transaction(op));
@@ -127,10 +127,10 @@ fn is_unseen(order: &Order<'_>, writer: Told) -> bool {
 
 fn unseen(order: &Order<'_>, found: &mut Findings<'_>) {
     let history = order.history;
-    for writer in order.fates.iter().filter_map(|fate| fate.writer) {
+    for writer in order.record_infos.iter().filter_map(|info| info.writer) {
         let (key, record) = (&history.keys[writer.seen.key], writer.seen.record);
         if is_unseen(order, writer) {
-            let severity = unsure_if(history.tells_ends && key.log_end.is_none());
+            let severity = unsure_if(history.reports_log_ends && key.log_end.is_none());
             found.add(Anomaly::Unseen, severity, Some(writer.seen.key), || {
                 witness([writer], json!({"value": history.value(record)}))
             });
@@ -143,21 +143,22 @@ fn torn_transactions(order: &Order<'_>, is_lost: &[bool], found: &mut Findings<'
     for (number, op) in history.ops.iter().enumerate().filter(|(_, op)| history.is_transaction(op)) {
         let is_aborted = op.outcome == Outcome::Fail && !history.is_read_early(op);
         let is_gone =
-            |writer: Told| history.keys[writer.seen.key].log_end.is_some() && is_unseen(order, writer);
+            |writer: Access| history.keys[writer.seen.key].log_end.is_some() && is_unseen(order, writer);
         let is_missing = |record: usize| {
             is_lost[record]
-                || order.fates[record].writer.is_some_and(is_gone)
-                || (is_aborted && order.fates[record].reader.is_none())
+                || order.record_infos[record].writer.is_some_and(is_gone)
+                || (is_aborted && order.record_infos[record].reader.is_none())
         };
-        let is_own = |record: usize| order.fates[record].writer.is_some_and(|writer| writer.op == number);
+        let is_own =
+            |record: usize| order.record_infos[record].writer.is_some_and(|writer| writer.op == number);
         let sends = || history.seen(&op.sends).filter(|seen| is_own(seen.record));
         let Some(missing) = sends().find(|seen| is_missing(seen.record)) else { continue };
         let mut visible = sends().filter(|seen| !is_missing(seen.record));
-        let Some(read) = visible.find_map(|seen| order.fates[seen.record].reader) else { continue };
+        let Some(read) = visible.find_map(|seen| order.record_infos[seen.record].reader) else { continue };
         found.error(Anomaly::TornTransaction, missing.key, || {
             let detail =
                 json!({"missing": history.value(missing.record), "visible": history.value(read.seen.record)});
-            witness([Told::sent(number, read.seen), Told::sent(number, missing), read], detail)
+            witness([Access::sent(number, read.seen), Access::sent(number, missing), read], detail)
         });
     }
 }
@@ -167,9 +168,10 @@ fn torn_transactions(order: &Order<'_>, is_lost: &[bool], found: &mut Findings<'
 /// Differs from Jepsen: the records that a poll returned count even if its operation fails afterwards.
 fn uncommitted_reads(order: &Order<'_>, found: &mut Findings<'_>) {
     let history = order.history;
-    let has_failed = |writer: Told| history.ops[writer.op].outcome == Outcome::Fail;
-    let is_aborted: Vec<bool> = order.fates.iter().map(|fate| fate.writer.is_some_and(has_failed)).collect();
-    let mut last_sender = vec![usize::MAX; order.fates.len()];
+    let has_failed = |writer: Access| history.ops[writer.op].outcome == Outcome::Fail;
+    let is_aborted: Vec<bool> =
+        order.record_infos.iter().map(|info| info.writer.is_some_and(has_failed)).collect();
+    let mut last_sender = vec![usize::MAX; order.record_infos.len()];
     for (number, op) in history.ops.iter().enumerate() {
         history.seen(&op.sends).for_each(|seen| last_sender[seen.record] = number);
         let counts = op.is_ok() || !history.options.is_jepsen_compatible;
@@ -179,10 +181,10 @@ fn uncommitted_reads(order: &Order<'_>, found: &mut Findings<'_>) {
                 false if counts && is_aborted[seen.record] => Anomaly::AbortedRead,
                 false => continue,
             };
-            let Some(writer) = order.fates[seen.record].writer else { continue };
+            let Some(writer) = order.record_infos[seen.record].writer else { continue };
             let severity = tolerated_if(history.is_read_early(&history.ops[writer.op]));
             found.add(anomaly, severity, Some(seen.key), || {
-                witness([writer, Told::read(number, seen)], json!({"value": history.value(seen.record)}))
+                witness([writer, Access::read(number, seen)], json!({"value": history.value(seen.record)}))
             });
         }
     }
@@ -191,7 +193,8 @@ fn uncommitted_reads(order: &Order<'_>, found: &mut Findings<'_>) {
 fn phantoms(order: &Order<'_>, found: &mut Findings<'_>) {
     let history = order.history;
     let mut senders = None;
-    for read in order.fates.iter().filter(|fate| fate.writer.is_none()).filter_map(|fate| fate.reader) {
+    for read in order.record_infos.iter().filter(|info| info.writer.is_none()).filter_map(|info| info.reader)
+    {
         let (key, record) = (read.seen.key, read.seen.record);
         let detail = || json!({"offset": read.seen.offset, "value": history.value(record)});
         found.add(Anomaly::PhantomRead, unsure_if(history.is_cut_off), Some(key), || {
@@ -206,9 +209,9 @@ fn phantoms(order: &Order<'_>, found: &mut Findings<'_>) {
 }
 
 /// Returns the send of each value. It is `None` for a value sent to several keys, whose origin is ambiguous.
-fn only_senders(order: &Order<'_>) -> AHashMap<Name, Option<Told>> {
+fn only_senders(order: &Order<'_>) -> AHashMap<Name, Option<Access>> {
     let mut senders = AHashMap::new();
-    for writer in order.fates.iter().filter_map(|fate| fate.writer) {
+    for writer in order.record_infos.iter().filter_map(|info| info.writer) {
         let value = order.history.records[writer.seen.record].value;
         senders.entry(value).and_modify(|known| *known = None).or_insert(Some(writer));
     }

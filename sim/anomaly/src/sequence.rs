@@ -9,7 +9,7 @@ use serde_json::json;
 use super::Anomaly;
 use super::findings::{Findings, tolerated_if, witness};
 use super::model::{Function, Name, Op, Outcome, Sighting};
-use super::order::{Order, Told};
+use super::order::{Access, Order};
 
 /// The maximum number of skipped values listed in a finding.
 const SKIPPED_MAX: usize = 100;
@@ -17,10 +17,10 @@ const SKIPPED_MAX: usize = 100;
 /// The positions of one process, by key.
 #[derive(Default)]
 struct Cursors {
-    read: AHashMap<usize, Told>,
-    sent: AHashMap<usize, Told>,
+    read: AHashMap<usize, Access>,
+    sent: AHashMap<usize, Access>,
     /// The first record that a failed operation read, which must be read again.
-    aborted: AHashMap<usize, Told>,
+    aborted: AHashMap<usize, Access>,
     /// The offset that the process seeked to, until it next reads that key.
     sought: AHashMap<usize, Offset>,
 }
@@ -36,8 +36,8 @@ struct Walk<'a, 'b> {
 
 pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
     let history = order.history;
-    let anybody = || history.ops.iter().any(|op| op.function == Function::Subscribe);
-    let moved = tolerated_if(history.options.subscribes.unwrap_or_else(anybody));
+    let any_subscribes = || history.ops.iter().any(|op| op.function == Function::Subscribe);
+    let moved = tolerated_if(history.options.subscribes.unwrap_or_else(any_subscribes));
     let mut walk = Walk { order, found, moved, last: vec![None; history.keys.len()] };
     let mut processes: AHashMap<Name, Cursors> = AHashMap::new();
     for (number, op) in history.ops.iter().enumerate() {
@@ -68,12 +68,12 @@ impl Walk<'_, '_> {
     fn reads(&mut self, number: usize, op: &Op, cursors: &mut Cursors) {
         let ends = self.within(&op.reads, |walk, pair| {
             if !op.has_key(pair[0].key) {
-                let pair = pair.map(|seen| Told::read(number, seen));
+                let pair = pair.map(|seen| Access::read(number, seen));
                 walk.skip(Anomaly::IntPollSkip, Severity::Error, pair);
                 walk.step_back(Anomaly::IntNonmonotonicPoll, Severity::Error, pair);
             }
         });
-        for [first, last] in ends.into_iter().map(|pair| pair.map(|seen| Told::read(number, seen))) {
+        for [first, last] in ends.into_iter().map(|pair| pair.map(|seen| Access::read(number, seen))) {
             let key = first.seen.key;
             if let Some(&before) = cursors.read.get(&key) {
                 self.skip(Anomaly::PollSkip, self.moved, [before, first]);
@@ -98,13 +98,14 @@ impl Walk<'_, '_> {
 
     /// Checks that after a seek, a consumer gets the first record at or above that offset that other
     /// consumers got. This check is not part of Jepsen.
-    fn begins(&mut self, sought: Offset, first: Told) {
+    fn begins(&mut self, sought: Offset, first: Access) {
         let (order, log) = (self.order, &self.order.logs[first.seen.key]);
         let from = log[log.partition_point(|slot| slot.offset < sought)..].iter();
         let skipped =
             from.take_while(|slot| Some(slot.offset) < first.seen.offset).map(|slot| slot.claims[0].seen);
-        if let Some(read) =
-            skipped.filter(|seen| order.is_owed(*seen)).find_map(|seen| order.fates[seen.record].reader)
+        if let Some(read) = skipped
+            .filter(|seen| order.is_owed(*seen))
+            .find_map(|seen| order.record_infos[seen.record].reader)
         {
             self.found.add(Anomaly::PollSkip, self.moved, Some(first.seen.key), || {
                 witness(
@@ -117,7 +118,7 @@ impl Walk<'_, '_> {
 
     fn sends(&mut self, number: usize, op: &Op, cursors: &mut Cursors) {
         let ends = self.within(&op.sends, |walk, pair| {
-            let pair = pair.map(|seen| Told::sent(number, seen));
+            let pair = pair.map(|seen| Access::sent(number, seen));
             walk.skip(Anomaly::IntSendSkip, Severity::Tolerated, pair);
             walk.step_back(Anomaly::IntNonmonotonicSend, Severity::Error, pair);
         });
@@ -125,11 +126,11 @@ impl Walk<'_, '_> {
         if op.outcome == Outcome::Fail || (op.is_pipelined && !op.is_ok()) {
             return;
         }
-        for [first, last] in ends.into_iter().map(|pair| pair.map(|seen| Told::sent(number, seen))) {
+        for [first, last] in ends.into_iter().map(|pair| pair.map(|seen| Access::sent(number, seen))) {
             let before = cursors.sent.insert(last.seen.key, last);
             // Differs from Jepsen: re-sending a value is not out of order with itself. If it is stored twice,
             // that is a duplicate.
-            let is_other = |before: &Told| {
+            let is_other = |before: &Access| {
                 before.seen.record != first.seen.record || self.order.history.options.is_jepsen_compatible
             };
             if let Some(before) = before.filter(is_other) {
@@ -155,24 +156,24 @@ impl Walk<'_, '_> {
     }
 
     /// Returns the log indices of two records, or `None` if either is unknown.
-    fn indices(&self, [one, other]: [Told; 2]) -> Option<(usize, usize)> {
+    fn indices(&self, [one, other]: [Access; 2]) -> Option<(usize, usize)> {
         self.order.index[one.seen.record].zip(self.order.index[other.seen.record])
     }
 
-    fn step_back(&mut self, anomaly: Anomaly, severity: Severity, pair: [Told; 2]) {
+    fn step_back(&mut self, anomaly: Anomaly, severity: Severity, pair: [Access; 2]) {
         if self.indices(pair).is_some_and(|(from, to)| to <= from) {
             self.pair(anomaly, severity, pair);
         }
     }
 
-    fn pair(&mut self, anomaly: Anomaly, severity: Severity, pair: [Told; 2]) {
+    fn pair(&mut self, anomaly: Anomaly, severity: Severity, pair: [Access; 2]) {
         let delta = self.indices(pair).map(|(from, to)| to as i64 - from as i64);
         self.found.add(anomaly, severity, Some(pair[0].seen.key), || {
             witness(pair, json!({"delta": delta, "values": pair.map(|told| self.order.history.value(told.seen.record))}))
         });
     }
 
-    fn skip(&mut self, anomaly: Anomaly, severity: Severity, pair: [Told; 2]) {
+    fn skip(&mut self, anomaly: Anomaly, severity: Severity, pair: [Access; 2]) {
         let (order, key) = (self.order, pair[0].seen.key);
         let log = &order.logs[key];
         let skips =
@@ -181,7 +182,7 @@ impl Walk<'_, '_> {
         self.found.add(anomaly, severity, Some(key), || {
             let skipped =
                 log[from + 1..to].iter().map(|slot| slot.claims[0]).filter(|claim| order.is_owed(claim.seen));
-            let value = |told: Told| order.history.value(told.seen.record);
+            let value = |told: Access| order.history.value(told.seen.record);
             let values: Vec<_> = skipped.clone().take(SKIPPED_MAX).map(value).collect();
             let detail = json!({"delta": to - from, "skipped": values, "values": pair.map(value)});
             witness(pair.into_iter().chain(skipped.take(1)), detail)

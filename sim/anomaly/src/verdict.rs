@@ -9,13 +9,13 @@ use super::order::Order;
 use super::{cycles, groups, realtime, records, sequence};
 
 /// Finds every anomaly in a history and returns the report. `name` identifies the history in the report.
-pub fn judge(history: &History, name: &str) -> HistoryReport {
+pub fn check_history(history: &History, name: &str) -> HistoryReport {
     let (order, mut found) = (Order::of(history), Findings::new(history));
     for check in [records::check, sequence::check, realtime::check, groups::check, cycles::check] {
         check(&order, &mut found);
     }
     let (counts, anomalies) = found.finish();
-    let unsure = doubts(&order);
+    let unsure = inconclusive_reasons(&order);
     let verdict = match counts.first().map(|worst| worst.severity) {
         Some(Severity::Error) => Verdict::Violation,
         Some(Severity::Permitted) => Verdict::PermittedLoss,
@@ -42,17 +42,17 @@ pub fn judge(history: &History, name: &str) -> HistoryReport {
 }
 
 /// Returns the reasons why finding no anomaly would be inconclusive.
-fn doubts(order: &Order<'_>) -> Vec<String> {
+fn inconclusive_reasons(order: &Order<'_>) -> Vec<String> {
     let history = order.history;
-    let is_read = order.fates.iter().any(|fate| fate.reader.is_some());
+    let is_read = order.record_infos.iter().any(|info| info.reader.is_some());
     let own = [
         (history.is_cut_off, "the history is cut off: its recorder did not write the last line"),
         (!is_read && !history.options.is_jepsen_compatible, "no record was read"),
         (
             order
-                .fates
+                .record_infos
                 .iter()
-                .filter_map(|fate| fate.reader)
+                .filter_map(|info| info.reader)
                 .any(|read| order.logs[read.seen.key].is_empty()),
             "no offsets are known for a partition that was read, so its order and duplicates cannot be checked",
         ),

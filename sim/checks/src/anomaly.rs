@@ -8,7 +8,7 @@ use std::sync::Arc;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use engine::history::Value;
 use engine::plan::HostId;
-use streams::plain::Excuse;
+use streams::plain::DifferenceCause;
 
 use crate::model::{GroupPartition, Responsible};
 
@@ -94,7 +94,7 @@ pub enum Reader {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QueryRule {
     /// The reference evaluation attributes a row to this rule.
-    Row(Excuse),
+    Row(DifferenceCause),
     /// Records that do not fit the columns of this relation are skipped.
     Malformed(Arc<str>),
 }

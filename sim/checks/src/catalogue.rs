@@ -5,7 +5,7 @@ use super::witness::Kind::{
     self, Ack, Append, Change, Cleaning, Commit, Cut, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read,
     Return, Role, Task,
 };
-use super::{Check, JudgeConfig};
+use super::{Check, CheckerConfig};
 use super::{
     assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, stream, transaction,
 };
@@ -35,9 +35,9 @@ pub struct CheckRow {
     /// own explanation.
     pub evidence: &'static [Kind],
     /// Creates an instance of the check.
-    pub new: fn(&JudgeConfig) -> Box<dyn Check>,
+    pub new: fn(&CheckerConfig) -> Box<dyn Check>,
     /// Returns whether the check applies to a run with this configuration.
-    pub applies: fn(&JudgeConfig) -> bool,
+    pub applies: fn(&CheckerConfig) -> bool,
     /// The bounds that `[checks]` may set besides the level: the name of each, and whether it is a duration
     /// (otherwise a count).
     pub bounds: &'static [(&'static str, bool)],
@@ -49,16 +49,16 @@ const fn row<C: Check + Default + 'static>(
     claim: &'static str,
     source: &'static str,
     evidence: &'static [Kind],
-    applies: fn(&JudgeConfig) -> bool,
+    applies: fn(&CheckerConfig) -> bool,
 ) -> CheckRow {
     CheckRow { name, kind, claim, source, evidence, new: boxed::<C>, applies, bounds: &[] }
 }
 
-fn boxed<C: Check + Default + 'static>(config: &JudgeConfig) -> Box<dyn Check> {
+fn boxed<C: Check + Default + 'static>(config: &CheckerConfig) -> Box<dyn Check> {
     Box::new(C::new(config))
 }
 
-fn always(_config: &JudgeConfig) -> bool {
+fn always(_config: &CheckerConfig) -> bool {
     true
 }
 
@@ -70,7 +70,7 @@ pub const CHECKS: &[CheckRow] = &[
         "every acknowledged record is at its offset in the log of every later leader; acks=1 permits its loss",
         "H-1, P-13; KIP-101",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Lost, Overwrite],
-        JudgeConfig::has_acknowledgements,
+        CheckerConfig::has_acknowledgements,
     ),
     row::<consumer::OffsetsConsistent>(
         "offsets-consistent",
@@ -86,7 +86,7 @@ pub const CHECKS: &[CheckRow] = &[
         "each record is in the log at most once, as guaranteed to an idempotent producer",
         "D-4, D-5; KIP-98",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
-        JudgeConfig::has_producers,
+        CheckerConfig::has_producers,
     ),
     row::<producer::ProducerOrder>(
         "producer-order",
@@ -94,7 +94,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a producer's records are in the log in the order they were sent, as guaranteed to an idempotent producer",
         "H-5; KIP-98",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
-        JudgeConfig::has_producers,
+        CheckerConfig::has_producers,
     ),
     row::<producer::KeyOrder>(
         "key-order",
@@ -102,7 +102,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a producer's records with the same key go to the same partition, so they are read in order",
         "H-5; KIP-195",
         &[Fault, Heal, Return, Change, Append, Read],
-        JudgeConfig::has_keys,
+        CheckerConfig::has_keys,
     ),
     row::<producer::WritesSucceed>(
         "writes-succeed",
@@ -110,7 +110,7 @@ pub const CHECKS: &[CheckRow] = &[
         "every record that an application sends is acknowledged",
         "H-1; ours",
         &[Fault, Heal, Return, Change, Append, Ack],
-        JudgeConfig::has_producers,
+        CheckerConfig::has_producers,
     ),
     row::<producer::NoFatalErrors>(
         "no-fatal-errors",
@@ -118,7 +118,7 @@ pub const CHECKS: &[CheckRow] = &[
         "no client exits with an error, and no static member is fenced",
         "KIP-345, KIP-1050; ours",
         &[Fault, Heal, Return, Change],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<consumer::ReadsMonotonic>(
         "reads-monotonic",
@@ -126,7 +126,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a consumer does not re-read or skip records, and does not reset its position from a valid offset",
         "H-3; Jepsen nonmonotonic-poll, poll-skip",
         &[Fault, Heal, Return, Change, Cut, Lost, Read],
-        JudgeConfig::has_readers,
+        CheckerConfig::has_readers,
     ),
     row::<consumer::TruncationNoticed>(
         "truncation-noticed",
@@ -134,7 +134,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a consumer detects log truncation below its position before it consumes more records",
         "H-6; KIP-320",
         &[Fault, Heal, Return, Change, Cut, Lost, Read],
-        JudgeConfig::has_readers,
+        CheckerConfig::has_readers,
     ),
     row::<group::GroupOwners>(
         "group-owners",
@@ -142,7 +142,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a partition is assigned to at most one member per group generation, and generations increase across coordinator changes",
         "G-1, G-2, G-6; CG-1, CG-2",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<group::GroupSubscribed>(
         "group-subscribed",
@@ -150,7 +150,7 @@ pub const CHECKS: &[CheckRow] = &[
         "group members are assigned only partitions of topics that the group subscribes to",
         "G-2",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<group::GroupSingleHolder>(
         "group-single-holder",
@@ -158,7 +158,7 @@ pub const CHECKS: &[CheckRow] = &[
         "in a consumer group (KIP-848), no member is assigned a partition that another member owns or has not yet revoked",
         "G-1, G-5; CG-7",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_consumer_groups,
+        CheckerConfig::has_consumer_groups,
     ),
     row::<group::GroupKeepsPartitions>(
         "group-keeps-partitions",
@@ -166,7 +166,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a member of a consumer group (KIP-848) keeps the partitions that stay in its target assignment",
         "CG-7; KIP-848",
         &[Fault, Heal, Return, Change],
-        JudgeConfig::has_consumer_groups,
+        CheckerConfig::has_consumer_groups,
     ),
     row::<group::GroupBalanced>(
         "group-balanced",
@@ -174,7 +174,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the uniform assignor assigns no partition to a member that has two more partitions than another subscriber of that topic",
         "KIP-848",
         &[Fault, Heal, Return, Change],
-        JudgeConfig::has_uniform_groups,
+        CheckerConfig::has_uniform_groups,
     ),
     row::<group::HeartbeatFencing>(
         "heartbeat-fencing",
@@ -182,7 +182,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a group coordinator accepts a heartbeat only with the member's current or previous epoch",
         "CG-6; KIP-848, KIP-1071",
         &[Fault, Heal, Return, Change],
-        JudgeConfig::has_consumer_groups,
+        CheckerConfig::has_consumer_groups,
     ),
     row::<group::RevocationsBounded>(
         "revocations-bounded",
@@ -190,7 +190,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a member that does not revoke its partitions or tasks within the rebalance timeout is removed",
         "CG-8; KIP-848, KIP-1071",
         &[Fault, Heal, Return, Change],
-        JudgeConfig::has_consumer_groups,
+        CheckerConfig::has_consumer_groups,
     ),
     row::<group::GroupEpochs>(
         "group-epochs",
@@ -198,7 +198,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the group epoch and member epochs of a consumer group never decrease, even across coordinator changes",
         "G-3, G-6; CG-5",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_consumer_groups,
+        CheckerConfig::has_consumer_groups,
     ),
     row::<group::CommitFencing>(
         "commit-fencing",
@@ -206,7 +206,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a group coordinator accepts offset commits only from members of the current generation",
         "G-7; OFF-1",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<group::CommittedOffsetsDurable>(
         "committed-offsets-durable",
@@ -214,7 +214,7 @@ pub const CHECKS: &[CheckRow] = &[
         "OffsetFetch returns the group's last committed offset, or a later one",
         "G-8; OFF-2",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<group::CommitsBehindReads>(
         "commits-behind-reads",
@@ -222,7 +222,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a group does not commit offsets beyond the records delivered to its members",
         "G-10",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<group::GroupReadsAll>(
         "group-reads-all",
@@ -230,7 +230,7 @@ pub const CHECKS: &[CheckRow] = &[
         "every record below a group's committed offset was delivered to one of its members",
         "G-9",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<group::GroupResumes>(
         "group-resumes",
@@ -238,7 +238,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a member starts to consume a partition at the group's committed offset, if there is one",
         "G-8; OFF-2",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<group::GroupHandsOver>(
         "group-hands-over",
@@ -246,7 +246,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a member that commits before it revokes partitions has committed every record that it consumed",
         "G-11; KAFKA-14196",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<transaction::ExactlyOnce>(
         "exactly-once",
@@ -254,7 +254,7 @@ pub const CHECKS: &[CheckRow] = &[
         "each input record of a transactional application yields at most one delivered output record, and exactly one by the end",
         "T-9; KIP-98, KIP-447",
         &[Fault, Heal, Return, Change, Read],
-        JudgeConfig::has_transactions,
+        CheckerConfig::has_transactions,
     ),
     row::<transaction::TransactionStates>(
         "transaction-states",
@@ -262,7 +262,7 @@ pub const CHECKS: &[CheckRow] = &[
         "transaction state transitions are valid, a fencing epoch is never used, and a transactional id expires only when idle",
         "TXN-1, TXN-3; KIP-98",
         &[Fault, Heal, Return, Change],
-        JudgeConfig::has_transactional_producers,
+        CheckerConfig::has_transactional_producers,
     ),
     row::<transaction::TransactionTimeouts>(
         "transaction-timeouts",
@@ -270,7 +270,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the coordinator aborts an open transaction after transaction.timeout.ms, and not before",
         "KIP-98",
         &[Fault, Heal, Return, Change],
-        JudgeConfig::has_transactional_producers,
+        CheckerConfig::has_transactional_producers,
     ),
     row::<transaction::NoAbortedReads>(
         "no-aborted-reads",
@@ -286,7 +286,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the final output of a stream application equals the result of its queries over the committed input",
         "W-1; KIP-129",
         &[Fault, Heal, Task],
-        JudgeConfig::has_streams,
+        CheckerConfig::has_streams,
     ),
     row::<stream::StoresMatch<false>>(
         "store-restored",
@@ -294,7 +294,7 @@ pub const CHECKS: &[CheckRow] = &[
         "when a task starts running, its state stores match the committed contents of their changelogs",
         "W-2; KIP-129",
         &[Fault, Heal, Task],
-        JudgeConfig::has_streams,
+        CheckerConfig::has_streams,
     ),
     row::<stream::StoresMatch<true>>(
         "standby-committed",
@@ -302,7 +302,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a standby task's state store contains only committed changelog records",
         "W-3; KIP-129",
         &[Fault, Heal, Task],
-        JudgeConfig::has_streams,
+        CheckerConfig::has_streams,
     ),
     row::<stream::TaskOwnedOnce>(
         "task-owned-once",
@@ -310,7 +310,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a task is assigned to at most one instance per generation",
         "W-4; KIP-429",
         &[Fault, Heal, Task],
-        JudgeConfig::has_streams,
+        CheckerConfig::has_streams,
     ),
     row::<stream::TasksBalanced>(
         "tasks-balanced",
@@ -318,7 +318,7 @@ pub const CHECKS: &[CheckRow] = &[
         "tasks are reassigned until they are balanced across the instances",
         "W-5; KIP-441",
         &[Fault, Heal, Task],
-        JudgeConfig::has_streams,
+        CheckerConfig::has_streams,
     ),
     row::<stream::StandbysConfigured>(
         "standbys-configured",
@@ -326,7 +326,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a streams group has standby tasks only if group.streams.num.standby.replicas is above 0",
         "KIP-1071",
         &[Fault, Heal, Task],
-        JudgeConfig::has_streams_groups,
+        CheckerConfig::has_streams_groups,
     ),
     CheckRow {
         bounds: &[("max_leaderless", true), ("max_unavailable", true)],
@@ -433,7 +433,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the log cleaner removes no record that is younger than min.compaction.lag.ms",
         "CMP-1; KIP-58",
         &[Fault, Heal, Return, Change, Append, Cleaning],
-        JudgeConfig::has_compaction_lag,
+        CheckerConfig::has_compaction_lag,
     ),
     row::<log::OrderKept>(
         "order-kept",
@@ -465,7 +465,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the metadata quorum has at most one leader per epoch",
         "Q-1; KIP-595",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<quorum::QuorumLogMatching>(
         "quorum-log-matching",
@@ -473,7 +473,7 @@ pub const CHECKS: &[CheckRow] = &[
         "metadata logs with the same epoch at an offset are identical up to that offset",
         "Q-5; KIP-595",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<log::RecoveryIsPrefix>(
         "recovery-is-prefix",
@@ -505,7 +505,7 @@ pub const CHECKS: &[CheckRow] = &[
         "every committed metadata record is in the log of every later quorum leader, and on the disk of at least one voter",
         "Q-4, Q-6, Q-11; KIP-595",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<quorum::QuorumCommitOnMajority>(
         "quorum-commit-on-majority",
@@ -513,7 +513,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the quorum leader commits a record only when it is on the disks of a majority of voters",
         "Q-7; KIP-595, KIP-853",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<quorum::PreVoteQuiet>(
         "pre-vote-quiet",
@@ -521,7 +521,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a voter increases the quorum epoch only if a majority would vote for it (pre-vote)",
         "Q-18; KIP-996, KAFKA-16164",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<quorum::SingleActive>(
         "single-active-controller",
@@ -529,7 +529,7 @@ pub const CHECKS: &[CheckRow] = &[
         "two controllers are never both active for more than a bounded time",
         "K05; KAFKA-15489",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<consumer::HighWatermarkVisible>(
         "high-watermark-visible",
@@ -537,7 +537,7 @@ pub const CHECKS: &[CheckRow] = &[
         "clients never read uncommitted records, and never get an end offset below what they have already read",
         "HWMONO, P-14; KIP-207",
         &[Fault, Heal, Return, Change, Append, Commit, Cut, Lost, Read],
-        JudgeConfig::has_readers,
+        CheckerConfig::has_readers,
     ),
     row::<quorum::OneVote>(
         "one-vote",
@@ -545,7 +545,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a voter votes for at most one candidate per epoch, and persists the vote first",
         "Q-2; KIP-595",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<quorum::QuorumEpochMonotone>(
         "quorum-epoch-monotone",
@@ -553,7 +553,7 @@ pub const CHECKS: &[CheckRow] = &[
         "metadata quorum epochs never decrease, and a node persists an epoch before acting in it",
         "Q-3; AK MonotonicEpoch",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<quorum::QuorumHighWatermarkMonotone>(
         "quorum-high-watermark-monotone",
@@ -561,7 +561,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the quorum's high watermark and each node's applied metadata offset never decrease",
         "Q-8; AK MonotonicHighWatermark",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<quorum::NoTruncationBelowCommit>(
         "no-truncation-below-commit",
@@ -569,7 +569,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a node never truncates metadata records that it knows to be committed",
         "Q-9; KIP-595",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<quorum::CommitInOwnEpoch>(
         "commit-in-own-epoch",
@@ -577,7 +577,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a quorum leader advances the high watermark only once a record of its own epoch is committed",
         "Q-10; Raft 5.4.2",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<quorum::QuorumRolesLegal>(
         "quorum-roles-legal",
@@ -585,7 +585,7 @@ pub const CHECKS: &[CheckRow] = &[
         "quorum nodes make only valid role transitions, and recognise one leader per epoch",
         "Q-12, Q-13; VK 996 ValidRolesAndStates",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<metadata::SnapshotAtLogStart>(
         "snapshot-at-log-start",
@@ -593,7 +593,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the start offset of the metadata log advances only up to a snapshot of committed records",
         "Q-14, Q-15; KIP-630",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<quorum::VotersOneAtATime>(
         "voters-one-at-a-time",
@@ -601,7 +601,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the voter set changes by one voter at a time, and each change is committed before the next",
         "Q-16; KIP-853",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<metadata::MetadataLogMatching>(
         "metadata-log-matching",
@@ -609,7 +609,7 @@ pub const CHECKS: &[CheckRow] = &[
         "all nodes have the same metadata at the same offset of the metadata log",
         "P-12, Q-17; VK MetadataLogMatching",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<log::TrueHighWatermarkMonotone>(
         "true-high-watermark-monotone",
@@ -657,7 +657,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a voter acknowledges only records that are synced to its disk",
         "D-2; KIP-595",
         &[Fault, Heal, Return, Quorum],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<producer::ProducerStateIsFold>(
         "producer-state-is-fold",
@@ -665,7 +665,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a broker's state for idempotent producers matches the state rebuilt from its log",
         "D-3; IDM-4; KIP-98",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
-        JudgeConfig::promises_no_duplicates,
+        CheckerConfig::has_idempotent_producers,
     ),
     row::<producer::RetrySameOffset>(
         "retry-same-offset",
@@ -673,7 +673,7 @@ pub const CHECKS: &[CheckRow] = &[
         "an idempotent producer gets the actual offset of its batch, however often it retried",
         "D-5; IDM-2; KIP-98",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
-        JudgeConfig::promises_no_duplicates,
+        CheckerConfig::has_idempotent_producers,
     ),
     row::<producer::ProducerIdUnique>(
         "producer-id-unique",
@@ -681,7 +681,7 @@ pub const CHECKS: &[CheckRow] = &[
         "no producer id is allocated twice",
         "D-6; KIP-730",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
-        JudgeConfig::promises_no_duplicates,
+        CheckerConfig::has_idempotent_producers,
     ),
     row::<log::AckedWhenCommitted>(
         "acked-when-committed",
@@ -689,7 +689,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a write with acks=all is acknowledged only after it is committed",
         "REP-10; KIP-101",
         &[Fault, Heal, Return, Change, Append, Ack, Cut, Lost, Overwrite],
-        JudgeConfig::promises_durability,
+        CheckerConfig::has_acks_all_producers,
     ),
     row::<isr::IsrShrinks>(
         "isr-shrinks",
@@ -705,7 +705,7 @@ pub const CHECKS: &[CheckRow] = &[
         "while the metadata quorum is available, a partition with a running eligible replica gets a leader within the session timeout",
         "CTL-3, CTL-5",
         &[Fault, Heal, Return, Change, Role],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<liveness::PartitionsReassigned>(
         "partitions-reassigned",
@@ -713,7 +713,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the partitions of a dead member are reassigned to a running member within a bound derived from the session timeout",
         "CG-3, CG-7",
         &[Fault, Heal, Return, Change],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<isr::CandidatesKept>(
         "candidates-kept",
@@ -721,7 +721,7 @@ pub const CHECKS: &[CheckRow] = &[
         "an unclean leader election happens only if no clean one is possible, and eligible leader replicas stay eligible",
         "CTL-5, ELR-1; KIP-966",
         &[Fault, Heal, Return, Change],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<isr::FencingLegal>(
         "fencing-legal",
@@ -729,7 +729,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a broker is fenced only when it shuts down or its session may have expired",
         "CTL-3; KIP-631",
         &[Fault, Heal, Return],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<producer::RejectionsLegal>(
         "rejections-legal",
@@ -745,7 +745,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a producer retries a batch at most `retries` times, and no request times out early",
         "KIP-91",
         &[Fault, Heal, Return, Change],
-        JudgeConfig::has_producers,
+        CheckerConfig::has_producers,
     ),
     row::<producer::ThrottlingLegal>(
         "throttling-legal",
@@ -753,7 +753,7 @@ pub const CHECKS: &[CheckRow] = &[
         "only a client that can exceed a quota is throttled",
         "KIP-13, KIP-219",
         &[Fault, Heal],
-        JudgeConfig::has_quotas,
+        CheckerConfig::has_quotas,
     ),
     row::<group::SessionsLegal>(
         "sessions-legal",
@@ -761,7 +761,7 @@ pub const CHECKS: &[CheckRow] = &[
         "the session of a group member does not expire early",
         "CG-3; KIP-848",
         &[Fault, Heal, Return],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     row::<group::AutoCommitsRun>(
         "auto-commits-run",
@@ -769,7 +769,7 @@ pub const CHECKS: &[CheckRow] = &[
         "a member with enable.auto.commit commits every auto.commit.interval.ms and before it closes",
         "ConsumerCoordinator",
         &[Fault, Heal, Return],
-        JudgeConfig::has_auto_commits,
+        CheckerConfig::has_auto_commits,
     ),
     row::<isr::HighWatermarkAdvances>(
         "high-watermark-advances",
@@ -777,7 +777,7 @@ pub const CHECKS: &[CheckRow] = &[
         "with min.insync.replicas in sync, the high watermark advances to the offset that all in-sync replicas have reached",
         "REP-5",
         &[Fault, Heal, Return, Change, Append],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<isr::IsrStable>(
         "isr-stable",
@@ -817,7 +817,7 @@ pub const CHECKS: &[CheckRow] = &[
         "after faults heal, every node catches up with the committed metadata",
         "L-P3; VK 966",
         &[],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<liveness::WritesResolve>(
         "writes-resolve",
@@ -857,7 +857,7 @@ pub const CHECKS: &[CheckRow] = &[
         "after faults heal, the metadata quorum has a leader that every voter follows",
         "L-Q1; VK 853, VK 996",
         &[],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<liveness::QuorumProgress>(
         "quorum-progress",
@@ -865,7 +865,7 @@ pub const CHECKS: &[CheckRow] = &[
         "after faults heal, the records that the quorum leader appends are committed",
         "L-Q2; VK 853",
         &[],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<liveness::VoterChangesComplete>(
         "voter-changes-complete",
@@ -873,7 +873,7 @@ pub const CHECKS: &[CheckRow] = &[
         "after faults heal, every change of the voter set completes",
         "L-Q3; KIP-853",
         &[],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<liveness::ProspectiveLeaves>(
         "prospective-leaves",
@@ -881,7 +881,7 @@ pub const CHECKS: &[CheckRow] = &[
         "after faults heal, no voter stays in the Prospective (pre-vote) state indefinitely",
         "L-Q4; KIP-996",
         &[],
-        JudgeConfig::has_controllers,
+        CheckerConfig::has_controllers,
     ),
     row::<liveness::GroupsConverge>(
         "groups-converge",
@@ -889,7 +889,7 @@ pub const CHECKS: &[CheckRow] = &[
         "after faults heal, every partition of a group is consumed by a running member, and consumed offsets are committed",
         "L-G1",
         &[],
-        JudgeConfig::has_groups,
+        CheckerConfig::has_groups,
     ),
     CheckRow {
         bounds: &[("settle_within", true)],

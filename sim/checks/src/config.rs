@@ -15,7 +15,7 @@ use scenarios::model::{ConfigMap, Configured, Level};
 
 /// The settings of a topic that determine its guarantees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TopicFacts {
+pub struct TopicSpec {
     /// `unclean.leader.election.enable`.
     pub unclean_elections: bool,
     /// `min.insync.replicas`.
@@ -114,7 +114,7 @@ pub struct RecordsDeletion {
 
 /// The settings of a producer that determine its guarantees.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ProducerFacts {
+pub struct ProducerSpec {
     /// The producer's number in the plan, as in [`engine::history::Value::load`].
     pub number: u32,
     /// The host that the producer runs on.
@@ -139,7 +139,7 @@ pub struct ProducerFacts {
     pub transaction_timeout: Duration,
 }
 
-impl ProducerFacts {
+impl ProducerSpec {
     /// Returns the effective `enable.idempotence`.
     pub fn is_idempotent(&self) -> bool {
         self.not_idempotent.is_none()
@@ -148,7 +148,7 @@ impl ProducerFacts {
 
 /// The settings of a standalone consumer (one that is not in a group).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConsumerFacts {
+pub struct ConsumerSpec {
     /// The host that the consumer runs on.
     pub host: HostId,
     /// The topic that the consumer reads.
@@ -165,7 +165,7 @@ pub struct ConsumerFacts {
     pub is_verifier: bool,
 }
 
-impl ConsumerFacts {
+impl ConsumerSpec {
     /// Returns whether the consumer reads this partition.
     pub fn reads(&self, partition: &TopicPartition) -> bool {
         let is_listed =
@@ -176,7 +176,7 @@ impl ConsumerFacts {
 
 /// The settings of a consumer group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct GroupFacts {
+pub struct GroupSpec {
     /// The hosts of its members, in ascending order.
     pub members: Vec<HostId>,
     /// The topics that at least one member subscribes to.
@@ -198,7 +198,7 @@ pub struct GroupFacts {
     /// Whether the application keeps polling while it processes records.
     pub works_in_background: bool,
     /// `enable.auto.commit`.
-    pub commits_by_itself: bool,
+    pub auto_commits: bool,
     /// `auto.commit.interval.ms`. Members that commit manually do so without delay.
     pub commit_interval: Duration,
     /// `auto.offset.reset` with its value, if that policy can skip records.
@@ -227,7 +227,7 @@ pub struct GroupFacts {
     pub exits_when_fenced: bool,
 }
 
-impl GroupFacts {
+impl GroupSpec {
     /// Adds a member that subscribes to these topics.
     pub fn add_member(&mut self, host: HostId, topics: &[String]) {
         let new: Vec<String> = topics.iter().filter(|topic| !self.wants(topic)).cloned().collect();
@@ -256,7 +256,7 @@ impl GroupFacts {
 
 /// The static configuration of a run that the checker needs in addition to the trace.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct JudgeConfig {
+pub struct CheckerConfig {
     /// All hosts, indexed by [`HostId`].
     pub hosts: Vec<HostKind>,
     /// The name of each host, for use in messages.
@@ -264,13 +264,13 @@ pub struct JudgeConfig {
     /// Level of each check; [`Level::Error`] for those that are not listed.
     pub levels: BTreeMap<String, Level>,
     /// Topics by name.
-    pub topics: BTreeMap<String, TopicFacts>,
+    pub topics: BTreeMap<String, TopicSpec>,
     /// Every producer.
-    pub producers: Vec<ProducerFacts>,
+    pub producers: Vec<ProducerSpec>,
     /// Every standalone consumer.
-    pub consumers: Vec<ConsumerFacts>,
+    pub consumers: Vec<ConsumerSpec>,
     /// Consumer groups by `group.id`.
-    pub groups: BTreeMap<String, GroupFacts>,
+    pub groups: BTreeMap<String, GroupSpec>,
     /// The groups that are stream applications, by `group.id`.
     pub streams: BTreeMap<String, super::StreamFacts>,
     /// Faults that delete a topic: the topic, by fault id.
@@ -327,7 +327,7 @@ pub struct JudgeConfig {
     pub bounds: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
-impl JudgeConfig {
+impl CheckerConfig {
     /// Returns whether the scenario has a stream application.
     pub fn has_streams(&self) -> bool {
         !self.streams.is_empty()
@@ -385,7 +385,7 @@ impl JudgeConfig {
 
     /// Returns whether some group has `enable.auto.commit`.
     pub fn has_auto_commits(&self) -> bool {
-        self.groups.values().any(|group| group.commits_by_itself)
+        self.groups.values().any(|group| group.auto_commits)
     }
 
     /// Returns whether the scenario has any producer.
@@ -399,12 +399,12 @@ impl JudgeConfig {
     }
 
     /// Returns whether any producer uses `acks=all`.
-    pub fn promises_durability(&self) -> bool {
+    pub fn has_acks_all_producers(&self) -> bool {
         self.producers.iter().any(|producer| producer.acks == Acks::All)
     }
 
     /// Returns whether this client is a standalone consumer, which takes no time to process records.
-    pub fn reads_at_once(&self, client: HostId) -> bool {
+    pub fn is_standalone_consumer(&self, client: HostId) -> bool {
         self.consumers.iter().any(|consumer| consumer.host == client)
     }
 
@@ -509,7 +509,7 @@ impl JudgeConfig {
     }
 
     /// Returns the producer that sent this record.
-    pub fn writer_of(&self, value: Value) -> Option<&ProducerFacts> {
+    pub fn writer_of(&self, value: Value) -> Option<&ProducerSpec> {
         self.producers.iter().find(|producer| producer.number == value.load())
     }
 
@@ -519,7 +519,7 @@ impl JudgeConfig {
     }
 
     /// Returns whether any producer is idempotent.
-    pub fn promises_no_duplicates(&self) -> bool {
+    pub fn has_idempotent_producers(&self) -> bool {
         self.producers.iter().any(|producer| producer.is_idempotent())
     }
 }
@@ -552,7 +552,7 @@ pub struct EndOfRun {
     /// Whether the cluster settled within the time limit.
     pub settled: bool,
     /// Whether the failure to settle has a permitted cause, or the run ended before the cluster could settle.
-    pub is_excused: bool,
+    pub is_unsettled_by_cause: bool,
     /// Whether every client that is not blocked had finished writing and reading.
     pub is_drained: bool,
     /// A description of what kept the cluster from settling, or else of why the run ended.

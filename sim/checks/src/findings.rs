@@ -112,7 +112,7 @@ impl PermittedLoss {
     }
 
     /// Returns whether the events that led to the anomaly are worth showing in addition to the reason.
-    pub fn has_story(&self) -> bool {
+    pub fn has_explanation(&self) -> bool {
         matches!(self.anomaly, Harm::Lost | Harm::Unread)
     }
 
@@ -246,7 +246,7 @@ impl Finding {
     /// The last event that the evidence needs.
     pub fn last_event(&self) -> Option<u64> {
         let of_violation = |one: &Violation| one.steps.iter().map(|step| step.event).chain([one.event]).max();
-        let stories = self.permitted.iter().filter(|loss| loss.has_story()).map(|loss| loss.event);
+        let stories = self.permitted.iter().filter(|loss| loss.has_explanation()).map(|loss| loss.event);
         self.violations.iter().filter_map(of_violation).chain(stories).max()
     }
 }

@@ -17,8 +17,8 @@ use engine::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
 use scenarios::model::Configured;
 
 use super::{
-    CheckResult, ConsumerFacts, EndOfRun, Finding, GroupFacts, HeldLogs, HeldRecord, Judge, JudgeConfig,
-    Judgement, PlannedSettings, ProducerFacts, RecordsDeletion, SendLimits, TopicFacts,
+    CheckResult, CheckResults, Checker, CheckerConfig, ConsumerSpec, EndOfRun, Finding, GroupSpec, HeldLogs,
+    HeldRecord, PlannedSettings, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
 };
 
 pub const CONTROLLER: u32 = 3;
@@ -82,15 +82,15 @@ fn default_limits() -> SendLimits {
     }
 }
 
-pub fn config() -> JudgeConfig {
+pub fn config() -> CheckerConfig {
     let node = |id: i32, is_broker: bool| HostKind::Node {
         node_id: NodeId(id),
         is_broker,
         is_controller: !is_broker,
     };
     let client = |name: &str| HostKind::Client { name: name.to_owned() };
-    let topic = TopicFacts { unclean_elections: false, min_isr: 2, replication_factor: 3, partitions: 1 };
-    JudgeConfig {
+    let topic = TopicSpec { unclean_elections: false, min_isr: 2, replication_factor: 3, partitions: 1 };
+    CheckerConfig {
         streams: Default::default(),
         hosts: vec![
             node(0, true),
@@ -103,7 +103,7 @@ pub fn config() -> JudgeConfig {
         names: Vec::new(),
         levels: BTreeMap::new(),
         topics: BTreeMap::from([("orders".to_owned(), topic)]),
-        producers: vec![ProducerFacts {
+        producers: vec![ProducerSpec {
             number: 1,
             host: HostId(PRODUCER),
             topic: "orders".to_owned(),
@@ -116,7 +116,7 @@ pub fn config() -> JudgeConfig {
             transactional_id: None,
             transaction_timeout: Duration::from_secs(60),
         }],
-        consumers: vec![ConsumerFacts {
+        consumers: vec![ConsumerSpec {
             is_verifier: false,
             host: HostId(CONSUMER),
             topic: "orders".to_owned(),
@@ -154,9 +154,9 @@ pub fn config() -> JudgeConfig {
     .with_setting("min.insync.replicas", "2")
 }
 
-impl JudgeConfig {
+impl CheckerConfig {
     /// Sets a topic-level setting of `orders`.
-    pub(crate) fn with_setting(mut self, name: &str, value: &str) -> JudgeConfig {
+    pub(crate) fn with_setting(mut self, name: &str, value: &str) -> CheckerConfig {
         self.settings
             .topics
             .entry("orders".to_owned())
@@ -166,33 +166,33 @@ impl JudgeConfig {
     }
 
     /// Plans the fault [`CONFIGURE`], which changes one setting.
-    pub(crate) fn with_change(mut self, of: Configured, name: &str, value: &str) -> JudgeConfig {
+    pub(crate) fn with_change(mut self, of: Configured, name: &str, value: &str) -> CheckerConfig {
         let change = BTreeMap::from([(name.to_owned(), value.to_owned())]);
         self.settings.changes.insert(CONFIGURE.to_owned(), (of, change));
         self
     }
 
     /// Plans the fault [`DELETE_RECORDS`], which deletes the records of `orders/0` below an offset.
-    pub(crate) fn with_records_deletion(mut self, before: Option<Offset>) -> JudgeConfig {
+    pub(crate) fn with_records_deletion(mut self, before: Option<Offset>) -> CheckerConfig {
         let deletion = RecordsDeletion { topic: "orders".to_owned(), partition: Some(0), before };
         self.records_deletions.insert(DELETE_RECORDS.to_owned(), deletion);
         self
     }
 
     /// Enables unclean elections for every topic.
-    pub(crate) fn with_unclean_elections(mut self) -> JudgeConfig {
+    pub(crate) fn with_unclean_elections(mut self) -> CheckerConfig {
         self.topics.values_mut().for_each(|topic| topic.unclean_elections = true);
-        JudgeConfig { unclean_by_default: true, ..self }
+        CheckerConfig { unclean_by_default: true, ..self }
     }
 
     /// Changes the first producer.
-    pub(crate) fn with_producer(mut self, change: impl FnOnce(&mut ProducerFacts)) -> JudgeConfig {
+    pub(crate) fn with_producer(mut self, change: impl FnOnce(&mut ProducerSpec)) -> CheckerConfig {
         change(&mut self.producers[0]);
         self
     }
 
     /// Changes every group.
-    pub(crate) fn with_group(mut self, change: impl FnMut(&mut GroupFacts)) -> JudgeConfig {
+    pub(crate) fn with_group(mut self, change: impl FnMut(&mut GroupSpec)) -> CheckerConfig {
         self.groups.values_mut().for_each(change);
         self
     }
@@ -200,25 +200,25 @@ impl JudgeConfig {
 
 /// Returns [`config`] with a transactional application on the producer's host that copies `orders` to
 /// `copies`. The consumer reads `copies` with `read_committed`.
-pub fn copying() -> JudgeConfig {
-    let group = GroupFacts {
+pub fn copying() -> CheckerConfig {
+    let group = GroupSpec {
         members: vec![HostId(PRODUCER)],
         topics: vec!["orders".to_owned()],
         transforms_to: Some("copies".to_owned()),
-        ..GroupFacts::default()
+        ..GroupSpec::default()
     };
-    let mut config = JudgeConfig { groups: BTreeMap::from([("copy".to_owned(), group)]), ..config() };
+    let mut config = CheckerConfig { groups: BTreeMap::from([("copy".to_owned(), group)]), ..config() };
     (config.consumers[0].topic, config.consumers[0].is_read_committed) = ("copies".to_owned(), true);
     config
 }
 
 /// Returns [`config`] with the three brokers as the voters of the metadata quorum. Host 3 is unused.
-pub fn quorum() -> JudgeConfig {
+pub fn quorum() -> CheckerConfig {
     let mut config = config();
     for (id, kind) in config.hosts.iter_mut().enumerate().take(3) {
         *kind = HostKind::Node { node_id: NodeId(id as i32), is_broker: true, is_controller: true };
     }
-    config.hosts[CONTROLLER as usize] = HostKind::Client { name: "nobody".to_owned() };
+    config.hosts[CONTROLLER as usize] = HostKind::Client { name: "other".to_owned() };
     config
 }
 
@@ -247,7 +247,7 @@ pub fn committed_quorum() -> TraceBuilder {
 
 /// A builder for hand-written traces. Each event comes one millisecond after the previous one.
 pub struct TraceBuilder {
-    judge: Judge,
+    checker: Checker,
     event: u64,
     metadata: Offset,
     partition_epoch: i32,
@@ -262,11 +262,11 @@ impl TraceBuilder {
         TraceBuilder::with(config())
     }
 
-    pub fn with(config: JudgeConfig) -> TraceBuilder {
-        let judge = Judge::new(config);
+    pub fn with(config: CheckerConfig) -> TraceBuilder {
+        let checker = Checker::new(config);
         let (isr, registration, held) = (Vec::new(), None, HeldLogs::new());
         TraceBuilder {
-            judge,
+            checker,
             event: 0,
             metadata: 0,
             partition_epoch: 0,
@@ -279,7 +279,7 @@ impl TraceBuilder {
 
     /// Returns a trace in which all hosts are running, the brokers are registered, and broker 0 leads epoch 0
     /// with a full ISR.
-    pub fn started(config: JudgeConfig) -> TraceBuilder {
+    pub fn started(config: CheckerConfig) -> TraceBuilder {
         let mut trace = TraceBuilder::with(config);
         for host in 0..=CONSUMER {
             trace.world(host, WorldFact::Started { incarnation: 0 });
@@ -298,7 +298,7 @@ impl TraceBuilder {
 
     /// Returns [`TraceBuilder::started`] with a producer that partitions by key and a planned fault for
     /// [`TraceBuilder::grow`].
-    pub fn keyed(mut config: JudgeConfig) -> TraceBuilder {
+    pub fn keyed(mut config: CheckerConfig) -> TraceBuilder {
         config.growths.insert("grow".to_owned(), "orders".to_owned());
         TraceBuilder::started(config.with_producer(|one| one.partitions_by_key = true))
     }
@@ -316,7 +316,7 @@ impl TraceBuilder {
     }
 
     pub fn model(&self) -> &crate::Model {
-        self.judge.model()
+        self.checker.model()
     }
 
     /// Returns the last committed state of `orders/0`.
@@ -344,7 +344,7 @@ impl TraceBuilder {
     pub fn fact(&mut self, host: Option<u32>, fact: Fact) -> &mut TraceBuilder {
         self.event += 1;
         let event = TraceEvent { event: self.event, at: self.at(), host: host.map(HostId), fact };
-        self.judge.observe(&event);
+        self.checker.observe(&event);
         self
     }
 
@@ -662,7 +662,7 @@ impl TraceBuilder {
             at: self.at(),
             settle_started: Some(self.at()),
             settled: true,
-            is_excused: false,
+            is_unsettled_by_cause: false,
             is_drained: true,
             reason: "ended".to_owned(),
             logs: Arc::new(self.held.clone()),
@@ -670,13 +670,13 @@ impl TraceBuilder {
         }
     }
 
-    pub fn finish(self) -> Judgement {
+    pub fn finish(self) -> CheckResults {
         let end = self.end();
         self.finish_at(&end)
     }
 
-    pub fn finish_at(self, end: &EndOfRun) -> Judgement {
-        self.judge.finish(end)
+    pub fn finish_at(self, end: &EndOfRun) -> CheckResults {
+        self.checker.finish(end)
     }
 
     /// Ends the run and returns the finding of one check.
@@ -686,7 +686,7 @@ impl TraceBuilder {
     }
 
     pub fn verdict_at(self, end: &EndOfRun, check: &str) -> Finding {
-        let found = self.judge.finish(end).findings.into_iter().find(|found| found.check == check);
+        let found = self.checker.finish(end).findings.into_iter().find(|found| found.check == check);
         found.unwrap_or_else(|| panic!("no check {check}"))
     }
 

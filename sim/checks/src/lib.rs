@@ -27,8 +27,8 @@
 //! | module | contents |
 //! |---|---|
 //! | `catalogue.rs` | [`CHECKS`]: every check, in the order of the report |
-//! | `checker.rs` | [`Judge`], [`Check`], [`Judgement`] |
-//! | `config.rs` | [`JudgeConfig`], [`EndOfRun`]: the checker's input besides the events |
+//! | `checker.rs` | [`Checker`], [`Check`], [`CheckResults`] |
+//! | `config.rs` | [`CheckerConfig`], [`EndOfRun`]: the checker's input besides the events |
 //! | `interest.rs` | [`Interest`]: the kinds of events that a check subscribes to |
 //! | `findings.rs` | [`Findings`], [`Violation`], [`PermittedLoss`], [`Finding`]: the results of a check |
 //! | `model/` | [`Model`]: the shared cluster model; [`Step`]: the effect of one event on it |
@@ -48,6 +48,7 @@ mod architecture;
 mod assertions;
 mod catalogue;
 mod causes;
+mod checker;
 mod config;
 mod consumer;
 mod findings;
@@ -56,7 +57,6 @@ mod fixture;
 mod group;
 mod interest;
 mod isr;
-mod judge;
 mod leader;
 mod liveness;
 mod log;
@@ -73,19 +73,19 @@ mod transaction;
 mod witness;
 
 pub use catalogue::{CHECKS, CheckKind, CheckRow};
+pub use checker::{Check, CheckResults, Checker};
 pub use config::{
-    ClockFault, ConsumerFacts, EndOfRun, GroupFacts, HeldLogs, HeldRecord, JudgeConfig, NotIdempotent,
-    PlannedSettings, ProducerFacts, RecordsDeletion, SendLimits, TopicFacts,
+    CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, HeldLogs, HeldRecord, NotIdempotent,
+    PlannedSettings, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
 };
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
-pub use judge::{Check, Judge, Judgement};
 pub use measure::{Coverage, Measurements};
-pub use model::{EvidenceStep, Model, QuorumState, Responsible, Step, StepFacts, TopicGone};
+pub use model::{EvidenceStep, Model, QuorumState, Responsible, Step, StepFacts, TopicDeletion};
 pub use reports::model::CheckResult;
 pub use scenarios::model::Level;
 pub use stream::{Contents, StreamFacts};
-pub use witness::{Kind, Question, Story, evidence, explain, record_name};
+pub use witness::{ExplainQuery, Explanation, Kind, evidence, explain, record_name};
 
 #[cfg(test)]
 mod tests {
@@ -93,11 +93,11 @@ mod tests {
 
     #[test]
     fn an_empty_trace_evaluates_no_check() {
-        let judgement = fixture::TraceBuilder::new().finish();
+        let check_results = fixture::TraceBuilder::new().finish();
         let is_late =
             |name: &str| CHECKS.iter().any(|row| row.name == name && row.kind == CheckKind::Liveness);
-        assert!(judgement.findings.iter().all(|check| check.evaluations == 0 || is_late(check.check)));
-        assert!(judgement.findings.iter().all(|check| check.result != CheckResult::Held));
+        assert!(check_results.findings.iter().all(|check| check.evaluations == 0 || is_late(check.check)));
+        assert!(check_results.findings.iter().all(|check| check.result != CheckResult::Held));
     }
 
     #[test]

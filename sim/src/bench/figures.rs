@@ -6,10 +6,10 @@ use scenarios::model::Level;
 use broker::time::Duration;
 
 use super::memory::peak_of;
-use super::scenes::{self, Scene};
+use super::scenes::{self, BenchScenario};
 use super::{BenchError, Stopwatch, history, storage};
 use crate::check::CHECKS;
-use crate::explore::{ExploreError, Inquiry, Means, Merging, With};
+use crate::explore::{BranchMode, EnumerationQuery, ExploreError, Merging, With};
 use crate::host::bench::{bare_loop, messages};
 use crate::plan::Plan;
 use crate::run::{Outcome, RunOptions, Stage, simulate};
@@ -241,7 +241,7 @@ fn records() -> Result<u64, BenchError> {
 }
 
 /// Returns the acknowledged records per second of CPU time.
-fn acked_per_second(scene: &Scene) -> Result<u64, BenchError> {
+fn acked_per_second(scene: &BenchScenario) -> Result<u64, BenchError> {
     let plan = scene.plan(1)?;
     let clock = Stopwatch::start();
     let outcome = play(&plan);
@@ -249,7 +249,7 @@ fn acked_per_second(scene: &Scene) -> Result<u64, BenchError> {
 }
 
 /// Returns the records that the scenario's producers send per second of CPU time.
-fn inputs_per_second(scene: &Scene) -> Result<u64, BenchError> {
+fn inputs_per_second(scene: &BenchScenario) -> Result<u64, BenchError> {
     let plan = scene.plan(1)?;
     let records: u64 = plan.producers.iter().filter_map(|producer| producer.records).sum();
     let clock = Stopwatch::start();
@@ -285,16 +285,20 @@ fn cpu_us(plan: &Plan) -> u64 {
 }
 
 fn branches() -> Result<u64, BenchError> {
-    let failed =
-        |error: ExploreError| BenchError::Scene { name: scenes::FAILOVER.name, why: error.to_string() };
-    let region = scenes::FAILOVER.region()?;
+    let failed = |error: ExploreError| BenchError::BenchScenario {
+        name: scenes::FAILOVER.name,
+        why: error.to_string(),
+    };
+    let search_space = scenes::FAILOVER.search_space()?;
     // Use the first fault of the first fault type.
     let cpu_us = |means, merging| {
         let window = Duration::from_secs(10);
-        let inquiry = Inquiry { kind: 0, number: 0, with: With::Alone, window, merging, budget_us: None };
-        region.census(Seed(1), &inquiry, means).map(|(grown, _)| grown.cpu_us.max(1)).map_err(failed)
+        let query =
+            EnumerationQuery { kind: 0, number: 0, with: With::Alone, window, merging, budget_us: None };
+        search_space.enumeration(Seed(1), &query, means).map(|(grown, _)| grown.cpu_us.max(1)).map_err(failed)
     };
-    Ok(cpu_us(Means::Replays, Merging::Moments)? * 100 / cpu_us(Means::BEST, Merging::Runs)?)
+    Ok(cpu_us(BranchMode::Replays, Merging::InjectionPoints)? * 100
+        / cpu_us(BranchMode::BEST, Merging::Runs)?)
 }
 
 fn check_overhead() -> Result<u64, BenchError> {

@@ -1,7 +1,7 @@
 //! Generates a benchmark history of the size for which Jepsen's checker needs 161.7 s and 7.76 GB.
 
 use super::{BenchError, Stopwatch};
-use crate::anomaly::{judge, read};
+use crate::anomaly::{check_history, read};
 
 /// The name of this benchmark for `--one-run-of`.
 pub const NAME: &str = "history";
@@ -16,10 +16,11 @@ const RECORDS_PER_KEY: usize = 118;
 /// Parses and checks the history, and returns the CPU time this takes in milliseconds. `is_edn` selects
 /// Jepsen's EDN syntax.
 pub fn cpu_ms(is_edn: bool) -> Result<u64, BenchError> {
-    let failed = |why| BenchError::Scene { name: NAME, why };
+    let failed = |why| BenchError::BenchScenario { name: NAME, why };
     let text = text(is_edn);
     let clock = Stopwatch::start();
-    let report = judge(&read(text.as_bytes(), false).map_err(|error| failed(error.to_string()))?, NAME);
+    let report =
+        check_history(&read(text.as_bytes(), false).map_err(|error| failed(error.to_string()))?, NAME);
     match report.counts.is_empty() && report.reads >= 2_840_000 {
         true => Ok(clock.cpu_us().div_ceil(1_000)),
         false => Err(failed(format!("{} reads, {:?}", report.reads, report.counts))),

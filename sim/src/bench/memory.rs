@@ -5,7 +5,7 @@ use std::process::Command;
 use super::BenchError;
 use super::figures::play;
 use super::history;
-use super::scenes::SCENES;
+use super::scenes::BENCH_SCENARIOS;
 
 /// Returns the peak memory, in bytes, of a child process that runs one seed of the named benchmark scenario.
 pub fn peak_of(name: &str) -> Result<u64, BenchError> {
@@ -20,7 +20,7 @@ pub fn peak_of(name: &str) -> Result<u64, BenchError> {
 /// Runs one seed of the named benchmark scenario and returns this process's peak memory in bytes. Called in
 /// the child process.
 pub fn one_run_of(name: &str) -> Result<u64, BenchError> {
-    match SCENES.iter().find(|scene| scene.name == name) {
+    match BENCH_SCENARIOS.iter().find(|scene| scene.name == name) {
         Some(scene) => _ = play(&scene.plan(1)?),
         None if name == history::NAME => _ = history::cpu_ms(false)?,
         None => return Err(BenchError::Unknown(name.to_owned())),

@@ -28,7 +28,7 @@ pub use stopwatch::Stopwatch;
 pub enum BenchError {
     /// A built-in benchmark scenario is invalid or failed to run. This is a bug in kafkasim.
     #[error("bench {name}: {why}")]
-    Scene {
+    BenchScenario {
         /// The name of the benchmark scenario.
         name: &'static str,
         /// The error message.

@@ -3,13 +3,13 @@
 use scenarios::Parsed;
 
 use super::BenchError;
-use crate::explore::Region;
+use crate::explore::SearchSpace;
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::seed::Seed;
 
 /// A built-in benchmark scenario.
-pub struct Scene {
+pub struct BenchScenario {
     /// The file name under which the scenario is parsed.
     pub name: &'static str,
     text: &'static str,
@@ -19,9 +19,9 @@ pub struct Scene {
     is_full_speed: bool,
 }
 
-impl Scene {
+impl BenchScenario {
     fn internal(&self, why: String) -> BenchError {
-        BenchError::Scene { name: self.name, why }
+        BenchError::BenchScenario { name: self.name, why }
     }
 
     fn parsed(&self) -> Result<Parsed, BenchError> {
@@ -32,8 +32,8 @@ impl Scene {
     }
 
     /// Returns the search space of this scenario's cluster, without its faults.
-    pub fn region(&self) -> Result<Region, BenchError> {
-        Region::of(&self.parsed()?).map_err(|error| self.internal(error.to_string()))
+    pub fn search_space(&self) -> Result<SearchSpace, BenchError> {
+        SearchSpace::of(&self.parsed()?).map_err(|error| self.internal(error.to_string()))
     }
 
     /// Returns this scenario's plan for a seed.
@@ -48,7 +48,7 @@ impl Scene {
 }
 
 /// A scenario with one record per Produce request and three leader crashes.
-pub const REQUESTS: Scene = Scene {
+pub const REQUESTS: BenchScenario = BenchScenario {
     name: "requests.toml",
     is_full_speed: true,
     set: &[],
@@ -97,7 +97,7 @@ for   = "4s"
 
 /// The `REQUESTS` scenario with about a hundred records of 100 bytes per request. The batch size allows for
 /// the record format's overhead.
-pub const RECORDS: Scene = Scene {
+pub const RECORDS: BenchScenario = BenchScenario {
     name: "records.toml",
     set: &[("producer.p.config.linger.ms", "5"), ("producer.p.config.batch.size", "11000")],
     ..REQUESTS
@@ -145,7 +145,7 @@ for  = "12s"
 }
 
 /// A scenario that copies the orders topic exactly once.
-pub const COPY: Scene = Scene {
+pub const COPY: BenchScenario = BenchScenario {
     name: "copy.toml",
     is_full_speed: false,
     set: &[],
@@ -160,7 +160,7 @@ config = { auto.offset.reset = "earliest" }
 };
 
 /// A scenario that sums the orders topic by key exactly once.
-pub const AGGREGATION: Scene = Scene {
+pub const AGGREGATION: BenchScenario = BenchScenario {
     name: "aggregation.toml",
     text: orders!(
         r#"
@@ -177,7 +177,7 @@ CREATE TABLE out AS SELECT shop, SUM(amount) AS total, COUNT(*) AS n FROM orders
 };
 
 /// A scenario with a hundred Produce requests and one leader crash.
-pub const FAILOVER: Scene = Scene {
+pub const FAILOVER: BenchScenario = BenchScenario {
     name: "failover.toml",
     is_full_speed: false,
     set: &[],
@@ -221,7 +221,7 @@ for   = "12s"
 };
 
 /// A scenario with 100 brokers and 10,000 partitions in which one broker crashes and restarts.
-pub const LARGE_CLUSTER: Scene = Scene {
+pub const LARGE_CLUSTER: BenchScenario = BenchScenario {
     name: "cluster-100x10000.toml",
     is_full_speed: false,
     set: &[],
@@ -260,14 +260,14 @@ within = "1m"
 };
 
 /// The large-cluster scenario with 10 brokers and 1,000 partitions.
-pub const SMALL_CLUSTER: Scene = Scene {
+pub const SMALL_CLUSTER: BenchScenario = BenchScenario {
     name: "cluster-10x1000.toml",
     set: &[("cluster.brokers", "10"), ("topic.orders.partitions", "1000")],
     ..LARGE_CLUSTER
 };
 
 /// A scenario with a consumer group of 100 members (KIP-848), a tenth of which crash.
-pub const GROUP: Scene = Scene {
+pub const GROUP: BenchScenario = BenchScenario {
     name: "group-100x1000.toml",
     is_full_speed: false,
     set: &[],
@@ -307,7 +307,7 @@ for  = "60s"
 };
 
 /// The consumer group scenario with 1,000 members and 10,000 partitions.
-pub const LARGE_GROUP: Scene = Scene {
+pub const LARGE_GROUP: BenchScenario = BenchScenario {
     name: "group-1000x10000.toml",
     set: &[
         ("topic.orders.partitions", "10000"),
@@ -318,7 +318,7 @@ pub const LARGE_GROUP: Scene = Scene {
 };
 
 /// All benchmark scenarios.
-pub const SCENES: [Scene; 7] =
+pub const BENCH_SCENARIOS: [BenchScenario; 7] =
     [REQUESTS, RECORDS, FAILOVER, LARGE_CLUSTER, SMALL_CLUSTER, GROUP, LARGE_GROUP];
 
 #[cfg(test)]
@@ -327,7 +327,7 @@ mod tests {
 
     #[test]
     fn every_benchmark_scenario_is_valid() {
-        for scene in SCENES {
+        for scene in BENCH_SCENARIOS {
             let plan = scene.plan(1).unwrap();
             let is_full_speed = plan.producers.first().is_some_and(|producer| producer.interval_us == 0);
             assert_eq!(is_full_speed, scene.is_full_speed, "{}", scene.name);

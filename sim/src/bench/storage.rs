@@ -12,7 +12,7 @@ use super::{BenchError, Stopwatch};
 const NOW: Instant = Instant::ZERO;
 
 fn failed(why: impl ToString) -> BenchError {
-    BenchError::Scene { name: "storage", why: why.to_string() }
+    BenchError::BenchScenario { name: "storage", why: why.to_string() }
 }
 
 fn open(id: LogId, disk: &mut MemoryDisk) -> Result<PartitionLog, BenchError> {
@@ -50,8 +50,8 @@ pub(super) fn cleaning() -> Result<u64, BenchError> {
     let (disk, out) = (&mut MemoryDisk::new(), &mut Outbox::default());
     let mut log = written(0, 100_000, disk)?;
     let clock = Stopwatch::start();
-    let dirt = log.dirt(NOW).ok_or_else(|| failed("nothing is dirty"))?;
-    log.begin_cleaning(dirt, NOW, disk, out).map_err(failed)?;
+    let dirty_range = log.dirty_range(NOW).ok_or_else(|| failed("nothing is dirty"))?;
+    log.begin_cleaning(dirty_range, NOW, disk, out).map_err(failed)?;
     while log.clean(NOW, disk, out).map_err(failed)? != Cleaning::Over {
         disk.complete_all().into_iter().for_each(|token| _ = log.on_synced(token, &Ok(()), out));
     }

@@ -12,7 +12,9 @@ use super::args::{Format, Jobs, Selection};
 use super::screen::Screen;
 use super::tally::{Tally, Tried};
 use super::{Exit, Failure, finds, interrupt};
-use crate::explore::{Crew, Inquiry, Means, Merging, Moments, Region, TroubleKind, With};
+use crate::explore::{
+    BranchMode, EnumerationQuery, FaultTypeInfo, InjectionPoints, Merging, SearchSpace, With, WorkerPool,
+};
 use crate::seed::Seed;
 
 const HELP: &str = "\
@@ -66,7 +68,7 @@ const THEN: &str = ", then ";
 const AS_WRITTEN: &str = "the file's faults as written";
 
 /// The index of a certificate line, and one fault with one target. `None` runs the unmodified scenario.
-type Task = (usize, Option<Inquiry>);
+type Task = (usize, Option<EnumerationQuery>);
 
 /// Runs all tasks, prints the certificate and compares it with the one of `--expect`.
 pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
@@ -81,27 +83,27 @@ pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
         return Err(Failure::new(Exit::Inconclusive, message));
     }
     let seed = Seed(seed);
-    let region = Region::of(&origin.parsed).map_err(Failure::explore)?.with_outage(outage);
-    let outage = region.outage(seed).map_err(Failure::explore)?;
-    let fault_types = region.troubles(seed).map_err(Failure::explore)?;
-    let has_faults = region.has_faults(seed).map_err(Failure::explore)?;
+    let search_space = SearchSpace::of(&origin.parsed).map_err(Failure::explore)?.with_outage(outage);
+    let outage = search_space.outage(seed).map_err(Failure::explore)?;
+    let fault_types = search_space.certified_faults(seed).map_err(Failure::explore)?;
+    let has_faults = search_space.has_faults(seed).map_err(Failure::explore)?;
     let kinds = kinds(args, &fault_types, has_faults)?;
     let tasks = tasks(args, window, &kinds)?;
     finds::prepare(&out)?;
 
     let file = origin.parsed.to_toml(|_| true);
     let digest = blake3::hash(format!("{file} {seed} {outage:?} {tasks:?}").as_bytes()).to_hex();
-    let checkpoint = out.join(format!("interrupted-{}-{}.json", region.id(), &digest[..12]));
-    let tried = run_tasks(&region, seed, &tasks, args.jobs.count(), &checkpoint)?;
+    let checkpoint = out.join(format!("interrupted-{}-{}.json", search_space.id(), &digest[..12]));
+    let tried = run_tasks(&search_space, seed, &tasks, args.jobs.count(), &checkpoint)?;
     let is_interrupted = tried.len() < tasks.len();
     let mut tallies: Vec<Tally> =
         kinds.iter().map(|one| Tally::new(&one.name, one.count, one.is_own)).collect();
     tasks[tried.len()..].iter().for_each(|(line, _)| tallies[*line].mark_incomplete("interrupted"));
-    for ((line, inquiry), tried) in tasks.iter().zip(tried) {
-        tallies[*line].add(inquiry.as_ref(), tried);
+    for ((line, query), tried) in tasks.iter().zip(tried) {
+        tallies[*line].add(query.as_ref(), tried);
     }
     let lines =
-        tallies.into_iter().map(|tally| tally.close(&out, &region, seed)).collect::<Result<_, _>>()?;
+        tallies.into_iter().map(|tally| tally.close(&out, &search_space, seed)).collect::<Result<_, _>>()?;
     let outage_us = outage.as_micros() as u64;
     let certificate = Certificate::new(&scenario.name, reports::model::Seed(seed.0), outage_us, lines);
     let (path, _) = reports::write::write_document(&out, &certificate)?;
@@ -129,7 +131,7 @@ fn length(option: &str, text: &str) -> Result<Duration, Failure> {
 
 /// Runs the tasks until all are done or Ctrl-C is pressed. Resumes from the checkpoint, if there is one.
 fn run_tasks(
-    region: &Region,
+    search_space: &SearchSpace,
     seed: Seed,
     tasks: &[Task],
     jobs: usize,
@@ -148,17 +150,20 @@ fn run_tasks(
     }
     let work = |index: usize| {
         let tried = match &rest[index].1 {
-            Some(inquiry) => {
-                region.census(seed, inquiry, Means::BEST).map(|(grown, moments)| (grown.leaves, moments))
-            }
-            None => region.as_written(seed).map(|leaf| (vec![leaf], Moments::default())).map_err(Into::into),
+            Some(query) => search_space
+                .enumeration(seed, query, BranchMode::BEST)
+                .map(|(grown, moments)| (grown.leaves, moments)),
+            None => search_space
+                .as_written(seed)
+                .map(|leaf| (vec![leaf], InjectionPoints::default()))
+                .map_err(Into::into),
         };
         tried.map_err(|error| error.to_string())
     };
-    let crew = Crew::new(rest.len(), jobs, work).map_err(Failure::explore)?;
+    let pool = WorkerPool::new(rest.len(), jobs, work).map_err(Failure::explore)?;
     let (interrupted, mut failure) = (interrupt::listen(), None);
     let is_over = || interrupted.load(Ordering::Relaxed);
-    crew.hear(is_over, |one: Result<Tried, String>| {
+    pool.receive(is_over, |one: Result<Tried, String>| {
         match one {
             Ok(one) => tried.push(one),
             Err(error) => failure = Some(Failure::new(Exit::Internal, error)),
@@ -206,9 +211,9 @@ struct Kind {
 }
 
 /// Returns the lines that the certificate will have.
-fn kinds(args: &CertifyArgs, fault_types: &[TroubleKind], has_faults: bool) -> Result<Vec<Kind>, Failure> {
-    let alone = |(kind, fault_type): (usize, &TroubleKind)| {
-        let TroubleKind { name, count, is_own, moves_leaders } = fault_type.clone();
+fn kinds(args: &CertifyArgs, fault_types: &[FaultTypeInfo], has_faults: bool) -> Result<Vec<Kind>, Failure> {
+    let alone = |(kind, fault_type): (usize, &FaultTypeInfo)| {
+        let FaultTypeInfo { name, count, is_own, moves_leaders } = fault_type.clone();
         let with = if moves_leaders { vec![With::Alone, With::Lateness] } else { vec![With::Alone] };
         Kind { name, kind: Some(kind), count, is_own, with }
     };
@@ -250,8 +255,9 @@ fn tasks(args: &CertifyArgs, window: Duration, kinds: &[Kind]) -> Result<Vec<Tas
         for (number, with) in
             (0..one.count).flat_map(|number| one.with.iter().map(move |with| (number, *with)))
         {
-            let inquiry = |kind| Inquiry { kind, number, with, window, merging: Merging::Runs, budget_us };
-            tasks.push((line, one.kind.map(inquiry)));
+            let query =
+                |kind| EnumerationQuery { kind, number, with, window, merging: Merging::Runs, budget_us };
+            tasks.push((line, one.kind.map(query)));
         }
     }
     Ok(tasks)

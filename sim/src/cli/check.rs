@@ -92,7 +92,7 @@ impl VerdictArgs {
     pub fn check(&self, mut history: History, path: &Path) -> HistoryReport {
         let is_named = |anomaly: &Anomaly| self.tolerate.iter().any(|name| name == anomaly.name());
         history.options.tolerated = Anomaly::ALL.iter().copied().filter(is_named).collect();
-        anomaly::judge(&history, &path.display().to_string())
+        anomaly::check_history(&history, &path.display().to_string())
     }
 
     /// Prints the report and returns the exit code of its verdict.

@@ -19,7 +19,7 @@ use super::select::Choice;
 use super::soak::{self, PlanKind};
 use super::{Exit, Failure, interrupt};
 use crate::bench::Stopwatch;
-use crate::explore::{Crew, Leaf, Means, Region, Ways};
+use crate::explore::{BranchMode, Branching, Leaf, SearchSpace, WorkerPool};
 use crate::seed::Seed;
 
 const HELP: &str = "\
@@ -86,15 +86,15 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
     }
     let first = args.first.or(choice.seed).unwrap_or(FIRST_SEED);
     let (origin, _) = choice.load()?;
-    let region = Region::of(&origin.parsed).map_err(Failure::explore)?;
+    let search_space = SearchSpace::of(&origin.parsed).map_err(Failure::explore)?;
     // Reject an unsuitable scenario once, instead of in each worker.
-    region.troubles(Seed(first)).map_err(Failure::explore)?;
+    search_space.certified_faults(Seed(first)).map_err(Failure::explore)?;
     let scenario = &origin.parsed.scenario;
     let out = out("kafkasim-out/explore").join(scenario_key(&scenario.name, scenario.variant.as_deref()));
     finds::prepare(&out)?;
-    let checkpoint = out.join(format!("interrupted-{}-{first}.json", region.id()));
+    let checkpoint = out.join(format!("interrupted-{}-{first}.json", search_space.id()));
     let mut search = Search::resume(&checkpoint).unwrap_or_else(Search::new);
-    let is_interrupted = search.run(&region, args, first, &out, screen)?;
+    let is_interrupted = search.run(&search_space, args, first, &out, screen)?;
     finds::save_checkpoint(&checkpoint, is_interrupted.then_some(&search))?;
     let exit = if is_interrupted { search.found.exit().and(Exit::Interrupted) } else { search.found.exit() };
     screen.print(&search.found.to_string())?;
@@ -132,7 +132,7 @@ impl Search {
     /// the search.
     fn run(
         &mut self,
-        region: &Region,
+        search_space: &SearchSpace,
         args: &ExploreArgs,
         first: u64,
         out: &Path,
@@ -142,18 +142,19 @@ impl Search {
         let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
         let (next, before_us, clock) = (first.wrapping_add(self.starts), self.spent_us, Stopwatch::start());
         let walk = |start: usize| {
-            let grown = region.walk(Seed(next.wrapping_add(start as u64)), Ways::USUAL, Means::BEST);
+            let grown =
+                search_space.walk(Seed(next.wrapping_add(start as u64)), Branching::USUAL, BranchMode::BEST);
             grown.map(|grown| grown.leaves).map_err(|error| error.to_string())
         };
-        let crew = Crew::new(usize::MAX, args.jobs.count(), walk).map_err(Failure::explore)?;
+        let pool = WorkerPool::new(usize::MAX, args.jobs.count(), walk).map_err(Failure::explore)?;
         let interrupted = interrupt::listen();
         let (is_done, mut recorded) = (Cell::new(self.found.runs >= runs), Ok(()));
         let is_late = || limit_us.is_some_and(|limit| before_us + clock.wall_us() >= limit);
         let is_over = || is_done.get() || is_late() || interrupted.load(Ordering::Relaxed);
         let mut reported = (before_us, self.states.len());
-        crew.hear(is_over, |leaves: Result<Vec<Leaf>, String>| {
+        pool.receive(is_over, |leaves: Result<Vec<Leaf>, String>| {
             let leaves = leaves.map_err(|error| Failure::new(Exit::Internal, error));
-            recorded = leaves.and_then(|leaves| self.record(&leaves, region, first, out, screen));
+            recorded = leaves.and_then(|leaves| self.record(&leaves, search_space, first, out, screen));
             is_done.set(recorded.is_err() || self.found.runs >= runs);
             self.spent_us = before_us + clock.wall_us();
             if reported.0 == before_us || self.spent_us >= reported.0 + LINE_EVERY_US || is_done.get() {
@@ -183,7 +184,7 @@ impl Search {
     fn record(
         &mut self,
         leaves: &[Leaf],
-        region: &Region,
+        search_space: &SearchSpace,
         first: u64,
         out: &Path,
         screen: &Screen,
@@ -198,7 +199,7 @@ impl Search {
             let find = leaf.find.as_ref().filter(|find| find.check != "permitted");
             let path = || out.join(format!("{name}.toml")).display().to_string();
             let novelty = self.found.add(find, &leaf.permitted, path);
-            let text = || region.file(&name, Seed(seed), &leaf.moves);
+            let text = || search_space.file(&name, Seed(seed), &leaf.moves);
             match find.filter(|_| novelty.has_new_failure) {
                 Some(find) => finds::save_failure(out, &name, find, &text(), screen)?,
                 None if novelty.has_new_anomaly => {

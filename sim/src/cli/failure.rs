@@ -10,7 +10,7 @@ use super::Exit;
 use super::command::START;
 use super::screen::Screen;
 use crate::bench::BenchError;
-use crate::explore::{ExploreError, GroundError};
+use crate::explore::{BaseScenarioError, ExploreError};
 use crate::plan::PlanError;
 use crate::serve::ServeError;
 use crate::suite::SuiteError;
@@ -50,8 +50,10 @@ impl Failure {
     /// Creates a failure for a scenario that cannot be explored, or for a worker process that failed.
     pub fn explore(error: impl Into<ExploreError>) -> Failure {
         match error.into() {
-            ExploreError::Ground(GroundError::Scenario(report)) => Failure::findings(vec![report]),
-            ExploreError::Ground(error) => Failure::new(Exit::ScenarioInvalid, error.to_string()),
+            ExploreError::BaseScenario(BaseScenarioError::Scenario(report)) => {
+                Failure::findings(vec![report])
+            }
+            ExploreError::BaseScenario(error) => Failure::new(Exit::ScenarioInvalid, error.to_string()),
             ExploreError::Tree(error) => Failure::new(Exit::Internal, error.to_string()),
         }
     }
@@ -144,7 +146,7 @@ impl From<ServeError> for Failure {
 impl From<BenchError> for Failure {
     fn from(error: BenchError) -> Failure {
         let exit = match error {
-            BenchError::Scene { .. } => Exit::Internal,
+            BenchError::BenchScenario { .. } => Exit::Internal,
             BenchError::Unknown(_) => Exit::Usage,
             BenchError::Memory(_) => Exit::Io,
         };

@@ -103,7 +103,8 @@ struct DifferenceRow {
 
 /// Returns the known differences from Apache Kafka. `sim/interop/run kafka` reads the same file.
 fn difference_rows() -> Vec<DifferenceRow> {
-    let lines = include_str!("../../../docs/reference/differences.tsv").lines().filter(|line| !line.starts_with('#'));
+    let lines =
+        include_str!("../../../docs/reference/differences.tsv").lines().filter(|line| !line.starts_with('#'));
     let cells = lines.map(|line| line.split('\t'));
     cells
         .filter_map(|mut cells| Some(DifferenceRow { subject: cells.next()?, difference: cells.next()? }))

@@ -15,7 +15,7 @@ use super::args::{Format, Jobs, SeedRange};
 use super::screen::Screen;
 use super::{Exit, Failure, interrupt, select};
 use crate::bench::Stopwatch;
-use crate::explore::{Crew, Hunt, Means, Region, hunt};
+use crate::explore::{BranchMode, SearchResult, SearchSpace, WorkerPool, search_for_defect};
 use crate::plan::Plan;
 use crate::report::Origin;
 use crate::run::{Campaign, RunOptions, Stage, campaign, median, simulate, suite};
@@ -169,12 +169,12 @@ impl Museum<'_> {
         let planted = ("defects".to_owned(), format!("[\"{}\"]", defect.id()));
         let planted = Overrides { variant: None, set: vec![planted] };
         let bases = self.files.iter().filter(|file| file.name.starts_with(BASE_PREFIX));
-        let region = |file: &ScenarioFile| {
+        let search_space = |file: &ScenarioFile| {
             let origin = select::load(&file.path, &planted)?;
-            Region::of(&origin.parsed).map_err(Failure::explore)
+            SearchSpace::of(&origin.parsed).map_err(Failure::explore)
         };
-        let regions = bases.map(region).collect::<Result<Vec<Region>, Failure>>()?;
-        let mut searches: Vec<Hunt> = Vec::new();
+        let search_spaces = bases.map(search_space).collect::<Result<Vec<SearchSpace>, Failure>>()?;
+        let mut searches: Vec<SearchResult> = Vec::new();
         // As with random faults, continue only if an initial campaign found the defect.
         for numbers in [0..INITIAL_CAMPAIGNS.min(self.args.campaigns), INITIAL_CAMPAIGNS..self.args.campaigns]
         {
@@ -183,14 +183,15 @@ impl Museum<'_> {
             }
             let one = |index: usize| {
                 let first = Seed((numbers.start + index as u64) * SEEDS_APART + 1);
-                hunt(&regions, first, EXPLORE_LIMIT_US, Means::BEST).map_err(|error| error.to_string())
+                search_for_defect(&search_spaces, first, EXPLORE_LIMIT_US, BranchMode::BEST)
+                    .map_err(|error| error.to_string())
             };
             let count = numbers.end.saturating_sub(numbers.start) as usize;
-            let crew = Crew::new(count, self.args.jobs.count(), one).map_err(Failure::explore)?;
+            let pool = WorkerPool::new(count, self.args.jobs.count(), one).map_err(Failure::explore)?;
             let mut failure = None;
-            crew.hear(
+            pool.receive(
                 || self.is_interrupted(),
-                |search: Result<Hunt, String>| match search {
+                |search: Result<SearchResult, String>| match search {
                     Ok(search) => searches.push(search),
                     Err(error) => failure = Some(Failure::new(Exit::Internal, error)),
                 },
@@ -200,7 +201,7 @@ impl Museum<'_> {
                 return Err(failure);
             }
         }
-        let median_to_failure = |what: fn(&Hunt) -> u64| {
+        let median_to_failure = |what: fn(&SearchResult) -> u64| {
             median(searches.iter().map(|search| search.red_by.is_some().then(|| what(search))))
         };
         Ok(Explored {

@@ -14,7 +14,7 @@ use super::source::FailingRun;
 use super::{Exit, Failure, interrupt, page, select, shrink};
 use crate::run::suite::spread;
 use crate::seed::Seed;
-use crate::triage::{Standing, regression};
+use crate::triage::{RegressionStatus, regression};
 
 /// The default directory of regression scenarios.
 pub const DIR: &str = "scenarios/regressions";
@@ -110,7 +110,7 @@ pub fn save(
     }
 }
 
-fn standings(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, Standing)>, Failure> {
+fn standings(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, RegressionStatus)>, Failure> {
     let files = if dir.exists() { shipped::files(dir)? } else { Vec::new() };
     if files.is_empty() {
         let message = format!(
@@ -124,7 +124,7 @@ fn standings(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, Standing)>, Failur
     let progress = Progress::start(files.len());
     let standings = spread(files.len(), jobs, interrupt::listen(), |n| {
         let _shown = progress.begin(files[n].name.clone());
-        let standing = Standing::of(&origins[n].parsed, Seed(select::own_seed(&origins[n])));
+        let standing = RegressionStatus::of(&origins[n].parsed, Seed(select::own_seed(&origins[n])));
         progress.done(standing.as_ref().is_ok_and(is_passing));
         Ok((files[n].path.clone(), standing.map_err(|error| Failure::plan(&origins[n].path, &error))?))
     });
@@ -133,8 +133,8 @@ fn standings(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, Standing)>, Failur
     standings.into_iter().map(|standing| standing.unwrap_or_else(interrupted)).collect()
 }
 
-fn is_passing(standing: &Standing) -> bool {
-    !matches!(standing, Standing::Gone | Standing::Broken(_))
+fn is_passing(standing: &RegressionStatus) -> bool {
+    !matches!(standing, RegressionStatus::Gone | RegressionStatus::Broken(_))
 }
 
 /// Runs the regression scenarios in `dir` and prints which still reproduce their failure.
@@ -147,17 +147,19 @@ pub fn run(dir: &Path, jobs: Jobs, screen: &Screen) -> Result<Exit, Failure> {
         format!("{word}: {passing} of {} as expected\n", counted(standings.len() as u64, "regression"));
     for (file, standing) in standings {
         let (word, more) = match standing {
-            Standing::Holds => ("holds", String::new()),
-            Standing::Shows => ("shows", String::new()),
-            Standing::Moved(seed) => {
+            RegressionStatus::Holds => ("holds", String::new()),
+            RegressionStatus::Shows => ("shows", String::new()),
+            RegressionStatus::Moved(seed) => {
                 ("moved", format!(": reproduces only with another seed; set seed = \"{seed}\""))
             }
-            Standing::Gone => ("GONE", format!(": none of {} seeds reproduces it", Standing::SEEDS)),
-            Standing::Broken(why) => ("BROKEN", format!(": {why}")),
+            RegressionStatus::Gone => {
+                ("GONE", format!(": none of {} seeds reproduces it", RegressionStatus::SEEDS))
+            }
+            RegressionStatus::Broken(why) => ("BROKEN", format!(": {why}")),
         };
         text += &format!("  {word:<6}  {}{more}\n", file.display());
     }
-    if standings.iter().any(|(_, standing)| *standing == Standing::Gone) {
+    if standings.iter().any(|(_, standing)| *standing == RegressionStatus::Gone) {
         text += "\nIf a failure is gone because it was fixed, remove [expect] and [checks] to test the fix.\n\
                  `kafkasim suite --regressions --prune` moves the other GONE files away.\n";
     }
@@ -168,7 +170,7 @@ pub fn run(dir: &Path, jobs: Jobs, screen: &Screen) -> Result<Exit, Failure> {
 pub fn prune(dir: &Path, jobs: Jobs, out: &Path, screen: &Screen) -> Result<Exit, Failure> {
     let standings = standings(dir, jobs.count())?;
     let mut left = standings.len() as u64;
-    for (file, _) in standings.iter().filter(|(_, standing)| *standing == Standing::Gone) {
+    for (file, _) in standings.iter().filter(|(_, standing)| *standing == RegressionStatus::Gone) {
         let failed = |error| Failure::new(Exit::Io, format!("failed to move {}: {error}", file.display()));
         let place = shrink::unused_path(out, &file.file_stem().unwrap_or_default().to_string_lossy());
         page::write(&place, &std::fs::read_to_string(file).map_err(failed)?)?;

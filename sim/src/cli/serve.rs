@@ -16,7 +16,7 @@ use super::{Exit, Failure, page, select};
 use crate::language::LANGUAGE;
 use crate::plan::{HostId, Plan};
 use crate::report::{Origin, report};
-use crate::serve::{Cluster, PLAIN, Place, unlimit};
+use crate::serve::{Cluster, PLAIN, Place, remove_latency};
 
 const HELP: &str = "\
 Runs in real time, injects the faults of the scenario, and prints the results of the checks on Ctrl-C. \
@@ -151,7 +151,7 @@ fn broker_count_overrides(brokers: u32) -> [String; 5] {
 fn plan(args: &ServeArgs, origin: &Origin, seed: u64) -> Result<(Plan, HostId), Failure> {
     let mut plan = select::plan(origin, seed)?;
     if args.speed_limit == SpeedLimit::None {
-        unlimit(&mut plan);
+        remove_latency(&mut plan);
     }
     Ok(plan.opened())
 }

@@ -16,7 +16,7 @@ use super::work::{Batch, Item};
 use super::{Exit, Failure, interrupt, regress, select};
 use crate::report::Origin;
 use crate::run::RunOptions;
-use crate::suite::{Earlier, Entry, Journal, Roster, Times, build, shard};
+use crate::suite::{Earlier, Entry, Journal, ShardAssignment, Times, build, shard};
 
 const HELP: &str = "\
 An interrupted or killed suite resumes when you repeat the command.
@@ -107,11 +107,11 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     Journal::retire(out, args.shard)?;
     args.publish.prepare()?;
     let times = args.times.as_deref().map_or_else(|| Times::of_last_run(out), Times::read)?;
-    let roster = roster(args, origins(args, screen)?, &times)?;
+    let assignment = assignment(args, origins(args, screen)?, &times)?;
     let unchanged = args.changed_since.as_deref().map(Earlier::of_report).transpose()?.unwrap_or_default();
-    let (journal, done) = Journal::open(out, &roster.head)?;
+    let (journal, done) = Journal::open(out, &assignment.head)?;
     let (mut entries, items) =
-        reuse_results(args, &roster, &journal, Earlier::of_journal(done, out), unchanged)?;
+        reuse_results(args, &assignment, &journal, Earlier::of_journal(done, out), unchanged)?;
     let batch = Batch {
         options: RunOptions { inert_faults: args.inert_faults, ..RunOptions::default() },
         is_compared: args.determinism_check,
@@ -121,11 +121,11 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
         interrupted: interrupt::listen(),
     };
     entries.extend(batch.run(&items, false)?.into_iter().flatten().map(|done| done.entry));
-    let is_complete = entries.len() == roster.runs.len();
+    let is_complete = entries.len() == assignment.runs.len();
     if args.shard.is_none() {
         times.renew(&entries, out)?;
     }
-    let exit = args.publish.suite(&roster.head, is_complete, entries, screen)?;
+    let exit = args.publish.suite(&assignment.head, is_complete, entries, screen)?;
     if is_complete {
         journal.end()?;
     } else {
@@ -134,7 +134,11 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(exit)
 }
 
-fn roster(args: &SuiteArgs, origins: Vec<Arc<Origin>>, times: &Times) -> Result<Roster, Failure> {
+fn assignment(
+    args: &SuiteArgs,
+    origins: Vec<Arc<Origin>>,
+    times: &Times,
+) -> Result<ShardAssignment, Failure> {
     let count =
         origins.len() as u128 * args.seeds.map_or(1, |seeds| u128::from(seeds.last - seeds.first) + 1);
     if count > RUNS_MAX {
@@ -148,19 +152,19 @@ fn roster(args: &SuiteArgs, origins: Vec<Arc<Origin>>, times: &Times) -> Result<
     };
     let scenarios: Vec<_> = origins.into_iter().map(with_seeds).collect();
     let options = format!("{} {}", args.determinism_check, args.inert_faults);
-    Ok(Roster::new(&scenarios, (&build()?, &options), args.shard, times))
+    Ok(ShardAssignment::new(&scenarios, (&build()?, &options), args.shard, times))
 }
 
 /// Returns the results that can be reused, and the runs that remain.
 fn reuse_results(
     args: &SuiteArgs,
-    roster: &Roster,
+    assignment: &ShardAssignment,
     journal: &Journal,
     mut done: Earlier,
     mut unchanged: Earlier,
 ) -> Result<(Vec<Entry>, Vec<Item>), Failure> {
     let (mut entries, mut items, mut resumed) = (Vec::new(), Vec::new(), 0);
-    for run in &roster.runs {
+    for run in &assignment.runs {
         if let Some(entry) = done.take(run, &args.publish.out)? {
             resumed += 1;
             entries.push(entry);
@@ -174,7 +178,7 @@ fn reuse_results(
             });
         }
     }
-    let total = roster.runs.len();
+    let total = assignment.runs.len();
     if resumed > 0 {
         eprintln!("kafkasim: resuming: {resumed} of {total} runs are done");
     }

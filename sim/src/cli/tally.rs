@@ -6,11 +6,11 @@ use broker::collections::VecMap;
 use reports::model::{Anomaly, CertificateLine};
 
 use super::{Failure, finds};
-use crate::explore::{Inquiry, Leaf, Moments, Region};
+use crate::explore::{EnumerationQuery, InjectionPoints, Leaf, SearchSpace};
 use crate::seed::Seed;
 
 /// The runs of one task, and the statistics of its injection points.
-pub type Tried = (Vec<Leaf>, Moments);
+pub type Tried = (Vec<Leaf>, InjectionPoints);
 
 /// A certificate line under construction, with the worst run for each measure.
 #[derive(Default)]
@@ -44,18 +44,17 @@ impl Tally {
         self.line.gap.get_or_insert_with(|| why.to_owned());
     }
 
-    /// Adds the runs of a task. `inquiry` is `None` for the unmodified scenario.
-    pub fn add(&mut self, inquiry: Option<&Inquiry>, (leaves, moments): Tried) {
+    /// Adds the runs of a task. `query` is `None` for the unmodified scenario.
+    pub fn add(&mut self, query: Option<&EnumerationQuery>, (leaves, moments): Tried) {
         // Runs with fewer actions did not get the fault: the last run, and those that only delayed
         // metadata.
-        let tried =
-            leaves.iter().filter(|leaf| inquiry.is_none_or(|one| leaf.moves.count == one.with.moves()));
+        let tried = leaves.iter().filter(|leaf| query.is_none_or(|one| leaf.moves.count == one.with.moves()));
         self.took_effect |= tried.clone().any(|leaf| !leaf.is_idle);
         self.line.tried += tried.clone().count() as u64;
         self.line.joined += tried.filter(|leaf| leaf.moves.is_cut).count() as u64;
         self.line.merged += moments.merged;
         self.line.span_us = self.line.span_us.max(moments.span_us);
-        match inquiry.filter(|_| moments.is_cut) {
+        match query.filter(|_| moments.is_cut) {
             Some(one) if u128::from(moments.span_us) >= one.window.as_micros() => {
                 self.mark_incomplete("--window is too short")
             }
@@ -97,7 +96,12 @@ impl Tally {
     }
 
     /// Writes the scenarios that reproduce the worst runs, and returns the finished line.
-    pub fn close(mut self, out: &Path, region: &Region, seed: Seed) -> Result<CertificateLine, Failure> {
+    pub fn close(
+        mut self,
+        out: &Path,
+        search_space: &SearchSpace,
+        seed: Seed,
+    ) -> Result<CertificateLine, Failure> {
         if self.line.tried > 0 && !self.took_effect {
             self.line.gap.get_or_insert_with(|| "it never took effect".to_owned());
             // A generic fault may have nothing to affect, such as a lost response with acks=0. A fault
@@ -110,7 +114,8 @@ impl Tally {
         let write = |(word, leaf): (String, Leaf)| {
             let name = slug(&format!("{} {word}", self.line.trouble));
             let about = leaf.find.as_ref().map(|find| find.summary.as_str()).unwrap_or_default();
-            let path: PathBuf = finds::write(out, &name, about, &region.file(&name, seed, &leaf.moves))?;
+            let path: PathBuf =
+                finds::write(out, &name, about, &search_space.file(&name, seed, &leaf.moves))?;
             Ok(path.display().to_string())
         };
         let files =

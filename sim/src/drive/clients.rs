@@ -18,7 +18,7 @@ use crate::history::HistoryEvent;
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::plan::{HostId, HostKind, Plan, PlannedConsumer, PlannedHost};
 use crate::remote::Dialect;
-use crate::run::{Cast, KafkaCast};
+use crate::run::{KafkaPrograms, ProgramFactory};
 
 /// Prefix of the placeholder host names in `bootstrap.servers`, followed by the broker's number. No real host
 /// name can start with it.
@@ -60,7 +60,7 @@ pub struct Wiring<'a> {
 }
 
 /// Creates the plan's clients and the final verifying consumers. None is running yet.
-pub fn cast(site: &Site) -> Result<Vec<Client>, DriveError> {
+pub fn create_clients(site: &Site) -> Result<Vec<Client>, DriveError> {
     let plan = as_driven(site);
     let client = |host: HostId| {
         let role = match site.plan.members.iter().find(|member| member.host == host) {
@@ -76,7 +76,7 @@ pub fn cast(site: &Site) -> Result<Vec<Client>, DriveError> {
             role,
             is_paused: false,
             is_stopping: false,
-            program: KafkaCast.program(&plan, host).map_err(DriveError::Misfit)?,
+            program: KafkaPrograms.program(&plan, host).map_err(DriveError::Misfit)?,
             machine: None,
             boots: 0,
             inputs: VecDeque::new(),

@@ -32,7 +32,7 @@ impl Connection {
     /// Starts connecting. Frames are sent through the returned channel; dropping it closes the connection.
     pub fn open(self, to: Address) -> Sender<Bytes> {
         let (sender, frames) = channel();
-        std::thread::spawn(move || match Link::open(&to, Remote::PATIENCE) {
+        std::thread::spawn(move || match Link::open(&to, Remote::TIMEOUT) {
             // The client enforces its own timeouts.
             Ok(link) if link.stream.set_read_timeout(None).is_ok() => self.converse(&link, &frames),
             _ => self.tell(Input::ConnectionClosed { connection: self.id }),
@@ -57,7 +57,7 @@ impl Connection {
                 self.tell(Input::ConnectionClosed { connection: self.id });
             });
             if let Err(error) = self.write(link, frames, &asked) {
-                let _ = self.arrivals.send(Arrival::Hopeless(error.to_string()));
+                let _ = self.arrivals.send(Arrival::Fatal(error.to_string()));
             }
             let _ = link.stream.shutdown(Shutdown::Both);
         });

@@ -3,12 +3,12 @@
 use broker::collections::VecSet;
 use scenarios::model::{Heal, Verb};
 
-use super::eyes::{Eyes, Memory, Victim};
+use super::resolver::{Memory, Resolver, Victim};
 use crate::plan::{FaultScope, Plan, PlannedFault, PlannedTrigger, below};
 
 /// A fault action: one injection of a fault, or its undoing.
 #[derive(Debug, Clone)]
-pub struct Deed {
+pub struct FaultAction {
     /// The fault's index in the plan.
     pub fault: usize,
     pub is_undo: bool,
@@ -20,21 +20,21 @@ pub struct Deed {
 #[derive(Debug, Clone, Default)]
 struct State {
     tried: u32,
-    has_struck: bool,
+    has_fired: bool,
     was_true: bool,
     is_over: bool,
     /// The time at which the fault first completed: it had fired and its `for` duration had elapsed.
     completed: Option<u64>,
 }
 
-/// The fault scheduler of a plan. The caller executes each [`Deed`] it is given and then calls
+/// The fault scheduler of a plan. The caller executes each [`FaultAction`] it is given and then calls
 /// [`Faults::done`].
 pub struct Faults<'a> {
     pub memory: Memory,
     plan: &'a Plan,
     states: Vec<State>,
     /// The pending undo actions, with the time at which each is due.
-    held: Vec<(Deed, Option<u64>)>,
+    held: Vec<(FaultAction, Option<u64>)>,
     is_busy: bool,
     last_done: u64,
 }
@@ -49,47 +49,48 @@ impl<'a> Faults<'a> {
     /// on earlier actions.
     ///
     /// `phase` is the current phase's name and start time, or `None` if no more faults may fire.
-    pub fn next(&mut self, eyes: &Eyes<'_>, phase: Option<(&str, u64)>) -> Option<Deed> {
+    pub fn next(&mut self, resolver: &Resolver<'_>, phase: Option<(&str, u64)>) -> Option<FaultAction> {
         if self.is_busy {
             return None;
         }
         let undone = self
             .held
             .iter()
-            .rposition(|(_, until)| phase.is_none() || until.is_some_and(|at| at <= eyes.now_us));
-        let deed = match undone {
+            .rposition(|(_, until)| phase.is_none() || until.is_some_and(|at| at <= resolver.now_us));
+        let action = match undone {
             Some(at) => self.held.remove(at).0,
-            None => (0..self.states.len())
-                .find_map(|fault| self.is_due(fault, eyes, phase?).then(|| self.aim(fault, eyes))?)?,
+            None => (0..self.states.len()).find_map(|fault| {
+                self.is_due(fault, resolver, phase?).then(|| self.aim(fault, resolver))?
+            })?,
         };
         self.is_busy = true;
-        Some(deed)
+        Some(action)
     }
 
-    pub fn done(&mut self, deed: Deed, now_us: u64) {
+    pub fn done(&mut self, action: FaultAction, now_us: u64) {
         (self.is_busy, self.last_done) = (false, now_us);
-        let fault = &self.plan.faults[deed.fault];
-        if deed.is_undo || fault.hold_us.is_none() {
-            self.states[deed.fault].completed.get_or_insert(now_us);
+        let fault = &self.plan.faults[action.fault];
+        if action.is_undo || fault.hold_us.is_none() {
+            self.states[action.fault].completed.get_or_insert(now_us);
         }
         match &fault.verb {
-            _ if deed.is_undo => {}
+            _ if action.is_undo => {}
             Verb::Heal { heal } => self.heal(heal),
             Verb::Restart { .. } => {
-                let is_down = |held: &Deed| {
+                let is_down = |held: &FaultAction| {
                     matches!(self.plan.faults[held.fault].verb, Verb::Crash { .. } | Verb::Shutdown { .. })
                 };
                 self.held
                     .iter_mut()
                     .filter(|(held, _)| is_down(held))
-                    .for_each(|(held, _)| held.victims = &held.victims - &deed.victims);
+                    .for_each(|(held, _)| held.victims = &held.victims - &action.victims);
             }
             Verb::RollingRestart { .. }
             | Verb::Reset { .. }
             | Verb::HalfOpen { .. }
             | Verb::Operate { .. } => {}
             _ => self.held.push((
-                Deed { is_undo: true, ..deed },
+                FaultAction { is_undo: true, ..action },
                 fault.hold_us.map(|hold| now_us.saturating_add(hold)),
             )),
         }
@@ -97,8 +98,8 @@ impl<'a> Faults<'a> {
 
     /// Schedules the given faults to be undone immediately.
     pub fn heal(&mut self, heal: &Heal) {
-        for (deed, until) in &mut self.held {
-            if !matches!(heal, Heal::Faults(ids) if !ids.contains(&self.plan.faults[deed.fault].id)) {
+        for (action, until) in &mut self.held {
+            if !matches!(heal, Heal::Faults(ids) if !ids.contains(&self.plan.faults[action.fault].id)) {
                 *until = Some(0);
             }
         }
@@ -116,7 +117,7 @@ impl<'a> Faults<'a> {
 
     /// Returns a message for each fault that never fired.
     pub fn unfired(&self) -> impl Iterator<Item = String> {
-        self.plan.faults.iter().zip(&self.states).filter(|(_, state)| !state.has_struck).map(
+        self.plan.faults.iter().zip(&self.states).filter(|(_, state)| !state.has_fired).map(
             |(fault, state)| {
                 format!(
                     "fault {} ({}) {}",
@@ -128,10 +129,10 @@ impl<'a> Faults<'a> {
         )
     }
 
-    fn is_due(&mut self, number: usize, eyes: &Eyes<'_>, phase: (&str, u64)) -> bool {
+    fn is_due(&mut self, number: usize, resolver: &Resolver<'_>, phase: (&str, u64)) -> bool {
         let fault = &self.plan.faults[number];
         let Some(passed) =
-            self.anchor(fault, phase).filter(|_| !self.states[number].is_over).map(|at| eyes.now_us - at)
+            self.anchor(fault, phase).filter(|_| !self.states[number].is_over).map(|at| resolver.now_us - at)
         else {
             return false;
         };
@@ -150,11 +151,11 @@ impl<'a> Faults<'a> {
                 (late.is_some_and(|late| late >= jitter()), *count == Some(nth), None)
             }
             PlannedTrigger::When { condition, once, within_us } => {
-                let is_true = eyes.holds(condition, &self.memory);
+                let is_true = resolver.holds(condition, &self.memory);
                 (!std::mem::replace(&mut state.was_true, is_true) && is_true, *once, *within_us)
             }
             PlannedTrigger::After { condition, within_us, .. } => (
-                condition.as_ref().is_none_or(|condition| eyes.holds(condition, &self.memory)),
+                condition.as_ref().is_none_or(|condition| resolver.holds(condition, &self.memory)),
                 true,
                 *within_us,
             ),
@@ -179,19 +180,19 @@ impl<'a> Faults<'a> {
     }
 
     /// Resolves the fault's targets into an action. Returns `None` if its first target matches nothing.
-    fn aim(&mut self, number: usize, eyes: &Eyes<'_>) -> Option<Deed> {
+    fn aim(&mut self, number: usize, resolver: &Resolver<'_>) -> Option<FaultAction> {
         let fault = &self.plan.faults[number];
-        let mut dice = fault.dice(self.plan.seed, self.states[number].tried);
+        let mut rng = fault.rng(self.plan.seed, self.states[number].tried);
         let mut sides =
-            fault.verb.targets().into_iter().map(|target| eyes.resolve(target, &self.memory, &mut dice));
+            fault.verb.targets().into_iter().map(|target| resolver.resolve(target, &self.memory, &mut rng));
         let victims = match sides.next() {
             Some(victims) if victims.is_empty() => return None,
             victims => victims.unwrap_or_default(),
         };
         let others = sides.flatten().filter(|other| !victims.contains(other)).collect();
         self.memory.bindings.extend(fault.verb.binds().map(|name| (name.to_owned(), victims.clone())));
-        self.memory.marks.insert(fault.id.clone(), eyes.acked.values().sum());
-        self.states[number].has_struck = true;
-        Some(Deed { fault: number, is_undo: false, victims, others })
+        self.memory.marks.insert(fault.id.clone(), resolver.acked.values().sum());
+        self.states[number].has_fired = true;
+        Some(FaultAction { fault: number, is_undo: false, victims, others })
     }
 }

@@ -10,16 +10,16 @@ use scenarios::model::Verb;
 use serde_json::json;
 
 use super::Site;
-use super::eyes::Victim;
-use super::faults::Deed;
+use super::faults::FaultAction;
+use super::resolver::Victim;
 use crate::remote::Link;
 
 /// A broker that does not respond within this time is considered down.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns the variables that describe a fault action to the command and in the history.
-pub fn variables(deed: &Deed, site: &Site) -> BTreeMap<&'static str, String> {
-    let fault = &site.plan.faults[deed.fault];
+pub fn variables(action: &FaultAction, site: &Site) -> BTreeMap<&'static str, String> {
+    let fault = &site.plan.faults[action.fault];
     let list = |victims: &VecSet<Victim>, word: &dyn Fn(Victim) -> Option<String>| {
         victims.iter().copied().filter_map(word).collect::<Vec<_>>().join(" ")
     };
@@ -32,11 +32,11 @@ pub fn variables(deed: &Deed, site: &Site) -> BTreeMap<&'static str, String> {
     BTreeMap::from([
         ("fault", fault.id.clone()),
         ("verb", fault.verb.word().to_owned()),
-        ("action", if deed.is_undo { "undo" } else { "strike" }.to_owned()),
-        ("nodes", list(&deed.victims, &id)),
-        ("addresses", list(&deed.victims, &address)),
-        ("others", list(&deed.others, &id)),
-        ("clients", list(&(&deed.victims | &deed.others), &client)),
+        ("action", if action.is_undo { "undo" } else { "strike" }.to_owned()),
+        ("nodes", list(&action.victims, &id)),
+        ("addresses", list(&action.victims, &address)),
+        ("others", list(&action.others, &id)),
+        ("clients", list(&(&action.victims | &action.others), &client)),
         ("detail", json!(fault.verb).to_string()),
         ("prefix", site.prefix.clone()),
     ])
@@ -63,12 +63,12 @@ pub fn call(command: &str, variables: &BTreeMap<&str, String>) -> Result<(), Str
 }
 
 /// Returns the addresses of the brokers that should be unreachable after this fault action.
-pub fn silenced(deed: &Deed, site: &Site) -> Vec<Address> {
-    let silences =
-        !deed.is_undo && matches!(site.plan.faults[deed.fault].verb, Verb::Crash { .. } | Verb::Pause { .. });
-    let struck =
-        site.addresses.iter().filter(|(id, _)| silences && deed.victims.contains(&Victim::Node(**id)));
-    struck.map(|(_, address)| address.clone()).collect()
+pub fn silenced(action: &FaultAction, site: &Site) -> Vec<Address> {
+    let silences = !action.is_undo
+        && matches!(site.plan.faults[action.fault].verb, Verb::Crash { .. } | Verb::Pause { .. });
+    let targeted =
+        site.addresses.iter().filter(|(id, _)| silences && action.victims.contains(&Victim::Node(**id)));
+    targeted.map(|(_, address)| address.clone()).collect()
 }
 
 /// Verifies that the given brokers are unreachable, since a command that hits the wrong machine also
@@ -78,7 +78,7 @@ pub fn silenced(deed: &Deed, site: &Site) -> Vec<Address> {
 ///
 /// Returns a message for the report if one of them responds.
 pub fn verify(fault: &str, silenced: &[Address]) -> Result<(), String> {
-    match silenced.iter().find(|address| Link::open(address, PATIENCE).is_ok()) {
+    match silenced.iter().find(|address| Link::open(address, TIMEOUT).is_ok()) {
         Some(at) => Err(format!(
             "fault {fault} had no effect: {}:{} still responds after --on-fault",
             at.host, at.port

@@ -13,8 +13,8 @@
 //! | `clients.rs`, `connection.rs` | the client state machines and their sockets |
 //! | `recorder.rs` | writes the clients' results as history lines |
 //! | `progress.rs` | how far the clients have written and read |
-//! | `sight.rs` | polls the leaders and ISRs |
-//! | `eyes.rs` | evaluates targets and conditions against the polled state |
+//! | `snapshot.rs` | polls the leaders and ISRs |
+//! | `resolver.rs` | evaluates targets and conditions against the polled state |
 //! | `faults.rs`, `hook.rs` | schedules faults and runs the user's command that injects them |
 //!
 //! *Invariant:* existing data in the cluster is never written or deleted: every topic, group and
@@ -22,15 +22,15 @@
 
 mod clients;
 mod connection;
-mod eyes;
 mod faults;
 mod hook;
 mod progress;
 mod recorder;
 mod refusals;
+mod resolver;
 mod run;
-mod sight;
 mod site;
+mod snapshot;
 
 pub use refusals::{needs_hook, refusals};
 pub use run::{DriveError, drive};

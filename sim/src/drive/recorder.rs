@@ -19,7 +19,7 @@ struct Process {
     /// The sends of its open transaction.
     transaction: Option<BTreeMap<Value, (TopicPartition, Option<Offset>)>>,
     /// The number of non-transactional sends in flight.
-    under_way: usize,
+    in_flight: usize,
 }
 
 /// Writes a history.
@@ -76,7 +76,7 @@ impl<'a> Recorder<'a> {
     /// Returns whether the client has a send in flight.
     pub fn is_waiting(&self, client: &Client) -> bool {
         client.is_running()
-            && self.processes.get(&client.process()).is_some_and(|process| process.under_way > 0)
+            && self.processes.get(&client.process()).is_some_and(|process| process.in_flight > 0)
     }
 
     /// Records the transactions that are still open as having an unknown outcome.
@@ -154,7 +154,7 @@ impl<'a> Recorder<'a> {
         if let Some(sends) = &mut process.transaction {
             sends.insert(value, (partition, None));
         } else {
-            process.under_way += 1;
+            process.in_flight += 1;
             self.line("op", json!({"p": who, "ty": "invoke", "f": "send", "call": value.n(), "mops": [send(&partition, None, value)]}));
         }
     }
@@ -172,8 +172,8 @@ impl<'a> Recorder<'a> {
         let process = self.processes.entry(who.to_owned()).or_default();
         if let Some(sent) = process.transaction.as_mut().and_then(|sends| sends.get_mut(&value)) {
             sent.1 = offset;
-        } else if process.under_way > 0 {
-            process.under_way -= 1;
+        } else if process.in_flight > 0 {
+            process.in_flight -= 1;
             self.progress.written(partition, offset);
             (line["p"], line["f"], line["call"]) = (who.into(), "send".into(), value.n().into());
             line["mops"] = json!([send(partition, offset, value)]);

@@ -11,17 +11,17 @@ use std::time::{Duration, Instant as Wall, UNIX_EPOCH};
 
 use broker::ids::TopicPartition;
 use broker::io::Input;
-use broker::time::{Instant, WORLD_BEGINS_UNIX_MS};
+use broker::time::{Instant, START_UNIX_MS};
 use reports::time::seconds;
 use scenarios::model::{PhaseEnd, PhaseKind, Verb};
 use serde_json::json;
 
-use super::clients::{Client, Role, Wiring, cast};
-use super::eyes::{Eyes, Victim};
-use super::faults::{Deed, Faults};
+use super::clients::{Client, Role, Wiring, create_clients};
+use super::faults::{FaultAction, Faults};
 use super::progress::partitions;
 use super::recorder::{Recorder, key};
-use super::sight::{Sight, watch};
+use super::resolver::{Resolver, Victim};
+use super::snapshot::{ClusterSnapshot, watch};
 use super::{Site, hook};
 use crate::plan::PlannedPhase;
 use crate::remote::{Dialect, RemoteError};
@@ -54,11 +54,11 @@ pub enum Arrival {
         incarnation: u32,
         input: Input,
     },
-    Sight(Sight),
+    ClusterSnapshot(ClusterSnapshot),
     /// The user's `--on-fault` command has exited.
-    Done(Deed, Result<(), String>),
+    Done(FaultAction, Result<(), String>),
     /// A fatal error that ends the run, with its message.
-    Hopeless(String),
+    Fatal(String),
 }
 
 /// Runs the clients and faults against a cluster whose topics have been created, undoes the faults, reads all
@@ -78,24 +78,24 @@ pub fn drive(
 ) -> Result<(), DriveError> {
     let (arrivals, inbox) = channel();
     let _watching = watch(site, arrivals.clone());
-    let sight = first_sight(site, &inbox)?;
+    let snapshot = first_snapshot(site, &inbox)?;
     site.learn_configs();
-    let dialect = Arc::new(Dialect { topics: sight.topics.clone().into_iter().collect() });
+    let dialect = Arc::new(Dialect { topics: snapshot.topics.clone().into_iter().collect() });
     let unix = UNIX_EPOCH.elapsed().unwrap_or_default();
     let mut run = Run {
-        clients: cast(site)?,
+        clients: create_clients(site)?,
         wiring: Wiring { site, dialect, arrivals },
         recorder: Recorder::new(site),
         faults: Faults::new(&site.plan),
         began: Wall::now(),
-        origin: Instant::ZERO + unix.saturating_sub(Duration::from_millis(WORLD_BEGINS_UNIX_MS as u64)),
+        origin: Instant::ZERO + unix.saturating_sub(Duration::from_millis(START_UNIX_MS as u64)),
         phase: None,
-        calm_since: Duration::ZERO,
+        stable_since: Duration::ZERO,
         unsure: Vec::new(),
-        is_hopeless: false,
+        has_fatal_error: false,
         written: Ok(()),
         site,
-        sight,
+        snapshot,
         inbox,
         hook,
         file,
@@ -106,12 +106,12 @@ pub fn drive(
     Ok(run.end()?)
 }
 
-fn first_sight(site: &Site, inbox: &Receiver<Arrival>) -> Result<Sight, RemoteError> {
+fn first_snapshot(site: &Site, inbox: &Receiver<Arrival>) -> Result<ClusterSnapshot, RemoteError> {
     let began = Wall::now();
     let mut in_time =
         inbox.iter().take_while(|_| began.elapsed() < Duration::from_micros(site.plan.settle_within_us));
     let whole = in_time.find_map(|arrival| match arrival {
-        Arrival::Sight(sight) if sight.is_whole(&site.plan) => Some(sight),
+        Arrival::ClusterSnapshot(snapshot) if snapshot.is_whole(&site.plan) => Some(snapshot),
         _ => None,
     });
     whole.ok_or_else(|| {
@@ -135,12 +135,12 @@ struct Run<'a> {
     /// them.
     origin: Instant,
     phase: Option<(&'a str, u64)>,
-    sight: Sight,
+    snapshot: ClusterSnapshot,
     /// The time since which every ISR has been full and the final verifying consumers have received nothing
     /// new.
-    calm_since: Duration,
+    stable_since: Duration,
     unsure: Vec<String>,
-    is_hopeless: bool,
+    has_fatal_error: bool,
 }
 
 impl<'a> Run<'a> {
@@ -148,19 +148,19 @@ impl<'a> Run<'a> {
         let since = self.now_us();
         self.phase = Some((&phase.name, since));
         phase.heal.iter().for_each(|heal| self.faults.heal(heal));
-        while !self.is_hopeless && self.written.is_ok() {
+        while !self.has_fatal_error && self.written.is_ok() {
             let now = self.now_us();
             let (is_over, is_late) = match &phase.end {
                 PhaseEnd::For { length } => (now - since >= length.0, false),
                 PhaseEnd::Until { condition, within } => {
-                    let eyes = Eyes {
+                    let resolver = Resolver {
                         site: self.site,
-                        sight: &self.sight,
+                        snapshot: &self.snapshot,
                         acked: &self.recorder.progress.acked,
                         now_us: now,
                     };
                     (
-                        eyes.holds(condition, &self.faults.memory),
+                        resolver.holds(condition, &self.faults.memory),
                         within.is_some_and(|within| now - since >= within.0),
                     )
                 }
@@ -188,14 +188,14 @@ impl<'a> Run<'a> {
         if !self.wait(|run| run.faults.is_healed()) {
             self.doubt("--on-fault did not return in time: faults may still be in place".into());
         }
-        if self.is_hopeless || self.written.is_err() {
+        if self.has_fatal_error || self.written.is_err() {
             return;
         }
         self.tell(|role| *role == Role::Producer, Client::stop);
         // Sends still in flight after this wait have an unknown outcome. A cluster that does not recover can
         // still be read.
         self.wait(|run| {
-            run.sight.is_whole(plan) && !run.clients.iter().any(|client| run.recorder.is_waiting(client))
+            run.snapshot.is_whole(plan) && !run.clients.iter().any(|client| run.recorder.is_waiting(client))
         });
         self.tell(|role| *role == Role::Producer, Client::kill);
         self.tell(|role| *role == Role::LastReader, Client::start);
@@ -216,8 +216,8 @@ impl<'a> Run<'a> {
     /// records.
     fn is_read(&self, partition: &TopicPartition) -> bool {
         let progress = &self.recorder.progress;
-        let is_final =
-            self.recorder.now >= self.calm_since + SHORT_FOR && !self.site.is_transactional(&partition.topic);
+        let is_final = self.recorder.now >= self.stable_since + SHORT_FOR
+            && !self.site.is_transactional(&partition.topic);
         progress.ends.contains_key(partition) && (is_final || !progress.is_short(partition))
     }
 
@@ -263,21 +263,21 @@ impl<'a> Run<'a> {
             match client.turn(number, self.origin + self.recorder.now, &self.wiring) {
                 Ok(events) => {
                     if client.role == Role::LastReader && !events.is_empty() {
-                        self.calm_since = self.recorder.now;
+                        self.stable_since = self.recorder.now;
                     }
                     events.into_iter().for_each(|event| self.recorder.record(client, event));
                 }
                 Err(why) => self.doubt(why),
             }
         }
-        let eyes = Eyes {
+        let resolver = Resolver {
             site: self.site,
-            sight: &self.sight,
+            snapshot: &self.snapshot,
             acked: &self.recorder.progress.acked,
             now_us: self.now_us(),
         };
-        if let Some(deed) = self.faults.next(&eyes, self.phase) {
-            self.carry_out(deed);
+        if let Some(action) = self.faults.next(&resolver, self.phase) {
+            self.carry_out(action);
         }
         if self.written.is_ok() {
             self.written = self.recorder.flush(self.file);
@@ -287,25 +287,25 @@ impl<'a> Run<'a> {
     fn take(&mut self, arrival: Arrival) {
         match arrival {
             Arrival::Input { client, incarnation, input } => self.clients[client].receive(incarnation, input),
-            Arrival::Sight(sight) => {
-                if !sight.is_whole(&self.site.plan) {
-                    self.calm_since = self.recorder.now;
+            Arrival::ClusterSnapshot(snapshot) => {
+                if !snapshot.is_whole(&self.site.plan) {
+                    self.stable_since = self.recorder.now;
                 }
-                self.sight = sight;
+                self.snapshot = snapshot;
             }
-            Arrival::Done(deed, result) => {
-                self.faults.done(deed, self.now_us());
+            Arrival::Done(action, result) => {
+                self.faults.done(action, self.now_us());
                 result.unwrap_or_else(|why| self.doubt(why));
             }
-            Arrival::Hopeless(why) => {
-                self.is_hopeless = true;
+            Arrival::Fatal(why) => {
+                self.has_fatal_error = true;
                 self.doubt(why);
             }
         }
     }
 
-    fn carry_out(&mut self, deed: Deed) {
-        let (verb, told) = (&self.site.plan.faults[deed.fault].verb, hook::variables(&deed, self.site));
+    fn carry_out(&mut self, action: FaultAction) {
+        let (verb, told) = (&self.site.plan.faults[action.fault].verb, hook::variables(&action, self.site));
         let whom = [("node", &told["nodes"]), ("client", &told["clients"])]
             .into_iter()
             .filter(|(_, names)| !names.is_empty());
@@ -313,9 +313,9 @@ impl<'a> Run<'a> {
         self.say(&format!("{} {}: {}{whom}", told["action"], told["fault"], told["verb"]));
         self.recorder.line("fault", json!({"f": told["verb"], "value": told}));
         let own: Option<fn(&mut Client)> = match verb {
-            Verb::Crash { .. } if !deed.is_undo => Some(Client::kill),
-            Verb::Shutdown { .. } if !deed.is_undo => Some(Client::stop),
-            Verb::Pause { .. } if !deed.is_undo => Some(|client| client.is_paused = true),
+            Verb::Crash { .. } if !action.is_undo => Some(Client::kill),
+            Verb::Shutdown { .. } if !action.is_undo => Some(Client::stop),
+            Verb::Pause { .. } if !action.is_undo => Some(|client| client.is_paused = true),
             Verb::Crash { .. }
             | Verb::Shutdown { .. }
             | Verb::Pause { .. }
@@ -326,20 +326,20 @@ impl<'a> Run<'a> {
         if let Some(own) = own {
             self.clients
                 .iter_mut()
-                .filter(|client| deed.victims.contains(&Victim::Client(client.host)))
+                .filter(|client| action.victims.contains(&Victim::Client(client.host)))
                 .for_each(own);
         }
         match self.hook.filter(|_| own.is_none() || !told["nodes"].is_empty()) {
             Some(command) => {
                 let (command, arrivals) = (command.to_owned(), self.wiring.arrivals.clone());
-                let silenced = hook::silenced(&deed, self.site);
+                let silenced = hook::silenced(&action, self.site);
                 std::thread::spawn(move || {
                     let result =
                         hook::call(&command, &told).and_then(|()| hook::verify(&told["fault"], &silenced));
-                    _ = arrivals.send(Arrival::Done(deed, result))
+                    _ = arrivals.send(Arrival::Done(action, result))
                 });
             }
-            None => self.faults.done(deed, self.now_us()),
+            None => self.faults.done(action, self.now_us()),
         }
     }
 

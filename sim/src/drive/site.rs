@@ -44,7 +44,7 @@ impl Site {
     ///
     /// Fails if the cluster does not respond.
     pub fn find(plan: Plan, bootstrap: Vec<Address>) -> Result<Site, DriveError> {
-        let mut remote = Remote::new(bootstrap, Remote::PATIENCE);
+        let mut remote = Remote::new(bootstrap, Remote::TIMEOUT);
         let metadata = remote.metadata(Some(&[]))?;
         let addresses: BTreeMap<_, _> =
             metadata.brokers.iter().map(|one| (one.node_id.0, address_of(one))).collect();
@@ -99,7 +99,7 @@ impl Site {
             let request = DeleteGroupsRequest::default().with_groups_names(groups.iter().cloned().collect());
             // Only the coordinator can delete a group, and only once it is empty. A group whose topics are
             // deleted expires by itself.
-            let _ = Remote::new(vec![address.clone()], Remote::PATIENCE).ask(request);
+            let _ = Remote::new(vec![address.clone()], Remote::TIMEOUT).ask(request);
         }
         let topics = self
             .configs
@@ -119,16 +119,16 @@ impl Site {
         format!("{}{name}", self.prefix)
     }
 
-    pub(super) fn remote(&self, patience: Duration) -> Remote {
-        Remote::new(self.addresses.values().cloned().collect(), patience)
+    pub(super) fn remote(&self, timeout: Duration) -> Remote {
+        Remote::new(self.addresses.values().cloned().collect(), timeout)
     }
 
     /// Returns an admin connection that tries the controller first: in ZooKeeper mode only that broker
     /// creates and deletes topics.
     fn admin(&self) -> Result<Remote, RemoteError> {
-        let controller = self.remote(Remote::PATIENCE).metadata(Some(&[]))?.controller_id.0;
+        let controller = self.remote(Remote::TIMEOUT).metadata(Some(&[]))?.controller_id.0;
         let addresses = self.addresses.get(&controller).into_iter().chain(self.addresses.values());
-        Ok(Remote::new(addresses.cloned().collect(), Remote::PATIENCE))
+        Ok(Remote::new(addresses.cloned().collect(), Remote::TIMEOUT))
     }
 
     fn creatable(&self, topic: &PlannedTopic) -> Result<CreatableTopic, DriveError> {
@@ -167,7 +167,7 @@ impl Site {
     /// Fetches the topics' effective configs, including cluster defaults. If DescribeConfigs fails, only the
     /// plan's configs are known.
     pub(super) fn learn_configs(&mut self) {
-        let mut remote = self.remote(Remote::PATIENCE);
+        let mut remote = self.remote(Remote::TIMEOUT);
         for (name, config) in &mut self.configs {
             let told = remote.configs(Resource::Topic, &format!("{}{name}", self.prefix)).unwrap_or_default();
             config.extend(

@@ -6,21 +6,21 @@ use broker::time::Duration;
 
 use crate::language::LANGUAGE;
 use crate::plan::{HostId, Plan, PlannedMember};
-use crate::run::Moment;
-use crate::soak::{Dice, MESSAGES};
-use crate::world::Passing;
+use crate::run::RunState;
+use crate::soak::{MESSAGES, SimRng};
+use crate::world::InFlightMessage;
 
 /// The context for choosing a move's targets at one point in the run.
 pub(super) struct Aim<'a> {
-    pub moment: &'a Moment<'a>,
-    pub passing: Vec<Passing>,
+    pub run_state: &'a RunState<'a>,
+    pub passing: Vec<InFlightMessage>,
     /// The partition that this run focuses on.
     pub partition: Option<&'a TopicPartition>,
     /// The group that this run focuses on.
     pub group: Option<&'a str>,
     /// The hosts that moves have targeted so far, most recent last.
-    pub struck: &'a mut Vec<HostId>,
-    pub dice: &'a mut Dice,
+    pub targeted: &'a mut Vec<HostId>,
+    pub rng: &'a mut SimRng,
 }
 
 impl Aim<'_> {
@@ -32,13 +32,13 @@ impl Aim<'_> {
     }
 
     fn word(&mut self, word: &str) -> Option<String> {
-        let plan = self.moment.plan;
+        let plan = self.run_state.plan;
         match word {
             "topic" => Some(self.partition?.topic.to_string()),
             "partition" => self.partition.map(|one| format!("{}/{}", one.topic, one.partition)),
-            "way" => Some(self.dice.pick(&["request", "response"]).to_owned()),
-            "talk" => Some(self.dice.pick(&talk(plan)).to_owned()),
-            "beats" => Some(format!("{}us", (beat(plan) * self.dice.number(&[1, 3])).as_micros())),
+            "way" => Some(self.rng.pick(&["request", "response"]).to_owned()),
+            "talk" => Some(self.rng.pick(&talk(plan)).to_owned()),
+            "beats" => Some(format!("{}us", (beat(plan) * self.rng.number(&[1, 3])).as_micros())),
             "loss" => Some(
                 if brokers(plan).iter().all(|one| may_forget(plan, *one)) { "wipe" } else { "power" }
                     .to_owned(),
@@ -51,7 +51,7 @@ impl Aim<'_> {
 
     /// Returns all hosts that a placeholder can stand for.
     fn hosts(&self, word: &str) -> Vec<HostId> {
-        let Moment { plan, view, .. } = self.moment;
+        let RunState { plan, view, .. } = self.run_state;
         let hosts =
             |nodes: &[NodeId]| nodes.iter().filter_map(|node| view.host_of(*node)).collect::<Vec<_>>();
         let but =
@@ -78,19 +78,19 @@ impl Aim<'_> {
 
     fn victim(&mut self, among: &[HostId]) -> Option<HostId> {
         let is_one = |host: &HostId| among.contains(host);
-        let likely: Vec<HostId> = match self.dice.between(1, 4) {
-            1 | 2 => self.struck.iter().copied().rfind(is_one).into_iter().collect(),
+        let likely: Vec<HostId> = match self.rng.between(1, 4) {
+            1 | 2 => self.targeted.iter().copied().rfind(is_one).into_iter().collect(),
             3 => self.pillars().into_iter().filter(is_one).collect(),
             _ => Vec::new(),
         };
-        let victim = any(&likely, self.dice).or_else(|| any(among, self.dice))?;
-        self.struck.push(victim);
+        let victim = any(&likely, self.rng).or_else(|| any(among, self.rng))?;
+        self.targeted.push(victim);
         Some(victim)
     }
 
     /// Returns the hosts of the partition's leader, the active controller and the group coordinators.
     fn pillars(&self) -> Vec<HostId> {
-        let Moment { plan, view, .. } = self.moment;
+        let RunState { plan, view, .. } = self.run_state;
         let leader = self.partition.and_then(|partition| view.partition(partition)?.leader);
         let coordinators = plan.members.iter().map(|member| view.coordinator(&member.group));
         let nodes = [leader, view.active_controller()].into_iter().chain(coordinators);
@@ -99,25 +99,25 @@ impl Aim<'_> {
 
     /// Returns a filter for one of the messages currently in flight.
     fn message(&mut self) -> Option<String> {
-        let Passing { from, to, api_key, is_response, .. } = any(&self.passing, self.dice)?;
+        let InFlightMessage { from, to, api_key, is_response, .. } = any(&self.passing, self.rng)?;
         let (api, _) = LANGUAGE.apis.iter().find(|(_, key)| *key == api_key)?;
         let way = if is_response { "response" } else { "request" };
-        let (from, to) = (name(self.moment.plan, from)?, name(self.moment.plan, to)?);
+        let (from, to) = (name(self.run_state.plan, from)?, name(self.run_state.plan, to)?);
         Some(format!("message = \"{api} {way}\", from = \"{from}\", to = \"{to}\""))
     }
 
     /// Returns a filter for a request that a member of the group sends, or for its response.
     fn own_message(&mut self) -> Option<String> {
-        let (plan, host) = (self.moment.plan, self.victim(&self.hosts("member"))?);
-        let api = self.dice.pick(&requests(plan.members.iter().find(|one| one.host == host)?));
-        let (way, end) = if self.dice.one_in(2) { ("request", "from") } else { ("response", "to") };
+        let (plan, host) = (self.run_state.plan, self.victim(&self.hosts("member"))?);
+        let api = self.rng.pick(&requests(plan.members.iter().find(|one| one.host == host)?));
+        let (way, end) = if self.rng.one_in(2) { ("request", "from") } else { ("response", "to") };
         Some(format!("message = \"{api} {way}\", {end} = \"{}\"", name(plan, host)?))
     }
 }
 
 /// Returns a random element, or `None` if the slice is empty.
-pub(super) fn any<T: Clone>(all: &[T], dice: &mut Dice) -> Option<T> {
-    (!all.is_empty()).then(|| all[dice.place(all.len())].clone())
+pub(super) fn any<T: Clone>(all: &[T], rng: &mut SimRng) -> Option<T> {
+    (!all.is_empty()).then(|| all[rng.place(all.len())].clone())
 }
 
 /// Returns the time unit of moves, a "beat": a tenth of the broker session timeout.

@@ -5,22 +5,22 @@
 //! | file | contents |
 //! |---|---|
 //! | `tree.rs` | branches a run by forking the process |
-//! | `ground.rs` | the base scenario: cluster and clients without the scenario's faults |
+//! | `base.rs` | the base scenario: cluster and clients without the scenario's faults |
 //! | `moves.rs` | the catalogue of moves |
 //! | `aim.rs` | chooses the target of a move |
 //! | `script.rs` | the moves of one run so far, and the resulting plan |
 //! | `walk.rs` | random sequences of moves |
-//! | `troubles.rs` | the fault types that `certify` covers |
-//! | `census.rs` | injects a fault at every distinct injection point |
+//! | `certified_faults.rs` | the fault types that `certify` covers |
+//! | `enumeration.rs` | injects a fault at every distinct injection point |
 //! | `workers.rs` | a pool of worker processes |
 
 mod aim;
-mod census;
-mod ground;
+mod base;
+mod certified_faults;
+mod enumeration;
 mod moves;
 mod script;
 mod tree;
-mod troubles;
 mod walk;
 mod workers;
 
@@ -35,21 +35,21 @@ use scenarios::model::Micros;
 use serde::{Deserialize, Serialize};
 
 use crate::plan::Plan;
-use crate::run::{Guide, Outcome, RunOptions, Stage, guided, simulate};
+use crate::run::{Outcome, RunOptions, SearchStrategy, Stage, simulate, simulate_with_strategy};
 use crate::seed::Seed;
 use crate::soak::{Find, permitted};
-use census::Census;
-pub use census::{Merging, Moments};
-pub use ground::GroundError;
-use ground::{Ground, OPERATOR};
+pub use base::BaseScenarioError;
+use base::{BaseScenario, OPERATOR};
+use certified_faults::{FaultType, Leaders};
+use enumeration::Enumeration;
+pub use enumeration::{InjectionPoints, Merging};
 pub use script::Moves;
 use script::{Made, Script};
+pub use tree::{BranchMode, Branches, TreeError};
 use tree::{Chooser, grow};
-pub use tree::{Grown, Means, TreeError};
-use troubles::{Leaders, Trouble};
+pub use walk::Branching;
 use walk::Walk;
-pub use walk::Ways;
-pub use workers::Crew;
+pub use workers::WorkerPool;
 
 /// The result of one branch of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,7 +76,7 @@ pub struct Leaf {
 
 /// The result of a search for a violation, with the effort it took.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hunt {
+pub struct SearchResult {
     /// The number of runs, counting every branch.
     pub runs: u64,
     /// The CPU time in microseconds, including all branches of the last seed.
@@ -87,7 +87,7 @@ pub struct Hunt {
 
 /// A fault type that `certify` covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TroubleKind {
+pub struct FaultTypeInfo {
     /// The fault type's label.
     pub name: String,
     /// The number of faults of this type, one per possible target. Zero for a fault that refers to another
@@ -120,8 +120,8 @@ impl With {
 
 /// The parameters of an enumeration: which fault to inject, and within which limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Inquiry {
-    /// The fault type, as an index into [`Region::troubles`].
+pub struct EnumerationQuery {
+    /// The fault type, as an index into [`SearchSpace::certified_faults`].
     pub kind: usize,
     /// The index of the fault within its type.
     pub number: usize,
@@ -140,7 +140,7 @@ pub struct Inquiry {
 pub enum ExploreError {
     /// The scenario cannot serve as the base of a search.
     #[error("{0}")]
-    Ground(#[from] GroundError),
+    BaseScenario(#[from] BaseScenarioError),
     /// The run could not be branched, for example because forking failed.
     #[error("{0}")]
     Tree(#[from] TreeError),
@@ -148,57 +148,62 @@ pub enum ExploreError {
 
 /// A search space: a scenario's cluster and clients, and the faults that can be injected into them.
 #[derive(Debug, Clone)]
-pub struct Region {
-    ground: Arc<Ground>,
+pub struct SearchSpace {
+    base: Arc<BaseScenario>,
     /// The duration of a fault, if it overrides the default.
     outage: Option<Duration>,
 }
 
-impl Region {
+impl SearchSpace {
     /// Creates the search space of a scenario.
-    pub fn of(parsed: &Parsed) -> Result<Region, GroundError> {
-        Ok(Region { ground: Arc::new(Ground::of(parsed)?), outage: None })
+    pub fn of(parsed: &Parsed) -> Result<SearchSpace, BaseScenarioError> {
+        Ok(SearchSpace { base: Arc::new(BaseScenario::of(parsed)?), outage: None })
     }
 
     /// Sets the duration of faults. With `None` a fault lasts until other nodes have detected it.
-    pub fn with_outage(self, outage: Option<Duration>) -> Region {
-        Region { outage, ..self }
+    pub fn with_outage(self, outage: Option<Duration>) -> SearchSpace {
+        SearchSpace { outage, ..self }
     }
 
     /// Returns the duration of a fault.
-    pub fn outage(&self, seed: Seed) -> Result<Duration, GroundError> {
-        Ok(self.outage.unwrap_or(troubles::absence(&self.ground.plan(seed, &[], None)?)))
+    pub fn outage(&self, seed: Seed) -> Result<Duration, BaseScenarioError> {
+        Ok(self.outage.unwrap_or(certified_faults::absence(&self.base.plan(seed, &[], None)?)))
     }
 
     /// Returns a short hash that identifies this search space.
     pub fn id(&self) -> String {
-        self.ground.id()
+        self.base.id()
     }
 
     /// Returns the scenario file that reproduces a branch with these moves.
     pub fn file(&self, name: &str, seed: Seed, moves: &Moves) -> String {
         let rest = match moves.is_own {
-            true => self.ground.own_file(name),
-            false => self.ground.file(name, &moves.faults, Micros(moves.length_us)),
+            true => self.base.own_file(name),
+            false => self.base.file(name, &moves.faults, Micros(moves.length_us)),
         };
         format!("seed = \"{seed}\"\n{rest}")
     }
 
     /// Branches one run into many random sequences of moves.
-    pub fn walk(&self, seed: Seed, ways: Ways, means: Means) -> Result<Grown<Leaf>, ExploreError> {
-        let ground = Arc::new(self.ground.with_operator()?);
-        let plan = ground.plan(seed, &[], None).map_err(GroundError::Plan)?;
-        let guide = |chooser: Chooser, made: Made| -> Box<dyn Guide> {
-            Box::new(Walk::new(&plan, ways, chooser, Script::new(ground.clone(), seed, made)))
+    pub fn walk(
+        &self,
+        seed: Seed,
+        ways: Branching,
+        means: BranchMode,
+    ) -> Result<Branches<Leaf>, ExploreError> {
+        let base = Arc::new(self.base.with_operator()?);
+        let plan = base.plan(seed, &[], None).map_err(BaseScenarioError::Plan)?;
+        let strategy = |chooser: Chooser, made: Made| -> Box<dyn SearchStrategy> {
+            Box::new(Walk::new(&plan, ways, chooser, Script::new(base.clone(), seed, made)))
         };
-        Ok(grow(means, |chooser| leaf(&plan, chooser, &guide))?)
+        Ok(grow(means, |chooser| leaf(&plan, chooser, &strategy))?)
     }
 
     /// Returns whether this leaf has a violation that disappears when the same moves run without the injected
     /// defects.
     fn shows_defect(&self, seed: Seed, leaf: &Leaf) -> bool {
         let control = || {
-            let mut parsed = self.ground.parse(&self.file("control", seed, &leaf.moves)).ok()?;
+            let mut parsed = self.base.parse(&self.file("control", seed, &leaf.moves)).ok()?;
             parsed.scenario.defects.clear();
             Some(simulate(&Plan::draw(&parsed, seed).ok()?, &Stage::kafka(), RunOptions::default()))
         };
@@ -207,56 +212,58 @@ impl Region {
     }
 
     /// Returns all fault types that apply to this cluster.
-    pub fn troubles(&self, seed: Seed) -> Result<Vec<TroubleKind>, ExploreError> {
-        let kind = |Trouble { name, moves, leaders, own, .. }: Trouble| TroubleKind {
+    pub fn certified_faults(&self, seed: Seed) -> Result<Vec<FaultTypeInfo>, ExploreError> {
+        let kind = |FaultType { name, moves, leaders, own, .. }: FaultType| FaultTypeInfo {
             is_own: own.is_some(),
             name,
             count: moves.len(),
             moves_leaders: leaders != Leaders::Stay,
         };
-        Ok(Trouble::all(&self.ground, seed, self.outage(seed)?)?.into_iter().map(kind).collect())
+        Ok(FaultType::all(&self.base, seed, self.outage(seed)?)?.into_iter().map(kind).collect())
     }
 
     /// Returns whether the original scenario has any faults.
-    pub fn has_faults(&self, seed: Seed) -> Result<bool, GroundError> {
-        Ok(!self.ground.own_plan(seed)?.faults.is_empty())
+    pub fn has_faults(&self, seed: Seed) -> Result<bool, BaseScenarioError> {
+        Ok(!self.base.own_plan(seed)?.faults.is_empty())
     }
 
     /// Runs the original scenario as written, with its own faults.
-    pub fn as_written(&self, seed: Seed) -> Result<Leaf, GroundError> {
-        let outcome = simulate(&self.ground.own_plan(seed)?, &Stage::kafka(), RunOptions::default());
+    pub fn as_written(&self, seed: Seed) -> Result<Leaf, BaseScenarioError> {
+        let outcome = simulate(&self.base.own_plan(seed)?, &Stage::kafka(), RunOptions::default());
         Ok(Leaf::of(outcome, Moves { is_own: true, ..Moves::default() }))
     }
 
     /// Injects one fault at every distinct injection point of a run, each in its own branch.
-    pub fn census(
+    pub fn enumeration(
         &self,
         seed: Seed,
-        inquiry: &Inquiry,
-        means: Means,
-    ) -> Result<(Grown<Leaf>, Moments), ExploreError> {
-        let Inquiry { kind, number, with, window, merging, budget_us } = *inquiry;
-        let troubles = Trouble::all(&self.ground, seed, self.outage(seed)?)?;
-        let (one, other) =
-            (&troubles[kind], &troubles[if let With::Another(other) = with { other } else { kind }]);
-        let ground = match one.is_request() || other.is_request() {
-            true => Arc::new(self.ground.with_operator()?),
-            false => self.ground.clone(),
+        query: &EnumerationQuery,
+        means: BranchMode,
+    ) -> Result<(Branches<Leaf>, InjectionPoints), ExploreError> {
+        let EnumerationQuery { kind, number, with, window, merging, budget_us } = *query;
+        let certified_faults = FaultType::all(&self.base, seed, self.outage(seed)?)?;
+        let (one, other) = (
+            &certified_faults[kind],
+            &certified_faults[if let With::Another(other) = with { other } else { kind }],
+        );
+        let base = match one.is_request() || other.is_request() {
+            true => Arc::new(self.base.with_operator()?),
+            false => self.base.clone(),
         };
-        let plan = ground.plan(seed, &[], None).map_err(GroundError::Plan)?;
-        let (trouble, absence) = (one.moves[number].clone(), one.length.max(other.length));
+        let plan = base.plan(seed, &[], None).map_err(BaseScenarioError::Plan)?;
+        let (fault_type, absence) = (one.moves[number].clone(), one.length.max(other.length));
         let (first, second, between) = match with {
-            With::Alone => (trouble, Vec::new(), one.length),
+            With::Alone => (fault_type, Vec::new(), one.length),
             With::Lateness if one.leaders == Leaders::MoveLater => {
-                (trouble, vec![troubles::lateness()], one.length)
+                (fault_type, vec![certified_faults::lateness()], one.length)
             }
-            With::Lateness => (troubles::lateness(), vec![trouble], troubles::LATE),
-            With::Another(_) => (trouble, other.moves.clone(), one.length),
+            With::Lateness => (certified_faults::lateness(), vec![fault_type], certified_faults::LATE),
+            With::Another(_) => (fault_type, other.moves.clone(), one.length),
         };
         let run = |chooser: Chooser| {
-            let moments = Arc::new(Mutex::new(Moments::default()));
-            let guide = |chooser: Chooser, made: Made| -> Box<dyn Guide> {
-                Box::new(Census {
+            let points = Arc::new(Mutex::new(InjectionPoints::default()));
+            let strategy = |chooser: Chooser, made: Made| -> Box<dyn SearchStrategy> {
+                Box::new(Enumeration {
                     first: first.clone(),
                     second: second.clone(),
                     between,
@@ -265,51 +272,59 @@ impl Region {
                     merging,
                     budget_us,
                     chooser,
-                    script: Script::new(ground.clone(), seed, made),
-                    moments: moments.clone(),
-                    state: census::State::default(),
+                    script: Script::new(base.clone(), seed, made),
+                    points: points.clone(),
+                    state: enumeration::State::default(),
                 })
             };
-            let leaf = leaf(&plan, chooser, &guide);
-            let moments = *moments.lock().unwrap_or_else(PoisonError::into_inner);
-            (leaf, moments)
+            let leaf = leaf(&plan, chooser, &strategy);
+            let points = *points.lock().unwrap_or_else(PoisonError::into_inner);
+            (leaf, points)
         };
-        let Grown { leaves, cpu_us } = grow(means, run)?;
-        let (leaves, moments): (Vec<Leaf>, Vec<Moments>) = leaves.into_iter().unzip();
+        let Branches { leaves, cpu_us } = grow(means, run)?;
+        let (leaves, points): (Vec<Leaf>, Vec<InjectionPoints>) = leaves.into_iter().unzip();
         // The last branch has no fault, so it has seen every injection point. Any branch may have run out of
         // time.
-        let is_cut = moments.iter().any(|one| one.is_cut);
-        let seen = moments.last().copied().unwrap_or_default();
-        Ok((Grown { leaves, cpu_us }, Moments { is_cut, ..seen }))
+        let is_cut = points.iter().any(|one| one.is_cut);
+        let seen = points.last().copied().unwrap_or_default();
+        Ok((Branches { leaves, cpu_us }, InjectionPoints { is_cut, ..seen }))
     }
 }
 
 /// Runs random walks from successive seeds until an injected defect causes a violation or the CPU budget is
 /// spent. Each seed uses the search space that has simulated the fewest events so far.
-pub fn hunt(regions: &[Region], first: Seed, budget_us: u64, means: Means) -> Result<Hunt, ExploreError> {
-    let (mut hunt, mut spent) = (Hunt::default(), vec![(0, 0); regions.len()]);
+pub fn search_for_defect(
+    search_spaces: &[SearchSpace],
+    first: Seed,
+    budget_us: u64,
+    means: BranchMode,
+) -> Result<SearchResult, ExploreError> {
+    let (mut search_for_defect, mut spent) = (SearchResult::default(), vec![(0, 0); search_spaces.len()]);
     for seed in first.0.. {
-        let next = regions.iter().zip(&mut spent).min_by_key(|(_, (events, _))| *events);
-        let Some((region, (events, starts))) = next.filter(|_| hunt.cpu_us < budget_us) else { break };
-        let Grown { leaves, cpu_us } = region.walk(Seed(seed), Ways::after(*starts), means)?;
+        let next = search_spaces.iter().zip(&mut spent).min_by_key(|(_, (events, _))| *events);
+        let Some((search_space, (events, starts))) = next.filter(|_| search_for_defect.cpu_us < budget_us)
+        else {
+            break;
+        };
+        let Branches { leaves, cpu_us } = search_space.walk(Seed(seed), Branching::after(*starts), means)?;
         *starts += 1;
         *events += leaves.iter().map(|leaf| leaf.events).sum::<u64>();
-        hunt.cpu_us += cpu_us;
-        let place = leaves.iter().position(|leaf| region.shows_defect(Seed(seed), leaf));
-        hunt.runs += place.map_or(leaves.len(), |place| place + 1) as u64;
+        search_for_defect.cpu_us += cpu_us;
+        let place = leaves.iter().position(|leaf| search_space.shows_defect(Seed(seed), leaf));
+        search_for_defect.runs += place.map_or(leaves.len(), |place| place + 1) as u64;
         if let Some(place) = place {
-            hunt.red_by = leaves[place].find.as_ref().map(|find| find.check.clone());
+            search_for_defect.red_by = leaves[place].find.as_ref().map(|find| find.check.clone());
             break;
         }
     }
-    Ok(hunt)
+    Ok(search_for_defect)
 }
 
 /// Runs one branch to its end.
-fn leaf(plan: &Plan, chooser: Chooser, guide: &dyn Fn(Chooser, Made) -> Box<dyn Guide>) -> Leaf {
+fn leaf(plan: &Plan, chooser: Chooser, strategy: &dyn Fn(Chooser, Made) -> Box<dyn SearchStrategy>) -> Leaf {
     let made = Made::default();
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
-    let outcome = guided(plan, &Stage::kafka(), options, guide(chooser, made.clone()));
+    let outcome = simulate_with_strategy(plan, &Stage::kafka(), options, strategy(chooser, made.clone()));
     let mut moves = made.lock().unwrap_or_else(PoisonError::into_inner).clone();
     if plan.operator.is_some() {
         moves.faults.insert_str(0, OPERATOR);
@@ -356,6 +371,6 @@ fn harm(outcome: &Outcome) -> (BTreeMap<Anomaly, u64>, u64) {
 }
 
 fn standstill_us(outcome: &Outcome) -> u64 {
-    let all = outcome.judgement.measurements.availability.values().flat_map(|one| &one.windows);
+    let all = outcome.check_results.measurements.availability.values().flat_map(|one| &one.windows);
     all.map(|window| window.to_us - window.from_us).max().unwrap_or(0)
 }

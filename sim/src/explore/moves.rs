@@ -2,7 +2,7 @@
 //! made.
 
 use crate::plan::Plan;
-use crate::soak::Dice;
+use crate::soak::SimRng;
 
 /// A kind of move: its weight and its fault templates, in scenario file syntax.
 type Kind = (u32, &'static [&'static str]);
@@ -130,11 +130,11 @@ const VOTERS: &[Kind] = &[
 /// The moves available to one run. They share a theme, because unrelated moves rarely combine into a failure.
 /// Some kinds are left out, because one kind can undo what another needs (swarm testing, Groce et al. 2012).
 #[derive(Debug, Clone)]
-pub(super) struct Hand(Vec<&'static [&'static str]>);
+pub(super) struct MoveSet(Vec<&'static [&'static str]>);
 
-impl Hand {
+impl MoveSet {
     /// Samples a set of moves that suits this cluster.
-    pub fn deal(plan: &Plan, dice: &mut Dice) -> Hand {
+    pub fn deal(plan: &Plan, rng: &mut SimRng) -> MoveSet {
         let mut subjects = vec![COPIES, COPIES, LEADERS, LEADERS, CLIENTS, CLIENTS, TOPICS, RESTARTS];
         if plan.controllers().len() > 1 {
             subjects.extend([CONTROLLERS, VOTERS].repeat(4));
@@ -149,14 +149,16 @@ impl Hand {
             subjects.extend([RESTARTS].repeat(subjects.len() / 2));
         }
         // The first kind defines the theme, so it is always kept.
-        let kinds = dice.pick(&subjects).iter().enumerate().filter(|(n, _)| *n == 0 || !dice.one_in(4));
-        Hand(kinds.flat_map(|(_, (weight, verbs))| std::iter::repeat_n(*verbs, *weight as usize)).collect())
+        let kinds = rng.pick(&subjects).iter().enumerate().filter(|(n, _)| *n == 0 || !rng.one_in(4));
+        MoveSet(
+            kinds.flat_map(|(_, (weight, verbs))| std::iter::repeat_n(*verbs, *weight as usize)).collect(),
+        )
     }
 
     /// Samples one fault template from the set.
-    pub fn draw(&self, dice: &mut Dice) -> &'static str {
-        let verbs = dice.pick(&self.0);
-        dice.pick(verbs)
+    pub fn draw(&self, rng: &mut SimRng) -> &'static str {
+        let verbs = rng.pick(&self.0);
+        rng.pick(verbs)
     }
 }
 

@@ -7,11 +7,11 @@ use broker::time::{Duration, Instant};
 use scenarios::model::{Fault, Micros, PhaseKind, Point, Trigger, Value};
 use serde::{Deserialize, Serialize};
 
-use super::ground::Ground;
+use super::base::BaseScenario;
 use crate::language::LANGUAGE;
 use crate::nemesis::point_of;
 use crate::plan::HostId;
-use crate::run::{Course, Moment};
+use crate::run::{PlanUpdate, RunState};
 use crate::seed::Seed;
 use crate::trace::{Fact, WorldFact};
 
@@ -42,7 +42,7 @@ pub(super) type Made = Arc<Mutex<Moves>>;
 
 /// Adds moves to a run in progress and records them.
 pub(super) struct Script {
-    ground: Arc<Ground>,
+    base: Arc<BaseScenario>,
     seed: Seed,
     made: Made,
     faults: Vec<Fault>,
@@ -54,8 +54,8 @@ pub(super) struct Script {
 }
 
 impl Script {
-    pub fn new(ground: Arc<Ground>, seed: Seed, made: Made) -> Script {
-        Script { ground, seed, made, faults: Vec::new(), began: None, counts: VecMap::new() }
+    pub fn new(base: Arc<BaseScenario>, seed: Seed, made: Made) -> Script {
+        Script { base, seed, made, faults: Vec::new(), began: None, counts: VecMap::new() }
     }
 
     /// Returns the number of moves made.
@@ -64,12 +64,12 @@ impl Script {
     }
 
     /// Returns whether this event starts the run phase, and records the time if so.
-    pub fn begins(&mut self, moment: &Moment<'_>, fact: &Fact) -> bool {
+    pub fn begins(&mut self, run_state: &RunState<'_>, fact: &Fact) -> bool {
         let Fact::World(WorldFact::PhaseStarted { name }) = fact else { return false };
-        let phase = moment.plan.phases.iter().find(|phase| phase.name == *name);
+        let phase = run_state.plan.phases.iter().find(|phase| phase.name == *name);
         let begins = phase.is_some_and(|phase| phase.kind == PhaseKind::Run);
         if begins {
-            self.began = Some(moment.now);
+            self.began = Some(run_state.now);
         }
         begins
     }
@@ -79,14 +79,14 @@ impl Script {
     pub fn reached(
         &mut self,
         points: &[&str],
-        moment: &Moment<'_>,
+        run_state: &RunState<'_>,
         host: Option<HostId>,
         fact: &Fact,
     ) -> Option<Point> {
         let (Fact::Node(fact), Some(host), Some(_)) = (fact, host, self.began) else { return None };
-        let mut point = point_of(points, host, fact, moment.plan, moment.view)?;
+        let mut point = point_of(points, host, fact, run_state.plan, run_state.view)?;
         // A scenario file can name only topics that it declares.
-        point.partition.take_if(|one| moment.plan.topics.iter().all(|topic| topic.name != one.topic));
+        point.partition.take_if(|one| run_state.plan.topics.iter().all(|topic| topic.name != one.topic));
         if point.partition.is_some() {
             // Without a partition, `on` counts occurrences in all partitions.
             *self.counts.entry(Point { partition: None, ..point.clone() }.to_string()).or_default() += 1;
@@ -109,13 +109,13 @@ impl Script {
 
     /// Makes a move now. `trigger` is the time or injection point it waited for. If `ends_in` is set, this is
     /// the last move.
-    pub fn strike(
+    pub fn inject(
         &mut self,
         trigger: Trigger,
         verb: &str,
         now: Instant,
         ends_in: Option<Duration>,
-    ) -> Option<Course> {
+    ) -> Option<PlanUpdate> {
         let id = name(self.faults.len() + 1);
         let when = match &trigger {
             Trigger::On { point, .. } => format!("on = {point}"),
@@ -129,7 +129,7 @@ impl Script {
         made.faults.extend(["[[fault]]\n", &keys]);
         made.count += 1;
         drop(made);
-        self.course(now, ends_in, matches!(trigger, Trigger::On { .. }))
+        self.plan_update(now, ends_in, matches!(trigger, Trigger::On { .. }))
     }
 
     /// Returns the fault id of the last move.
@@ -138,8 +138,8 @@ impl Script {
     }
 
     /// Schedules all faults to be healed, and the run to end, after `ends_in`.
-    pub fn end(&mut self, now: Instant, ends_in: Duration) -> Option<Course> {
-        self.course(now, Some(ends_in), false)
+    pub fn end(&mut self, now: Instant, ends_in: Duration) -> Option<PlanUpdate> {
+        self.plan_update(now, Some(ends_in), false)
     }
 
     /// Marks the run as stopped because another run covers the rest of it.
@@ -147,7 +147,7 @@ impl Script {
         self.made.lock().unwrap_or_else(PoisonError::into_inner).is_cut = true;
     }
 
-    fn course(&self, now: Instant, ends_in: Option<Duration>, is_due: bool) -> Option<Course> {
+    fn plan_update(&self, now: Instant, ends_in: Option<Duration>, is_due: bool) -> Option<PlanUpdate> {
         let length = ends_in.map(|rest| {
             let length = now.saturating_since(self.began.unwrap_or(now)) + rest;
             Micros(length.as_micros() as u64)
@@ -155,8 +155,8 @@ impl Script {
         if let Some(length) = length {
             self.made.lock().unwrap_or_else(PoisonError::into_inner).length_us = length.0;
         }
-        let plan = self.ground.plan(self.seed, &self.faults, length).ok()?;
-        Some(Course { due: is_due.then(|| plan.faults.len() - 1), plan })
+        let plan = self.base.plan(self.seed, &self.faults, length).ok()?;
+        Some(PlanUpdate { due: is_due.then(|| plan.faults.len() - 1), plan })
     }
 }
 

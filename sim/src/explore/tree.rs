@@ -13,16 +13,16 @@ use serde::{Deserialize, Serialize};
 
 /// The mechanism by which a run branches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Means {
+pub enum BranchMode {
     /// Fork the process for each branch.
     Copies,
     /// Replay the run from the start for each branch.
     Replays,
 }
 
-impl Means {
+impl BranchMode {
     /// The fastest mechanism available on this system.
-    pub const BEST: Means = if cfg!(unix) { Means::Copies } else { Means::Replays };
+    pub const BEST: BranchMode = if cfg!(unix) { BranchMode::Copies } else { BranchMode::Replays };
 }
 
 /// A failure of the branching mechanism, not of the simulated run.
@@ -35,7 +35,7 @@ pub enum TreeError {
 
 /// The results of all branches of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Grown<T> {
+pub struct Branches<T> {
     /// The result of each branch, in the order of the choices that led to it.
     pub leaves: Vec<T>,
     /// The CPU time of all branches, in microseconds.
@@ -64,7 +64,7 @@ pub(super) struct Chooser(Arc<Mutex<Choices>>);
 
 #[derive(Debug)]
 struct Choices {
-    means: Means,
+    means: BranchMode,
     /// The decisions made in this run so far.
     path: Vec<Decision>,
     /// With replays: how many of the decisions in `path` this run has repeated.
@@ -81,7 +81,7 @@ struct Choices {
 }
 
 impl Chooser {
-    fn new(means: Means) -> Chooser {
+    fn new(means: BranchMode) -> Chooser {
         Chooser(Arc::new(Mutex::new(Choices {
             means,
             path: Vec::new(),
@@ -104,8 +104,8 @@ impl Chooser {
     pub fn choose(&self, ways: u32) -> u32 {
         self.with(|choices| match choices.means {
             _ if ways <= 1 => 0,
-            Means::Copies => choices.copy(ways),
-            Means::Replays => choices.replay(ways),
+            BranchMode::Copies => choices.copy(ways),
+            BranchMode::Replays => choices.replay(ways),
         })
     }
 
@@ -116,7 +116,7 @@ impl Chooser {
                 return is_new;
             }
             let is_new = choices.known.insert(state);
-            if choices.means == Means::Replays {
+            if choices.means == BranchMode::Replays {
                 choices.decide(Decision::News(is_new));
             }
             is_new
@@ -205,7 +205,7 @@ impl Choices {
                     self.decide(Decision::Way(way, ways));
                     return way;
                 }
-                Ok(Some(said)) => self.hear(&said),
+                Ok(Some(said)) => self.receive(&said),
                 Err(error) => self.error = Some(error.to_string()),
             }
         }
@@ -215,7 +215,7 @@ impl Choices {
 
     /// Reads the output of a forked process: one line with its `Effort`, followed by its leaves.
     #[cfg(unix)]
-    fn hear(&mut self, said: &[u8]) {
+    fn receive(&mut self, said: &[u8]) {
         let end = said.iter().position(|byte| *byte == b'\n').unwrap_or(said.len());
         match serde_json::from_slice::<Effort>(&said[..end]) {
             Ok(effort) => {
@@ -230,7 +230,7 @@ impl Choices {
     /// With forks: sends the leaves of this process and its children to the parent and exits. The root
     /// process returns them instead.
     #[cfg(unix)]
-    fn answer<T: Serialize + DeserializeOwned>(&mut self, own: T) -> Result<Grown<T>, TreeError> {
+    fn answer<T: Serialize + DeserializeOwned>(&mut self, own: T) -> Result<Branches<T>, TreeError> {
         use std::io::Write;
 
         let mut leaves = Vec::new();
@@ -256,7 +256,7 @@ impl Choices {
         }
         match self.error.take() {
             Some(error) => Err(TreeError::Copy(error)),
-            None => Ok(Grown { leaves, cpu_us: self.cpu_us }),
+            None => Ok(Branches { leaves, cpu_us: self.cpu_us }),
         }
     }
 }
@@ -268,32 +268,35 @@ fn cpu_us() -> u64 {
 
 /// Runs all branches of a run. `run` is given the handle through which it branches, and returns a leaf.
 /// Leaves are ordered by their paths with either mechanism.
-pub(super) fn grow<T>(means: Means, run: impl Fn(Chooser) -> T + Send + Sync) -> Result<Grown<T>, TreeError>
+pub(super) fn grow<T>(
+    means: BranchMode,
+    run: impl Fn(Chooser) -> T + Send + Sync,
+) -> Result<Branches<T>, TreeError>
 where
     T: Serialize + DeserializeOwned + Send,
 {
     let (chooser, before) = (Chooser::new(means), cpu_us());
     let own_us = || cpu_us() - before;
     // A simulation needs a fresh thread, and a forked process contains only the thread that forked.
-    let on_its_own = |work: &(dyn Fn() -> Result<Grown<T>, TreeError> + Sync)| {
+    let on_its_own = |work: &(dyn Fn() -> Result<Branches<T>, TreeError> + Sync)| {
         std::thread::scope(|scope| {
             scope.spawn(work).join().unwrap_or_else(|_| Err(TreeError::Copy("a run panicked".to_owned())))
         })
     };
     #[cfg(unix)]
-    if means == Means::Copies {
+    if means == BranchMode::Copies {
         let grown = on_its_own(&|| {
             let leaf = run(chooser.clone());
             chooser.with(|choices| choices.answer(leaf))
         })?;
-        return Ok(Grown { cpu_us: grown.cpu_us + own_us(), ..grown });
+        return Ok(Branches { cpu_us: grown.cpu_us + own_us(), ..grown });
     }
     let mut leaves = Vec::new();
     loop {
-        let one = || Ok(Grown { leaves: vec![run(chooser.clone())], cpu_us: 0 });
+        let one = || Ok(Branches { leaves: vec![run(chooser.clone())], cpu_us: 0 });
         leaves.extend(on_its_own(&one)?.leaves);
         if !chooser.with(Choices::back) {
-            return Ok(Grown { leaves, cpu_us: own_us() });
+            return Ok(Branches { leaves, cpu_us: own_us() });
         }
     }
 }
@@ -316,15 +319,15 @@ mod tests {
 
     #[test]
     fn forks_and_replays_take_every_branch_once_and_in_order() {
-        let replayed = grow(Means::Replays, |chooser| words(&chooser)).unwrap().leaves;
+        let replayed = grow(BranchMode::Replays, |chooser| words(&chooser)).unwrap().leaves;
         assert_eq!(replayed.len(), 15);
         assert!(replayed.is_sorted(), "{replayed:?}");
-        assert_eq!(grow(Means::Copies, |chooser| words(&chooser)).unwrap().leaves, replayed);
+        assert_eq!(grow(BranchMode::Copies, |chooser| words(&chooser)).unwrap().leaves, replayed);
     }
 
     #[test]
     fn states_seen_in_one_branch_are_known_to_later_branches() {
-        for means in [Means::Copies, Means::Replays] {
+        for means in [BranchMode::Copies, BranchMode::Replays] {
             let news = grow(means, |chooser| {
                 let way = chooser.choose(3);
                 chooser.is_new(u64::from(way) / 2)
@@ -335,7 +338,7 @@ mod tests {
 
     #[test]
     fn a_run_knows_its_path() {
-        let paths = grow(Means::BEST, |chooser| {
+        let paths = grow(BranchMode::BEST, |chooser| {
             chooser.choose(2);
             chooser.choose(1);
             chooser.choose(2);

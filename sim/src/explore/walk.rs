@@ -10,13 +10,13 @@ use broker::time::{Duration, Instant};
 use scenarios::model::{Micros, Point, Trigger, Value};
 
 use super::aim::{Aim, any, beat};
-use super::moves::{Hand, OPENINGS, lasts};
+use super::moves::{MoveSet, OPENINGS, lasts};
 use super::script::Script;
 use super::tree::Chooser;
 use crate::nemesis::TURNING_POINTS;
 use crate::plan::{HostId, Plan};
-use crate::run::{Course, Guide, Moment};
-use crate::soak::Dice;
+use crate::run::{PlanUpdate, RunState, SearchStrategy};
+use crate::soak::SimRng;
 use crate::trace::Fact;
 use crate::world::Control;
 
@@ -30,7 +30,7 @@ const LENGTHS: [u32; 6] = [1, 3, 14, 25, 25, 50];
 /// The duration of the first move, in beats.
 const AWAY: u32 = 25;
 /// How long a move waits for a role change, in beats.
-const PATIENCE: u32 = 14;
+const ROLE_CHANGE_WAIT: u32 = 14;
 /// The time between the last move and the healing of all faults, in beats.
 const AFTERMATH: u32 = 14;
 /// The minimum delay, in beats, of a timed move after one that waited for a role change. A walk and the
@@ -47,7 +47,7 @@ static TURNS: LazyLock<Vec<&str>> = LazyLock::new(|| {
 
 /// The branching factors of a random walk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Ways {
+pub struct Branching {
     /// The number of different first moves.
     pub openings: u32,
     /// The number of sequences after each first move.
@@ -58,24 +58,24 @@ pub struct Ways {
     pub moves: usize,
 }
 
-impl Ways {
+impl Branching {
     /// The default branching factors. Much of a run comes after its last move, so longer shared prefixes
     /// would save little and reduce variety.
-    pub const USUAL: Ways = Ways { openings: 3, sequences: 8, when_near: 2, moves: 10 };
+    pub const USUAL: Branching = Branching { openings: 3, sequences: 8, when_near: 2, moves: 10 };
 
     /// Returns the branching factors for a search that has tried `starts` seeds: one run at first, doubling
     /// each time, so that easy bugs are found cheaply.
-    pub fn after(starts: u32) -> Ways {
+    pub fn after(starts: u32) -> Branching {
         match 2_u32.saturating_pow(starts) {
-            sequences if sequences > Ways::USUAL.sequences => Ways::USUAL,
-            sequences => Ways { openings: 1, sequences, when_near: 1, ..Ways::USUAL },
+            sequences if sequences > Branching::USUAL.sequences => Branching::USUAL,
+            sequences => Branching { openings: 1, sequences, when_near: 1, ..Branching::USUAL },
         }
     }
 }
 
 /// The search strategy that makes random moves.
 pub(super) struct Walk {
-    ways: Ways,
+    ways: Branching,
     beat: Duration,
     chooser: Chooser,
     script: Script,
@@ -86,15 +86,15 @@ pub(super) struct Walk {
     /// The awaited injection point that the current event has reached.
     turn: Option<Point>,
     /// The moves available after the first one.
-    hand: Option<Hand>,
+    move_set: Option<MoveSet>,
     partition: Option<TopicPartition>,
     group: Option<String>,
-    struck: Vec<HostId>,
+    targeted: Vec<HostId>,
 }
 
 impl Walk {
-    pub fn new(plan: &Plan, ways: Ways, chooser: Chooser, script: Script) -> Walk {
-        let (beat, awaited, struck) = (beat(plan), (Vec::new(), Instant::ZERO..Instant::ZERO), Vec::new());
+    pub fn new(plan: &Plan, ways: Branching, chooser: Chooser, script: Script) -> Walk {
+        let (beat, awaited, targeted) = (beat(plan), (Vec::new(), Instant::ZERO..Instant::ZERO), Vec::new());
         Walk {
             ways,
             beat,
@@ -103,10 +103,10 @@ impl Walk {
             next: None,
             awaited,
             turn: None,
-            hand: None,
+            move_set: None,
             partition: None,
             group: None,
-            struck,
+            targeted,
         }
     }
 
@@ -119,29 +119,31 @@ impl Walk {
     }
 
     /// Branches the run and returns the random number generator of the current branch.
-    fn branch(&mut self, moment: &Moment<'_>) -> Dice {
+    fn branch(&mut self, run_state: &RunState<'_>) -> SimRng {
         let mut state = DefaultHasher::new();
-        moment.view.shape(&mut state);
-        let is_near = self.script.passes(state.finish(), moment.view.distance_to_loss());
+        run_state.view.shape(&mut state);
+        let is_near = self.script.passes(state.finish(), run_state.view.distance_to_loss());
         self.chooser.choose(match self.script.len() {
             0 => self.ways.openings,
             1 => self.ways.sequences,
             _ if is_near => self.ways.when_near,
             _ => 1,
         });
-        Dice::new(moment.plan.seed, &format!("explore/{:?}/{}", self.chooser.path(), self.script.len()))
+        SimRng::new(run_state.plan.seed, &format!("explore/{:?}/{}", self.chooser.path(), self.script.len()))
     }
 
     /// Samples the next move, in scenario file syntax.
-    fn draw(&mut self, moment: &Moment<'_>, world: &dyn Control, dice: &mut Dice) -> String {
-        let (partition, group, struck) = (self.partition.as_ref(), self.group.as_deref(), &mut self.struck);
-        let mut aim = Aim { moment, passing: world.passing(), partition, group, struck, dice };
+    fn draw(&mut self, run_state: &RunState<'_>, world: &dyn Control, rng: &mut SimRng) -> String {
+        let (partition, group, targeted) =
+            (self.partition.as_ref(), self.group.as_deref(), &mut self.targeted);
+        let mut aim = Aim { run_state, passing: world.passing(), partition, group, targeted, rng };
         loop {
             let (verb, beats) = match self.script.len() {
-                0 => (aim.dice.pick(OPENINGS), AWAY),
+                0 => (aim.rng.pick(OPENINGS), AWAY),
                 _ => {
-                    let hand = self.hand.get_or_insert_with(|| Hand::deal(moment.plan, aim.dice));
-                    (hand.draw(aim.dice), aim.dice.number(&LENGTHS))
+                    let move_set =
+                        self.move_set.get_or_insert_with(|| MoveSet::deal(run_state.plan, aim.rng));
+                    (move_set.draw(aim.rng), aim.rng.number(&LENGTHS))
                 }
             };
             match aim.fill(verb) {
@@ -150,50 +152,53 @@ impl Walk {
                 }
                 Some(text) => return text,
                 // It may be that no move in this set has a target.
-                None if aim.dice.one_in(20) => self.hand = None,
+                None if aim.rng.one_in(20) => self.move_set = None,
                 None => {}
             }
         }
     }
 
     /// Chooses the trigger of the next move.
-    fn wait(&mut self, trigger: &Trigger, now: Instant, dice: &mut Dice) {
+    fn wait(&mut self, trigger: &Trigger, now: Instant, rng: &mut SimRng) {
         let (turns, beats) = match self.script.len() {
             // The first move's target has been detected as down, is about to return, or is back.
-            0 => (Vec::new(), dice.number(&[AWAY - 8, AWAY - 1, AWAY + 10])),
-            _ if dice.one_in(3) => (TURNS.iter().copied().filter(|_| dice.one_in(2)).collect(), PATIENCE),
-            _ if matches!(trigger, Trigger::On { .. }) => (Vec::new(), dice.number(&GAPS).max(NOTICE)),
-            _ => (Vec::new(), dice.number(&GAPS)),
+            0 => (Vec::new(), rng.number(&[AWAY - 8, AWAY - 1, AWAY + 10])),
+            _ if rng.one_in(3) => {
+                (TURNS.iter().copied().filter(|_| rng.one_in(2)).collect(), ROLE_CHANGE_WAIT)
+            }
+            _ if matches!(trigger, Trigger::On { .. }) => (Vec::new(), rng.number(&GAPS).max(NOTICE)),
+            _ => (Vec::new(), rng.number(&GAPS)),
         };
-        self.awaited = (turns, now + AT_ONCE..now + self.beat * (PATIENCE - NOTICE));
+        self.awaited = (turns, now + AT_ONCE..now + self.beat * (ROLE_CHANGE_WAIT - NOTICE));
         self.next = (self.script.len() + 1 < self.ways.moves).then(|| now + AT_ONCE + self.beat * beats);
     }
 }
 
-impl Guide for Walk {
-    fn observe(&mut self, moment: &Moment<'_>, host: Option<HostId>, fact: &Fact) {
-        if self.script.begins(moment, fact) {
-            let mut dice = Dice::new(moment.plan.seed, "explore/start");
-            self.next = Some(moment.now + Duration::from_millis(dice.between(500, 2_500).into()));
-            let partitions = moment.plan.topics.iter().flat_map(|one| moment.view.partitions_of(&one.name));
-            self.partition = any(&partitions.collect::<Vec<_>>(), &mut dice);
-            self.group = any(&moment.plan.members, &mut dice).map(|member| member.group);
+impl SearchStrategy for Walk {
+    fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, fact: &Fact) {
+        if self.script.begins(run_state, fact) {
+            let mut rng = SimRng::new(run_state.plan.seed, "explore/start");
+            self.next = Some(run_state.now + Duration::from_millis(rng.between(500, 2_500).into()));
+            let partitions =
+                run_state.plan.topics.iter().flat_map(|one| run_state.view.partitions_of(&one.name));
+            self.partition = any(&partitions.collect::<Vec<_>>(), &mut rng);
+            self.group = any(&run_state.plan.members, &mut rng).map(|member| member.group);
         }
         if self.next.is_none() {
             return;
         }
         let (turns, time) = &self.awaited;
-        let is_awaited = |turn: &Point| time.contains(&moment.now) && turns.contains(&turn.point.as_str());
-        let turn = self.script.reached(&TURNS, moment, host, fact).filter(is_awaited);
+        let is_awaited = |turn: &Point| time.contains(&run_state.now) && turns.contains(&turn.point.as_str());
+        let turn = self.script.reached(&TURNS, run_state, host, fact).filter(is_awaited);
         self.turn = self.turn.take().or(turn);
     }
 
-    fn steer(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course> {
-        let trigger = self.trigger(moment.now)?;
-        let mut dice = self.branch(moment);
-        let text = self.draw(moment, world, &mut dice);
-        self.wait(&trigger, moment.now, &mut dice);
-        self.script.strike(trigger, &text, moment.now, self.next.is_none().then(|| self.beat * AFTERMATH))
+    fn steer(&mut self, run_state: &RunState<'_>, world: &dyn Control) -> Option<PlanUpdate> {
+        let trigger = self.trigger(run_state.now)?;
+        let mut rng = self.branch(run_state);
+        let text = self.draw(run_state, world, &mut rng);
+        self.wait(&trigger, run_state.now, &mut rng);
+        self.script.inject(trigger, &text, run_state.now, self.next.is_none().then(|| self.beat * AFTERMATH))
     }
 
     fn wake(&self) -> Option<Instant> {

@@ -9,10 +9,10 @@ use super::tree::TreeError;
 
 /// The interval between checks for whether to stop.
 #[cfg(unix)]
-const PATIENCE: std::time::Duration = std::time::Duration::from_millis(200);
+const POLL_INTERVAL: std::time::Duration = std::time::Duration::from_millis(200);
 
 /// A pool of running worker processes, each result of which is a `T`.
-pub struct Crew<T, W> {
+pub struct WorkerPool<T, W> {
     count: usize,
     #[cfg(unix)]
     workers: Vec<(Option<std::io::BufReader<std::io::PipeReader>>, fork::ProcessId)>,
@@ -21,11 +21,11 @@ pub struct Crew<T, W> {
     result: PhantomData<T>,
 }
 
-impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> Crew<T, W> {
+impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> WorkerPool<T, W> {
     /// Starts `workers` processes that call `work` for each index below `count`. No other thread may be
     /// active: a forked process would inherit its locks without the thread.
     #[cfg(unix)]
-    pub fn new(count: usize, workers: usize, work: W) -> Result<Crew<T, W>, TreeError> {
+    pub fn new(count: usize, workers: usize, work: W) -> Result<WorkerPool<T, W>, TreeError> {
         use std::io::{BufRead, BufReader, Write};
 
         let (number, mut all) = (workers.clamp(1, count.max(1)), Vec::new());
@@ -55,13 +55,13 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> Crew<T, W> {
                 }
             }
         }
-        Ok(Crew { count, workers: all, work, result: PhantomData })
+        Ok(WorkerPool { count, workers: all, work, result: PhantomData })
     }
 
     /// Passes the results to the callback in index order as they arrive. Stops once `is_over` returns true,
     /// and discards work in progress.
     #[cfg(unix)]
-    pub fn hear(mut self, is_over: impl Fn() -> bool, mut told: impl FnMut(T)) -> Result<(), TreeError> {
+    pub fn receive(mut self, is_over: impl Fn() -> bool, mut told: impl FnMut(T)) -> Result<(), TreeError> {
         use std::io::BufRead;
         use std::sync::mpsc::{RecvTimeoutError, channel};
 
@@ -76,7 +76,7 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> Crew<T, W> {
         let (lines, listeners): (Vec<_>, Vec<_>) = readers.map(listen).unzip();
         let (mut index, mut result) = (0, Ok(()));
         while index < self.count && result.is_ok() && !is_over() {
-            match lines[index % lines.len()].recv_timeout(PATIENCE) {
+            match lines[index % lines.len()].recv_timeout(POLL_INTERVAL) {
                 Ok(line) => result = serde_json::from_str(&line).map(&mut told).map_err(|_| silent()),
                 Err(RecvTimeoutError::Timeout) => continue,
                 Err(RecvTimeoutError::Disconnected) => result = Err(silent()),
@@ -91,13 +91,13 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> Crew<T, W> {
 
     /// Creates a pool that does its work in this process, on systems without `fork`.
     #[cfg(not(unix))]
-    pub fn new(count: usize, _workers: usize, work: W) -> Result<Crew<T, W>, TreeError> {
-        Ok(Crew { count, work, result: PhantomData })
+    pub fn new(count: usize, _workers: usize, work: W) -> Result<WorkerPool<T, W>, TreeError> {
+        Ok(WorkerPool { count, work, result: PhantomData })
     }
 
     /// Does the work sequentially and passes each result to the callback.
     #[cfg(not(unix))]
-    pub fn hear(self, is_over: impl Fn() -> bool, mut told: impl FnMut(T)) -> Result<(), TreeError> {
+    pub fn receive(self, is_over: impl Fn() -> bool, mut told: impl FnMut(T)) -> Result<(), TreeError> {
         (0..self.count).take_while(|_| !is_over()).for_each(|index| told((self.work)(index)));
         Ok(())
     }
@@ -114,7 +114,7 @@ fn failed(error: std::io::Error) -> TreeError {
 }
 
 #[cfg(unix)]
-impl<T, W> Drop for Crew<T, W> {
+impl<T, W> Drop for WorkerPool<T, W> {
     fn drop(&mut self) {
         for (_, process) in &self.workers {
             // The signal fails if the worker has already exited.

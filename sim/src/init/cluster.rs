@@ -38,7 +38,7 @@ pub fn from_cluster(
     bootstrap: Vec<Address>,
     wanted: &[String],
 ) -> Result<(), RemoteError> {
-    let mut remote = Remote::new(bootstrap, Remote::PATIENCE);
+    let mut remote = Remote::new(bootstrap, Remote::TIMEOUT);
     let mut metadata = remote.metadata(None)?;
     survey.voters = remote.quorum().map(|(_, voters)| voters).unwrap_or_default();
     features(survey, &mut remote)?;
@@ -62,7 +62,7 @@ pub fn from_cluster(
     sort_by_key(&mut metadata.brokers, |broker| broker.node_id);
     let has_controller_file = !survey.controller.is_empty();
     for broker in &metadata.brokers {
-        let mut itself = Remote::new(vec![address_of(broker)], Remote::PATIENCE);
+        let mut itself = Remote::new(vec![address_of(broker)], Remote::TIMEOUT);
         let mut config = broker_config(survey, &mut itself, broker.node_id.0)?;
         config.extend(metadata.topics.iter().filter_map(as_created).flatten());
         survey

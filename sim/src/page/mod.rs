@@ -9,7 +9,7 @@ use broker::trace::{Election, MetadataFact, Observation, PartitionFact};
 use reports::page::{Committed, Line, Machine, Moments, Partition, Reader, Recording, Replica, State, Track};
 use scenarios::model::NodeState;
 
-use crate::history::{HistoryEvent, UnderWay, Value};
+use crate::history::{HistoryEvent, InFlightRecords, Value};
 use crate::nemesis::ClusterView;
 use crate::plan::{HostId, HostKind, Plan, PlannedHost};
 use crate::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
@@ -34,7 +34,7 @@ struct Recorder {
     view: ClusterView,
     moments: Moments,
     machines: Vec<Machine>,
-    in_flight: Vec<UnderWay>,
+    in_flight: Vec<InFlightRecords>,
     controller: Track,
     partitions: VecMap<TopicPartition, Partition>,
     lines: Vec<Line>,
@@ -56,7 +56,7 @@ impl Recorder {
             view: ClusterView::new(plan),
             moments: Moments::default(),
             machines: plan.hosts.iter().map(machine).collect(),
-            in_flight: vec![UnderWay::default(); plan.hosts.len()],
+            in_flight: vec![InFlightRecords::default(); plan.hosts.len()],
             controller: Track::default(),
             partitions: VecMap::new(),
             lines: Vec::new(),
@@ -80,7 +80,7 @@ impl Recorder {
             (Fact::Client(history), Some(host)) => self.client(event, host, history),
             (Fact::World(fact), host) => {
                 if let (WorldFact::Stopped { .. }, Some(host)) = (fact, host) {
-                    self.in_flight[host.0 as usize] = UnderWay::default();
+                    self.in_flight[host.0 as usize] = InFlightRecords::default();
                     let (moments, machine) = (&mut self.moments, &mut self.machines[host.0 as usize]);
                     machine.waiting.set(0, || moments.of(event.event, event.at.0));
                 }

@@ -31,18 +31,18 @@ pub enum Resource {
 /// A client of a real cluster that uses whichever broker responds.
 pub struct Remote {
     addresses: Vec<Address>,
-    patience: Duration,
+    timeout: Duration,
     link: Option<Link>,
 }
 
 impl Remote {
     /// The default request timeout, ample for a healthy cluster. Source: ours.
-    pub const PATIENCE: Duration = Duration::from_secs(15);
+    pub const TIMEOUT: Duration = Duration::from_secs(15);
 
-    /// Creates a client without connecting. `addresses` must not be empty, and `patience` is the timeout for
+    /// Creates a client without connecting. `addresses` must not be empty, and `timeout` is the timeout for
     /// each address.
-    pub fn new(addresses: Vec<Address>, patience: Duration) -> Remote {
-        Remote { addresses, patience, link: None }
+    pub fn new(addresses: Vec<Address>, timeout: Duration) -> Remote {
+        Remote { addresses, timeout, link: None }
     }
 
     /// Sends a request to the broker that responded last, then to each other broker in turn until one
@@ -51,7 +51,7 @@ impl Remote {
         let request = request.into();
         let mut others = self.addresses.len() - usize::from(self.link.is_none());
         loop {
-            let link = self.link.take().map_or_else(|| Link::open(&self.addresses[0], self.patience), Ok);
+            let link = self.link.take().map_or_else(|| Link::open(&self.addresses[0], self.timeout), Ok);
             match link.and_then(|mut link| link.ask(request.clone()).inspect(|_| self.link = Some(link))) {
                 Err(RemoteError::Silent { .. }) if others > 0 => others -= 1,
                 answer => return answer,

@@ -67,14 +67,14 @@ pub struct Link {
 }
 
 impl Link {
-    /// Connects and sends ApiVersions, each within the timeout `patience`.
+    /// Connects and sends ApiVersions, each within the timeout `timeout`.
     ///
     /// # Errors
     ///
     /// Fails if the broker does not respond.
-    pub fn open(address: &Address, patience: Duration) -> Result<Link, RemoteError> {
+    pub fn open(address: &Address, timeout: Duration) -> Result<Link, RemoteError> {
         let stream =
-            connect(address, patience).map_err(|why| RemoteError::Silent { at: address.clone(), why })?;
+            connect(address, timeout).map_err(|why| RemoteError::Silent { at: address.clone(), why })?;
         let mut link = Link { stream, address: address.clone(), offered: ApiVersionsResponse::default() };
         if let Response::ApiVersions(offered) = link.exchange(&ApiVersionsRequest::default().into(), 0)? {
             link.offered = *offered;
@@ -127,13 +127,13 @@ impl Link {
     }
 }
 
-fn connect(address: &Address, patience: Duration) -> io::Result<TcpStream> {
+fn connect(address: &Address, timeout: Duration) -> io::Result<TcpStream> {
     let mut stream = Err(io::ErrorKind::AddrNotAvailable.into());
     for place in (&*address.host, address.port).to_socket_addrs()? {
-        stream = stream.or_else(|_| TcpStream::connect_timeout(&place, patience));
+        stream = stream.or_else(|_| TcpStream::connect_timeout(&place, timeout));
     }
     let stream = stream?;
     stream.set_nodelay(true)?;
-    stream.set_read_timeout(Some(patience))?;
+    stream.set_read_timeout(Some(timeout))?;
     Ok(stream)
 }

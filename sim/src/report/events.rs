@@ -31,9 +31,9 @@ pub(super) fn time(outcome: &Outcome) -> m::TimeSpan {
 }
 
 pub(super) fn elections(outcome: &Outcome) -> m::Elections {
-    let coverage = &outcome.judgement.coverage;
+    let coverage = &outcome.check_results.coverage;
     m::Elections {
-        controller: outcome.judgement.measurements.controller_elections.clone(),
+        controller: outcome.check_results.measurements.controller_elections.clone(),
         partition_clean: coverage.leader_changes.saturating_sub(coverage.unclean_elections),
         partition_unclean: coverage.unclean_elections,
     }

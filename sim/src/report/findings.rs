@@ -5,7 +5,7 @@ use reports::model as m;
 use reports::model::Offset;
 use scenarios::model::Level;
 
-use crate::check::{self, EvidenceStep, Finding, Question, Story, Violation, explain};
+use crate::check::{self, EvidenceStep, ExplainQuery, Explanation, Finding, Violation, explain};
 use crate::plan::{HostId, Plan};
 use crate::run::Outcome;
 
@@ -13,7 +13,7 @@ use crate::run::Outcome;
 const WORLD: &str = "world";
 
 pub(super) fn checks(outcome: &Outcome) -> Vec<m::Check> {
-    outcome.judgement.findings.iter().map(|finding| check(outcome, finding)).collect()
+    outcome.check_results.findings.iter().map(|finding| check(outcome, finding)).collect()
 }
 
 fn check(outcome: &Outcome, finding: &Finding) -> m::Check {
@@ -44,9 +44,9 @@ fn check(outcome: &Outcome, finding: &Finding) -> m::Check {
 /// follow from it.
 fn witness(outcome: &Outcome, check: &str, violation: &Violation) -> m::Witness {
     let plan = &outcome.plan;
-    let explained = explanation(outcome, &Question::of_violation(check, violation));
-    let Story { steps, records } =
-        explained.unwrap_or_else(|| Story { steps: violation.steps.clone(), ..Story::default() });
+    let explained = explanation(outcome, &ExplainQuery::of_violation(check, violation));
+    let Explanation { steps, records } =
+        explained.unwrap_or_else(|| Explanation { steps: violation.steps.clone(), ..Explanation::default() });
     let row = check::CHECKS.iter().find(|row| row.name == check);
     let is_history = row.is_some_and(|row| row.kind == check::CheckKind::History);
     let seen = Some(violation.event);
@@ -79,7 +79,7 @@ pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
 }
 
 /// Returns the events that explain a finding, if the trace was kept and includes the finding.
-fn explanation(outcome: &Outcome, question: &Question<'_>) -> Option<Story> {
+fn explanation(outcome: &Outcome, question: &ExplainQuery<'_>) -> Option<Explanation> {
     explain(&outcome.plan, outcome.trace.as_deref()?, question)
 }
 
@@ -109,8 +109,8 @@ fn permitted_loss(outcome: &Outcome, check: Option<&str>, loss: &check::Permitte
         what: cause.what.clone(),
     });
     let explained = check
-        .filter(|_| loss.has_story())
-        .and_then(|check| explanation(outcome, &Question::of_loss(check, loss)));
+        .filter(|_| loss.has_explanation())
+        .and_then(|check| explanation(outcome, &ExplainQuery::of_loss(check, loss)));
     let mut responsible: Vec<m::Responsible> = match explained {
         // Skip the last step, which repeats the loss's `reason`.
         Some(explanation) => {
@@ -150,7 +150,7 @@ fn cause(plan: &Plan, step: &EvidenceStep) -> m::Responsible {
 
 /// Returns the coverage of a run. The probes are the counters that `[expect] reach` can name.
 pub(super) fn coverage(outcome: &Outcome) -> m::Coverage {
-    let counts = outcome.judgement.coverage.all();
+    let counts = outcome.check_results.coverage.all();
     let missed = counts.iter().filter(|(_, count)| *count == 0).map(|(name, _)| (*name).to_owned());
     let mut missed: Vec<String> = missed.collect();
     sort(&mut missed);

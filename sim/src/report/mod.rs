@@ -42,7 +42,7 @@ pub fn tool() -> Tool {
 
 /// Builds the report of one run.
 pub fn report(outcome: &Outcome, origin: &Origin) -> Report {
-    let (plan, measured) = (&outcome.plan, &outcome.judgement.measurements);
+    let (plan, measured) = (&outcome.plan, &outcome.check_results.measurements);
     let seed = Seed(plan.seed.0);
     let mut report = Report::unjudged(tool(), origin.scenario(), seed, expected(outcome));
     report.plan_digest = plan.digest();

@@ -18,8 +18,8 @@ pub(super) fn of(outcome: &Outcome, origin: &Origin) -> Vec<String> {
     for phase in outcome.phases.iter().filter(|phase| phase.end.is_some() && !phase.is_met) {
         warnings.push(format!("phase {} ended before its condition was met", phase.name));
     }
-    if outcome.skipped_strikes > 0 {
-        let skipped = outcome.skipped_strikes;
+    if outcome.skipped_faults > 0 {
+        let skipped = outcome.skipped_faults;
         warnings.push(format!(
             "{skipped} random faults were skipped: they would have exceeded the limits of [chaos]"
         ));

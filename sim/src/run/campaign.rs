@@ -2,7 +2,7 @@
 
 use super::Outcome;
 use super::simulate::{RunOptions, Stage, simulate};
-use crate::check::{Finding, Judgement};
+use crate::check::{CheckResults, Finding};
 use crate::plan::Plan;
 use broker::collections::sort_by_key;
 
@@ -36,14 +36,14 @@ pub fn campaign(plans: impl Iterator<Item = Plan>, stage: &Stage<'_>) -> Campaig
 
 /// Returns the first violated check of a failing run, or `panic` if a broker broke one of its own invariants.
 fn red_by(outcome: &Outcome) -> Option<String> {
-    let violated = first_violated(&outcome.judgement);
+    let violated = first_violated(&outcome.check_results);
     violated.or_else(|| outcome.tally.panics.first().map(|_| "panic".to_owned()))
 }
 
 /// Returns the check of level `error` with the earliest violation. On a tie, the check that comes first in
 /// the table wins.
-fn first_violated(judgement: &Judgement) -> Option<String> {
-    let violated = judgement.findings.iter().filter(|finding| finding.is_violated());
+fn first_violated(check_results: &CheckResults) -> Option<String> {
+    let violated = check_results.findings.iter().filter(|finding| finding.is_violated());
     let event = |finding: &&Finding| finding.violations.first().map_or(u64::MAX, |first| first.event);
     violated.min_by_key(event).map(|finding| finding.check.to_owned())
 }

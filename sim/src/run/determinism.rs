@@ -46,7 +46,7 @@ fn is_same(one: &Outcome, other: &Outcome) -> bool {
     one.fingerprint == other.fingerprint
         && one.checkpoints == other.checkpoints
         && one.conclusion == other.conclusion
-        && one.judgement == other.judgement
+        && one.check_results == other.check_results
 }
 
 type Played = (Outcome, Vec<EventLine>);

@@ -5,7 +5,7 @@ use reports::model::{EndReason, Reach, UnfiredFault};
 use scenarios::model::Level;
 
 use super::{Conclusion, Tally};
-use crate::check::{Judgement, PermittedLoss};
+use crate::check::{CheckResults, PermittedLoss};
 use crate::nemesis::PhaseRecord;
 use crate::plan::Plan;
 use crate::trace::{Checkpoint, TraceEvent};
@@ -41,11 +41,11 @@ pub struct Outcome {
     /// The faults that never fired.
     pub unfired: Vec<UnfiredFault>,
     /// The number of random faults that were skipped because they would have exceeded the plan's limits.
-    pub skipped_strikes: u64,
+    pub skipped_faults: u64,
     /// Statistics on fired faults, panics and clients.
     pub tally: Tally,
     /// The checker's results.
-    pub judgement: Judgement,
+    pub check_results: CheckResults,
     /// The coverage goals of the scenario, and whether each was reached.
     pub reach: Vec<Reach>,
     /// The verdict, and how it compares with the expected one.
@@ -63,7 +63,7 @@ impl Outcome {
     /// Returns the permitted losses found by checks of level `error`, deduplicated, each with the check that
     /// found it.
     pub fn losses(&self) -> Vec<(&str, &PermittedLoss)> {
-        let findings = self.judgement.findings.iter().filter(|finding| finding.level == Level::Error);
+        let findings = self.check_results.findings.iter().filter(|finding| finding.level == Level::Error);
         let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
         let all: Vec<(&str, &PermittedLoss)> = all.collect();
         let is_alike = |one: &PermittedLoss, other: &PermittedLoss| {

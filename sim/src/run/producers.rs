@@ -3,7 +3,7 @@
 use broker::time::Duration;
 use scenarios::model::{ConfigMap, Keys};
 
-use crate::check::{NotIdempotent, ProducerFacts, SendLimits};
+use crate::check::{NotIdempotent, ProducerSpec, SendLimits};
 use crate::client::ProducerConfig;
 use crate::history::Acks;
 use crate::plan::{HostId, Plan, PlannedMember, PlannedProducer, apparent_age, clock_errors};
@@ -16,13 +16,13 @@ const LARGEST_ROW: u64 = 64 << 10;
 const CONNECTION_SETUP: Duration = Duration::from_secs(30);
 
 /// Returns the producers, and then each member that writes, once for each topic that it writes.
-pub(super) fn producers(plan: &Plan) -> Vec<ProducerFacts> {
+pub(super) fn producers(plan: &Plan) -> Vec<ProducerSpec> {
     let plain = plan.producers.iter().map(|producer| plain(plan, producer));
     let written = plan.members.iter().flat_map(|member| member.writes().map(move |topic| (member, topic)));
     plain.chain(written.filter_map(|(member, topic)| of_member(plan, member, topic))).collect()
 }
 
-fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerFacts {
+fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerSpec {
     let has_keys = producer.keys != Keys::None;
     let mut facts =
         configured(plan, (producer.number, producer.host), &producer.topic, &producer.config, has_keys);
@@ -33,7 +33,7 @@ fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerFacts {
     facts
 }
 
-fn of_member(plan: &Plan, member: &PlannedMember, topic: &str) -> Option<ProducerFacts> {
+fn of_member(plan: &Plan, member: &PlannedMember, topic: &str) -> Option<ProducerSpec> {
     let keys = member.transform.as_ref().and_then(|transform| transform.keys.as_ref());
     let has_keys = keys.is_some_and(|keys| *keys != Keys::None);
     let mut facts = configured(plan, (member.number()?, member.host), topic, &member.config, has_keys);
@@ -64,11 +64,11 @@ fn configured(
     topic: &str,
     written: &ConfigMap,
     has_keys: bool,
-) -> ProducerFacts {
+) -> ProducerSpec {
     // A plan with invalid values is rejected before it runs.
     let config = ProducerConfig::from_map(written).unwrap_or_default();
     let apart = clock_errors(plan).apart;
-    ProducerFacts {
+    ProducerSpec {
         number,
         host,
         topic: topic.to_owned(),

@@ -4,9 +4,9 @@ use broker::io::Input;
 use broker::time::{Duration, Instant};
 use scenarios::model::PhaseKind;
 
-use super::detour::Detour;
-use super::guide::{Guide, Moment};
-use super::judging::Judging;
+use super::branch_point::BranchPoint;
+use super::checking::RunChecker;
+use super::strategy::{RunState, SearchStrategy};
 use super::tally::Tally;
 use crate::nemesis::{Change, ClusterView, Director, LeftOut};
 use crate::plan::{HostId, Plan};
@@ -54,14 +54,14 @@ pub(super) struct Recorder {
     pub fingerprint: Fingerprint,
     pub view: ClusterView,
     pub director: Director,
-    pub judge: Box<dyn Judging>,
+    pub checker: Box<dyn RunChecker>,
     pub tally: Tally,
     pub trace: Vec<TraceEvent>,
     pub lines: Vec<EventLine>,
     /// Whether the run was stopped early on request.
     pub was_cut: bool,
     /// The branch point that has not been reached yet.
-    detour: Option<Detour>,
+    branch_point: Option<BranchPoint>,
     /// Events that have not been passed to the checker yet.
     pending: Vec<TraceEvent>,
     /// The batch of events in which the checker was last polled for a violation.
@@ -71,50 +71,50 @@ pub(super) struct Recorder {
     /// Whether anything was blocked permanently at the last poll.
     is_any_blocked: bool,
     keep: Keep,
-    guide: Option<Box<dyn Guide>>,
+    strategy: Option<Box<dyn SearchStrategy>>,
 }
 
 impl Recorder {
     /// The number of events passed to the checker at once. If they are passed singly, the checker's code and
     /// the brokers' code evict each other from the CPU caches.
-    const HEARING: usize = 256;
+    const EVENT_BATCH: usize = 256;
     /// The interval, in simulated time, at which the view is updated with what the checker has found to be
     /// blocked.
     const BLOCKED_INTERVAL: Duration = Duration::from_secs(1);
 
-    pub fn new(plan: Plan, is_inert: bool, judge: Box<dyn Judging>, keep: Keep) -> Recorder {
+    pub fn new(plan: Plan, is_inert: bool, checker: Box<dyn RunChecker>, keep: Keep) -> Recorder {
         Recorder {
             fingerprint: Fingerprint::default(),
             view: ClusterView::new(&plan),
             director: Director::new(&plan, is_inert),
-            judge,
+            checker,
             tally: Tally::default(),
             trace: Vec::new(),
             lines: Vec::new(),
             was_cut: false,
-            detour: None,
+            branch_point: None,
             pending: Vec::new(),
             asked_in: 0,
             next_blocked: Instant::ZERO,
             is_any_blocked: false,
             keep,
-            guide: None,
+            strategy: None,
             plan,
         }
     }
 
     /// Adds a search strategy that steers the run.
-    pub fn guided_by(self, guide: Box<dyn Guide>) -> Recorder {
-        Recorder { guide: Some(guide), ..self }
+    pub fn with_strategy(self, strategy: Box<dyn SearchStrategy>) -> Recorder {
+        Recorder { strategy: Some(strategy), ..self }
     }
 
     /// Adds a branch point. A single fault is disabled from the start, because it may be due in the same step
     /// as the branch point's event.
-    pub fn taking(mut self, detour: Option<Detour>) -> Recorder {
-        if let Some(Detour { left_out: one @ LeftOut::Fault(_), .. }) = detour {
+    pub fn taking(mut self, branch_point: Option<BranchPoint>) -> Recorder {
+        if let Some(BranchPoint { left_out: one @ LeftOut::Fault(_), .. }) = branch_point {
             self.director.left_out = one;
         }
-        Recorder { detour, ..self }
+        Recorder { branch_point, ..self }
     }
 
     fn line(&mut self, event: u64, at: Instant, host: Option<HostId>, what: impl FnOnce() -> String) {
@@ -129,21 +129,21 @@ impl Recorder {
         self.line(number, at, host, || format!("{fact:?}"));
         self.view.observe(host, &fact);
         self.director.observe(&self.view, host, &fact);
-        if let Some(mut guide) = self.guide.take() {
-            guide.observe(&self.moment(at), host, &fact);
-            self.guide = Some(guide);
+        if let Some(mut strategy) = self.strategy.take() {
+            strategy.observe(&self.run_state(at), host, &fact);
+            self.strategy = Some(strategy);
         }
         self.pending.push(TraceEvent { event: number, at, host, fact });
-        if self.pending.len() == Self::HEARING {
-            self.judge_pending();
+        if self.pending.len() == Self::EVENT_BATCH {
+            self.check_pending();
         }
     }
 
     /// Passes the pending events to the checker, the statistics and the trace.
-    pub fn judge_pending(&mut self) {
+    pub fn check_pending(&mut self) {
         for event in self.pending.drain(..) {
             self.tally.observe(&self.plan, &event);
-            self.judge.observe(&event);
+            self.checker.observe(&event);
             if self.keep.trace_until.is_some_and(|until| event.event <= until) {
                 self.trace.push(event);
             }
@@ -160,38 +160,40 @@ impl Recorder {
             self.is_any_blocked && is_settling() && !self.pending.is_empty() && self.view.drained();
         if now >= self.next_blocked || is_relied_on {
             self.next_blocked = now + Self::BLOCKED_INTERVAL;
-            self.judge_pending();
-            let blocked = self.judge.blocked();
+            self.check_pending();
+            let blocked = self.checker.blocked();
             self.is_any_blocked = blocked[0] != Default::default();
             self.view.set_blocked(blocked);
         }
     }
 
-    fn moment(&self, now: Instant) -> Moment<'_> {
-        Moment { now, plan: &self.plan, view: &self.view }
+    fn run_state(&self, now: Instant) -> RunState<'_> {
+        RunState { now, plan: &self.plan, view: &self.view }
     }
 
     /// Lets the search strategy, if there is one, update the plan.
     fn steer(&mut self, world: &dyn Control) {
-        let Some(mut guide) = self.guide.take() else { return };
+        let Some(mut strategy) = self.strategy.take() else { return };
         let now = world.now();
-        if let Some(course) = guide.steer(&self.moment(now), world) {
-            self.judge_pending();
-            self.director.follow(&course.plan, course.due, now);
-            self.judge.follow(&course.plan);
-            self.plan = course.plan;
+        if let Some(plan_update) = strategy.steer(&self.run_state(now), world) {
+            self.check_pending();
+            self.director.follow(&plan_update.plan, plan_update.due, now);
+            self.checker.follow(&plan_update.plan);
+            self.plan = plan_update.plan;
         }
-        self.director.wake_too(guide.wake());
-        self.guide = Some(guide);
+        self.director.wake_too(strategy.wake());
+        self.strategy = Some(strategy);
     }
 
     /// Steps the nemesis until it produces no more events.
     fn direct(&mut self, mut change: Change, control: &mut dyn Control) {
         self.steer(control);
         loop {
-            if let Some(detour) = self.detour.take_if(|detour| self.fingerprint.events() >= detour.after) {
-                control.reseed(detour.seed);
-                self.director.left_out = detour.left_out;
+            if let Some(branch_point) =
+                self.branch_point.take_if(|branch_point| self.fingerprint.events() >= branch_point.after)
+            {
+                control.reseed(branch_point.seed);
+                self.director.left_out = branch_point.left_out;
             }
             let facts = self.director.step(&self.view, change, control);
             if facts.is_empty() {
@@ -208,12 +210,12 @@ impl Recorder {
 
     /// Returns whether the checker has found a violation. Polls it only once per batch of events.
     fn has_violation(&mut self) -> bool {
-        let round = self.fingerprint.events() / Self::HEARING as u64;
+        let round = self.fingerprint.events() / Self::EVENT_BATCH as u64;
         if std::mem::replace(&mut self.asked_in, round) == round {
             return false;
         }
-        self.judge_pending();
-        self.judge.has_violation()
+        self.check_pending();
+        self.checker.has_violation()
     }
 
     fn cut_if_asked(&mut self, control: &mut dyn Control) {
@@ -223,7 +225,7 @@ impl Recorder {
             Some(Until::Time(at)) => control.now() >= at,
         };
         let is_there = is_there
-            || self.guide.as_ref().is_some_and(|guide| guide.is_done())
+            || self.strategy.as_ref().is_some_and(|strategy| strategy.is_done())
             || (self.keep.until_violation && self.has_violation());
         if is_there && !self.was_cut {
             self.was_cut = true;

@@ -3,7 +3,9 @@
 
 use broker::ids::{LogId, Offset};
 use broker::io::Disk;
-use broker::log::{Home, LogError, LogSettings, PartitionLog, Record, RecoveryHints, batches, find_logs};
+use broker::log::{
+    LogError, LogLocation, LogSettings, PartitionLog, Record, RecoveryHints, batches, find_logs,
+};
 use broker::rpc::Outbox;
 use broker::time::Instant;
 
@@ -41,7 +43,7 @@ pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -
 }
 
 fn records(
-    home: Home,
+    home: LogLocation,
     id: LogId,
     committed: Offset,
     disk: &mut dyn Disk,

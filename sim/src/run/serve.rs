@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::mpsc::Receiver;
 
 use broker::io::Address;
-use broker::time::WORLD_BEGINS_UNIX_MS;
+use broker::time::START_UNIX_MS;
 
 use super::outcome::Outcome;
 use super::programs::node_program;
 use super::recorder::{Keep, Recorder};
 use super::simulate::{End, conclude};
 use super::world_spec::world_spec;
-use super::{Cast, KafkaCast, KafkaJudge, RunOptions};
+use super::{KafkaChecker, KafkaPrograms, ProgramFactory, RunOptions};
 use crate::host::{self, Arrival, KeptDisk};
 use crate::plan::{HostId, Plan};
 use crate::seed::Seed;
@@ -19,7 +19,7 @@ use crate::trace::Fingerprint;
 use crate::world::{Boot, Program};
 
 /// The links between a served cluster and the outside: addresses, disks, client input and the wall clock.
-pub struct Doors<'a> {
+pub struct ExternalIo<'a> {
     /// The address that each broker advertises to clients.
     pub advertised: BTreeMap<HostId, Address>,
     /// The disks that persist beyond the process. All other disks are in memory.
@@ -44,20 +44,27 @@ pub struct Doors<'a> {
 /// # Errors
 ///
 /// Fails if a host's program cannot be created.
-pub fn serve(plan: &Plan, outside: HostId, doors: Doors<'_>) -> Result<Outcome, String> {
-    let trace_until = doors.has_trace.then_some(u64::MAX);
+pub fn serve(plan: &Plan, outside: HostId, external: ExternalIo<'_>) -> Result<Outcome, String> {
+    let trace_until = external.has_trace.then_some(u64::MAX);
     let options = RunOptions { trace_until, ..RunOptions::default() };
-    let cast = ServedCast { advertised: &doors.advertised, outside };
-    let mut spec = world_spec(plan, &cast, options.wall_watchdog)?;
-    spec.seed = doors.entropy;
+    let factory = ServedPrograms { advertised: &external.advertised, outside };
+    let mut spec = world_spec(plan, &factory, options.wall_watchdog)?;
+    spec.seed = external.entropy;
     for host in &mut spec.hosts {
         host.starts |= host.id == outside;
-        host.clock.offset_us = (doors.unix_ms - WORLD_BEGINS_UNIX_MS) * 1_000;
+        host.clock.offset_us = (external.unix_ms - START_UNIX_MS) * 1_000;
     }
-    let judge = Box::new(KafkaJudge::of_open(plan));
-    let mut recorder = Recorder::new(plan.clone(), false, judge, Keep { trace_until, ..Keep::default() });
+    let checker = Box::new(KafkaChecker::of_open(plan));
+    let mut recorder = Recorder::new(plan.clone(), false, checker, Keep { trace_until, ..Keep::default() });
     recorder.fingerprint = Fingerprint::counting();
-    let run = host::live(spec, Box::new(recorder), outside, &doors.advertised, doors.disks, doors.arrivals);
+    let run = host::live(
+        spec,
+        Box::new(recorder),
+        outside,
+        &external.advertised,
+        external.disks,
+        external.arrivals,
+    );
     let end = End {
         reason: run.reason.clone(),
         at: run.at,
@@ -71,26 +78,26 @@ pub fn serve(plan: &Plan, outside: HostId, doors: Doors<'_>) -> Result<Outcome, 
 }
 
 /// A program factory whose nodes advertise external addresses.
-struct ServedCast<'a> {
+struct ServedPrograms<'a> {
     advertised: &'a BTreeMap<HostId, Address>,
     outside: HostId,
 }
 
 /// A placeholder program for the host that represents external clients.
-struct Nobody;
+struct NoProgram;
 
-impl Program for Nobody {
+impl Program for NoProgram {
     fn boot(&self, _: Boot<'_>) -> Result<Box<dyn crate::world::Machine>, String> {
         Err("nothing runs here".to_owned())
     }
 }
 
-impl Cast for ServedCast<'_> {
+impl ProgramFactory for ServedPrograms<'_> {
     fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, String> {
         match self.advertised.get(&host) {
-            _ if host == self.outside => Ok(Box::new(Nobody)),
+            _ if host == self.outside => Ok(Box::new(NoProgram)),
             Some(address) => node_program(plan, host, Some(address.clone())),
-            None => KafkaCast.program(plan, host),
+            None => KafkaPrograms.program(plan, host),
         }
     }
 }

@@ -7,19 +7,19 @@ use broker::time::{Duration, Instant};
 use reports::model::{EndReason, Reach};
 use scenarios::model::PhaseKind;
 
-use super::judging::{Ending, Judging};
+use super::checking::{Ending, RunChecker};
 use super::outcome::Outcome;
 use super::recorder::{EventLine, Keep, Recorder, Until};
 use super::remains;
-use super::verdict::{Evidence, judge_run};
+use super::verdict::{Evidence, check_run};
 use super::world_spec::{approximated, world_spec};
-use super::{Cast, Detour, Guide, KafkaCast, KafkaJudge};
-use crate::check::{Finding, Judgement};
+use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, SearchStrategy};
+use crate::check::{CheckResults, Finding};
 use crate::host;
 use crate::plan::Plan;
 use crate::world::{Observer, Traffic, WorldSpec};
 
-/// Options for running a plan. Except for `inert_faults` and `detour`, they do not change what happens before
+/// Options for running a plan. Except for `inert_faults` and `branch_point`, they do not change what happens before
 /// the run stops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunOptions {
@@ -32,7 +32,7 @@ pub struct RunOptions {
     /// Disables all faults, to show that a scenario's verdict depends on them.
     pub inert_faults: bool,
     /// A branch point from which the run continues differently.
-    pub detour: Option<Detour>,
+    pub branch_point: Option<BranchPoint>,
     /// The wall-clock time after which the run is stopped, so that a livelock cannot hang a suite.
     pub wall_watchdog: Duration,
 }
@@ -45,7 +45,7 @@ impl Default for RunOptions {
             until: None,
             until_violation: false,
             inert_faults: false,
-            detour: None,
+            branch_point: None,
             wall_watchdog,
         }
     }
@@ -54,15 +54,15 @@ impl Default for RunOptions {
 /// The pluggable parts of a run: its program factory and its checker.
 pub struct Stage<'a> {
     /// The factory that creates the program for each host.
-    pub cast: &'a dyn Cast,
+    pub factory: &'a dyn ProgramFactory,
     /// The function that creates the checker for a plan.
-    pub judge: &'a (dyn Fn(&Plan) -> Box<dyn Judging> + Sync),
+    pub checker: &'a (dyn Fn(&Plan) -> Box<dyn RunChecker> + Sync),
 }
 
 impl Stage<'_> {
     /// Returns the standard setup: Kafka nodes and clients, with all checks.
     pub fn kafka() -> Stage<'static> {
-        Stage { cast: &KafkaCast, judge: &KafkaJudge::boxed }
+        Stage { factory: &KafkaPrograms, checker: &KafkaChecker::boxed }
     }
 }
 
@@ -75,7 +75,7 @@ pub fn simulate(plan: &Plan, stage: &Stage<'_>, options: RunOptions) -> Outcome 
 /// evidence needs. Adds a warning if the second run differs from the first.
 pub fn simulate_and_explain(plan: &Plan, stage: &Stage<'_>, options: RunOptions) -> Outcome {
     let outcome = simulate(plan, stage, options);
-    let last = outcome.judgement.findings.iter().filter_map(Finding::last_event).max();
+    let last = outcome.check_results.findings.iter().filter_map(Finding::last_event).max();
     let Some(last) = last.filter(|_| options.trace_until.is_none()) else { return outcome };
     let mut again = simulate(plan, stage, RunOptions { trace_until: Some(last), ..options });
     if again.fingerprint != outcome.fingerprint {
@@ -98,8 +98,8 @@ pub fn replay(
         until: options.until,
         until_violation: options.until_violation,
     };
-    let recorder =
-        Recorder::new(plan.clone(), options.inert_faults, (stage.judge)(plan), keep).taking(options.detour);
+    let recorder = Recorder::new(plan.clone(), options.inert_faults, (stage.checker)(plan), keep)
+        .taking(options.branch_point);
     run_recorded(recorder, stage, options, host::run)
 }
 
@@ -110,7 +110,7 @@ fn run_recorded(
     run: fn(WorldSpec, Box<dyn Observer>) -> host::RunEnd,
 ) -> (Outcome, Vec<EventLine>) {
     let plan = recorder.plan.clone();
-    let spec = match world_spec(&plan, stage.cast, options.wall_watchdog) {
+    let spec = match world_spec(&plan, stage.factory, options.wall_watchdog) {
         Ok(spec) => spec,
         Err(message) => {
             let reason = host::EndReason::Failed { message };
@@ -133,7 +133,7 @@ fn run_recorded(
         Some(recorder) => conclude(*recorder, end, options),
         None => {
             let message = "the simulation did not return the recorder".to_owned();
-            let recorder = Recorder::new(plan.clone(), false, (stage.judge)(&plan), Keep::default());
+            let recorder = Recorder::new(plan.clone(), false, (stage.checker)(&plan), Keep::default());
             conclude(recorder, End { reason: host::EndReason::Failed { message }, ..end }, options)
         }
     }
@@ -141,9 +141,14 @@ fn run_recorded(
 
 /// Runs a plan on this thread, which must not have run a simulation before. The search strategy steers the
 /// run and may fork the process.
-pub fn guided(plan: &Plan, stage: &Stage<'_>, options: RunOptions, guide: Box<dyn Guide>) -> Outcome {
+pub fn simulate_with_strategy(
+    plan: &Plan,
+    stage: &Stage<'_>,
+    options: RunOptions,
+    strategy: Box<dyn SearchStrategy>,
+) -> Outcome {
     let keep = Keep { until_violation: options.until_violation, ..Keep::default() };
-    let recorder = Recorder::new(plan.clone(), false, (stage.judge)(plan), keep).guided_by(guide);
+    let recorder = Recorder::new(plan.clone(), false, (stage.checker)(plan), keep).with_strategy(strategy);
     run_recorded(recorder, stage, options, host::run_here).0
 }
 
@@ -172,7 +177,7 @@ fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Opti
 
 /// Builds the outcome of a finished run.
 pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) -> (Outcome, Vec<EventLine>) {
-    recorder.judge_pending();
+    recorder.check_pending();
     let (end_reason, failure) = end_reason(&recorder, &end.reason);
     let (logs, contents) = remains::logs(&recorder.plan, &recorder.view, end.disks);
     recorder.tally.close(&logs);
@@ -181,11 +186,11 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
     let is_settled = recorder.director.is_settled();
     let unsettled = recorder.director.unsettled(&recorder.view);
     let is_cut_short = recorder.director.is_cut_short() || end_reason == EndReason::Asked;
-    let judgement = recorder.judge.finish(&Ending {
+    let check_results = recorder.checker.finish(&Ending {
         is_settled,
-        is_excused: recorder.director.is_excused(),
+        is_unsettled_by_cause: recorder.director.is_unsettled_by_cause(),
         is_drained: end_reason == EndReason::Settled
-            && (is_settled || recorder.director.is_excused())
+            && (is_settled || recorder.director.is_unsettled_by_cause())
             && recorder.view.drained_at_last(),
         settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
         at: end.at,
@@ -193,16 +198,16 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
         logs: Arc::new(logs),
         contents: Arc::new(contents),
     });
-    if let Some(event) = judgement.lost_metadata {
+    if let Some(event) = check_results.lost_metadata {
         recorder.tally.cluster_lost(event);
     }
     let unfired = recorder.director.unfired(&recorder.view);
     let plan = recorder.plan;
-    let reach: Vec<Reach> = goals(&plan, &judgement);
-    let conclusion = judge_run(&Evidence {
+    let reach: Vec<Reach> = goals(&plan, &check_results);
+    let conclusion = check_run(&Evidence {
         expect: &plan.expect,
         named_checks: &plan.named_checks,
-        findings: &judgement.findings,
+        findings: &check_results.findings,
         unfired: &unfired,
         reach: &reach,
         phases: &phases,
@@ -224,9 +229,9 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
         phases,
         unsettled,
         unfired,
-        skipped_strikes: recorder.director.skipped(),
+        skipped_faults: recorder.director.skipped(),
         tally: recorder.tally,
-        judgement,
+        check_results,
         reach,
         conclusion,
         warnings: approximated(&plan),
@@ -236,9 +241,9 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
     (outcome, recorder.lines)
 }
 
-fn goals(plan: &Plan, judgement: &Judgement) -> Vec<Reach> {
+fn goals(plan: &Plan, check_results: &CheckResults) -> Vec<Reach> {
     let goal = |(name, wanted): (&String, &Vec<scenarios::model::Comparison>)| {
-        let got = judgement.coverage.get(name).unwrap_or(0);
+        let got = check_results.coverage.get(name).unwrap_or(0);
         let words: Vec<String> = wanted.iter().map(ToString::to_string).collect();
         let ok = wanted.iter().all(|wanted| wanted.holds(got));
         Reach { name: name.clone(), want: words.join(" and "), got, ok }

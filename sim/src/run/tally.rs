@@ -8,7 +8,7 @@ use reports::model::{Fault, Panic};
 use scenarios::model::{CrashMode, Verb};
 
 use crate::check::HeldLogs;
-use crate::history::{HistoryEvent, UnderWay, Value};
+use crate::history::{HistoryEvent, InFlightRecords, Value};
 use crate::plan::{HostId, Plan};
 use crate::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
@@ -40,7 +40,7 @@ pub struct Tally {
     pub ack_latencies_us: Vec<u64>,
     /// The total time for which applications were blocked in `send`.
     pub blocked: Duration,
-    under_way: VecMap<HostId, UnderWay>,
+    in_flight: VecMap<HostId, InFlightRecords>,
     /// The records with an unknown outcome.
     unknown: Vec<Value>,
 }
@@ -83,10 +83,10 @@ impl Tally {
                 });
             }
             WorldFact::FaultHealed { id, n } => {
-                let is_it = |strike: &&mut Fault| strike.id == *id && strike.n == u64::from(*n);
-                let strike = self.faults.iter_mut().find(is_it);
-                if let Some(strike) = strike {
-                    strike.healed_at_us = Some(event.at.0);
+                let is_it = |firing: &&mut Fault| firing.id == *id && firing.n == u64::from(*n);
+                let firing = self.faults.iter_mut().find(is_it);
+                if let Some(firing) = firing {
+                    firing.healed_at_us = Some(event.at.0);
                 }
             }
             WorldFact::Stopped { kind } => self.stopped(plan, event, kind),
@@ -103,26 +103,26 @@ impl Tally {
             StopKind::Halt { reason } => self.halts.push((name, event.at, reason.clone())),
             StopKind::Crash(_) | StopKind::End => {}
         }
-        if let Some(lost) = self.under_way.remove(&host) {
+        if let Some(lost) = self.in_flight.remove(&host) {
             self.unknown.extend(lost.values());
         }
     }
 
     fn client(&mut self, host: HostId, at: Instant, history: &HistoryEvent) {
-        let under_way = self.under_way.entry(host).or_default();
+        let in_flight = self.in_flight.entry(host).or_default();
         match history {
             HistoryEvent::Sent { value, .. } => {
                 self.produced += 1;
-                under_way.insert(*value, at);
+                in_flight.insert(*value, at);
             }
             HistoryEvent::Acked { values, .. } => {
                 self.acked += values.len() as u64;
-                let sent = values.iter().filter_map(|value| under_way.remove(*value));
+                let sent = values.iter().filter_map(|value| in_flight.remove(*value));
                 self.ack_latencies_us.extend(sent.map(|sent| (at - sent).as_micros() as u64));
             }
             HistoryEvent::Failed { values, is_definite, error, .. } => {
                 values.iter().for_each(|value| {
-                    under_way.remove(*value);
+                    in_flight.remove(*value);
                 });
                 match is_definite {
                     true => self.failed += values.len() as u64,
@@ -178,7 +178,7 @@ impl Tally {
     /// Finalises the statistics: records still in flight get an unknown outcome and are looked up in the
     /// logs.
     pub fn close(&mut self, logs: &HeldLogs) {
-        self.unknown.extend(std::mem::take(&mut self.under_way).values().flat_map(UnderWay::values));
+        self.unknown.extend(std::mem::take(&mut self.in_flight).values().flat_map(InFlightRecords::values));
         let unknown: VecSet<Value> = std::mem::take(&mut self.unknown).into_iter().collect();
         self.indeterminate = unknown.len() as u64;
         let held = logs.values().flatten().map(|record| record.value).filter(|value| unknown.contains(value));

@@ -82,7 +82,7 @@ pub fn worst_exit_code(codes: impl IntoIterator<Item = u8>) -> u8 {
 ///
 /// A violation always counts, whatever evidence is missing. So does an unexpected permitted anomaly in a run
 /// that completed. Otherwise any missing evidence makes the run inconclusive, so that it cannot pass by luck.
-pub fn judge_run(evidence: &Evidence<'_>) -> Conclusion {
+pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
     let is_weighty = |finding: &&Finding| finding.level == Level::Error;
     let weighty = || evidence.findings.iter().filter(is_weighty);
     let violated: Vec<&Finding> = weighty().filter(|f| f.result == CheckResult::Violated).collect();

@@ -7,7 +7,7 @@ use scenarios::model::{
     Compare, Comparison, Expect, ExpectedVerdict, Level, PartitionIndex, PartitionRef, PhaseKind,
 };
 
-use super::verdict::{Conclusion, Evidence, judge_run};
+use super::verdict::{Conclusion, Evidence, check_run};
 use crate::check::{Finding, PermittedLoss, Violation};
 use crate::nemesis::PhaseRecord;
 
@@ -76,8 +76,8 @@ fn good() -> Seen {
     }
 }
 
-fn judge(seen: &Seen) -> Conclusion {
-    judge_run(&Evidence {
+fn conclude_seen(seen: &Seen) -> Conclusion {
+    check_run(&Evidence {
         expect: &seen.expect,
         named_checks: &[DURABLE.to_owned()],
         findings: &seen.findings,
@@ -91,14 +91,14 @@ fn judge(seen: &Seen) -> Conclusion {
     })
 }
 
-fn assert_judged(change: impl Fn(&mut Seen), verdict: Verdict, outcome: Outcome, exit_code: u8) {
+fn assert_verdict(change: impl Fn(&mut Seen), verdict: Verdict, outcome: Outcome, exit_code: u8) {
     let mut seen = good();
     change(&mut seen);
-    let judged = judge(&seen);
+    let conclusion = conclude_seen(&seen);
     assert_eq!(
-        (judged.verdict, judged.outcome, judged.exit_code),
+        (conclusion.verdict, conclusion.outcome, conclusion.exit_code),
         (verdict, outcome, exit_code),
-        "{judged:?}"
+        "{conclusion:?}"
     );
 }
 
@@ -123,17 +123,17 @@ fn unfired() -> UnfiredFault {
 
 #[test]
 fn a_good_run_passes() {
-    assert_judged(|_| {}, Verdict::Pass, Outcome::AsExpected, 0);
+    assert_verdict(|_| {}, Verdict::Pass, Outcome::AsExpected, 0);
 }
 
 #[test]
 fn an_unexpected_violation_fails_the_run() {
-    assert_judged(violated, Verdict::Violation, Outcome::Unexpected, 1);
+    assert_verdict(violated, Verdict::Violation, Outcome::Unexpected, 1);
     let as_warning = |seen: &mut Seen| {
         violated(seen);
         seen.findings[0].level = Level::Warn;
     };
-    assert_judged(as_warning, Verdict::Pass, Outcome::AsExpected, 0);
+    assert_verdict(as_warning, Verdict::Pass, Outcome::AsExpected, 0);
 }
 
 #[test]
@@ -142,19 +142,19 @@ fn an_expected_violation_must_match_check_partition_and_count_and_be_the_only_on
         violated(seen);
         expects(seen, ExpectedVerdict::Violation);
     };
-    assert_judged(expected, Verdict::Violation, Outcome::AsExpected, 0);
+    assert_verdict(expected, Verdict::Violation, Outcome::AsExpected, 0);
     let absent = |seen: &mut Seen| expects(seen, ExpectedVerdict::Violation);
-    assert_judged(absent, Verdict::Pass, Outcome::Unexpected, 1);
+    assert_verdict(absent, Verdict::Pass, Outcome::Unexpected, 1);
     let other = |seen: &mut Seen| {
         expects(seen, ExpectedVerdict::Violation);
         seen.findings[1].result = CheckResult::Violated;
     };
-    assert_judged(other, Verdict::Violation, Outcome::Unexpected, 1);
+    assert_verdict(other, Verdict::Violation, Outcome::Unexpected, 1);
     let both = |seen: &mut Seen| {
         expected(seen);
         seen.findings[1].result = CheckResult::Violated;
     };
-    assert_judged(both, Verdict::Violation, Outcome::Unexpected, 1);
+    assert_verdict(both, Verdict::Violation, Outcome::Unexpected, 1);
     let at = |index| {
         move |seen: &mut Seen| {
             expected(seen);
@@ -162,27 +162,27 @@ fn an_expected_violation_must_match_check_partition_and_count_and_be_the_only_on
             seen.expect.partition = Some(PartitionRef { topic: "orders".into(), partition });
         }
     };
-    assert_judged(at(0), Verdict::Violation, Outcome::AsExpected, 0);
-    assert_judged(at(1), Verdict::Violation, Outcome::Unexpected, 1);
+    assert_verdict(at(0), Verdict::Violation, Outcome::AsExpected, 0);
+    assert_verdict(at(1), Verdict::Violation, Outcome::Unexpected, 1);
     let counted = |value| {
         move |seen: &mut Seen| {
             expected(seen);
             seen.expect.count = vec![Comparison { op: Compare::GreaterOrEqual, value }];
         }
     };
-    assert_judged(counted(3), Verdict::Violation, Outcome::AsExpected, 0);
-    assert_judged(counted(4), Verdict::Violation, Outcome::Unexpected, 1);
+    assert_verdict(counted(3), Verdict::Violation, Outcome::AsExpected, 0);
+    assert_verdict(counted(4), Verdict::Violation, Outcome::Unexpected, 1);
 }
 
 #[test]
 fn a_permitted_loss_is_neither_pass_nor_violation() {
     let lost = |seen: &mut Seen| seen.findings[0].result = CheckResult::PermittedLoss;
-    assert_judged(lost, Verdict::PermittedLoss, Outcome::Unexpected, 1);
+    assert_verdict(lost, Verdict::PermittedLoss, Outcome::Unexpected, 1);
     let expected = |seen: &mut Seen| {
         lost(seen);
         expects(seen, ExpectedVerdict::PermittedLoss);
     };
-    assert_judged(expected, Verdict::PermittedLoss, Outcome::AsExpected, 0);
+    assert_verdict(expected, Verdict::PermittedLoss, Outcome::AsExpected, 0);
 }
 
 #[test]
@@ -191,17 +191,17 @@ fn missing_evidence_does_not_hide_a_permitted_loss_in_a_completed_run() {
         seen.findings[0].result = CheckResult::PermittedLoss;
         seen.unfired = vec![unfired()];
     };
-    assert_judged(lost, Verdict::PermittedLoss, Outcome::Unexpected, 1);
+    assert_verdict(lost, Verdict::PermittedLoss, Outcome::Unexpected, 1);
     let cut_short = |seen: &mut Seen| {
         lost(seen);
         seen.end_reason = EndReason::TimeLimit;
     };
-    assert_judged(cut_short, Verdict::Inconclusive, Outcome::Inconclusive, 2);
+    assert_verdict(cut_short, Verdict::Inconclusive, Outcome::Inconclusive, 2);
     let hoped_for = |seen: &mut Seen| {
         lost(seen);
         expects(seen, ExpectedVerdict::PermittedLoss);
     };
-    assert_judged(hoped_for, Verdict::Inconclusive, Outcome::Inconclusive, 2);
+    assert_verdict(hoped_for, Verdict::Inconclusive, Outcome::Inconclusive, 2);
 }
 
 #[test]
@@ -211,7 +211,7 @@ fn accepting_one_anomaly_does_not_accept_another() {
         ("doubled", Verdict::PermittedLoss, Outcome::Unexpected),
     ] {
         let exit_code = u8::from(verdict != Verdict::Pass);
-        assert_judged(
+        assert_verdict(
             |seen| {
                 seen.findings = vec![finding(DURABLE, CheckResult::PermittedLoss)];
                 seen.expect.accept.insert(accepted.to_owned());
@@ -229,12 +229,12 @@ fn a_scenario_may_accept_unfired_faults() {
         seen.unfired = vec![unfired()];
         seen.expect.accepts_unfired = true;
     };
-    assert_judged(accepted, Verdict::Pass, Outcome::AsExpected, 0);
+    assert_verdict(accepted, Verdict::Pass, Outcome::AsExpected, 0);
     let cut_short = |seen: &mut Seen| {
         accepted(seen);
         seen.end_reason = EndReason::TimeLimit;
     };
-    assert_judged(cut_short, Verdict::Inconclusive, Outcome::Inconclusive, 2);
+    assert_verdict(cut_short, Verdict::Inconclusive, Outcome::Inconclusive, 2);
 }
 
 #[test]
@@ -262,12 +262,12 @@ fn any_missing_evidence_makes_a_run_inconclusive() {
     for (what, change) in all {
         let mut seen = good();
         change(&mut seen);
-        let judged = judge(&seen);
-        assert_eq!((judged.verdict, judged.exit_code), (Verdict::Inconclusive, 2), "{what}");
-        assert_eq!(judged.reasons.len(), 1, "{what}: {:?}", judged.reasons);
+        let conclusion = conclude_seen(&seen);
+        assert_eq!((conclusion.verdict, conclusion.exit_code), (Verdict::Inconclusive, 2), "{what}");
+        assert_eq!(conclusion.reasons.len(), 1, "{what}: {:?}", conclusion.reasons);
     }
     let unnamed = |seen: &mut Seen| seen.findings[1].result = CheckResult::Vacuous;
-    assert_judged(unnamed, Verdict::Pass, Outcome::AsExpected, 0);
+    assert_verdict(unnamed, Verdict::Pass, Outcome::AsExpected, 0);
 }
 
 #[test]
@@ -276,12 +276,12 @@ fn an_unfired_fault_hides_no_violation_and_makes_an_absent_one_inconclusive() {
         violated(seen);
         seen.unfired = vec![unfired()];
     };
-    assert_judged(red, Verdict::Violation, Outcome::Unexpected, 1);
+    assert_verdict(red, Verdict::Violation, Outcome::Unexpected, 1);
     let absent = |seen: &mut Seen| {
         expects(seen, ExpectedVerdict::Violation);
         seen.unfired = vec![unfired()];
     };
-    assert_judged(absent, Verdict::Inconclusive, Outcome::Inconclusive, 2);
+    assert_verdict(absent, Verdict::Inconclusive, Outcome::Inconclusive, 2);
 }
 
 #[test]
@@ -292,16 +292,16 @@ fn a_panic_is_a_violation_and_an_unasserted_one_an_internal_error() {
             seen.panics = vec![Panic { message, asserted, ..Panic::default() }];
         }
     };
-    assert_judged(panic("broker invariant broken: x"), Verdict::Violation, Outcome::Unexpected, 1);
-    assert_judged(panic("index out of bounds"), Verdict::Violation, Outcome::Unexpected, 70);
+    assert_verdict(panic("broker invariant broken: x"), Verdict::Violation, Outcome::Unexpected, 1);
+    assert_verdict(panic("index out of bounds"), Verdict::Violation, Outcome::Unexpected, 70);
 }
 
 #[test]
 fn only_an_absent_finding_can_be_supplied_by_another_seed() {
     let mut seen = good();
     expects(&mut seen, ExpectedVerdict::Violation);
-    assert!(judge(&seen).is_absence);
+    assert!(conclude_seen(&seen).is_absence);
     violated(&mut seen);
     seen.findings[1].result = CheckResult::Violated;
-    assert!(!judge(&seen).is_absence);
+    assert!(!conclude_seen(&seen).is_absence);
 }

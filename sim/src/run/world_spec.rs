@@ -5,7 +5,7 @@ use std::sync::Arc;
 use broker::time::Duration;
 use scenarios::model::Distribution;
 
-use super::Cast;
+use super::ProgramFactory;
 use crate::plan::{HostKind, Plan};
 use crate::world::{ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, Timing, WorldSpec};
 
@@ -15,7 +15,11 @@ use crate::world::{ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec
 /// # Errors
 ///
 /// Fails if a host's program cannot be created.
-pub(super) fn world_spec(plan: &Plan, cast: &dyn Cast, wall_watchdog: Duration) -> Result<WorldSpec, String> {
+pub(super) fn world_spec(
+    plan: &Plan,
+    factory: &dyn ProgramFactory,
+    wall_watchdog: Duration,
+) -> Result<WorldSpec, String> {
     let mut hosts = Vec::new();
     for (id, host) in plan.hosts() {
         let is_node = matches!(host.kind, HostKind::Node { .. });
@@ -23,7 +27,7 @@ pub(super) fn world_spec(plan: &Plan, cast: &dyn Cast, wall_watchdog: Duration) 
             id,
             name: host.name.clone(),
             address: Arc::from(host.name.as_str()),
-            program: cast.program(plan, id)?,
+            program: factory.program(plan, id)?,
             starts: (is_node && !plan.standby.contains(&id)) || id == plan.setup || Some(id) == plan.operator,
             is_node,
             clock: ClockSpec::default(),

@@ -5,14 +5,14 @@ use std::net::{IpAddr, TcpListener};
 use broker::config::SocketLimits;
 use broker::io::Address;
 
-use super::sockets::Door;
+use super::sockets::Endpoint;
 use super::{Place, ServeError};
 use crate::plan::Plan;
 
 /// Binds the listeners of all brokers on consecutive ports. Also returns the IP address that they are bound
 /// to.
-pub fn listen(plan: &Plan, place: Place<'_>) -> Result<(Vec<Door>, Option<IpAddr>), ServeError> {
-    let (mut doors, mut first) = (Vec::new(), None);
+pub fn listen(plan: &Plan, place: Place<'_>) -> Result<(Vec<Endpoint>, Option<IpAddr>), ServeError> {
+    let (mut endpoints, mut first) = (Vec::new(), None);
     for (host, offset) in plan.brokers().into_iter().zip(0_u16..) {
         let port = if place.port == 0 { Some(0) } else { place.port.checked_add(offset) };
         let port = port.ok_or_else(|| {
@@ -30,9 +30,9 @@ pub fn listen(plan: &Plan, place: Place<'_>) -> Result<(Vec<Door>, Option<IpAddr
         let address = Address::new(place.advertise.unwrap_or(place.bind), port);
         let limits = SocketLimits::from_map(&plan.hosts[host.0 as usize].config);
         let limits = limits.map_err(|error| ServeError::Plan(error.to_string()))?;
-        doors.push(Door { listener, address, limits });
+        endpoints.push(Endpoint { listener, address, limits });
     }
-    Ok((doors, first))
+    Ok((endpoints, first))
 }
 
 /// Checks that brokers have an address to advertise.

@@ -31,7 +31,7 @@ use tokio::runtime::Runtime;
 
 use crate::host::{Arrival, KeptDisk};
 use crate::plan::{HostId, Plan};
-use crate::run::{Doors, Outcome, serve};
+use crate::run::{ExternalIo, Outcome, serve};
 use crate::seed::Seed;
 use data_dir::DataDir;
 
@@ -104,10 +104,13 @@ impl Cluster {
         let (arrivals, inbox) = channel();
         let data = place.data_dir.map(|root| DataDir::open(root, &plan)).transpose()?;
         let disks = data.iter().map(|data| data.disks(&plan, &arrivals)).collect::<Result<Vec<_>, _>>()?;
-        let (doors, bound) = listen::listen(&plan, place)?;
-        let advertised =
-            plan.brokers().into_iter().zip(doors.iter().map(|door| door.address.clone())).collect();
-        let sockets = sockets::open(doors, &arrivals)
+        let (endpoints, bound) = listen::listen(&plan, place)?;
+        let advertised = plan
+            .brokers()
+            .into_iter()
+            .zip(endpoints.iter().map(|endpoint| endpoint.address.clone()))
+            .collect();
+        let sockets = sockets::open(endpoints, &arrivals)
             .map_err(|error| ServeError::Socket(format!("failed to serve: {error}")))?;
         let disks = disks.into_iter().flatten().collect();
         let (_sockets, _data) = (sockets, data);
@@ -134,7 +137,7 @@ impl Cluster {
     /// Runs the cluster until it is stopped. Brokers with persistent disks then shut down cleanly. With
     /// `has_trace`, all events are kept in memory.
     pub fn run(self, has_trace: bool) -> Result<Outcome, ServeError> {
-        let doors = Doors {
+        let endpoints = ExternalIo {
             advertised: self.advertised,
             disks: self.disks,
             arrivals: &self.inbox,
@@ -142,12 +145,12 @@ impl Cluster {
             entropy: Seed(OsRng.next_u64()),
             has_trace,
         };
-        serve(&self.plan, self.outside, doors).map_err(ServeError::Plan)
+        serve(&self.plan, self.outside, endpoints).map_err(ServeError::Plan)
     }
 }
 
 /// Removes the simulated network and disk latency from a plan. Faults can still add latency.
-pub fn unlimit(plan: &mut Plan) {
+pub fn remove_latency(plan: &mut Plan) {
     let at_once = Distribution::Constant { value: Micros(0) };
     (plan.disk.write, plan.disk.fsync, plan.network.latency) = (at_once.clone(), at_once.clone(), at_once);
     plan.network.links.iter_mut().for_each(|link| link.latency = None);

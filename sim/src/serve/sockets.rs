@@ -31,7 +31,7 @@ use crate::host::Arrival;
 const READ: usize = 65_536;
 
 /// A broker's client listener.
-pub struct Door {
+pub struct Endpoint {
     /// The listening socket.
     pub listener: TcpListener,
     /// The broker's advertised address, which also identifies it.
@@ -59,11 +59,11 @@ type Memory = Option<OwnedSemaphorePermit>;
 /// # Errors
 ///
 /// Fails if the operating system cannot provide a thread or socket.
-pub fn open(doors: Vec<Door>, arrivals: &Sender<Arrival>) -> io::Result<Runtime> {
+pub fn open(endpoints: Vec<Endpoint>, arrivals: &Sender<Arrival>) -> io::Result<Runtime> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let _here = runtime.enter();
     let clients = Arc::new(AtomicU64::new(0));
-    for Door { listener, address, limits } in doors {
+    for Endpoint { listener, address, limits } in endpoints {
         listener.set_nonblocking(true)?;
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let memory = limits.queued_request_bytes_max.map(|bytes| Arc::new(Semaphore::new(bytes as usize)));
@@ -106,12 +106,12 @@ async fn talk(mut stream: TcpStream, broker: &Broker) {
         return;
     }
     let (reader, writer) = stream.split();
-    let (turns, under_way) = mpsc::channel(1);
+    let (turns, in_flight) = mpsc::channel(1);
     let requests = Requests { reader, received: BytesMut::new(), broker, turns };
     // The connection ends when either direction ends.
     tokio::select! {
         _ = requests.pass(client) => {}
-        _ = pass_answers(writer, answered, under_way, broker.limits.idle_max) => {}
+        _ = pass_answers(writer, answered, in_flight, broker.limits.idle_max) => {}
     }
     let _ = broker.arrivals.send(Arrival::Closed { client });
 }
@@ -189,14 +189,14 @@ fn has_answer(frame: &Bytes) -> bool {
 async fn pass_answers(
     mut writer: WriteHalf<'_>,
     mut answered: UnboundedReceiver<Option<Bytes>>,
-    mut under_way: mpsc::Receiver<Memory>,
+    mut in_flight: mpsc::Receiver<Memory>,
     idle_max: Option<Duration>,
 ) -> io::Result<()> {
     while let Some(mut frame) = answered.recv().await.flatten() {
         while frame.has_remaining() {
             in_time(idle_max, || false, writer.write_buf(&mut frame)).await?;
         }
-        drop(under_way.recv().await);
+        drop(in_flight.recv().await);
     }
     Ok(())
 }
@@ -243,18 +243,18 @@ mod tests {
             let limits =
                 limits.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
             let (arrivals, inbox) = channel();
-            let door = |_| {
+            let endpoint = |_| {
                 let listener = TcpListener::bind("127.0.0.1:0").unwrap();
                 let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
-                Door { listener, address, limits: SocketLimits::from_map(&limits).unwrap() }
+                Endpoint { listener, address, limits: SocketLimits::from_map(&limits).unwrap() }
             };
-            let doors: Vec<Door> = (0..2).map(door).collect();
-            let ports = doors.iter().map(|door| door.address.port).collect();
-            House { ports, inbox, _sockets: open(doors, &arrivals).unwrap() }
+            let endpoints: Vec<Endpoint> = (0..2).map(endpoint).collect();
+            let ports = endpoints.iter().map(|endpoint| endpoint.address.port).collect();
+            House { ports, inbox, _sockets: open(endpoints, &arrivals).unwrap() }
         }
 
-        fn client(&self, door: usize) -> (TcpStream, Answers) {
-            let stream = TcpStream::connect(("127.0.0.1", self.ports[door])).unwrap();
+        fn client(&self, endpoint: usize) -> (TcpStream, Answers) {
+            let stream = TcpStream::connect(("127.0.0.1", self.ports[endpoint])).unwrap();
             let Arrival::Connected { answers, .. } = self.next() else { panic!("expected a connection") };
             (stream, answers)
         }

@@ -6,32 +6,32 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `ground.rs` | the cluster, its topics and its clients |
+//! | `base.rs` | the cluster, its topics and its clients |
 //! | `script.rs` | the faults, with their triggers and durations |
-//! | `deeds.rs` | fault actions on machines and messages |
+//! | `actions.rs` | fault actions on machines and messages |
 //! | `operator.rs` | admin operations |
-//! | `whom.rs` | targets and conditions |
-//! | `dice.rs` | random sampling helpers |
+//! | `targets.rs` | targets and conditions |
+//! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
 //! | `second_opinion.rs` | compares the checks with the independent history checker |
 
-mod deeds;
-mod dice;
-mod ground;
+mod actions;
+mod base;
 mod operator;
+mod rng;
 mod script;
 mod second_opinion;
+mod targets;
 #[cfg(test)]
 mod tests;
 mod trial;
-mod whom;
 
 use std::fmt;
 
 use crate::seed::Seed;
-pub use deeds::MESSAGES;
-pub(crate) use dice::Dice;
-use ground::Ground;
+pub use actions::MESSAGES;
+use base::BaseScenario;
+pub(crate) use rng::SimRng;
 pub use trial::{Find, Trial, TrialError, permitted};
 
 /// The class of random plans to generate.
@@ -56,17 +56,17 @@ impl fmt::Display for Kind {
 
 /// Generates the scenario file for a kind and seed.
 pub fn file(kind: Kind, seed: u64) -> String {
-    let mut dice = Dice::new(Seed(seed), &format!("soak/{kind}/ground"));
-    let mut ground = Ground::draw(kind, &mut dice);
-    let mut dice = Dice::new(Seed(seed), &format!("soak/{kind}/stream"));
-    if dice.one_in(10) {
-        ground.stream(&mut dice);
+    let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/ground"));
+    let mut base = BaseScenario::draw(kind, &mut rng);
+    let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/stream"));
+    if rng.one_in(10) {
+        base.stream(&mut rng);
     }
-    let mut dice = Dice::new(Seed(seed), &format!("soak/{kind}/script"));
-    let script = script::draw(&ground, &mut dice);
+    let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/script"));
+    let script = script::draw(&base, &mut rng);
     format!(
         "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"10m\"\nallow = {ALLOWED}\n\n{}\n{script}",
-        ground.text
+        base.text
     )
 }
 

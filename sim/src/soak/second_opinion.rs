@@ -23,9 +23,9 @@ use broker::ids::Offset;
 use reports::model::{CauseKind, CheckResult, HistoryAnomaly, Severity};
 
 use super::Find;
-use crate::check::Judgement;
+use crate::check::CheckResults;
 use crate::plan::Plan;
-use crate::run::{Ending, Judging, KafkaJudge, Outcome, RunOptions, Stage, simulate};
+use crate::run::{Ending, KafkaChecker, Outcome, RunChecker, RunOptions, Stage, simulate};
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 use collector::Collector;
@@ -53,30 +53,30 @@ struct Recorded {
 /// Runs a plan under both checkers. Returns its outcome and their first disagreement, if there is one.
 pub(super) fn run(plan: &Plan) -> (Outcome, Option<Find>) {
     let (outcome, history) = record(plan);
-    let find = disagreement(&history, &outcome.judgement);
+    let find = disagreement(&history, &outcome.check_results);
     (outcome, find)
 }
 
 /// Runs a plan. Returns its outcome and its client history.
 fn record(plan: &Plan) -> (Outcome, Recorded) {
     let (sender, receiver) = mpsc::channel();
-    let judge = move |plan: &Plan| -> Box<dyn Judging> {
-        let (judge, collector) = (KafkaJudge::new(plan), Collector::new(plan));
-        Box::new(Recording { judge, collector, history: sender.clone() })
+    let checker = move |plan: &Plan| -> Box<dyn RunChecker> {
+        let (checker, collector) = (KafkaChecker::new(plan), Collector::new(plan));
+        Box::new(Recording { checker, collector, history: sender.clone() })
     };
-    let outcome = simulate(plan, &Stage { judge: &judge, ..Stage::kafka() }, RunOptions::default());
+    let outcome = simulate(plan, &Stage { checker: &checker, ..Stage::kafka() }, RunOptions::default());
     (outcome, receiver.try_recv().expect("every run finishes its checker"))
 }
 
 /// Finds the first error in a history that none of its expected checks has reported.
-fn disagreement(history: &Recorded, judgement: &Judgement) -> Option<Find> {
+fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Find> {
     let find = |summary| Find { check: CHECK.to_owned(), summary };
     let report = match anomaly::read(history.lines.as_bytes(), true) {
-        Ok(history) => anomaly::judge(&history, CHECK),
+        Ok(history) => anomaly::check_history(&history, CHECK),
         Err(error) => return Some(find(format!("the recorded history is malformed at line {error}"))),
     };
     let has_reported = |check: &&str| {
-        let mut findings = judgement.findings.iter().filter(|finding| finding.check == *check);
+        let mut findings = check_results.findings.iter().filter(|finding| finding.check == *check);
         findings.any(|finding| matches!(finding.result, CheckResult::Violated | CheckResult::PermittedLoss))
     };
     let errors = || report.anomalies.iter().filter(|found| found.severity == Severity::Error);
@@ -87,9 +87,9 @@ fn disagreement(history: &Recorded, judgement: &Judgement) -> Option<Find> {
             let key = history.keys.iter().find(|key| found.key.as_ref() == Some(&key.name));
             let is_reported = checks.iter().any(has_reported)
                 || key.is_some_and(|key| match anomaly {
-                    Anomaly::Duplicate => is_copy_lost(found, key, judgement),
-                    Anomaly::LostWrite | Anomaly::Unseen if is_left_unread(key, judgement) => true,
-                    _ => checks.contains(&LOST) && is_truncated_below_start(key, judgement),
+                    Anomaly::Duplicate => is_copy_lost(found, key, check_results),
+                    Anomaly::LostWrite | Anomaly::Unseen if is_left_unread(key, check_results) => true,
+                    _ => checks.contains(&LOST) && is_truncated_below_start(key, check_results),
                 });
             (!is_reported).then(|| find(describe(found, checks)))
         })
@@ -97,8 +97,8 @@ fn disagreement(history: &Recorded, judgement: &Judgement) -> Option<Find> {
 }
 
 /// Returns the first and last offsets of the records of a partition that a check has reported as lost, except by deletion.
-fn losses(check: &str, key: &Key, judgement: &Judgement) -> Vec<(Offset, Offset)> {
-    let Some(finding) = judgement.findings.iter().find(|finding| finding.check == check) else {
+fn losses(check: &str, key: &Key, check_results: &CheckResults) -> Vec<(Offset, Offset)> {
+    let Some(finding) = check_results.findings.iter().find(|finding| finding.check == check) else {
         return Vec::new();
     };
     let partition = &key.log.partition;
@@ -112,22 +112,22 @@ fn losses(check: &str, key: &Key, judgement: &Judgement) -> Vec<(Offset, Offset)
 
 /// Returns whether the loss of all but one copy of a duplicate was reported. Two leaders have then appended the record once each,
 /// and no log holds it twice.
-fn is_copy_lost(duplicate: &HistoryAnomaly, key: &Key, judgement: &Judgement) -> bool {
+fn is_copy_lost(duplicate: &HistoryAnomaly, key: &Key, check_results: &CheckResults) -> bool {
     let Some(offsets) = duplicate.detail["offsets"].as_array() else { return false };
-    let lost = [LOST, TRUNCATED].map(|check| losses(check, key, judgement)).concat();
+    let lost = [LOST, TRUNCATED].map(|check| losses(check, key, check_results)).concat();
     let is_lost = |offset: &Offset| lost.iter().any(|(first, last)| (first..=last).contains(&offset));
     offsets.iter().filter(|offset| !offset.as_i64().as_ref().is_some_and(is_lost)).count() <= 1
 }
 
 /// Returns whether a new leader was reported to lack committed records below the log start offset. [`LOST`] follows a record
 /// only until it is deleted, so it does not report that such offsets are used again.
-fn is_truncated_below_start(key: &Key, judgement: &Judgement) -> bool {
-    losses(TRUNCATED, key, judgement).iter().any(|(first, _)| *first < key.start)
+fn is_truncated_below_start(key: &Key, check_results: &CheckResults) -> bool {
+    losses(TRUNCATED, key, check_results).iter().any(|(first, _)| *first < key.start)
 }
 
 /// Returns whether a consumer was reported not to have read a partition to its end, as behind an open transaction.
-fn is_left_unread(key: &Key, judgement: &Judgement) -> bool {
-    !losses(UNREAD, key, judgement).is_empty()
+fn is_left_unread(key: &Key, check_results: &CheckResults) -> bool {
+    !losses(UNREAD, key, check_results).is_empty()
 }
 
 fn describe(found: &HistoryAnomaly, checks: &[&str]) -> String {
@@ -171,40 +171,40 @@ fn expected_checks(anomaly: Anomaly, is_acked: bool) -> &'static [&'static str] 
     }
 }
 
-/// A [`KafkaJudge`] that also records the client history, and sends it when the run ends.
+/// A [`KafkaChecker`] that also records the client history, and sends it when the run ends.
 struct Recording {
-    judge: KafkaJudge,
+    checker: KafkaChecker,
     collector: Collector,
     history: Sender<Recorded>,
 }
 
-impl Judging for Recording {
+impl RunChecker for Recording {
     fn observe(&mut self, event: &TraceEvent) {
-        self.judge.observe(event);
+        self.checker.observe(event);
         self.collector.observe(event);
     }
 
     fn follow(&mut self, plan: &Plan) {
-        self.judge.follow(plan);
+        self.checker.follow(plan);
     }
 
     fn has_violation(&self) -> bool {
-        self.judge.has_violation()
+        self.checker.has_violation()
     }
 
     fn blocked(&self) -> [Blocked; 2] {
-        self.judge.blocked()
+        self.checker.blocked()
     }
 
-    fn finish(&mut self, ending: &Ending) -> Judgement {
-        let judgement = self.judge.finish(ending);
+    fn finish(&mut self, ending: &Ending) -> CheckResults {
+        let check_results = self.checker.finish(ending);
         // No check applies to a cluster that has lost its metadata.
-        let lines = match judgement.lost_metadata {
+        let lines = match check_results.lost_metadata {
             Some(_) => String::new(),
             None => lines::write(&self.collector, ending),
         };
         let keys = std::mem::take(&mut self.collector.keys.all);
         self.history.send(Recorded { lines, keys }).expect("the receiver outlives the run");
-        judgement
+        check_results
     }
 }

@@ -111,7 +111,7 @@ pub fn permitted(outcome: &Outcome, is_wanted: impl Fn(CauseKind) -> bool) -> Ve
 
 /// Returns the earliest violation of any check; `None` if there is none, as when the run only had a panic.
 fn violated(outcome: &Outcome) -> Option<Find> {
-    let violated = outcome.judgement.findings.iter().filter(|finding| finding.is_violated());
+    let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_violated());
     let first = violated
         .filter_map(|finding| Some((finding.check, finding.violations.first()?)))
         .min_by_key(|(_, first)| first.event);

@@ -13,7 +13,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `roster.rs` | [`Roster`]: the runs of a suite or shard, with digests of their inputs |
+//! | `assignment.rs` | [`ShardAssignment`]: the runs of a suite or shard, with digests of their inputs |
 //! | `shard.rs` | parses `3/16` from the command line or a job scheduler; balances work across shards |
 //! | `times.rs` | [`Times`]: how long each scenario took last time |
 //! | `journal.rs` | [`Journal`]: the finished runs; survives `kill -9` |
@@ -21,21 +21,21 @@
 //! | `item.rs` | the summary of each run, and the suite's verdict |
 //! | `merge.rs` | [`merge`](fn@merge): merges shards, or reports what is missing |
 
+mod assignment;
 mod earlier;
 mod item;
 mod journal;
 mod merge;
-mod roster;
 pub mod shard;
 mod times;
 
 use std::path::{Path, PathBuf};
 
+pub use assignment::{Run, ShardAssignment, build, keys_digest};
 pub use earlier::Earlier;
 pub use item::{exit_code, item, report};
 pub use journal::{Entry, Head, Journal};
 pub use merge::{Merged, merge};
-pub use roster::{Roster, Run, build, keys_digest};
 pub use times::Times;
 
 /// The reason a suite cannot be run or merged.

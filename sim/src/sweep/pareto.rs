@@ -6,7 +6,7 @@ use reports::model::{Cell, CellState, Measure, Spread, Unit};
 /// that differ by at most a client's `retry.backoff.ms`. Counts of affected records are compared exactly.
 /// Source: ours.
 const SAME_PARTS: u64 = 20;
-const SAME_STANDSTILL_US: u64 = 100_000;
+const SAME_UNAVAILABLE_US: u64 = 100_000;
 
 /// Marks each dominated cell with an undominated cell that beats it. The latter must be undominated because
 /// comparison within a margin can form cycles.
@@ -53,7 +53,7 @@ fn is_better(one: u64, other: u64, unit: Unit) -> bool {
     let margin = one.max(other) / SAME_PARTS;
     match unit {
         Unit::Records => one < other,
-        Unit::StandstillUs => one + margin.max(SAME_STANDSTILL_US) < other,
+        Unit::StandstillUs => one + margin.max(SAME_UNAVAILABLE_US) < other,
         Unit::LatencyUs | Unit::Count => one + margin < other,
         Unit::PerMinute => other + margin < one,
     }

@@ -151,14 +151,14 @@ pub(super) const MEASURES: &[Row] = &[
         title: "no writes",
         definition: "the longest time for which a partition was unavailable for writes",
         unit: Unit::StandstillUs,
-        value: writes_still,
+        value: writes_unavailable,
     },
     Row {
         name: "reads_still_us",
         title: "no reads",
         definition: "the longest time for which a partition was unavailable for reads, or assigned to no member of a group",
         unit: Unit::StandstillUs,
-        value: reads_still,
+        value: reads_unavailable,
     },
     Row {
         name: "rebalance_stops_us",
@@ -232,7 +232,7 @@ fn internal(report: &Report, _: &Outcome) -> Option<u64> {
 
 /// Returns the longest write unavailability. `None` with `acks=0`, where it cannot be observed, or if no
 /// write ever succeeded.
-fn writes_still(report: &Report, outcome: &Outcome) -> Option<u64> {
+fn writes_unavailable(report: &Report, outcome: &Outcome) -> Option<u64> {
     let producers = &outcome.plan.producers;
     let is_told = producers.iter().any(|producer| producer.config.get("acks").is_none_or(|acks| acks != "0"));
     let windows = report.availability.values().flat_map(|partition| &partition.windows);
@@ -240,7 +240,7 @@ fn writes_still(report: &Report, outcome: &Outcome) -> Option<u64> {
         .then(|| windows.map(|window| window.to_us - window.from_us).max().unwrap_or(0))
 }
 
-fn reads_still(report: &Report, _: &Outcome) -> Option<u64> {
+fn reads_unavailable(report: &Report, _: &Outcome) -> Option<u64> {
     let of_groups = report.groups.values().flat_map(|group| group.unread_us.values().copied());
     report.availability.values().map(|partition| partition.unread_us).chain(of_groups).max()
 }

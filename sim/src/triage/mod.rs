@@ -10,7 +10,7 @@
 //! | `shrink/` | [`Shrinker`]: removes and simplifies whatever the symptom does not need |
 //! | `explain/` | [`explain`](fn@explain): six key events, when the failure became inevitable, and what would have prevented it |
 //! | `diff.rs` | [`diff`](fn@diff): where two runs diverge, and why |
-//! | `regression.rs` | [`Standing`]: saves a shrunk scenario with its expectation, and checks that it still reproduces |
+//! | `regression.rs` | [`RegressionStatus`]: saves a shrunk scenario with its expectation, and checks that it still reproduces |
 
 mod diff;
 mod explain;
@@ -23,7 +23,7 @@ use scenarios::draft::Draft;
 
 pub use diff::diff;
 pub use explain::{Effort, explain};
-pub use regression::{Standing, regression};
+pub use regression::{RegressionStatus, regression};
 pub use shrink::{Shrinker, Size};
 pub use symptom::Symptom;
 

@@ -20,7 +20,7 @@ pub fn regression(shrinker: &Shrinker, name: &str) -> String {
         outcomes.iter().partition(|one| case.symptom.again_in(one).is_some());
     // One cause can violate several checks, but an expectation names only one.
     let violated =
-        showing.iter().flat_map(|one| &one.judgement.findings).filter(|finding| finding.is_violated());
+        showing.iter().flat_map(|one| &one.check_results.findings).filter(|finding| finding.is_violated());
     for other in violated.filter(|finding| finding.check != check) {
         let path = format!("checks.{}", other.check);
         let has_bounds = case.draft.get(&path).is_some_and(|part| !part.is_leaf);
@@ -39,21 +39,21 @@ pub fn regression(shrinker: &Shrinker, name: &str) -> String {
 
 /// The current status of a regression scenario.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Standing {
+pub enum RegressionStatus {
     /// The scenario expects no failure, and has none.
     Holds,
     /// The scenario reproduces its symptom on its own seed.
     Shows,
     /// The scenario no longer reproduces its symptom on its own seed, but does on this one.
     Moved(Seed),
-    /// None of [`Standing::SEEDS`] seeds reproduces the symptom and nothing is violated: the bug is fixed, or
+    /// None of [`RegressionStatus::SEEDS`] seeds reproduces the symptom and nothing is violated: the bug is fixed, or
     /// the scenario now misses it.
     Gone,
     /// The scenario fails in another way or is inconclusive, for this reason.
     Broken(String),
 }
 
-impl Standing {
+impl RegressionStatus {
     /// The number of other seeds that are tried. A code change alters the run of a seed, but not the meaning
     /// of the scenario.
     pub const SEEDS: u64 = 20;
@@ -63,7 +63,7 @@ impl Standing {
     /// # Errors
     ///
     /// Fails if the scenario's values are inconsistent.
-    pub fn of(parsed: &Parsed, own: Seed) -> Result<Standing, PlanError> {
+    pub fn of(parsed: &Parsed, own: Seed) -> Result<RegressionStatus, PlanError> {
         let is_guard = !matches!(
             parsed.scenario.expect.verdict,
             ExpectedVerdict::Violation | ExpectedVerdict::PermittedLoss
@@ -74,27 +74,31 @@ impl Standing {
             let why = format!("seed {seed}: {}", outcome.conclusion.reasons.join("; "));
             let is_expected = |one: &Symptom| parsed.scenario.expect.check.as_deref() == Some(one.check);
             match outcome.conclusion.outcome {
-                Word::AsExpected if is_guard => return Ok(Standing::Holds),
+                Word::AsExpected if is_guard => return Ok(RegressionStatus::Holds),
                 Word::AsExpected if has_another_reason(&parsed.scenario, &outcome) => {
                     doubt = doubt.or(Some(format!("not for the reason in `about`; {why}")));
                 }
                 Word::AsExpected => {
-                    return Ok(if seed == own { Standing::Shows } else { Standing::Moved(seed) });
+                    return Ok(if seed == own {
+                        RegressionStatus::Shows
+                    } else {
+                        RegressionStatus::Moved(seed)
+                    });
                 }
                 _ if is_guard || outcome.conclusion.verdict == Verdict::Violation => {
-                    return Ok(Standing::Broken(why));
+                    return Ok(RegressionStatus::Broken(why));
                 }
                 _ if Symptom::all(&outcome).iter().any(is_expected) => doubt = doubt.or(Some(why)),
                 // A check that is only a warning here may still detect the cause.
                 _ => doubt = doubt.or_else(|| still_violated(&outcome)),
             }
         }
-        Ok(doubt.map_or(Standing::Gone, Standing::Broken))
+        Ok(doubt.map_or(RegressionStatus::Gone, RegressionStatus::Broken))
     }
 }
 
 fn still_violated(outcome: &Outcome) -> Option<String> {
-    let violated = outcome.judgement.findings.iter().find(|finding| !finding.violations.is_empty())?;
+    let violated = outcome.check_results.findings.iter().find(|finding| !finding.violations.is_empty())?;
     Some(format!(
         "seed {}: the expected finding does not occur, but {} is violated",
         outcome.plan.seed, violated.check

@@ -5,7 +5,7 @@ use broker::time::Instant;
 use reports::model::{Anomaly, Verdict};
 use scenarios::model::{Level, Scenario};
 
-use crate::check::{CHECKS, CheckKind, Finding, PermittedLoss, Question, Violation};
+use crate::check::{CHECKS, CheckKind, ExplainQuery, Finding, PermittedLoss, Violation};
 use crate::run::Outcome;
 
 /// One violation or permitted anomaly of a run.
@@ -27,7 +27,7 @@ impl Symptom {
     /// to clients, other violations in time order, permitted anomalies that are not accepted, and accepted
     /// ones. Among anomalies, losses come first.
     pub fn all(outcome: &Outcome) -> Vec<Symptom> {
-        let deciding = outcome.judgement.findings.iter().filter(|finding| finding.level == Level::Error);
+        let deciding = outcome.check_results.findings.iter().filter(|finding| finding.level == Level::Error);
         let mut all: Vec<Symptom> = deciding.flat_map(Symptom::of_finding).collect();
         sort_by_key(&mut all, |symptom| {
             let anomaly = symptom.anomaly();
@@ -109,10 +109,10 @@ impl Symptom {
         }
     }
 
-    pub(super) fn question(&self) -> Question<'_> {
+    pub(super) fn question(&self) -> ExplainQuery<'_> {
         match &self.seen {
-            Seen::Violated(violation) => Question::of_violation(self.check, violation),
-            Seen::Permitted(loss) => Question::of_loss(self.check, loss),
+            Seen::Violated(violation) => ExplainQuery::of_violation(self.check, violation),
+            Seen::Permitted(loss) => ExplainQuery::of_loss(self.check, loss),
         }
     }
 

@@ -31,7 +31,7 @@ pub struct Assignor {
 
 /// The tasks assigned to one instance.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Share {
+pub struct InstanceTasks {
     pub active: BTreeSet<TaskId>,
     /// The standby tasks, including warm-up tasks.
     pub standby: BTreeSet<TaskId>,
@@ -45,9 +45,9 @@ impl Assignor {
         &self,
         tasks: &BTreeMap<TaskId, Option<i64>>,
         instances: &[Progress],
-    ) -> (Vec<Share>, bool) {
+    ) -> (Vec<InstanceTasks>, bool) {
         let (count, mut moves) = (instances.len(), 0);
-        let mut shares = vec![Share::default(); count];
+        let mut shares = vec![InstanceTasks::default(); count];
         let stateful = tasks.iter().filter_map(|(task, end)| Some((*task, (*end)?)));
         for ((task, end), home) in stateful.zip((0..count).cycle()) {
             let lag = |n: usize| (end - instances[n].get(&task).unwrap_or(&0)).max(self.acceptable_lag);
@@ -83,14 +83,14 @@ mod tests {
     const ONE: TaskId = (0, 0);
     const TWO: TaskId = (0, 1);
 
-    fn assign(standbys: usize, instances: &[&[(TaskId, i64)]]) -> (Vec<Share>, bool) {
+    fn assign(standbys: usize, instances: &[&[(TaskId, i64)]]) -> (Vec<InstanceTasks>, bool) {
         let instances: Vec<Progress> = instances.iter().map(|one| one.iter().copied().collect()).collect();
         let tasks = [(ONE, Some(500)), (TWO, Some(500))].into();
         Assignor { standbys, warmups: 2, acceptable_lag: 100 }.assign(&tasks, &instances)
     }
 
-    fn share(active: &[TaskId], standby: &[TaskId]) -> Share {
-        Share { active: active.iter().copied().collect(), standby: standby.iter().copied().collect() }
+    fn share(active: &[TaskId], standby: &[TaskId]) -> InstanceTasks {
+        InstanceTasks { active: active.iter().copied().collect(), standby: standby.iter().copied().collect() }
     }
 
     #[test]

@@ -31,7 +31,7 @@ fn failover(machine: &str, fault: &str, seconds: u64, seed: u64) -> Outcome {
 }
 
 fn longest_pause(outcome: &Outcome) -> u64 {
-    let windows = &outcome.judgement.measurements.availability["t/0"].windows;
+    let windows = &outcome.check_results.measurements.availability["t/0"].windows;
     windows.iter().map(|window| window.to_us - window.from_us).max().unwrap_or(0)
 }
 
@@ -39,14 +39,14 @@ fn longest_pause(outcome: &Outcome) -> u64 {
 fn a_jvm_takes_seconds_to_boot() {
     for (machine, wanted) in [("jvm", 21..=22), ("instant", 17..=17)] {
         let outcome = failover(machine, r#"crash = "broker(0)""#, 12, 1);
-        let back = outcome.judgement.measurements.isr_changes.last().unwrap().t_us;
+        let back = outcome.check_results.measurements.isr_changes.last().unwrap().t_us;
         assert!(wanted.contains(&(back / SECOND)), "{machine}: {back}");
     }
 }
 
 #[test]
 fn sessions_are_checked_for_expiry_every_eighth_of_the_timeout() {
-    let taken = failover("jvm", r#"crash = "broker(0)""#, 12, 1).judgement.measurements;
+    let taken = failover("jvm", r#"crash = "broker(0)""#, 12, 1).check_results.measurements;
     let in_term = taken.failovers[0].detected_us.unwrap() - taken.controller_elections[0].t_us;
     assert!(in_term % (9 * SECOND / 8) < SECOND / 10, "{in_term}");
 }

@@ -25,8 +25,12 @@ pub fn follow(page: &str) -> (TempDir, Vec<Ended>) {
 /// Runs a script with kafkasim and the files of `docs/guides/ci/` on its path.
 fn bash(dir: &Path, script: &str) -> Ended {
     let binary = Path::new(env!("CARGO_BIN_EXE_kafkasim")).parent().unwrap();
-    let path =
-        format!("{}:{}/docs/guides/ci:{}", binary.display(), root().display(), std::env::var("PATH").unwrap());
+    let path = format!(
+        "{}:{}/docs/guides/ci:{}",
+        binary.display(),
+        root().display(),
+        std::env::var("PATH").unwrap()
+    );
     Command::new("bash").args(["-c", script]).env("PATH", path).current_dir(dir).output().unwrap().into()
 }
 
@@ -42,8 +46,10 @@ fn the_commands_of_the_ci_guide_work() {
 #[test]
 fn the_commands_in_workflow_files_parse() {
     for (file, count) in [("github.yml", 3), ("gitlab.yml", 3), ("kubernetes.yml", 2)] {
-        let text =
-            read(&root().join("docs/guides/ci"), file).replace("run: ", "").replace("auto/", "1/").replace('"', "");
+        let text = read(&root().join("docs/guides/ci"), file)
+            .replace("run: ", "")
+            .replace("auto/", "1/")
+            .replace('"', "");
         let variables = [
             ("$SHARD", "1/4"),
             ("$CI_NODE_TOTAL", "4"),

@@ -16,8 +16,10 @@ fn scenario() -> String {
 
 #[test]
 fn the_query_of_the_guide_prints_the_documented_output() {
-    let ended =
-        kafkasim(&root(), &["sql", &of_guide("$ kafkasim sql '", "'"), "--topic-file", "docs/guides/orders.jsonl"]);
+    let ended = kafkasim(
+        &root(),
+        &["sql", &of_guide("$ kafkasim sql '", "'"), "--topic-file", "docs/guides/orders.jsonl"],
+    );
     assert_eq!(ended.out, of_guide("```text\n", "```"), "{ended:?}");
 }
 

@@ -12,7 +12,7 @@ use sim::run::{Outcome, RunOptions, Stage};
 use sim::seed::Seed;
 
 /// A scenario file with its overrides, and its plan for one seed.
-pub struct Piece {
+pub struct PlannedRun {
     pub plan: Plan,
     pub origin: Origin,
 }
@@ -29,25 +29,25 @@ pub fn scenario(file: &str, overrides: &Overrides) -> Parsed {
 }
 
 /// Returns one plan per seed.
-pub fn pieces(parsed: &Parsed, seeds: impl IntoIterator<Item = u64>) -> Vec<Piece> {
-    let piece = |seed| Piece {
+pub fn planned_runs(parsed: &Parsed, seeds: impl IntoIterator<Item = u64>) -> Vec<PlannedRun> {
+    let planned = |seed| PlannedRun {
         plan: Plan::draw(parsed, Seed(seed)).unwrap_or_else(|error| panic!("seed {seed}: {error}")),
         origin: Origin::new(parsed.clone(), &root()),
     };
-    seeds.into_iter().map(piece).collect()
+    seeds.into_iter().map(planned).collect()
 }
 
 /// Runs every plan on the given number of workers and maps each outcome. Results are in order.
 pub fn run_all<T: Send>(
-    pieces: &[Piece],
+    planned_runs: &[PlannedRun],
     workers: usize,
     run: RunOptions,
-    keep: impl Fn(&Piece, &Outcome) -> T + Sync,
+    keep: impl Fn(&PlannedRun, &Outcome) -> T + Sync,
 ) -> Vec<T> {
-    let plans: Vec<Plan> = pieces.iter().map(|piece| piece.plan.clone()).collect();
+    let plans: Vec<Plan> = planned_runs.iter().map(|planned| planned.plan.clone()).collect();
     let never = AtomicBool::new(false);
     let options = SuiteOptions { workers, run, interrupted: &never };
-    let keep = |index: usize, outcome: Outcome| keep(&pieces[index], &outcome);
+    let keep = |index: usize, outcome: Outcome| keep(&planned_runs[index], &outcome);
     let results = suite::run(&plans, &Stage::kafka(), &options, keep);
     results.into_iter().map(|result| result.expect("the runs are not interrupted")).collect()
 }

@@ -213,9 +213,9 @@ fn every_run_ends() {
 
 #[test]
 fn an_observer_panic_ends_the_run_and_keeps_its_observations() {
-    let recorder = Recorder::default().at(5 * MS, |_| panic!("judge"));
+    let recorder = Recorder::default().at(5 * MS, |_| panic!("checker"));
     let (recorder, end) = run(world(1, vec![echo(0), sender(1, "h0", MS, 10)]), recorder);
-    assert!(matches!(end.reason, EndReason::Failed { message } if message.contains("judge")));
+    assert!(matches!(end.reason, EndReason::Failed { message } if message.contains("checker")));
     assert!(!recorder.lines.is_empty());
 }
 
@@ -247,8 +247,8 @@ fn a_finished_run_leaks_no_memory() {
 
 #[test]
 fn an_observer_can_inject_a_fault_right_after_a_step_with_frames_in_flight() {
-    struct Strike(Recorder);
-    impl sim::world::Observer for Strike {
+    struct Injector(Recorder);
+    impl sim::world::Observer for Injector {
         fn input(&mut self, at: Instant, host: HostId, input: &Input) {
             self.0.input(at, host, input);
         }
@@ -267,8 +267,8 @@ fn an_observer_can_inject_a_fault_right_after_a_step_with_frames_in_flight() {
         fn alarm(&mut self, _: &mut dyn sim::world::Control) {}
     }
     let spec = world(1, vec![echo(0), sender(1, "h0", 10 * MS, 9)]);
-    let end = sim::host::run(spec, Box::new(Strike(Recorder::default())));
-    let recorder = end.observer_as::<Strike>().unwrap().0;
+    let end = sim::host::run(spec, Box::new(Injector(Recorder::default())));
+    let recorder = end.observer_as::<Injector>().unwrap().0;
     assert_eq!(recorder.frames(1), [0, 1, 2], "the response was in flight");
     assert_eq!(recorder.times(1, "ConnectionClosed").len(), 1);
     let (crashed, started) = (recorder.times(0, "Crash(Process)"), recorder.times(0, "Started"));

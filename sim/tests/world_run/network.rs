@@ -3,7 +3,7 @@
 use broker::io::{ConnectionId, Effect, Input};
 use sim::plan::HostId;
 use sim::trace::CrashMode;
-use sim::world::{Cut, Fate, Intercept, LatencyDist, TrafficClass};
+use sim::world::{Cut, Intercept, InterceptAction, LatencyDist, TrafficClass};
 
 use crate::support::*;
 
@@ -41,7 +41,7 @@ fn a_refused_connection_takes_a_round_trip_and_a_timeout_ten_seconds() {
     assert!(near(&closed(peer(9092), Recorder::default()), 2 * MS), "down");
     assert!(near(&run(peer(1), Recorder::default()).0.times(1, "ConnectionClosed"), 2 * MS), "no such port");
     assert!(near(
-        &run(world(1, vec![echo(0), caller(1, "nobody", 9092)]), Recorder::default())
+        &run(world(1, vec![echo(0), caller(1, "other", 9092)]), Recorder::default())
             .0
             .times(1, "ConnectionClosed"),
         0
@@ -266,7 +266,7 @@ fn answerer(id: u32) -> sim::world::HostSpec {
     })
 }
 
-fn catch(api_key: i16, is_response: bool, nth: Option<u32>, fate: Fate) -> Intercept {
+fn catch(api_key: i16, is_response: bool, nth: Option<u32>, fate: InterceptAction) -> Intercept {
     Intercept {
         fault: "net".to_owned(),
         message: "toy".to_owned(),
@@ -295,7 +295,7 @@ fn all() -> Vec<u64> {
 #[test]
 fn a_message_is_in_flight_until_it_arrives() {
     let recorder = Recorder::default()
-        .at(45 * MS, |control| _ = control.intercept(catch(63, true, Some(1), Fate::Held)))
+        .at(45 * MS, |control| _ = control.intercept(catch(63, true, Some(1), InterceptAction::Held)))
         .at(S, |control| {
             let passing = control.passing();
             assert!(passing.iter().any(|one| one.api_key == 63), "{passing:?}");
@@ -313,7 +313,7 @@ fn a_held_message_holds_back_what_follows_and_all_arrive_in_order() {
     for is_response in [false, true] {
         let recorder = Recorder::default()
             .at(45 * MS, move |control| {
-                control.intercept(catch(63, is_response, Some(1), Fate::Held));
+                control.intercept(catch(63, is_response, Some(1), InterceptAction::Held));
             })
             .at(S, |control| assert!(control.heal(sim::world::CutId(1))));
         let (recorder, _) = run(world(1, vec![answerer(0), asker(1)]), recorder);
@@ -329,8 +329,8 @@ fn a_held_message_holds_back_what_follows_and_all_arrive_in_order() {
 fn two_rules_hold_one_message_until_both_are_gone() {
     let recorder = Recorder::default()
         .at(MS, |control| {
-            control.intercept(catch(1, false, None, Fate::Held));
-            control.intercept(catch(1, false, None, Fate::Held));
+            control.intercept(catch(1, false, None, InterceptAction::Held));
+            control.intercept(catch(1, false, None, InterceptAction::Held));
         })
         .at(S, |control| assert!(control.heal(sim::world::CutId(1))))
         .at(2 * S, |control| assert!(control.heal(sim::world::CutId(2))));
@@ -343,7 +343,7 @@ fn two_rules_hold_one_message_until_both_are_gone() {
 #[test]
 fn a_dropped_message_takes_its_connection_with_it() {
     let recorder = Recorder::default().at(45 * MS, |control| {
-        control.intercept(catch(1, true, Some(1), Fate::Reset));
+        control.intercept(catch(1, true, Some(1), InterceptAction::Reset));
     });
     let (recorder, _) = run(world(1, vec![answerer(0), asker(1)]), recorder);
     let (was_asked, was_answered) = (asked(&recorder), answered(&recorder));
@@ -358,7 +358,7 @@ fn a_dropped_message_takes_its_connection_with_it() {
 #[test]
 fn a_swallowed_message_is_the_only_one_missing() {
     let recorder = Recorder::default().at(MS, |control| {
-        control.intercept(catch(63, false, None, Fate::Swallowed));
+        control.intercept(catch(63, false, None, InterceptAction::Swallowed));
     });
     let (recorder, _) = run(world(1, vec![answerer(0), asker(1)]), recorder);
     assert_eq!(asked(&recorder), (0..20).step_by(2).collect::<Vec<u64>>());
@@ -370,7 +370,7 @@ fn a_swallowed_message_is_the_only_one_missing() {
 fn a_held_message_outlives_its_sender_but_unsent_ones_do_not() {
     let recorder = Recorder::default()
         .at(45 * MS, |control| {
-            control.intercept(catch(63, false, Some(1), Fate::Held));
+            control.intercept(catch(63, false, Some(1), InterceptAction::Held));
         })
         .at(100 * MS, |control| assert!(control.crash(HostId(1), CrashMode::Process)))
         .at(S, |control| assert!(control.heal(sim::world::CutId(1))));

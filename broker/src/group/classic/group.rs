@@ -51,7 +51,7 @@ pub enum GroupTimer {
 }
 
 /// The context of one operation on a classic group.
-pub struct Turn<'a> {
+pub struct GroupContext<'a> {
     /// The current time.
     pub now: Instant,
     /// The value of `group.initial.rebalance.delay.ms`.
@@ -128,7 +128,7 @@ impl ClassicGroup {
     }
 
     /// Restores a group from the state that an earlier coordinator persisted.
-    pub fn of_stored(id: Arc<str>, stored: &StoredGroup, turn: &mut Turn<'_>) -> Self {
+    pub fn of_stored(id: Arc<str>, stored: &StoredGroup, turn: &mut GroupContext<'_>) -> Self {
         let mut group = ClassicGroup::new(id);
         group.generation = stored.generation;
         group.protocol_type = stored.protocol_type.clone();
@@ -148,7 +148,7 @@ impl ClassicGroup {
     /// Differs from Kafka: Kafka persists a downgraded group with a leader. A coordinator that takes over
     /// before the rebalance completes then loads the group as stable, and the partitions of the last
     /// consumer-protocol member stay unassigned.
-    pub fn wake(&mut self, turn: &mut Turn<'_>) {
+    pub fn wake(&mut self, turn: &mut GroupContext<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         ids.iter().for_each(|id| self.expect_heartbeat(id, turn));
         if ids.is_empty() {
@@ -219,7 +219,7 @@ impl ClassicGroup {
     }
 
     /// Unloads the group: cancels its timers and fails its pending requests with the error `why`.
-    pub fn close(mut self, why: ErrorCode, turn: &mut Turn<'_>) {
+    pub fn close(mut self, why: ErrorCode, turn: &mut GroupContext<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
             self.forget(&id, why, turn);
@@ -275,7 +275,7 @@ impl ClassicGroup {
     }
 
     /// Restarts a member's session timer.
-    pub fn expect_heartbeat(&self, id: &Arc<str>, turn: &mut Turn<'_>) {
+    pub fn expect_heartbeat(&self, id: &Arc<str>, turn: &mut GroupContext<'_>) {
         if let Some(member) = self.members.get(id) {
             let timer = GroupTimer::Session(self.id.clone(), id.clone());
             turn.timers.schedule(timer, turn.now + member.session_timeout);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::group::{ClassicGroup, GroupState, GroupTimer, Store, Turn};
+use super::group::{ClassicGroup, GroupContext, GroupState, GroupTimer, Store};
 use super::member::{Member, from_millis};
 use crate::defects::Defect;
 use crate::rpc::ReplyTo;
@@ -42,7 +42,7 @@ impl ClassicGroup {
         request: &JoinGroupRequest,
         client_id: &str,
         fresh_id: Arc<str>,
-        turn: &mut Turn<'_>,
+        turn: &mut GroupContext<'_>,
     ) -> Store {
         match self.admit(&to, request, client_id, fresh_id, turn) {
             Ok(store) => store,
@@ -59,7 +59,7 @@ impl ClassicGroup {
         request: &JoinGroupRequest,
         client_id: &str,
         fresh_id: Arc<str>,
-        turn: &mut Turn<'_>,
+        turn: &mut GroupContext<'_>,
     ) -> Result<Store, (Arc<str>, ErrorCode)> {
         let asked: Arc<str> = Arc::from(request.member_id.as_str());
         let instance = request.group_instance_id.as_ref().map(|id| Arc::from(id.as_str()));
@@ -110,7 +110,13 @@ impl ClassicGroup {
                 && newcomer.protocols.iter().any(|(name, _)| common.contains(name)))
     }
 
-    fn add(&mut self, id: Arc<str>, member: Member, protocol_type: &str, turn: &mut Turn<'_>) -> Store {
+    fn add(
+        &mut self,
+        id: Arc<str>,
+        member: Member,
+        protocol_type: &str,
+        turn: &mut GroupContext<'_>,
+    ) -> Store {
         if self.members.is_empty() {
             self.protocol_type = Arc::from(protocol_type);
         }
@@ -122,7 +128,7 @@ impl ClassicGroup {
 
     /// Handles a JoinGroup from a known member, which rejoins because it was told to, its subscription
     /// changed, or it missed the response.
-    fn rejoin(&mut self, id: Arc<str>, new: Member, turn: &mut Turn<'_>) -> Store {
+    fn rejoin(&mut self, id: Arc<str>, new: Member, turn: &mut GroupContext<'_>) -> Store {
         let is_leader = self.leader.as_ref() == Some(&id);
         let Some(member) = self.members.get_mut(&id) else { return Store::No };
         let is_same = member.protocols == new.protocols;
@@ -146,7 +152,7 @@ impl ClassicGroup {
             ..new
         };
         if needs_no_rebalance {
-            self.tell_generation(&id, false, turn);
+            self.send_join_response(&id, false, turn);
             return Store::No;
         }
         self.rebalance(turn)
@@ -154,7 +160,13 @@ impl ClassicGroup {
 
     /// Replaces a static member's id with a new one and fences the old id (KIP-345). A stable group
     /// rebalances only if the selected protocol would change.
-    fn replace(&mut self, before: Arc<str>, id: Arc<str>, mut new: Member, turn: &mut Turn<'_>) -> Store {
+    fn replace(
+        &mut self,
+        before: Arc<str>,
+        id: Arc<str>,
+        mut new: Member,
+        turn: &mut GroupContext<'_>,
+    ) -> Store {
         let Some(mut old) = self.members.remove(&before) else { return Store::No };
         old.refuse(&before, ErrorCode::FencedInstanceId, turn);
         turn.timers.cancel(&GroupTimer::Session(self.id.clone(), before.clone()));
@@ -178,7 +190,7 @@ impl ClassicGroup {
         id: &Arc<str>,
         before: Arc<str>,
         result: Result<(), ErrorCode>,
-        turn: &mut Turn<'_>,
+        turn: &mut GroupContext<'_>,
     ) -> Store {
         let is_waiting = self.members.get(id).is_some_and(|member| member.joining.is_some());
         if self.state != GroupState::Stable || !is_waiting {
@@ -190,7 +202,7 @@ impl ClassicGroup {
                 let (group, assignment) = (self.id.clone(), self.assignment());
                 turn.out.fact(Observation::AssignmentStands { group, assignment });
             }
-            self.tell_generation(id, is_leader, turn);
+            self.send_join_response(id, is_leader, turn);
             return Store::No;
         };
         let Some(mut member) = self.members.remove(id) else { return Store::No };
@@ -205,7 +217,7 @@ impl ClassicGroup {
 
     /// Starts a rebalance, in which all members must rejoin (`prepareRebalance`). The first join phase of an
     /// empty group is delayed, so that members that start together do not each cause a rebalance.
-    pub(super) fn rebalance(&mut self, turn: &mut Turn<'_>) -> Store {
+    pub(super) fn rebalance(&mut self, turn: &mut GroupContext<'_>) -> Store {
         let timer = GroupTimer::Join(self.id.clone());
         match self.state {
             GroupState::PreparingRebalance => return self.end_join_if_complete(turn),
@@ -225,7 +237,7 @@ impl ClassicGroup {
     }
 
     /// Completes the join phase if all members, including pending ones, have joined.
-    pub(super) fn end_join_if_complete(&mut self, turn: &mut Turn<'_>) -> Store {
+    pub(super) fn end_join_if_complete(&mut self, turn: &mut GroupContext<'_>) -> Store {
         let is_complete = self.expected.is_empty() && self.members.values().all(|m| m.joining.is_some());
         if self.state != GroupState::PreparingRebalance || self.extension.is_some() || !is_complete {
             return Store::No;
@@ -234,7 +246,7 @@ impl ClassicGroup {
     }
 
     /// Handles the join phase timeout. The initial join phase is extended while new members keep joining.
-    pub fn join_due(&mut self, turn: &mut Turn<'_>) -> Store {
+    pub fn join_due(&mut self, turn: &mut GroupContext<'_>) -> Store {
         if self.state != GroupState::PreparingRebalance {
             return Store::No;
         }
@@ -249,7 +261,7 @@ impl ClassicGroup {
     }
 
     /// Starts the next generation and removes the dynamic members that have not rejoined (`onCompleteJoin`).
-    fn end_join(&mut self, turn: &mut Turn<'_>) -> Store {
+    fn end_join(&mut self, turn: &mut GroupContext<'_>) -> Store {
         self.extension = None;
         let is_out = |member: &Member| member.joining.is_none() && member.instance_id.is_none();
         let out: Vec<Arc<str>> =
@@ -275,7 +287,7 @@ impl ClassicGroup {
         self.state = GroupState::CompletingRebalance;
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
-            self.tell_generation(&id, false, turn);
+            self.send_join_response(&id, false, turn);
         }
         turn.timers.schedule(GroupTimer::Sync(self.id.clone()), turn.now + self.rebalance_timeout());
         Store::No
@@ -292,7 +304,7 @@ impl ClassicGroup {
     }
 
     /// Responds to a member's pending JoinGroup with the generation and, for the leader, the member list.
-    fn tell_generation(&mut self, id: &Arc<str>, skips_assignment: bool, turn: &mut Turn<'_>) {
+    fn send_join_response(&mut self, id: &Arc<str>, skips_assignment: bool, turn: &mut GroupContext<'_>) {
         let protocol = self.protocol.clone().unwrap_or_else(|| Arc::from(""));
         let is_leader = self.leader.as_ref() == Some(id);
         let listed = |(id, member): (&Arc<str>, &Member)| {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::group::{ClassicGroup, GroupState, GroupTimer, Store, Turn};
+use super::group::{ClassicGroup, GroupContext, GroupState, GroupTimer, Store};
 use super::join::refused;
 use super::member::Member;
 use crate::defects::Defect;
@@ -12,7 +12,7 @@ use crate::wire::messages::{HeartbeatRequest, SyncGroupResponse};
 
 impl Member {
     /// Fails the member's pending JoinGroup and SyncGroup requests with `error`.
-    pub(super) fn refuse(&mut self, id: &str, error: ErrorCode, turn: &mut Turn<'_>) {
+    pub(super) fn refuse(&mut self, id: &str, error: ErrorCode, turn: &mut GroupContext<'_>) {
         if let Some(to) = self.joining.take() {
             turn.out.reply(to, refused(&to, id, error));
         }
@@ -29,7 +29,11 @@ impl ClassicGroup {
     ///
     /// UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, or REBALANCE_IN_PROGRESS if the member must
     /// rejoin.
-    pub fn heartbeat(&mut self, request: &HeartbeatRequest, turn: &mut Turn<'_>) -> Result<(), ErrorCode> {
+    pub fn heartbeat(
+        &mut self,
+        request: &HeartbeatRequest,
+        turn: &mut GroupContext<'_>,
+    ) -> Result<(), ErrorCode> {
         let id: Arc<str> = Arc::from(request.member_id.as_str());
         self.member_of(&id, request.group_instance_id.as_deref())?;
         if request.generation_id != self.generation {
@@ -51,7 +55,7 @@ impl ClassicGroup {
         &mut self,
         id: &str,
         instance: Option<&str>,
-        turn: &mut Turn<'_>,
+        turn: &mut GroupContext<'_>,
     ) -> Result<Store, ErrorCode> {
         if let Some(expected) = self.expected.take(id) {
             turn.timers.cancel(&GroupTimer::Session(self.id.clone(), expected));
@@ -67,7 +71,7 @@ impl ClassicGroup {
     }
 
     /// Handles the expiry of a member's session timer.
-    pub fn session_due(&mut self, id: &Arc<str>, turn: &mut Turn<'_>) -> Store {
+    pub fn session_due(&mut self, id: &Arc<str>, turn: &mut GroupContext<'_>) -> Store {
         if self.expected.remove(id) {
             return self.end_join_if_complete(turn);
         }
@@ -82,7 +86,7 @@ impl ClassicGroup {
         }
     }
 
-    fn remove(&mut self, id: &Arc<str>, turn: &mut Turn<'_>) -> Store {
+    fn remove(&mut self, id: &Arc<str>, turn: &mut GroupContext<'_>) -> Store {
         self.forget(id, ErrorCode::UnknownMemberId, turn);
         match self.state {
             GroupState::Empty => Store::No,
@@ -91,7 +95,7 @@ impl ClassicGroup {
     }
 
     /// Removes a member and fails its pending requests. The caller must start a rebalance if one is needed.
-    pub(super) fn forget(&mut self, id: &Arc<str>, error: ErrorCode, turn: &mut Turn<'_>) {
+    pub(super) fn forget(&mut self, id: &Arc<str>, error: ErrorCode, turn: &mut GroupContext<'_>) {
         let Some(mut member) = self.members.remove(id) else { return };
         member.refuse(id, error, turn);
         turn.timers.cancel(&GroupTimer::Session(self.id.clone(), id.clone()));

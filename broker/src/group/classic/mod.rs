@@ -31,6 +31,6 @@ mod sync;
 #[cfg(test)]
 mod tests;
 
-pub use group::{CONSUMER, ClassicGroup, GroupState, GroupTimer, Store, Turn};
+pub use group::{CONSUMER, ClassicGroup, GroupContext, GroupState, GroupTimer, Store};
 pub(super) use join::refused as refused_join;
 pub use member::{Member, from_millis, millis};

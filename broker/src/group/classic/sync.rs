@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::group::{ClassicGroup, GroupState, GroupTimer, Store, Turn};
+use super::group::{ClassicGroup, GroupContext, GroupState, GroupTimer, Store};
 use super::join::text;
 use super::member::Member;
 use crate::ids::TopicPartition;
@@ -32,7 +32,7 @@ fn partitions_of(member: &Member) -> Vec<TopicPartition> {
 impl ClassicGroup {
     /// Handles a SyncGroup request, with which a member asks for its assignment. The leader's request carries
     /// the assignments of all members.
-    pub fn sync(&mut self, to: ReplyTo, request: &SyncGroupRequest, turn: &mut Turn<'_>) -> Store {
+    pub fn sync(&mut self, to: ReplyTo, request: &SyncGroupRequest, turn: &mut GroupContext<'_>) -> Store {
         let id: Arc<str> = Arc::from(request.member_id.as_str());
         if let Err(error) = self.check_sync(&id, request) {
             turn.out.reply(to, SyncGroupResponse::default().with_error_code(error.code()));
@@ -46,7 +46,7 @@ impl ClassicGroup {
             turn.out.reply(before, SyncGroupResponse::default().with_error_code(error));
         }
         if self.state == GroupState::Stable {
-            self.tell_assignment(&id, turn);
+            self.send_sync_response(&id, turn);
             return Store::No;
         }
         if !is_leader {
@@ -85,7 +85,12 @@ impl ClassicGroup {
 
     /// Completes the sync phase once the write of the assignment for `generation` has been committed or has
     /// failed. Does nothing if another rebalance has started in the meantime.
-    pub fn assigned(&mut self, generation: i32, result: Result<(), ErrorCode>, turn: &mut Turn<'_>) -> Store {
+    pub fn assigned(
+        &mut self,
+        generation: i32,
+        result: Result<(), ErrorCode>,
+        turn: &mut GroupContext<'_>,
+    ) -> Store {
         if self.state != GroupState::CompletingRebalance || self.generation != generation {
             return Store::No;
         }
@@ -100,7 +105,7 @@ impl ClassicGroup {
         turn.out.fact(Observation::GroupAssigned { group, generation, assignment: self.assignment() });
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
-            self.tell_assignment(&id, turn);
+            self.send_sync_response(&id, turn);
         }
         Store::No
     }
@@ -112,7 +117,7 @@ impl ClassicGroup {
 
     /// Handles the sync timeout: removes the members that did not send SyncGroup within the rebalance
     /// timeout, and starts a rebalance.
-    pub fn sync_due(&mut self, turn: &mut Turn<'_>) -> Store {
+    pub fn sync_due(&mut self, turn: &mut GroupContext<'_>) -> Store {
         let late: Vec<Arc<str>> =
             self.members.iter().filter(|(_, member)| member.owes_sync).map(|(id, _)| id.clone()).collect();
         if late.is_empty() || !matches!(self.state, GroupState::CompletingRebalance | GroupState::Stable) {
@@ -124,7 +129,7 @@ impl ClassicGroup {
         self.rebalance(turn)
     }
 
-    fn tell_assignment(&mut self, id: &Arc<str>, turn: &mut Turn<'_>) {
+    fn send_sync_response(&mut self, id: &Arc<str>, turn: &mut GroupContext<'_>) {
         let Some(member) = self.members.get_mut(id) else { return };
         let Some(to) = member.syncing.take() else { return };
         let response = SyncGroupResponse::default()
@@ -138,7 +143,7 @@ impl ClassicGroup {
         }
     }
 
-    pub(super) fn refuse_syncing(&mut self, error: ErrorCode, turn: &mut Turn<'_>) {
+    pub(super) fn refuse_syncing(&mut self, error: ErrorCode, turn: &mut GroupContext<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
             let Some(member) = self.members.get_mut(&id) else { continue };

@@ -21,7 +21,7 @@ const SESSION_MS: i32 = 10_000;
 const REBALANCE_MS: i32 = 60_000;
 
 /// A group with its clock and the responses that it has sent.
-struct Room {
+struct GroupHarness {
     group: ClassicGroup,
     timers: TimerQueue<GroupTimer>,
     now: Instant,
@@ -35,9 +35,9 @@ struct Room {
     defects: DefectSet,
 }
 
-impl Room {
+impl GroupHarness {
     fn new() -> Self {
-        Room {
+        GroupHarness {
             group: ClassicGroup::new("g".into()),
             timers: TimerQueue::default(),
             now: Instant::ZERO,
@@ -51,10 +51,10 @@ impl Room {
         }
     }
 
-    fn turn<T>(&mut self, act: impl FnOnce(&mut ClassicGroup, &mut Turn<'_>) -> T) -> T {
+    fn turn<T>(&mut self, act: impl FnOnce(&mut ClassicGroup, &mut GroupContext<'_>) -> T) -> T {
         let mut out = Outbox::default();
         let (timers, defects) = (&mut self.timers, &self.defects);
-        let mut turn = Turn { now: self.now, initial_delay: DELAY, timers, out: &mut out, defects };
+        let mut turn = GroupContext { now: self.now, initial_delay: DELAY, timers, out: &mut out, defects };
         let done = act(&mut self.group, &mut turn);
         for outgoing in out.list {
             match outgoing {
@@ -158,19 +158,19 @@ impl Room {
 
     /// Creates a stable group in generation 1 with two members, m1 and m2.
     fn stable() -> Self {
-        let mut room = Room::new();
-        let (one, two) = (room.join(""), room.join(""));
-        room.pass(DELAY * 2);
-        assert_eq!((room.joined(one).generation_id, room.joined(two).generation_id), (1, 1));
-        let (one, two) = (room.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]), room.sync("m2", 1, &[]));
+        let mut harness = GroupHarness::new();
+        let (one, two) = (harness.join(""), harness.join(""));
+        harness.pass(DELAY * 2);
+        assert_eq!((harness.joined(one).generation_id, harness.joined(two).generation_id), (1, 1));
+        let (one, two) = (harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]), harness.sync("m2", 1, &[]));
         assert!(
-            !room.is_answered(one) && !room.is_answered(two),
+            !harness.is_answered(one) && !harness.is_answered(two),
             "the assignment was sent before it was committed"
         );
-        room.commit(1, Ok(()));
-        assert_eq!((room.synced(one), room.synced(two)), ((0, &b"a"[..]), (0, &b"b"[..])));
-        assert_eq!((room.group.state(), &room.assigned[..]), (GroupState::Stable, &[1][..]));
-        room
+        harness.commit(1, Ok(()));
+        assert_eq!((harness.synced(one), harness.synced(two)), ((0, &b"a"[..]), (0, &b"b"[..])));
+        assert_eq!((harness.group.state(), &harness.assigned[..]), (GroupState::Stable, &[1][..]));
+        harness
     }
 
     /// Completes the write of a rejoined static member's new id with `result`.
@@ -190,14 +190,14 @@ impl Room {
 
 #[test]
 fn the_initial_join_phase_waits_for_members_that_start_together() {
-    let mut room = Room::new();
-    let one = room.join("");
-    room.pass(Duration::from_secs(2));
-    let two = room.join("");
-    room.pass(Duration::from_secs(2));
-    assert!(!room.is_answered(one), "a new member extends the join phase");
-    room.pass(Duration::from_secs(2));
-    let (leader, other) = (room.joined(one), room.joined(two));
+    let mut harness = GroupHarness::new();
+    let one = harness.join("");
+    harness.pass(Duration::from_secs(2));
+    let two = harness.join("");
+    harness.pass(Duration::from_secs(2));
+    assert!(!harness.is_answered(one), "a new member extends the join phase");
+    harness.pass(Duration::from_secs(2));
+    let (leader, other) = (harness.joined(one), harness.joined(two));
     assert_eq!((leader.leader.as_str(), other.leader.as_str()), ("m1", "m1"));
     assert_eq!(
         (leader.members.len(), other.members.len()),
@@ -205,193 +205,197 @@ fn the_initial_join_phase_waits_for_members_that_start_together() {
         "only the leader receives the member list"
     );
     assert_eq!(leader.protocol_name.as_deref(), Some("range"));
-    assert_eq!(room.group.state(), GroupState::CompletingRebalance);
+    assert_eq!(harness.group.state(), GroupState::CompletingRebalance);
 }
 
 #[test]
 fn a_new_member_must_rejoin_with_its_member_id() {
-    let mut room = Room::new();
-    let asked = room.join_as("", None, &["range"], 4);
-    let refused = room.joined(asked);
+    let mut harness = GroupHarness::new();
+    let asked = harness.join_as("", None, &["range"], 4);
+    let refused = harness.joined(asked);
     assert_eq!((refused.error_code, refused.member_id.as_str()), (ErrorCode::MemberIdRequired.code(), "m1"));
-    assert!(room.group.members().is_empty());
-    let back = room.join_as("m1", None, &["range"], 4);
-    room.pass(DELAY);
-    assert_eq!(room.joined(back).error_code, NO_ERROR);
-    let late = room.join_as("", None, &["range"], 4);
-    let id = room.joined(late).member_id.to_string();
-    room.pass(Duration::from_millis(SESSION_MS as u64));
-    let too_late = room.join_as(&id, None, &["range"], 4);
-    assert_eq!(room.joined(too_late).error_code, ErrorCode::UnknownMemberId.code());
+    assert!(harness.group.members().is_empty());
+    let back = harness.join_as("m1", None, &["range"], 4);
+    harness.pass(DELAY);
+    assert_eq!(harness.joined(back).error_code, NO_ERROR);
+    let late = harness.join_as("", None, &["range"], 4);
+    let id = harness.joined(late).member_id.to_string();
+    harness.pass(Duration::from_millis(SESSION_MS as u64));
+    let too_late = harness.join_as(&id, None, &["range"], 4);
+    assert_eq!(harness.joined(too_late).error_code, ErrorCode::UnknownMemberId.code());
 }
 
 #[test]
 fn a_pending_member_that_leaves_triggers_a_rebalance() {
-    let mut room = Room::stable();
-    let asked = room.join_as("", None, &["range"], 4);
-    let id = room.joined(asked).member_id.to_string();
-    assert_eq!(room.heartbeat("m1", 1), Ok(()));
-    assert_eq!(room.turn(|group, turn| group.leave(&id, None, turn)), Ok(Store::No));
-    assert_eq!(room.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
+    let mut harness = GroupHarness::stable();
+    let asked = harness.join_as("", None, &["range"], 4);
+    let id = harness.joined(asked).member_id.to_string();
+    assert_eq!(harness.heartbeat("m1", 1), Ok(()));
+    assert_eq!(harness.turn(|group, turn| group.leave(&id, None, turn)), Ok(Store::No));
+    assert_eq!(harness.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
 }
 
 #[test]
 fn a_new_member_triggers_a_rebalance_that_removes_members_that_do_not_rejoin() {
-    let mut room = Room::stable();
-    let three = room.join("");
-    assert_eq!(room.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
-    let one = room.join("m1");
-    assert!(!room.is_answered(three), "m2 is missing");
+    let mut harness = GroupHarness::stable();
+    let three = harness.join("");
+    assert_eq!(harness.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
+    let one = harness.join("m1");
+    assert!(!harness.is_answered(three), "m2 is missing");
     // m2 sends heartbeats but does not rejoin, so it is removed when the join phase ends.
     for _ in 0..10 {
-        room.pass(Duration::from_secs(6));
-        let _ = room.heartbeat("m2", 1);
+        harness.pass(Duration::from_secs(6));
+        let _ = harness.heartbeat("m2", 1);
     }
-    assert_eq!((room.joined(one).generation_id, room.joined(three).generation_id), (2, 2));
-    assert_eq!(room.heartbeat("m2", 1), Err(ErrorCode::UnknownMemberId));
+    assert_eq!((harness.joined(one).generation_id, harness.joined(three).generation_id), (2, 2));
+    assert_eq!(harness.heartbeat("m2", 1), Err(ErrorCode::UnknownMemberId));
 }
 
 #[test]
 fn a_member_is_removed_when_its_session_expires() {
-    let mut room = Room::stable();
-    room.pass(Duration::from_secs(8));
-    assert_eq!(room.heartbeat("m1", 1), Ok(()));
-    room.pass(Duration::from_secs(4));
-    assert_eq!(room.group.members().keys().map(|id| &**id).collect::<Vec<_>>(), ["m1"]);
-    assert_eq!(room.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
-    let again = room.join("m1");
-    assert_eq!((room.joined(again).generation_id, room.joined(again).members.len()), (2, 1));
+    let mut harness = GroupHarness::stable();
+    harness.pass(Duration::from_secs(8));
+    assert_eq!(harness.heartbeat("m1", 1), Ok(()));
+    harness.pass(Duration::from_secs(4));
+    assert_eq!(harness.group.members().keys().map(|id| &**id).collect::<Vec<_>>(), ["m1"]);
+    assert_eq!(harness.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
+    let again = harness.join("m1");
+    assert_eq!((harness.joined(again).generation_id, harness.joined(again).members.len()), (2, 1));
 }
 
 #[test]
 fn a_group_that_becomes_empty_is_persisted() {
-    let mut room = Room::stable();
+    let mut harness = GroupHarness::stable();
     for id in ["m1", "m2"] {
-        let store = room.turn(|group, turn| group.leave(id, None, turn));
-        room.stored.push(store.unwrap());
+        let store = harness.turn(|group, turn| group.leave(id, None, turn));
+        harness.stored.push(store.unwrap());
     }
-    assert_eq!((room.stored.last(), room.emptied), (Some(&Store::State), 1));
-    let stored = room.group.to_stored(room.now);
-    assert_eq!((room.group.state(), stored.generation, stored.members.len()), (GroupState::Empty, 2, 0));
+    assert_eq!((harness.stored.last(), harness.emptied), (Some(&Store::State), 1));
+    let stored = harness.group.to_stored(harness.now);
+    assert_eq!((harness.group.state(), stored.generation, stored.members.len()), (GroupState::Empty, 2, 0));
     assert_eq!((stored.protocol, stored.leader), (None, None));
-    let gone = room.turn(|group, turn| group.leave("m1", None, turn));
+    let gone = harness.turn(|group, turn| group.leave("m1", None, turn));
     assert_eq!(gone, Err(ErrorCode::UnknownMemberId));
 }
 
 #[test]
 fn an_assignment_that_cannot_be_committed_is_not_sent() {
-    let mut room = Room::new();
-    room.join("");
-    room.pass(DELAY);
-    let one = room.sync("m1", 1, &[("m1", b"a")]);
-    assert_eq!(room.stored.last(), Some(&Store::Assignment));
-    room.commit(1, Err(ErrorCode::CoordinatorNotAvailable));
-    assert_eq!(room.synced(one), (ErrorCode::CoordinatorNotAvailable.code(), &b""[..]));
-    assert_eq!((room.group.state(), room.assigned.len()), (GroupState::PreparingRebalance, 0));
+    let mut harness = GroupHarness::new();
+    harness.join("");
+    harness.pass(DELAY);
+    let one = harness.sync("m1", 1, &[("m1", b"a")]);
+    assert_eq!(harness.stored.last(), Some(&Store::Assignment));
+    harness.commit(1, Err(ErrorCode::CoordinatorNotAvailable));
+    assert_eq!(harness.synced(one), (ErrorCode::CoordinatorNotAvailable.code(), &b""[..]));
+    assert_eq!((harness.group.state(), harness.assigned.len()), (GroupState::PreparingRebalance, 0));
     // The write result for an older generation changes nothing.
-    room.join("m1");
-    room.commit(1, Ok(()));
-    assert_eq!((room.group.generation(), room.group.state()), (2, GroupState::CompletingRebalance));
+    harness.join("m1");
+    harness.commit(1, Ok(()));
+    assert_eq!((harness.group.generation(), harness.group.state()), (2, GroupState::CompletingRebalance));
 }
 
 #[test]
 fn a_member_that_never_sends_sync_group_is_removed() {
-    let mut room = Room::new();
-    let (_, _) = (room.join(""), room.join(""));
-    room.pass(DELAY * 2);
-    room.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]);
-    room.commit(1, Ok(()));
+    let mut harness = GroupHarness::new();
+    let (_, _) = (harness.join(""), harness.join(""));
+    harness.pass(DELAY * 2);
+    harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]);
+    harness.commit(1, Ok(()));
     for _ in 0..12 {
-        room.pass(Duration::from_secs(5));
-        let _ = (room.heartbeat("m1", 1), room.heartbeat("m2", 1));
+        harness.pass(Duration::from_secs(5));
+        let _ = (harness.heartbeat("m1", 1), harness.heartbeat("m2", 1));
     }
-    assert_eq!(room.heartbeat("m2", 1), Err(ErrorCode::UnknownMemberId));
-    assert_eq!(room.group.state(), GroupState::PreparingRebalance);
+    assert_eq!(harness.heartbeat("m2", 1), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(harness.group.state(), GroupState::PreparingRebalance);
 }
 
 #[test]
 fn joining_again_does_not_replace_sync_group() {
-    let mut room = Room::new();
-    let (_, _) = (room.join(""), room.join(""));
-    room.pass(DELAY * 2);
-    room.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]);
-    room.commit(1, Ok(()));
-    let again = room.join("m2");
-    assert_eq!((room.joined(again).generation_id, room.group.state()), (1, GroupState::Stable));
+    let mut harness = GroupHarness::new();
+    let (_, _) = (harness.join(""), harness.join(""));
+    harness.pass(DELAY * 2);
+    harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]);
+    harness.commit(1, Ok(()));
+    let again = harness.join("m2");
+    assert_eq!((harness.joined(again).generation_id, harness.group.state()), (1, GroupState::Stable));
     for _ in 0..12 {
-        room.pass(Duration::from_secs(5));
-        let _ = (room.heartbeat("m1", 1), room.heartbeat("m2", 1));
+        harness.pass(Duration::from_secs(5));
+        let _ = (harness.heartbeat("m1", 1), harness.heartbeat("m2", 1));
     }
-    assert_eq!(room.heartbeat("m2", 1), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(harness.heartbeat("m2", 1), Err(ErrorCode::UnknownMemberId));
 }
 
 #[test]
 fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
-    let mut room = Room::new();
-    let first = room.join_as("", Some("i"), &["range"], 9);
-    room.pass(DELAY);
-    let id = room.joined(first).member_id.to_string();
-    room.sync(&id, 1, &[(&id, b"a")]);
-    room.commit(1, Ok(()));
-    let refused = room.join_as("", Some("i"), &["range"], 9);
-    assert!(!room.is_answered(refused), "responded before the new id was committed");
-    room.write_return(Err(ErrorCode::CoordinatorNotAvailable));
-    assert_eq!(room.joined(refused).error_code, ErrorCode::CoordinatorNotAvailable.code());
-    assert_eq!(room.group.check_commit(&id, Some("i"), 1), Ok(()), "the old member id is restored");
-    let back = room.join_as("", Some("i"), &["range"], 9);
-    room.write_return(Ok(()));
-    let answer = room.joined(back);
+    let mut harness = GroupHarness::new();
+    let first = harness.join_as("", Some("i"), &["range"], 9);
+    harness.pass(DELAY);
+    let id = harness.joined(first).member_id.to_string();
+    harness.sync(&id, 1, &[(&id, b"a")]);
+    harness.commit(1, Ok(()));
+    let refused = harness.join_as("", Some("i"), &["range"], 9);
+    assert!(!harness.is_answered(refused), "responded before the new id was committed");
+    harness.write_return(Err(ErrorCode::CoordinatorNotAvailable));
+    assert_eq!(harness.joined(refused).error_code, ErrorCode::CoordinatorNotAvailable.code());
+    assert_eq!(harness.group.check_commit(&id, Some("i"), 1), Ok(()), "the old member id is restored");
+    let back = harness.join_as("", Some("i"), &["range"], 9);
+    harness.write_return(Ok(()));
+    let answer = harness.joined(back);
     assert_eq!((answer.generation_id, answer.error_code, answer.skip_assignment), (1, NO_ERROR, true));
-    assert_eq!(room.stands, 1);
+    assert_eq!(harness.stands, 1);
     let new_id = answer.member_id.to_string();
     assert_ne!(new_id, id);
-    assert_eq!(room.group.check_commit(&id, Some("i"), 1), Err(ErrorCode::FencedInstanceId));
-    assert_eq!(room.group.check_commit(&new_id, Some("i"), 1), Ok(()));
-    let synced = room.sync(&new_id, 1, &[]);
-    assert_eq!(room.synced(synced), (NO_ERROR, &b"a"[..]));
+    assert_eq!(harness.group.check_commit(&id, Some("i"), 1), Err(ErrorCode::FencedInstanceId));
+    assert_eq!(harness.group.check_commit(&new_id, Some("i"), 1), Ok(()));
+    let synced = harness.sync(&new_id, 1, &[]);
+    assert_eq!(harness.synced(synced), (NO_ERROR, &b"a"[..]));
 }
 
 #[test]
 fn commits_are_for_members_of_the_generation() {
-    let mut room = Room::new();
-    assert_eq!(room.group.check_commit("", None, -1), Ok(()), "the group is empty");
-    room = Room::stable();
-    let check = |id: &str, generation| room.group.check_commit(id, None, generation);
+    let mut harness = GroupHarness::new();
+    assert_eq!(harness.group.check_commit("", None, -1), Ok(()), "the group is empty");
+    harness = GroupHarness::stable();
+    let check = |id: &str, generation| harness.group.check_commit(id, None, generation);
     assert_eq!(check("m1", 1), Ok(()));
     assert_eq!(check("m1", 0), Err(ErrorCode::IllegalGeneration));
     assert_eq!(check("m9", 1), Err(ErrorCode::UnknownMemberId));
     assert_eq!(check("", -1), Err(ErrorCode::UnknownMemberId));
-    room.join("m1");
-    assert_eq!(room.group.check_commit("m2", None, 1), Ok(()), "a member that must rejoin may still commit");
-    room.join("m2");
-    assert_eq!(room.group.check_commit("m2", None, 2), Err(ErrorCode::RebalanceInProgress));
+    harness.join("m1");
+    assert_eq!(
+        harness.group.check_commit("m2", None, 1),
+        Ok(()),
+        "a member that must rejoin may still commit"
+    );
+    harness.join("m2");
+    assert_eq!(harness.group.check_commit("m2", None, 2), Err(ErrorCode::RebalanceInProgress));
 }
 
 #[test]
 fn members_need_a_protocol_in_common_and_vote_for_it() {
-    let mut room = Room::new();
-    let one = room.join_as("", None, &["sticky", "range"], 3);
-    let two = room.join_as("", None, &["range", "sticky", "own"], 3);
-    let three = room.join_as("", None, &["range", "sticky"], 3);
-    let stranger = room.join_as("", None, &["own"], 3);
-    assert_eq!(room.joined(stranger).error_code, ErrorCode::InconsistentGroupProtocol.code());
-    room.pass(DELAY * 2);
+    let mut harness = GroupHarness::new();
+    let one = harness.join_as("", None, &["sticky", "range"], 3);
+    let two = harness.join_as("", None, &["range", "sticky", "own"], 3);
+    let three = harness.join_as("", None, &["range", "sticky"], 3);
+    let stranger = harness.join_as("", None, &["own"], 3);
+    assert_eq!(harness.joined(stranger).error_code, ErrorCode::InconsistentGroupProtocol.code());
+    harness.pass(DELAY * 2);
     for number in [one, two, three] {
-        assert_eq!(room.joined(number).protocol_name.as_deref(), Some("range"));
+        assert_eq!(harness.joined(number).protocol_name.as_deref(), Some("range"));
     }
 }
 
 #[test]
 fn the_next_coordinator_restores_the_group_from_the_log() {
-    let mut room = Room::stable();
-    let stored = room.group.to_stored(room.now);
-    let waiting = room.join("m1");
-    let group = std::mem::replace(&mut room.group, ClassicGroup::new("g".into()));
-    room.turn(|_, turn| group.close(ErrorCode::NotCoordinator, turn));
-    assert_eq!(room.joined(waiting).error_code, ErrorCode::NotCoordinator.code());
-    assert_eq!(room.timers.next_deadline(), None);
-    room.group = room.turn(|_, turn| ClassicGroup::of_stored("g".into(), &stored, turn));
-    assert_eq!((room.heartbeat("m1", 1), room.heartbeat("m2", 1)), (Ok(()), Ok(())));
-    let again = room.sync("m2", 1, &[]);
-    assert_eq!(room.synced(again), (NO_ERROR, &b"b"[..]));
+    let mut harness = GroupHarness::stable();
+    let stored = harness.group.to_stored(harness.now);
+    let waiting = harness.join("m1");
+    let group = std::mem::replace(&mut harness.group, ClassicGroup::new("g".into()));
+    harness.turn(|_, turn| group.close(ErrorCode::NotCoordinator, turn));
+    assert_eq!(harness.joined(waiting).error_code, ErrorCode::NotCoordinator.code());
+    assert_eq!(harness.timers.next_deadline(), None);
+    harness.group = harness.turn(|_, turn| ClassicGroup::of_stored("g".into(), &stored, turn));
+    assert_eq!((harness.heartbeat("m1", 1), harness.heartbeat("m2", 1)), (Ok(()), Ok(())));
+    let again = harness.sync("m2", 1, &[]);
+    assert_eq!(harness.synced(again), (NO_ERROR, &b"b"[..]));
 }

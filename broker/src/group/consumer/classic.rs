@@ -97,7 +97,7 @@ pub fn by_id<'a>(topics: impl Iterator<Item = (&'a str, &'a [i32])>, image: &Met
 
 /// Encodes an assignment for a classic member, in the version of the member's subscription `metadata`
 /// (`ConsumerProtocol`).
-pub fn told_share<'a>(
+pub fn encode_assignment<'a>(
     share: impl Iterator<Item = &'a PartitionKey>,
     mut metadata: &[u8],
     image: &MetadataImage,

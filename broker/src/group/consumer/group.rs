@@ -61,14 +61,14 @@ impl ConsumerGroup {
                 (self.target_epoch, self.target_timestamp_ms) = (made.epoch, made.timestamp_ms);
             }
             ConsumerRecord::Member { member, value: Some(value) } => {
-                self.count_wishes(value, true);
+                self.count_subscription(value, true);
                 let known = self.members.entry(member.clone()).or_default();
                 let before = std::mem::replace(&mut known.subscription, value.clone());
-                self.count_wishes(&before, false);
+                self.count_subscription(&before, false);
             }
             ConsumerRecord::Member { member, value: None } => {
                 if let Some(gone) = self.members.remove(member) {
-                    self.count_wishes(&gone.subscription, false);
+                    self.count_subscription(&gone.subscription, false);
                     self.hold(&gone.current, &CurrentAssignment::default(), defects);
                 }
             }
@@ -93,7 +93,7 @@ impl ConsumerGroup {
         }
     }
 
-    fn count_wishes(&mut self, subscription: &Subscription, is_more: bool) {
+    fn count_subscription(&mut self, subscription: &Subscription, is_more: bool) {
         subscription.topics.iter().for_each(|topic| count(&mut self.named, topic, is_more));
         if !subscription.regex.is_empty() {
             count(&mut self.patterns, &subscription.regex, is_more);

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | [`ConsumerGroup::admit`] | the member's identity and subscription |
 //! | [`ConsumerGroup::resolve`] | which topics the regular expressions match |
-//! | [`ConsumerGroup::look_at_topics`] | whether topics were created, deleted or expanded |
+//! | [`ConsumerGroup::check_topic_metadata`] | whether topics were created, deleted or expanded |
 //! | [`ConsumerGroup::assign`] | the target assignment, if any of the above changed |
 //! | [`ConsumerGroup::reconcile`] | this member's next assignment |
 //!
@@ -42,7 +42,7 @@ const RESOLVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A decoded heartbeat from a member that joins or stays in the group.
 #[derive(Debug)]
-pub struct Beat<'a> {
+pub struct MemberHeartbeat<'a> {
     /// The `member.id` from the request, or the one generated for a new member.
     pub member: Arc<str>,
     /// The member's `client.id`.
@@ -57,22 +57,22 @@ fn name(text: &StrBytes) -> Arc<str> {
     Arc::from(text.as_str())
 }
 
-impl<'a> Beat<'a> {
+impl<'a> MemberHeartbeat<'a> {
     /// Decodes a heartbeat request.
     pub fn new(member: Arc<str>, client_id: &'a str, request: &'a ConsumerGroupHeartbeatRequest) -> Self {
         let owned = request.topic_partitions.as_ref().map(|topics| {
             let of_topic = topics.iter().map(|topic| (topic.topic_id, &topic.partitions));
             of_topic.flat_map(|(id, all)| all.iter().map(move |partition| (id, *partition))).collect()
         });
-        Beat { member, client_id, request, owned }
+        MemberHeartbeat { member, client_id, request, owned }
     }
 
     /// Returns whether this is a full heartbeat, with all fields set. A member sends one when it joins and
     /// after it has missed a response.
     pub fn is_full(&self) -> bool {
-        let has_wishes =
+        let has_subscription =
             self.request.subscribed_topic_names.is_some() || self.request.subscribed_topic_regex.is_some();
-        self.request.rebalance_timeout_ms != -1 && has_wishes && self.owned.is_some()
+        self.request.rebalance_timeout_ms != -1 && has_subscription && self.owned.is_some()
     }
 
     /// Returns the `known` subscription, updated with the fields that this heartbeat sets.
@@ -115,7 +115,11 @@ impl ConsumerGroup {
     ///   `may_rejoin` is false (KAFKA-19233).
     /// - FENCED_INSTANCE_ID, UNRELEASED_INSTANCE_ID: another member holds the instance id.
     /// - INVALID_REGULAR_EXPRESSION.
-    pub fn admit(&self, beat: &Beat<'_>, may_rejoin: bool) -> Result<Vec<ConsumerRecord>, ErrorCode> {
+    pub fn admit(
+        &self,
+        beat: &MemberHeartbeat<'_>,
+        may_rejoin: bool,
+    ) -> Result<Vec<ConsumerRecord>, ErrorCode> {
         let is_joining = beat.request.member_epoch == JOIN_EPOCH;
         let mut records = Vec::new();
         let occupant = beat.request.instance_id.as_ref().and_then(|instance| self.static_member(instance));
@@ -158,15 +162,15 @@ impl ConsumerGroup {
     ) -> Result<Vec<ConsumerRecord>, ErrorCode> {
         let nothing = Subscription::default();
         let wanted = before.unwrap_or(&nothing);
-        let wants_else = (&wanted.topics, &wanted.regex) != (&now.topics, &now.regex);
-        if wants_else && !now.regex.is_empty() && !self.regexes.contains_key(&now.regex) {
+        let subscription_changed = (&wanted.topics, &wanted.regex) != (&now.topics, &now.regex);
+        if subscription_changed && !now.regex.is_empty() && !self.regexes.contains_key(&now.regex) {
             compile(&now.regex)?;
         }
         let mut records = Vec::new();
         if before != Some(&now) {
             records.push(ConsumerRecord::Member { member: member.clone(), value: Some(now) });
         }
-        if wants_else {
+        if subscription_changed {
             records.push(self.next_epoch());
         }
         Ok(records)
@@ -180,7 +184,7 @@ impl ConsumerGroup {
         member: &ConsumerMember,
         id: &Arc<str>,
     ) -> Vec<ConsumerRecord> {
-        let mut records = forgotten(before);
+        let mut records = member_tombstones(before);
         let current = CurrentAssignment { epoch: 0, previous_epoch: 0, ..member.current.clone() };
         records.extend([
             ConsumerRecord::Member { member: id.clone(), value: Some(member.subscription.clone()) },
@@ -192,7 +196,7 @@ impl ConsumerGroup {
 
     /// Returns the record that starts a new group epoch if the members' preferred assignor is no longer
     /// `before`.
-    pub fn look_at_assignor(&self, before: &str, known: &[String]) -> Vec<ConsumerRecord> {
+    pub fn check_preferred_assignor(&self, before: &str, known: &[String]) -> Vec<ConsumerRecord> {
         let epoch = ConsumerRecord::Group { value: Some(self.fresh_epoch(self.epoch.metadata_hash)) };
         if self.assignor(known) == before { Vec::new() } else { vec![epoch] }
     }
@@ -211,14 +215,14 @@ impl ConsumerGroup {
     /// Returns the records that remove these members and bump the group epoch, so that their partitions are
     /// reassigned.
     pub fn remove(&self, members: &[Arc<str>]) -> Vec<ConsumerRecord> {
-        members.iter().flat_map(forgotten).chain([self.next_epoch()]).collect()
+        members.iter().flat_map(member_tombstones).chain([self.next_epoch()]).collect()
     }
 
     /// Returns the tombstones that delete the group.
     pub fn dissolve(&self) -> Vec<ConsumerRecord> {
         let regexes =
             self.regexes.keys().map(|regex| ConsumerRecord::Regex { regex: regex.clone(), value: None });
-        let members = self.members.keys().flat_map(forgotten);
+        let members = self.members.keys().flat_map(member_tombstones);
         members
             .chain(regexes)
             .chain([ConsumerRecord::TargetEpoch { value: None }, ConsumerRecord::Group { value: None }])
@@ -227,7 +231,7 @@ impl ConsumerGroup {
 
     /// Returns the record for a static member that leaves temporarily. It keeps its assignment, and its
     /// partitions pending revocation are released.
-    pub fn leave_for_a_while(&self, id: &Arc<str>, member: &ConsumerMember) -> Vec<ConsumerRecord> {
+    pub fn leave_temporarily(&self, id: &Arc<str>, member: &ConsumerMember) -> Vec<ConsumerRecord> {
         let current = CurrentAssignment {
             epoch: LEAVE_STATIC_EPOCH,
             revoking: Assignment::new(),
@@ -276,7 +280,7 @@ impl ConsumerGroup {
 
     /// Returns the record that starts a new group epoch if a subscribed topic was created, deleted,
     /// re-created or given more partitions.
-    pub fn look_at_topics(&self, image: &MetadataImage) -> Vec<ConsumerRecord> {
+    pub fn check_topic_metadata(&self, image: &MetadataImage) -> Vec<ConsumerRecord> {
         let metadata_hash = hash(self.subscribed_topics().into_iter(), image);
         if metadata_hash == self.epoch.metadata_hash {
             return Vec::new();
@@ -339,7 +343,7 @@ impl ConsumerGroup {
 }
 
 /// Returns the tombstones that delete a member.
-fn forgotten(member: &Arc<str>) -> Vec<ConsumerRecord> {
+fn member_tombstones(member: &Arc<str>) -> Vec<ConsumerRecord> {
     let member = || member.clone();
     vec![
         ConsumerRecord::Current { member: member(), value: None },
@@ -350,7 +354,7 @@ fn forgotten(member: &Arc<str>) -> Vec<ConsumerRecord> {
 
 /// Accepts the member's current epoch, or its previous epoch if it owns only partitions that are assigned to
 /// it, which means that it missed a response. Fails with FENCED_MEMBER_EPOCH otherwise.
-fn check_epoch(current: &CurrentAssignment, beat: &Beat<'_>) -> Result<(), ErrorCode> {
+fn check_epoch(current: &CurrentAssignment, beat: &MemberHeartbeat<'_>) -> Result<(), ErrorCode> {
     let epoch = beat.request.member_epoch;
     let has_missed = epoch == current.previous_epoch
         && epoch < current.epoch

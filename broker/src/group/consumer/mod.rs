@@ -37,11 +37,11 @@ mod record;
 pub(super) mod tests;
 
 pub use classic::ClassicJoin;
-pub(super) use classic::{by_id, told_share};
+pub(super) use classic::{by_id, encode_assignment};
 pub(super) use facts::{accepted_heartbeat, everything, facts, without};
 pub(super) use group::COMMIT_VERSION;
 pub use group::ConsumerGroup;
 pub(super) use heartbeat::hash;
-pub use heartbeat::{Beat, JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
+pub use heartbeat::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH, MemberHeartbeat};
 pub use member::{Assignment, ClassicMetadata, ConsumerMember, CurrentAssignment, MemberState, Subscription};
 pub use record::{ConsumerRecord, GroupEpoch, ResolvedRegex, TargetEpoch};

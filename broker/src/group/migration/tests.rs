@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::config::MigrationPolicy;
 use crate::group::GroupCoordinator;
 use crate::group::consumer::tests::{beat, join};
-use crate::group::consumer::{LEAVE_EPOCH, by_id, told_share};
+use crate::group::consumer::{LEAVE_EPOCH, by_id, encode_assignment};
 use crate::group::tests::Harness;
 use crate::testing::text;
 use crate::trace::Observation;
@@ -75,7 +75,7 @@ impl Harness {
         let share = by_id([("orders", parts)].into_iter(), &self.image);
         let part = SyncGroupRequestAssignment::default()
             .with_member_id(text(member))
-            .with_assignment(told_share(share.iter(), &[0, 3], &self.image));
+            .with_assignment(encode_assignment(share.iter(), &[0, 3], &self.image));
         let request = SyncGroupRequest::default()
             .with_group_id(GroupId(text("g")))
             .with_member_id(text(member))
@@ -269,8 +269,9 @@ fn a_classic_member_is_validated_by_the_classic_rules() {
     assert_eq!(harness.heartbeat("c", 2), Err(ErrorCode::UnknownMemberId), "it uses the consumer protocol");
     assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::IllegalGeneration));
     assert_eq!(harness.sync(&member, 3, &[]), Some(Err(ErrorCode::IllegalGeneration)));
-    let home = harness.coordinator.groups.home("g", &harness.image).unwrap();
-    let group = harness.coordinator.groups.consumer_group(home, "g").unwrap();
+    let coordinator_partition =
+        harness.coordinator.groups.coordinator_partition("g", &harness.image).unwrap();
+    let group = harness.coordinator.groups.consumer_group(coordinator_partition, "g").unwrap();
     let not_its = || std::iter::once(Default::default());
     assert_eq!(group.check_commit(&member, 2, 8, not_its()), Ok(()));
     assert_eq!(group.check_commit(&member, 1, 8, not_its()), Err(ErrorCode::IllegalGeneration));

@@ -8,7 +8,7 @@
 use std::cmp::{Ordering, Reverse};
 
 use crate::collections::{VecMap, sort, sort_by_key};
-use crate::wire::streams::{Share, Task, TaskOffset};
+use crate::wire::streams::{Task, TaskAssignment, TaskOffset};
 
 /// The input to the assignor for one member.
 #[derive(Debug)]
@@ -16,21 +16,21 @@ pub struct Candidate<'a> {
     /// The id of the process (application instance) that this stream thread belongs to.
     pub process: &'a str,
     /// The member's current tasks.
-    pub has: &'a Share,
+    pub has: &'a TaskAssignment,
     /// The offsets of its state stores that the member has reported, by task.
     pub offsets: &'a [TaskOffset],
 }
 
 /// Computes the tasks of each member, in the order of `members`. `tasks` pairs each task with whether it is
 /// stateful. Each stateful task gets `standbys` standby replicas, as far as there are enough processes.
-pub fn assign(tasks: &[(Task, bool)], members: &[Candidate<'_>], standbys: usize) -> Vec<Share> {
+pub fn assign(tasks: &[(Task, bool)], members: &[Candidate<'_>], standbys: usize) -> Vec<TaskAssignment> {
     let mut by_partition: Vec<_> = tasks.iter().collect();
     sort_by_key(&mut by_partition, |((id, partition), _)| (*partition, id));
     let stateful = by_partition.iter().rev().filter(|(_, has_stores)| *has_stores);
     let stateful: Vec<&Task> = stateful.map(|(task, _)| task).collect();
-    let mut dealer = Dealer::new(members, tasks.len(), stateful.len().saturating_mul(standbys));
-    dealer.deal_active(by_partition.into_iter().map(|(task, _)| task).collect());
-    dealer.deal_standbys(&stateful, standbys);
+    let mut dealer = StickyAssignor::new(members, tasks.len(), stateful.len().saturating_mul(standbys));
+    dealer.assign_active(by_partition.into_iter().map(|(task, _)| task).collect());
+    dealer.assign_standbys(&stateful, standbys);
     dealer.shares
 }
 
@@ -54,9 +54,9 @@ impl Quota {
     }
 }
 
-struct Dealer<'a> {
+struct StickyAssignor<'a> {
     members: &'a [Candidate<'a>],
-    shares: Vec<Share>,
+    shares: Vec<TaskAssignment>,
     /// The members of each process.
     threads: VecMap<&'a str, Vec<usize>>,
     /// The processes, ordered from least to most recently given a task.
@@ -65,13 +65,13 @@ struct Dealer<'a> {
     all: Quota,
 }
 
-impl<'a> Dealer<'a> {
+impl<'a> StickyAssignor<'a> {
     fn new(members: &'a [Candidate<'a>], active: usize, standbys: usize) -> Self {
         let mut threads: VecMap<&str, Vec<usize>> = VecMap::new();
         members.iter().enumerate().for_each(|(n, member)| threads.entry(member.process).or_default().push(n));
-        Dealer {
+        StickyAssignor {
             members,
-            shares: vec![Share::default(); members.len()],
+            shares: vec![TaskAssignment::default(); members.len()],
             queue: threads.keys().copied().collect(),
             threads,
             active: Quota { tasks: active, members: members.len() },
@@ -79,7 +79,7 @@ impl<'a> Dealer<'a> {
         }
     }
 
-    fn deal_active(&mut self, mut open: Vec<&Task>) {
+    fn assign_active(&mut self, mut open: Vec<&Task>) {
         for find in [Self::runner, Self::keeper] {
             open.retain(|task| {
                 let found = find(self, task).filter(|n| self.count(*n) < self.active.each());
@@ -87,10 +87,10 @@ impl<'a> Dealer<'a> {
             });
         }
         sort(&mut open);
-        open.into_iter().for_each(|task| _ = self.give_to_idlest(task, true));
+        open.into_iter().for_each(|task| _ = self.assign_to_least_loaded(task, true));
     }
 
-    fn deal_standbys(&mut self, tasks: &[&Task], copies: usize) {
+    fn assign_standbys(&mut self, tasks: &[&Task], copies: usize) {
         let mut open = Vec::new();
         for task in tasks {
             let mut left = copies;
@@ -107,7 +107,7 @@ impl<'a> Dealer<'a> {
         }
         sort(&mut open);
         for (task, left) in open.into_iter().rev() {
-            (0..left).all(|_| self.give_to_idlest(task, false));
+            (0..left).all(|_| self.assign_to_least_loaded(task, false));
         }
     }
 
@@ -138,7 +138,7 @@ impl<'a> Dealer<'a> {
 
     /// Assigns the task to the least loaded process that does not have it. Returns whether there was such a
     /// process.
-    fn give_to_idlest(&mut self, task: &Task, is_active: bool) -> bool {
+    fn assign_to_least_loaded(&mut self, task: &Task, is_active: bool) -> bool {
         let free = (0..self.queue.len()).filter(|place| !self.is_given(self.queue[*place], task));
         let Some(place) = free.min_by(|a, b| self.by_load(self.queue[*a], self.queue[*b])) else {
             return false;

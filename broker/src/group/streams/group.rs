@@ -9,7 +9,7 @@ use crate::ids::{LogId, TopicId, TopicPartition};
 use crate::metadata::MetadataImage;
 use crate::trace::{MemberFact, Observation};
 use crate::wire::ErrorCode;
-use crate::wire::streams::{Share, Subtopology, Task, Topology};
+use crate::wire::streams::{Subtopology, Task, TaskAssignment, Topology};
 
 /// A group that uses the streams rebalance protocol (KIP-1071).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct StreamsGroup {
     /// The members by `member.id`.
     pub members: VecMap<Arc<str>, StreamsMember>,
     /// The target assignment by member. A member without an entry has an empty target.
-    pub targets: VecMap<Arc<str>, Share>,
+    pub targets: VecMap<Arc<str>, TaskAssignment>,
 }
 
 /// A member of a streams group: one stream thread of an application.
@@ -180,7 +180,7 @@ impl StreamsGroup {
         });
         let touched: VecSet<&Arc<str>> = touched.collect();
         if !touched.is_empty() {
-            facts.push(self.tell_members(id, touched.into_iter(), false));
+            facts.push(self.members_event(id, touched.into_iter(), false));
         }
         facts
     }
@@ -188,10 +188,10 @@ impl StreamsGroup {
     /// Returns an event with the group's complete membership, for observers that may have missed updates. For
     /// an empty group it resets what they know.
     pub fn everything(&self, id: &Arc<str>) -> Observation {
-        self.tell_members(id, self.members.keys(), true)
+        self.members_event(id, self.members.keys(), true)
     }
 
-    fn tell_members<'a>(
+    fn members_event<'a>(
         &self,
         id: &Arc<str>,
         members: impl Iterator<Item = &'a Arc<str>>,

@@ -16,18 +16,20 @@ use super::record::{CurrentTasks, MemberMetadata, StreamsEpoch, StreamsRecord, V
 use crate::collections::{VecSet, sort, sort_by_key};
 use crate::group::OFFSETS_TOPIC;
 use crate::group::consumer::{JOIN_EPOCH, LEAVE_STATIC_EPOCH, TargetEpoch};
-use crate::ids::flaw_of_topic_name;
+use crate::ids::topic_name_error;
 use crate::metadata::MetadataImage;
 use crate::time::Instant;
 use crate::wire::ErrorCode;
-use crate::wire::streams::{Share, StreamsGroupHeartbeatRequest, Subtopology, TaskOffset, Tasks, Topology};
+use crate::wire::streams::{
+    StreamsGroupHeartbeatRequest, Subtopology, TaskAssignment, TaskOffset, Tasks, Topology,
+};
 
 /// The name of the only config that is passed to the assignor.
 const STANDBYS: &str = "num.standby.replicas";
 
 /// A heartbeat from a member that joins or stays in the group.
 #[derive(Debug)]
-pub struct Beat<'a> {
+pub struct MemberHeartbeat<'a> {
     /// The original request.
     pub request: &'a StreamsGroupHeartbeatRequest,
     /// The member's `client.id`.
@@ -46,7 +48,7 @@ pub fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), Error
         .flat_map(|part| part.sources().chain(&part.repartition_sink_topics))
         .chain(changelogs().map(|topic| &topic.name));
     let is_kafkas = |name: &str| [OFFSETS_TOPIC, crate::transaction::TRANSACTION_STATE_TOPIC].contains(&name);
-    if names.any(|name| is_kafkas(name) || flaw_of_topic_name(name).is_some()) {
+    if names.any(|name| is_kafkas(name) || topic_name_error(name).is_some()) {
         return Err(ErrorCode::StreamsInvalidTopology);
     }
     let tasks = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
@@ -74,10 +76,10 @@ pub fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), Error
     is_valid.then_some(()).ok_or(ErrorCode::StreamsInvalidTopology)
 }
 
-impl Beat<'_> {
+impl MemberHeartbeat<'_> {
     /// Returns the tasks that the member reports as owned, if the request includes them.
-    pub fn owned(&self) -> Option<Share> {
-        Some(Share {
+    pub fn owned(&self) -> Option<TaskAssignment> {
+        Some(TaskAssignment {
             active: self.request.active_tasks.clone()?,
             standby: self.request.standby_tasks.clone()?,
         })
@@ -114,8 +116,9 @@ impl Beat<'_> {
     /// assigned to it, which means that it missed a response. Fails with FENCED_MEMBER_EPOCH otherwise.
     fn check_epoch(&self, current: &CurrentTasks) -> Result<(), ErrorCode> {
         let (epoch, has) = (self.request.member_epoch, &current.assigned);
-        let is_within =
-            |owned: Share| owned.active.is_subset(&has.active) && owned.standby.is_subset(&has.standby);
+        let is_within = |owned: TaskAssignment| {
+            owned.active.is_subset(&has.active) && owned.standby.is_subset(&has.standby)
+        };
         let has_missed =
             epoch == current.previous_epoch && epoch < current.epoch && self.owned().is_some_and(is_within);
         (self.is_joining() || epoch == current.epoch || has_missed)
@@ -128,7 +131,7 @@ impl Beat<'_> {
         let told = [&self.request.active_tasks, &self.request.standby_tasks, &self.request.warmup_tasks];
         let exists =
             |(id, n): &(Arc<str>, i32)| layout.tasks.get(id).is_some_and(|all| (0..*all).contains(n));
-        let is_right = layout.trouble.is_some() || told.into_iter().flatten().flatten().all(exists);
+        let is_right = layout.not_ready.is_some() || told.into_iter().flatten().flatten().all(exists);
         is_right.then_some(()).ok_or(ErrorCode::InvalidRequest)
     }
 }
@@ -146,7 +149,7 @@ impl StreamsGroup {
     /// - INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY.
     pub(in crate::group) fn admit(
         &self,
-        beat: &Beat<'_>,
+        beat: &MemberHeartbeat<'_>,
         standbys: usize,
         image: &MetadataImage,
     ) -> Result<(Vec<StreamsRecord>, Layout), ErrorCode> {
@@ -166,7 +169,7 @@ impl StreamsGroup {
         let found = StreamsEpoch {
             epoch: self.epoch.epoch,
             metadata_hash: layout.metadata_hash,
-            validated: ValidatedEpoch(layout.trouble.is_none().then_some(topology.epoch)),
+            validated: ValidatedEpoch(layout.not_ready.is_none().then_some(topology.epoch)),
             assignment_configs: Some(vec![(STANDBYS.into(), standbys.to_string().into())]),
         };
         if is_other || found != self.epoch {
@@ -180,7 +183,7 @@ impl StreamsGroup {
     /// move its state to the new member id (KIP-345).
     fn recognize(
         &self,
-        beat: &Beat<'_>,
+        beat: &MemberHeartbeat<'_>,
         records: &mut Vec<StreamsRecord>,
     ) -> Result<Option<&StreamsMember>, ErrorCode> {
         let (id, instance) = (&beat.request.member_id, beat.request.instance_id.as_deref());
@@ -195,7 +198,7 @@ impl StreamsGroup {
             return Err(ErrorCode::UnreleasedInstanceId);
         }
         let current = CurrentTasks { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..known.current.clone() };
-        records.extend(forgotten(before));
+        records.extend(member_tombstones(before));
         records.extend([
             StreamsRecord::Member { member: id.clone(), value: Some(known.metadata.clone()) },
             StreamsRecord::Target { member: id.clone(), value: self.targets.get(before).cloned() },
@@ -279,7 +282,7 @@ impl StreamsGroup {
     /// Removing the last member also advances the target epoch, since there is nothing to assign.
     pub fn remove(&self, member: &Arc<str>) -> Vec<StreamsRecord> {
         let epoch = self.epoch.epoch + 1;
-        let mut records = forgotten(member).to_vec();
+        let mut records = member_tombstones(member).to_vec();
         records.push(StreamsRecord::Group { value: Some(StreamsEpoch { epoch, ..self.epoch.clone() }) });
         if self.members.len() == 1 {
             records.push(StreamsRecord::TargetEpoch { value: Some(TargetEpoch { epoch, timestamp_ms: 0 }) });
@@ -294,7 +297,7 @@ impl StreamsGroup {
             StreamsRecord::Topology { value: None },
             StreamsRecord::Group { value: None },
         ];
-        self.members.keys().flat_map(forgotten).chain(own).collect()
+        self.members.keys().flat_map(member_tombstones).chain(own).collect()
     }
 }
 
@@ -304,7 +307,7 @@ impl StreamsMember {
     pub fn away(&self) -> CurrentTasks {
         CurrentTasks {
             epoch: LEAVE_STATIC_EPOCH,
-            revoking: Share::default(),
+            revoking: TaskAssignment::default(),
             since: self.current.assigned.active.iter().map(|task| (task.clone(), JOIN_EPOCH)).collect(),
             ..self.current.clone()
         }
@@ -318,7 +321,7 @@ fn placement(member: &MemberMetadata) -> impl PartialEq {
 }
 
 /// Returns the tombstones that delete a member.
-fn forgotten(member: &Arc<str>) -> [StreamsRecord; 3] {
+fn member_tombstones(member: &Arc<str>) -> [StreamsRecord; 3] {
     [
         StreamsRecord::Current { member: member.clone(), value: None },
         StreamsRecord::Target { member: member.clone(), value: None },

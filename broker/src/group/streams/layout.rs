@@ -15,7 +15,7 @@ pub struct Layout {
     /// The hash of the metadata of the topology's existing topics.
     pub metadata_hash: i64,
     /// The status that explains why the topology cannot run, if it cannot.
-    pub trouble: Option<Status>,
+    pub not_ready: Option<Status>,
     /// The number of tasks of each subtopology. Empty if the topology cannot run.
     pub tasks: VecMap<Arc<str>, i32>,
     /// The internal topics that must be created, with their partition counts.
@@ -23,15 +23,15 @@ pub struct Layout {
 }
 
 /// The reason why a topology cannot be resolved.
-enum Flaw {
+enum LayoutError {
     /// The topology is invalid on any cluster.
     Invalid,
     /// The topology does not match this cluster's current topics.
     Unfit(Status),
 }
 
-fn mismatch(detail: String) -> Flaw {
-    Flaw::Unfit(Status::new(Status::INCORRECTLY_PARTITIONED_TOPICS, detail))
+fn mismatch(detail: String) -> LayoutError {
+    LayoutError::Unfit(Status::new(Status::INCORRECTLY_PARTITIONED_TOPICS, detail))
 }
 
 fn listed<'a>(names: impl Iterator<Item = &'a Arc<str>>) -> String {
@@ -52,8 +52,10 @@ impl Layout {
         let metadata_hash = hash(names.into_iter(), image);
         match (Counts { parts, image, decided: VecMap::new() }).lay_out() {
             Ok(layout) => Ok(Layout { metadata_hash, ..layout }),
-            Err(Flaw::Unfit(why)) => Ok(Layout { metadata_hash, trouble: Some(why), ..Layout::default() }),
-            Err(Flaw::Invalid) => Err(ErrorCode::StreamsInvalidTopology),
+            Err(LayoutError::Unfit(why)) => {
+                Ok(Layout { metadata_hash, not_ready: Some(why), ..Layout::default() })
+            }
+            Err(LayoutError::Invalid) => Err(ErrorCode::StreamsInvalidTopology),
         }
     }
 }
@@ -66,12 +68,12 @@ struct Counts<'a> {
 }
 
 impl<'a> Counts<'a> {
-    fn lay_out(mut self) -> Result<Layout, Flaw> {
+    fn lay_out(mut self) -> Result<Layout, LayoutError> {
         let sources = self.parts.iter().flat_map(|part| &part.source_topics);
         let absent = listed(sources.filter(|name| self.existing(name).is_none()));
         if !absent.is_empty() {
             let detail = format!("There are no source topics {absent}.");
-            return Err(Flaw::Unfit(Status::new(Status::MISSING_SOURCE_TOPICS, detail)));
+            return Err(LayoutError::Unfit(Status::new(Status::MISSING_SOURCE_TOPICS, detail)));
         }
         self.decide_repartition_topics()?;
         for part in self.parts {
@@ -79,7 +81,8 @@ impl<'a> Counts<'a> {
         }
         let mut tasks = VecMap::new();
         for part in self.parts {
-            let count = part.sources().filter_map(|name| self.count(name)).max().ok_or(Flaw::Invalid)?;
+            let count =
+                part.sources().filter_map(|name| self.count(name)).max().ok_or(LayoutError::Invalid)?;
             self.decided.extend(part.state_changelog_topics.iter().map(|topic| (&topic.name, count)));
             tasks.insert(part.id.clone(), count);
         }
@@ -89,8 +92,8 @@ impl<'a> Counts<'a> {
         }
         let detail =
             format!("There are no internal topics {} yet.", listed(missing.iter().map(|one| &one.name)));
-        let trouble = Some(Status::new(Status::MISSING_INTERNAL_TOPICS, detail));
-        Ok(Layout { trouble, missing, ..Layout::default() })
+        let not_ready = Some(Status::new(Status::MISSING_INTERNAL_TOPICS, detail));
+        Ok(Layout { not_ready, missing, ..Layout::default() })
     }
 
     fn existing(&self, name: &str) -> Option<i32> {
@@ -103,7 +106,7 @@ impl<'a> Counts<'a> {
 
     /// Determines the partition counts of repartition topics. One without an explicit count gets that of the
     /// largest source topic of the subtopology that writes it.
-    fn decide_repartition_topics(&mut self) -> Result<(), Flaw> {
+    fn decide_repartition_topics(&mut self) -> Result<(), LayoutError> {
         let read = || self.parts.iter().flat_map(|part| &part.repartition_source_topics);
         self.decided.extend(read().filter(|one| one.partitions != 0).map(|one| (&one.name, one.partitions)));
         let sinks = |part: &'a Subtopology| part.repartition_sink_topics.iter().map(move |sink| (part, sink));
@@ -119,17 +122,17 @@ impl<'a> Counts<'a> {
                 !self.decided.contains_key(sink)
             });
             if open.len() == before {
-                return Err(Flaw::Invalid);
+                return Err(LayoutError::Invalid);
             }
         }
-        read().all(|one| self.decided.contains_key(&&one.name)).then_some(()).ok_or(Flaw::Invalid)
+        read().all(|one| self.decided.contains_key(&&one.name)).then_some(()).ok_or(LayoutError::Invalid)
     }
 
     /// Enforces co-partitioning: the repartition topics of a group get the partition count of the topics
     /// whose count is fixed, or else the largest count among them.
-    fn copartition(&mut self, part: &'a Subtopology, group: &CopartitionGroup) -> Result<(), Flaw> {
-        fn at<'a, T>(all: &'a [T], places: &[i16]) -> Result<Vec<&'a T>, Flaw> {
-            places.iter().map(|place| all.get(*place as usize).ok_or(Flaw::Invalid)).collect()
+    fn copartition(&mut self, part: &'a Subtopology, group: &CopartitionGroup) -> Result<(), LayoutError> {
+        fn at<'a, T>(all: &'a [T], places: &[i16]) -> Result<Vec<&'a T>, LayoutError> {
+            places.iter().map(|place| all.get(*place as usize).ok_or(LayoutError::Invalid)).collect()
         }
         let sources = at(&part.source_topics, &group.source_topics)?;
         let own = at(&part.repartition_source_topics, &group.repartition_source_topics)?;
@@ -148,7 +151,7 @@ impl<'a> Counts<'a> {
         Ok(())
     }
 
-    fn missing(&self) -> Result<Vec<TopicInfo>, Flaw> {
+    fn missing(&self) -> Result<Vec<TopicInfo>, LayoutError> {
         let mut missing = VecMap::new();
         for topic in self.parts.iter().flat_map(Subtopology::internal_topics) {
             let name = &topic.name;

@@ -29,7 +29,7 @@ mod tests;
 mod unwritten;
 
 pub use group::{StreamsGroup, StreamsMember};
-pub(super) use heartbeat::{Beat, check_request};
+pub(super) use heartbeat::{MemberHeartbeat, check_request};
 pub use layout::Layout;
 pub use record::{CurrentTasks, MemberMetadata, StreamsEpoch, StreamsRecord, TaskEpochs, ValidatedEpoch};
-pub(super) use unwritten::Unwritten;
+pub(super) use unwritten::TransientState;

@@ -4,11 +4,11 @@
 use super::group::{StreamsGroup, StreamsMember};
 use super::record::CurrentTasks;
 use crate::group::consumer::MemberState;
-use crate::wire::streams::{Share, Task, Tasks};
+use crate::wire::streams::{Task, TaskAssignment, Tasks};
 
 /// Returns whether a member that reports `owned` might still own any of the tasks in `some`. Without a
 /// report, it might.
-fn may_have(owned: Option<&Share>, some: &Share) -> bool {
+fn may_have(owned: Option<&TaskAssignment>, some: &TaskAssignment) -> bool {
     let meet = |one: &Tasks, other: &Tasks| one.intersection(other).next().is_some();
     owned.is_none_or(|owned| meet(&owned.active, &some.active) || meet(&owned.standby, &some.standby))
 }
@@ -16,8 +16,8 @@ fn may_have(owned: Option<&Share>, some: &Share) -> bool {
 impl StreamsGroup {
     /// Returns a member's next assignment, or `None` if it does not change. `owned` holds the tasks that the
     /// member reports as owned.
-    pub fn reconcile(&self, id: &str, owned: Option<&Share>) -> Option<CurrentTasks> {
-        let (member, nothing) = (self.members.get(id)?, Share::default());
+    pub fn reconcile(&self, id: &str, owned: Option<&TaskAssignment>) -> Option<CurrentTasks> {
+        let (member, nothing) = (self.members.get(id)?, TaskAssignment::default());
         let (now, target) = (&member.current, self.targets.get(id).unwrap_or(&nothing));
         let epoch = match now.state {
             MemberState::Stable if now.epoch == self.target.epoch => return None,
@@ -30,8 +30,9 @@ impl StreamsGroup {
         // A task that changes its role keeps its stores: it stays a standby until it may become active, and
         // becomes a standby as soon as it must stop being active.
         let standby = &(&has.standby & &(&target.standby | &target.active)) | &(&free.standby & &has.active);
-        let kept = Share { active: &has.active & &target.active, standby };
-        let revoking = Share { active: &has.active - &kept.active, standby: &has.standby - &kept.standby };
+        let kept = TaskAssignment { active: &has.active & &target.active, standby };
+        let revoking =
+            TaskAssignment { active: &has.active - &kept.active, standby: &has.standby - &kept.standby };
         let mut next = if revoking != nothing && may_have(owned, &revoking) {
             CurrentTasks {
                 epoch,
@@ -42,7 +43,7 @@ impl StreamsGroup {
             }
         } else {
             let active = &kept.active | &free.active;
-            let assigned = Share { standby: &(&kept.standby | &free.standby) - &active, active };
+            let assigned = TaskAssignment { standby: &(&kept.standby | &free.standby) - &active, active };
             let state = if is_complete { MemberState::Stable } else { MemberState::Unreleased };
             CurrentTasks { epoch: self.target.epoch, state, assigned, ..Default::default() }
         };
@@ -56,7 +57,7 @@ impl StreamsGroup {
     /// Returns the missing target tasks that the member can be given now, and whether these are all of them.
     /// An active task must not be running on any member, and no task may be held by another thread of the
     /// same process.
-    fn free_for(&self, member: &StreamsMember, target: &Share) -> (Share, bool) {
+    fn free_for(&self, member: &StreamsMember, target: &TaskAssignment) -> (TaskAssignment, bool) {
         let has = &member.current.assigned;
         let copies = |one: &StreamsMember, task: &Task| {
             one.current.assigned.standby.contains(task) || one.current.revoking.standby.contains(task)
@@ -71,8 +72,9 @@ impl StreamsGroup {
         let may_copy = |task: &&Task| {
             !threads().any(|one| copies(one, task) || runs(one, task) && !has.active.contains(*task))
         };
-        let lacks = Share { active: &target.active - &has.active, standby: &target.standby - &has.standby };
-        let free = Share {
+        let lacks =
+            TaskAssignment { active: &target.active - &has.active, standby: &target.standby - &has.standby };
+        let free = TaskAssignment {
             active: lacks.active.iter().filter(may_run).cloned().collect(),
             standby: lacks.standby.iter().filter(may_copy).cloned().collect(),
         };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::collections::VecMap;
 use crate::group::consumer::{MemberState, TargetEpoch};
 use crate::records::{Field, Malformed, Reader, Writer, coordinator_records, record};
-use crate::wire::streams::{Endpoint, Pairs, Share, Task, Tasks, Topology};
+use crate::wire::streams::{Endpoint, Pairs, Task, TaskAssignment, Tasks, Topology};
 
 coordinator_records! {
     /// A record of a streams group. Every key starts with the group id. A value of `None` is a tombstone.
@@ -18,7 +18,7 @@ coordinator_records! {
         /// (`StreamsGroupTargetAssignmentMetadataKey`).
         TargetEpoch {} = 20 => TargetEpoch, flexible 0;
         /// A member's target assignment (`StreamsGroupTargetAssignmentMemberKey`).
-        Target { member: Arc<str> } = 21 => Share, flexible 0;
+        Target { member: Arc<str> } = 21 => TaskAssignment, flexible 0;
         /// A member's current assignment (`StreamsGroupCurrentMemberAssignmentKey`).
         Current { member: Arc<str> } = 22 => CurrentTasks, flexible 0;
         /// The group's topology, as sent by its first member (`StreamsGroupTopologyKey`).
@@ -96,9 +96,9 @@ pub struct CurrentTasks {
     /// The reconciliation state.
     pub state: MemberState,
     /// The tasks assigned to the member.
-    pub assigned: Share,
+    pub assigned: TaskAssignment,
     /// The tasks that the member was told to revoke and has not yet acknowledged.
-    pub revoking: Share,
+    pub revoking: TaskAssignment,
     /// The assignment epoch of each active task in `assigned` and `revoking`.
     pub since: TaskEpochs,
 }

@@ -13,8 +13,8 @@ fn tasks(numbers: &[i32]) -> Tasks {
     numbers.iter().map(|number| ("0".into(), *number)).collect()
 }
 
-fn share(active: &[i32], standby: &[i32]) -> Share {
-    Share { active: tasks(active), standby: tasks(standby) }
+fn share(active: &[i32], standby: &[i32]) -> TaskAssignment {
+    TaskAssignment { active: tasks(active), standby: tasks(standby) }
 }
 
 fn internal(name: &str) -> Vec<TopicInfo> {
@@ -52,8 +52,13 @@ impl App {
     }
 
     /// Sends a heartbeat. Each member runs in its own process.
-    fn beat(&mut self, member: &str, epoch: i32, owned: Option<Share>) -> StreamsGroupHeartbeatResponse {
-        let owned = owned.or((epoch == 0).then(Share::default));
+    fn beat(
+        &mut self,
+        member: &str,
+        epoch: i32,
+        owned: Option<TaskAssignment>,
+    ) -> StreamsGroupHeartbeatResponse {
+        let owned = owned.or((epoch == 0).then(TaskAssignment::default));
         let request = StreamsGroupHeartbeatRequest {
             group_id: "app".into(),
             member_id: member.into(),
@@ -77,11 +82,16 @@ impl App {
     }
 
     /// Sends a heartbeat and returns the member's epoch, and its assignment if the response has one.
-    fn told(&mut self, member: &str, epoch: i32, owned: Option<Share>) -> (i32, Option<Share>) {
+    fn told(
+        &mut self,
+        member: &str,
+        epoch: i32,
+        owned: Option<TaskAssignment>,
+    ) -> (i32, Option<TaskAssignment>) {
         let answer = self.beat(member, epoch, owned);
         assert_eq!(answer.error_code, 0);
         let share = answer.active_tasks.zip(answer.standby_tasks);
-        (answer.member_epoch, share.map(|(active, standby)| Share { active, standby }))
+        (answer.member_epoch, share.map(|(active, standby)| TaskAssignment { active, standby }))
     }
 
     fn status(&mut self, member: &str, epoch: i32) -> Vec<i8> {
@@ -149,7 +159,7 @@ fn a_task_is_revoked_before_it_is_reassigned_and_keeps_its_stores() {
 fn a_member_that_reports_other_tasks_is_sent_its_assignment_again() {
     let (mut app, own) = (App::counting(0), share(&[0, 1], &[]));
     assert_eq!(app.told("a", 0, None), (2, Some(own.clone())));
-    assert_eq!(app.told("a", 2, Some(Share::default())), (2, Some(own.clone())));
+    assert_eq!(app.told("a", 2, Some(TaskAssignment::default())), (2, Some(own.clone())));
     assert_eq!(app.told("a", 2, Some(own)), (2, None));
 }
 
@@ -192,8 +202,9 @@ fn an_older_epoch_may_commit_only_tasks_owned_since_then() {
     app.told("a", 0, None);
     app.told("b", 0, None);
     app.told("a", 2, Some(share(&[0], &[])));
-    let home = app.harness.coordinator.groups.home("app", &app.harness.image).unwrap();
-    let group = app.harness.coordinator.groups.streams_group(home, "app").unwrap();
+    let coordinator_partition =
+        app.harness.coordinator.groups.coordinator_partition("app", &app.harness.image).unwrap();
+    let group = app.harness.coordinator.groups.streams_group(coordinator_partition, "app").unwrap();
     let may = |epoch, number| group.check_commit("a", epoch, 9, [("orders", number)].into_iter()).is_ok();
     assert_eq!([may(3, 0), may(2, 0), may(1, 0), may(2, 1), may(4, 0)], [true, true, false, false, false]);
 }
@@ -215,7 +226,7 @@ proptest! {
         standbys in 0..3_usize,
     ) {
         let all: Vec<(Task, bool)> = (0..owners.len() as i32).map(|n| (("0".into(), n), true)).collect();
-        let mut has = vec![Share::default(); 8];
+        let mut has = vec![TaskAssignment::default(); 8];
         for ((task, _), (runner, keeper)) in all.iter().zip(&owners) {
             has[*runner].active.insert(task.clone());
             has[*keeper].standby.insert(task.clone());

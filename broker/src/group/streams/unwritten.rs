@@ -8,9 +8,9 @@ use crate::wire::streams::{StreamsGroupHeartbeatRequest, TaskOffset};
 
 /// The in-memory state of a streams group. It is not persisted, so the next coordinator starts without it.
 #[derive(Debug, Default)]
-pub(in crate::group) struct Unwritten {
+pub(in crate::group) struct TransientState {
     /// The group's `__consumer_offsets` partition.
-    pub home: i32,
+    pub coordinator_partition: i32,
     /// The end of the initial rebalance delay.
     pub first_wait_until: Instant,
     /// The member that requested an application shutdown, if any.
@@ -21,17 +21,17 @@ pub(in crate::group) struct Unwritten {
     pub offsets: VecMap<Arc<str>, [Vec<TaskOffset>; 2]>,
 }
 
-impl Unwritten {
+impl TransientState {
     /// Records the member's shutdown request, if this heartbeat has one and it is the first.
-    pub fn hear_of_shutdown(&mut self, request: &StreamsGroupHeartbeatRequest) {
+    pub fn record_shutdown_request(&mut self, request: &StreamsGroupHeartbeatRequest) {
         if request.shutdown_application {
             self.shutdown_by.get_or_insert_with(|| request.member_id.clone());
         }
     }
 
     /// Records the shutdown request and the task offsets that a heartbeat reports.
-    pub fn hear(&mut self, request: &StreamsGroupHeartbeatRequest) {
-        self.hear_of_shutdown(request);
+    pub fn record_heartbeat(&mut self, request: &StreamsGroupHeartbeatRequest) {
+        self.record_shutdown_request(request);
         for (n, told) in [&request.task_offsets, &request.task_end_offsets].into_iter().enumerate() {
             if let Some(told) = told {
                 self.offsets.entry(request.member_id.clone()).or_default()[n].clone_from(told);

@@ -11,8 +11,8 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | [`Dirt`] (`dirt.rs`) | the cleanable range, and whether cleaning is due |
-//! | `sieve.rs` | which records and batches are retained |
+//! | [`DirtyRange`] (`dirty_range.rs`) | the cleanable range, and whether cleaning is due |
+//! | `record_filter.rs` | which records and batches are retained |
 //! | `rewrite.rs` | rebuilding a batch with fewer records |
 //! | [`Cleaning`] (`pass.rs`) | the steps above |
 //! | `extents.rs` | offset ranges of cleaned segments; recovery from an interrupted pass |
@@ -21,16 +21,16 @@
 //! Differs from Kafka: the offset map holds all keys of the dirty segments (no
 //! `log.cleaner.dedupe.buffer.size`), and old segments are deleted immediately (no `file.delete.delay.ms`).
 
-mod dirt;
+mod dirty_range;
 mod extents;
 mod facts;
 mod pass;
+mod record_filter;
 mod rewrite;
-mod sieve;
 #[cfg(test)]
 mod tests;
 
-pub use dirt::{CompactionSettings, Dirt};
+pub use dirty_range::{CompactionSettings, DirtyRange};
 pub(super) use extents::{Extent, Extents, extents_path, finish_swaps, write_extents_of};
 pub use pass::Cleaning;
 pub(super) use pass::Pass;

@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use bytes::BytesMut;
 
-use super::Dirt;
+use super::DirtyRange;
 use super::extents::{CLEANED, DELETED, Extent, SWAP};
 use super::facts::state_records;
-use super::sieve::Sieve;
+use super::record_filter::RecordFilter;
 use crate::config::MILLION;
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};
@@ -32,7 +32,7 @@ pub enum Cleaning {
 /// A cleaning pass in progress.
 #[derive(Debug)]
 pub(in crate::log) struct Pass {
-    sieve: Sieve,
+    record_filter: RecordFilter,
     /// The offsets whose segments are not swapped yet.
     rest: Range<Offset>,
     /// The cleaned copy of the current segment group. Its file suffix shows which step it has reached.
@@ -42,7 +42,7 @@ pub(in crate::log) struct Pass {
 }
 
 impl PartitionLog {
-    /// Starts a cleaning pass over the range that [`dirt`](Self::dirt) has just returned. Call
+    /// Starts a cleaning pass over the range that [`dirty_range`](Self::dirty_range) has just returned. Call
     /// [`clean`](Self::clean) to advance it.
     ///
     /// # Errors
@@ -50,29 +50,31 @@ impl PartitionLog {
     /// `Disk`, or `Corrupt` if the log cannot be cleaned, in which case it is unchanged.
     pub fn begin_cleaning(
         &mut self,
-        dirt: Dirt,
+        dirty_range: DirtyRange,
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), LogError> {
         self.expire_producers(now);
-        let (mut sieve, mut records, mut dirty_bytes) = (Sieve::new(self, dirt, now), Vec::new(), 0);
+        let (mut record_filter, mut records, mut dirty_bytes) =
+            (RecordFilter::new(self, dirty_range, now), Vec::new(), 0);
         for segment in self.live_segments() {
-            let is_taken_on = segment.base_offset < dirt.to;
+            let is_taken_on = segment.base_offset < dirty_range.to;
             for entry in segment.index.iter().filter(|entry| is_taken_on || entry.header.is_control()) {
                 let batch = segment.batch(entry, disk)?;
                 batch.validate()?;
                 state_records(&batch, &mut records)?;
                 if is_taken_on {
-                    sieve.learn(&batch)?;
+                    record_filter.learn(&batch)?;
                 }
             }
-            dirty_bytes += if is_taken_on && segment.next_offset() > dirt.from { segment.size } else { 0 };
+            dirty_bytes +=
+                if is_taken_on && segment.next_offset() > dirty_range.from { segment.size } else { 0 };
         }
         let (log, delete_retention_ms) = (self.id.clone(), self.settings.compaction.delete_retention_ms);
         out.fact(Observation::CleaningBegan {
             log,
-            to: dirt.to,
+            to: dirty_range.to,
             now_ms: self.settings.date_ms(now),
             delete_retention_ms,
             records,
@@ -80,9 +82,9 @@ impl PartitionLog {
         // Flush first: a record must not be removed in favor of a newer one that a power failure could still
         // lose.
         self.flush(disk);
-        let (rest, awaited) = (self.log_start..dirt.to, self.expected_syncs().collect());
+        let (rest, awaited) = (self.log_start..dirty_range.to, self.expected_syncs().collect());
         self.pass = Some(Box::new(Pass {
-            sieve,
+            record_filter,
             rest,
             copy: None,
             awaited,
@@ -125,7 +127,7 @@ impl PartitionLog {
             Some(copy) => {
                 pass.rest.start = copy.next_offset();
                 self.swap_in(copy, disk)?;
-                self.transactions.forget_aborted(&std::mem::take(&mut pass.sieve.lone_markers));
+                self.transactions.forget_aborted(&std::mem::take(&mut pass.record_filter.lone_markers));
                 out.fact(Observation::Cleaning { log: self.id.clone(), step: CleaningStep::Swapped });
                 vec![disk.sync_dir(&self.dir)]
             }
@@ -161,12 +163,12 @@ impl PartitionLog {
         let places = self.next_group(&pass.rest);
         let (next, group) = (self.segments[places.end].name, &self.segments[places]);
         let (mut bytes, mut headers, mut records) = (BytesMut::new(), Vec::new(), Vec::new());
-        pass.sieve.begin_group();
+        pass.record_filter.begin_group();
         for segment in group {
             for entry in &segment.index {
                 let batch = segment.batch(entry, disk)?;
                 batch.validate()?;
-                let Some(kept) = pass.sieve.sift(&batch)? else { continue };
+                let Some(kept) = pass.record_filter.sift(&batch)? else { continue };
                 state_records(&kept, &mut records)?;
                 bytes.extend_from_slice(&kept.bytes);
                 headers.push(kept.header);

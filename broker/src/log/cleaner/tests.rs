@@ -39,8 +39,8 @@ impl Fixture {
 
     /// Runs at most `steps` steps of a pass, leaving the syncs of the last step in flight.
     fn clean(&mut self, steps: usize) -> Result<Cleaning, LogError> {
-        let Some(dirt) = self.log.dirt(NOW) else { return Ok(Cleaning::Over) };
-        self.log.begin_cleaning(dirt, NOW, &mut self.disk, &mut self.out)?;
+        let Some(dirty_range) = self.log.dirty_range(NOW) else { return Ok(Cleaning::Over) };
+        self.log.begin_cleaning(dirty_range, NOW, &mut self.disk, &mut self.out)?;
         (0..steps).try_fold(Cleaning::Syncing, |_, _| {
             for token in self.disk.complete_all() {
                 self.log.on_synced(token, &Ok(()), &mut self.out);
@@ -71,16 +71,16 @@ const ALL: usize = 100;
 #[test]
 fn crashes_at_any_step_lose_no_key_no_offset_and_no_epoch() {
     for seed in 0..400 {
-        let (mut log, mut dice) = (compacted(), ChaCha8Rng::seed_from_u64(seed));
+        let (mut log, mut rng) = (compacted(), ChaCha8Rng::seed_from_u64(seed));
         for epoch in 0..10 {
-            let keys: Vec<u8> = (0..dice.gen_range(1..9)).map(|_| dice.gen_range(0..4)).collect();
+            let keys: Vec<u8> = (0..rng.gen_range(1..9)).map(|_| rng.gen_range(0..4)).collect();
             log.write(&keys, epoch);
             log.flush();
             let before = (log.table(), log.log.log_end_offset(), log.log.epochs().clone());
-            log.clean(dice.gen_range(0..14)).unwrap();
-            for _ in 0..dice.gen_range(1..4) {
-                if dice.gen_ratio(1, 2) {
-                    log.disk.power_loss(Remains::Drawn(&mut dice));
+            log.clean(rng.gen_range(0..14)).unwrap();
+            for _ in 0..rng.gen_range(1..4) {
+                if rng.gen_ratio(1, 2) {
+                    log.disk.power_loss(Remains::Drawn(&mut rng));
                 }
                 log.reopen(RecoveryHints::default()).unwrap();
                 assert_eq!(
@@ -118,12 +118,12 @@ fn truncation_at_any_offset_aborts_the_pass_and_survives_a_restart() {
 #[test]
 fn recovery_keeps_a_prefix_of_the_log_after_any_corruption() {
     for seed in 0..2_000 {
-        let (mut log, mut dice) = (compacted(), ChaCha8Rng::seed_from_u64(seed));
+        let (mut log, mut rng) = (compacted(), ChaCha8Rng::seed_from_u64(seed));
         log.write(b"xaaaaayaazaaa", 0);
-        log.clean(dice.gen_range(0..14)).unwrap();
+        log.clean(rng.gen_range(0..14)).unwrap();
         let mut files: Vec<_> = log.disk.files().filter(|(path, _)| !path.ends_with(".metadata")).collect();
-        let (path, bytes) = files.swap_remove(dice.gen_range(0..files.len()));
-        if dice.gen_ratio(1, 5) || !log.disk.flip(&path, dice.gen_range(0..=bytes.len() as u64)) {
+        let (path, bytes) = files.swap_remove(rng.gen_range(0..files.len()));
+        if rng.gen_ratio(1, 5) || !log.disk.flip(&path, rng.gen_range(0..=bytes.len() as u64)) {
             log.disk.remove(&path).unwrap();
         }
         log.reopen(RecoveryHints::default()).unwrap();
@@ -180,7 +180,7 @@ fn dirty_ratio_lags_and_throttle_schedule_cleaning() {
     let mut is_due = |min_dirty_ppm, min_lag_ms, max_lag_ms| {
         log.log.settings.compaction =
             CompactionSettings { min_dirty_ppm, min_lag_ms, max_lag_ms, ..CompactionSettings::default() };
-        log.log.dirt(NOW + Duration::from_millis(100)).is_some()
+        log.log.dirty_range(NOW + Duration::from_millis(100)).is_some()
     };
     assert!(!is_due(500_000, 0, 100) && is_due(499_999, 0, 100) && is_due(500_000, 0, 99));
     assert!(!is_due(0, 101, 200) && is_due(0, 100, 200) && is_due(0, 0, 200));

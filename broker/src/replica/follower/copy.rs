@@ -14,14 +14,14 @@ use crate::wire::messages::fetch_response::{EpochEndOffset, PartitionData};
 
 /// The outcome of applying one partition of a Fetch response.
 #[derive(Debug)]
-pub enum Copied {
+pub enum CopyOutcome {
     /// The log matches the leader's, and any fetched records were appended.
     Progress {
         /// Whether any records were appended.
         has_records: bool,
     },
     /// The log was truncated and must be fetched again.
-    Cut,
+    Truncated,
     /// The fetch must be retried after a backoff.
     Pause,
     /// The leader epoch is fenced. Fetching resumes with a new one.
@@ -32,17 +32,22 @@ pub enum Copied {
 
 /// Applies one partition of a Fetch response to the log. The caller has checked that it was requested at the
 /// current log end offset and leader epoch.
-pub fn copy(log: &mut PartitionLog, answer: &PartitionData, rules: &Rules, scope: &mut Scope<'_>) -> Copied {
+pub fn copy(
+    log: &mut PartitionLog,
+    answer: &PartitionData,
+    rules: &Rules,
+    scope: &mut Scope<'_>,
+) -> CopyOutcome {
     match ErrorCode::try_from_code(answer.error_code) {
         None => {}
         Some(ErrorCode::OffsetOutOfRange) => return start_over(log, answer, rules, scope.disk, scope.out),
-        Some(ErrorCode::FencedLeaderEpoch) => return Copied::Fenced,
-        Some(_) => return Copied::Pause,
+        Some(ErrorCode::FencedLeaderEpoch) => return CopyOutcome::Fenced,
+        Some(_) => return CopyOutcome::Pause,
     }
     if answer.diverging_epoch.epoch != NO_EPOCH || answer.diverging_epoch.end_offset >= 0 {
-        return match cut_back(log, &answer.diverging_epoch, scope.disk, scope.out) {
-            Ok(()) => Copied::Cut,
-            Err(error) => Copied::Failed(error.to_string()),
+        return match truncate_diverged(log, &answer.diverging_epoch, scope.disk, scope.out) {
+            Ok(()) => CopyOutcome::Truncated,
+            Err(error) => CopyOutcome::Failed(error.to_string()),
         };
     }
     let records = answer.records.clone().unwrap_or_default();
@@ -51,21 +56,21 @@ pub fn copy(log: &mut PartitionLog, answer: &PartitionData, rules: &Rules, scope
         if let Err(error) =
             begin_at_first_batch(log, &records, answer.log_start_offset, scope.disk, scope.out)
         {
-            return Copied::Failed(error.to_string());
+            return CopyOutcome::Failed(error.to_string());
         }
         match log.append_as_follower(records, scope.now, scope.disk, scope.out) {
             Ok(_) => {}
-            Err(AppendError::Disk(error)) => return Copied::Failed(error.to_string()),
-            Err(_) => return Copied::Pause,
+            Err(AppendError::Disk(error)) => return CopyOutcome::Failed(error.to_string()),
+            Err(_) => return CopyOutcome::Pause,
         }
     }
     log.set_high_watermark(answer.high_watermark, None, scope.out);
     // RET-2: adopt the leader's log start offset, which is never above the leader's high watermark.
     let start = answer.log_start_offset.min(log.high_watermark());
     if let Err(error) = log.advance_log_start(start, scope.disk, scope.out) {
-        return Copied::Failed(error.to_string());
+        return CopyOutcome::Failed(error.to_string());
     }
-    Copied::Progress { has_records }
+    CopyOutcome::Progress { has_records }
 }
 
 /// Handles a leader whose log start offset lies inside a batch, which is fetched whole (KIP-107). A log that
@@ -93,7 +98,7 @@ fn begin_at_first_batch(
 /// Truncates the log to the last offset at which it may match the leader's (KIP-101, KIP-279). If this log
 /// does not have the leader's diverging epoch, the next fetch repeats the check with the latest remaining
 /// epoch.
-fn cut_back(
+fn truncate_diverged(
     log: &mut PartitionLog,
     leader: &EpochEndOffset,
     disk: &mut dyn Disk,
@@ -117,17 +122,17 @@ fn start_over(
     rules: &Rules,
     disk: &mut dyn Disk,
     out: &mut Outbox,
-) -> Copied {
+) -> CopyOutcome {
     let (start, end) = (log.log_start_offset(), log.log_end_offset());
     let done = if answer.log_start_offset > end || (start == end && answer.log_start_offset >= 0) {
         log.truncate_fully_and_start_at(answer.log_start_offset, disk, out)
     } else if rules.records_epoch_at_election() {
-        return Copied::Pause;
+        return CopyOutcome::Pause;
     } else {
         log.truncate_to(log.high_watermark(), TruncationReason::HighWatermark, disk, out)
     };
     match done {
-        Ok(()) => Copied::Cut,
-        Err(error) => Copied::Failed(error.to_string()),
+        Ok(()) => CopyOutcome::Truncated,
+        Err(error) => CopyOutcome::Failed(error.to_string()),
     }
 }

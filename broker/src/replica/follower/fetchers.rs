@@ -4,10 +4,10 @@ use crate::collections::VecMap;
 use crate::defects::Defect;
 use crate::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId};
 use crate::io::Listener;
-use crate::replica::follower::{Copied, Fetcher, Requested, copy};
+use crate::replica::follower::{CopyOutcome, Fetcher, Requested, copy};
 use crate::replica::partition::Partition;
 use crate::replica::partitions::{Event, Partitions};
-use crate::replica::session::is_stated;
+use crate::replica::session::is_reported_epoch;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Call, CallResult, Caller, Outbox};
 use crate::time::{Duration, Instant};
@@ -125,7 +125,7 @@ impl Fetchers {
     fn state_session(&self, partitions: &Partitions, source: NodeId, now: Instant, out: &mut Outbox) {
         let Some(fetcher) = self.by_leader.get(&source) else { return };
         let (session_id, session_epoch) = fetcher.session.position();
-        if !is_stated(session_epoch) {
+        if !is_reported_epoch(session_epoch) {
             return;
         }
         let meant = fetcher.keys().filter_map(|key| {
@@ -233,7 +233,7 @@ impl Fetchers {
         else {
             return;
         };
-        if let Copied::Failed(error) = copy(&mut partition.log, data, rules, scope) {
+        if let CopyOutcome::Failed(error) = copy(&mut partition.log, data, rules, scope) {
             scope
                 .out
                 .fail(partition.log.log_dir(), format!("failed to copy to {}: {error}", partition.log.id()));
@@ -263,11 +263,11 @@ impl Fetchers {
         crate::invariant!(!partition.is_leader(), "{} leads and fetches", partition.log.id());
         let (high_watermark, log_start) = (partition.log.high_watermark(), partition.log.log_start_offset());
         match copy(&mut partition.log, data, rules, scope) {
-            Copied::Progress { has_records } => fetcher.agreed(key, has_records),
-            Copied::Cut => {}
-            Copied::Pause => fetcher.pause(requested, scope.now + backoff),
-            Copied::Fenced => fetcher.fence(requested),
-            Copied::Failed(error) => {
+            CopyOutcome::Progress { has_records } => fetcher.agreed(key, has_records),
+            CopyOutcome::Truncated => {}
+            CopyOutcome::Pause => fetcher.pause(requested, scope.now + backoff),
+            CopyOutcome::Fenced => fetcher.fence(requested),
+            CopyOutcome::Failed(error) => {
                 scope.out.fail(
                     partition.log.log_dir(),
                     format!("failed to copy to {}: {error}", partition.log.id()),

@@ -14,6 +14,6 @@ mod copy;
 mod fetcher;
 mod fetchers;
 
-pub use copy::{Copied, copy};
+pub use copy::{CopyOutcome, copy};
 pub use fetcher::{Fetcher, Requested};
 pub(super) use fetchers::Fetchers;

@@ -6,7 +6,7 @@
 use crate::collections::VecMap;
 use crate::ids::TopicPartition;
 use crate::io::{Disk, DiskError, SyncToken};
-use crate::log::{FutureLog, LogDir, Moving, has_leftover, remove_leftover};
+use crate::log::{FutureLog, LogDir, MoveStatus, has_leftover, remove_leftover};
 use crate::replica::partitions::Partitions;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
@@ -161,9 +161,9 @@ impl Moves {
             let Some(log) = partitions.log_mut(key).filter(|_| is_tidy) else { return true };
             let (id, log_dir) = (log.id().clone(), log.log_dir());
             match future.step(log, &mut budget, scope.now, scope.disk) {
-                Ok(Moving::UnderWay) => {}
-                Ok(Moving::CaughtUp) => scope.out.fact(Observation::LogCopied { log: id, path }),
-                Ok(Moving::Moved(after)) => {
+                Ok(MoveStatus::InProgress) => {}
+                Ok(MoveStatus::CaughtUp) => scope.out.fact(Observation::LogCopied { log: id, path }),
+                Ok(MoveStatus::Moved(after)) => {
                     leftovers.push(Leftover { key: *key, partition: id.partition.clone(), log_dir, after });
                     scope.out.fact(Observation::LogMoved { log: id, path });
                 }

@@ -98,14 +98,14 @@ impl Sessions {
 
     /// Ends a session that is taken out.
     pub fn end(&mut self, mut session: FetchSession) {
-        self.let_go(&mut session);
+        self.uncache(&mut session);
         for (key, _) in session.partitions() {
             self.remove_reader(key, session.id);
         }
     }
 
     /// Marks a session that is taken out as no longer cached. Its client finds out with a later response.
-    pub fn let_go(&mut self, session: &mut FetchSession) {
+    pub fn uncache(&mut self, session: &mut FetchSession) {
         self.kept -= usize::from(session.is_kept);
         session.is_kept = false;
     }
@@ -125,18 +125,18 @@ impl Sessions {
     ///
     /// # Errors
     ///
-    /// `NoRoom` if no session can be evicted.
-    pub fn make_room(
+    /// `CacheFull` if no session can be evicted.
+    pub fn try_evict(
         &self,
         newcomer: &FetchSession,
         slots: usize,
         now: Instant,
-    ) -> Result<Option<SessionId>, NoRoom> {
+    ) -> Result<Option<SessionId>, CacheFull> {
         if self.kept < slots {
             return Ok(None);
         }
         let kept = || self.sessions.values().filter(|session| session.is_kept);
-        let stalest = kept().min_by_key(|session| (session.used_at, session.id)).ok_or(NoRoom)?;
+        let stalest = kept().min_by_key(|session| (session.used_at, session.id)).ok_or(CacheFull)?;
         if now.saturating_since(stalest.used_at) > EVICTION {
             return Ok(Some(stalest.id));
         }
@@ -146,13 +146,13 @@ impl Sessions {
             is_old || (newcomer.reader.is_follower() && !session.reader.is_follower())
         };
         let least = kept().filter(may_go).min_by_key(|session| (value(session), session.id));
-        least.filter(|least| value(newcomer) > value(least)).map(|least| Some(least.id)).ok_or(NoRoom)
+        least.filter(|least| value(newcomer) > value(least)).map(|least| Some(least.id)).ok_or(CacheFull)
     }
 }
 
 /// The error returned when the fetch session cache is full and no session can be evicted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct NoRoom;
+pub struct CacheFull;
 
 #[cfg(test)]
 mod tests {
@@ -194,10 +194,10 @@ mod tests {
         let now = seconds(60);
         let (mut sessions, ids) = full(&[(CONSUMER, 3), (CONSUMER, 2), (FOLLOWER, 1)], now);
         let consumer = session(&mut sessions, CONSUMER, 9, now);
-        assert_eq!(sessions.make_room(&consumer, 3, now), Err(NoRoom));
-        assert_eq!(sessions.make_room(&consumer, 4, now), Ok(None));
+        assert_eq!(sessions.try_evict(&consumer, 3, now), Err(CacheFull));
+        assert_eq!(sessions.try_evict(&consumer, 4, now), Ok(None));
         let follower = session(&mut sessions, FOLLOWER, 1, now);
-        assert_eq!(sessions.make_room(&follower, 3, now), Ok(Some(ids[1])));
+        assert_eq!(sessions.try_evict(&follower, 3, now), Ok(Some(ids[1])));
     }
 
     #[test]
@@ -205,18 +205,18 @@ mod tests {
         let now = seconds(121);
         let (mut sessions, ids) = full(&[(CONSUMER, 2), (FOLLOWER, 1)], now);
         let larger = session(&mut sessions, CONSUMER, 3, now);
-        assert_eq!(sessions.make_room(&larger, 2, now), Ok(Some(ids[0])));
+        assert_eq!(sessions.try_evict(&larger, 2, now), Ok(Some(ids[0])));
         let equal = session(&mut sessions, CONSUMER, 2, now);
-        assert_eq!(sessions.make_room(&equal, 2, now), Err(NoRoom));
+        assert_eq!(sessions.try_evict(&equal, 2, now), Err(CacheFull));
     }
 
     #[test]
     fn idle_session_is_evicted_by_any_newcomer() {
         let (mut sessions, ids) = full(&[(FOLLOWER, 9)], Instant::ZERO);
         let consumer = session(&mut sessions, CONSUMER, 1, seconds(121));
-        assert_eq!(sessions.make_room(&consumer, 1, seconds(120)), Err(NoRoom));
-        assert_eq!(sessions.make_room(&consumer, 1, seconds(121)), Ok(Some(ids[0])));
-        assert_eq!(sessions.make_room(&consumer, 0, Instant::ZERO), Err(NoRoom));
+        assert_eq!(sessions.try_evict(&consumer, 1, seconds(120)), Err(CacheFull));
+        assert_eq!(sessions.try_evict(&consumer, 1, seconds(121)), Ok(Some(ids[0])));
+        assert_eq!(sessions.try_evict(&consumer, 0, Instant::ZERO), Err(CacheFull));
     }
 
     #[test]

@@ -17,7 +17,7 @@
 //! | `cache.rs` | [`Sessions`]: all sessions of a broker, and eviction (`FetchSessionCache`) |
 //!
 //! *Invariant:* sessions do not affect which records are fetched (P-18). To check this, both sides
-//! periodically emit their view of the session's partitions: see [`is_stated`].
+//! periodically emit their view of the session's partitions: see [`is_reported_epoch`].
 
 mod cache;
 mod handler;
@@ -45,6 +45,6 @@ pub fn next_epoch(epoch: i32) -> i32 {
 /// Returns whether both sides emit the session's full partition list at this session epoch. They do so at
 /// powers of two and at every 64th fetch, which is cheap and still detects a session that has gone out of
 /// sync.
-pub fn is_stated(epoch: i32) -> bool {
+pub fn is_reported_epoch(epoch: i32) -> bool {
     epoch > 0 && (epoch.count_ones() == 1 || epoch % 64 == 0)
 }

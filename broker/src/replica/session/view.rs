@@ -86,7 +86,7 @@ impl FetchSession {
     }
 
     /// Returns the session id for the response, which is 0 unless the session is cached.
-    pub fn told_id(&self) -> SessionId {
+    pub fn response_id(&self) -> SessionId {
         if self.is_kept { self.id } else { NO_SESSION }
     }
 
@@ -176,7 +176,7 @@ impl FetchSession {
     /// Returns whether the response must include this partition: it has an error, a diverging epoch, a
     /// preferred read replica, records, or a changed high watermark or log start offset. Source:
     /// `CachedPartition.maybeUpdateResponseData`.
-    pub fn is_news(&self, key: &PartitionKey, data: &PartitionData) -> bool {
+    pub fn must_respond(&self, key: &PartitionKey, data: &PartitionData) -> bool {
         let Some(cached) = self.partitions.get(key) else { return false };
         is_urgent(data)
             || data.preferred_read_replica.0 >= 0
@@ -234,9 +234,9 @@ mod tests {
     #[test]
     fn only_changed_partitions_are_returned() {
         let mut session = session();
-        assert!(session.is_news(&A, &data(0)), "it was told nothing yet");
+        assert!(session.must_respond(&A, &data(0)), "it was told nothing yet");
         session.tell(&A, &data(0));
-        assert!(!session.is_news(&A, &data(0)));
+        assert!(!session.must_respond(&A, &data(0)));
         let diverging = EpochEndOffset::default().with_end_offset(0);
         for news in [
             data(1),
@@ -246,7 +246,7 @@ mod tests {
             data(0).with_diverging_epoch(diverging),
             data(0).with_error_code(ErrorCode::NotLeaderOrFollower.code()),
         ] {
-            assert!(session.is_news(&A, &news), "{news:?}");
+            assert!(session.must_respond(&A, &news), "{news:?}");
         }
     }
 
@@ -255,7 +255,7 @@ mod tests {
         let mut session = session();
         session.tell(&A, &data(5));
         session.tell(&A, &data(5).with_error_code(ErrorCode::NotLeaderOrFollower.code()));
-        assert!(session.is_news(&A, &data(5)));
+        assert!(session.must_respond(&A, &data(5)));
     }
 
     #[test]

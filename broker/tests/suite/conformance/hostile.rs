@@ -37,13 +37,13 @@ fn may_be_silent(frame: Bytes) -> bool {
 
 /// Returns whether this is a valid request to unregister one of the cluster's brokers, which would then stay
 /// unregistered.
-fn unregisters_somebody(frame: Bytes) -> bool {
+fn unregisters_a_broker(frame: Bytes) -> bool {
     let request = wire::decode_request(frame);
     matches!(request, Ok((_, Request::UnregisterBroker(request))) if (0..3).contains(&request.broker_id.0))
 }
 
 /// A cluster that receives hostile frames, with a well-behaved client connection that must stay unaffected.
-struct Siege {
+struct FuzzTarget {
     bench: Bench,
     listener: Listener,
     bystander: broker::io::ConnectionId,
@@ -51,16 +51,16 @@ struct Siege {
     closed: usize,
 }
 
-impl Siege {
-    fn of(listener: Listener) -> Siege {
+impl FuzzTarget {
+    fn of(listener: Listener) -> FuzzTarget {
         let mut bench = Bench::new();
         let bystander = bench.cluster.dial(bench.leader, Listener::Client);
-        Siege { bench, listener, bystander, answered: 0, closed: 0 }
+        FuzzTarget { bench, listener, bystander, answered: 0, closed: 0 }
     }
 
     /// Sends one frame over a new connection.
-    fn shoot(&mut self, what: &str, frame: Bytes) {
-        if unregisters_somebody(frame.clone()) {
+    fn send_frame(&mut self, what: &str, frame: Bytes) {
+        if unregisters_a_broker(frame.clone()) {
             return;
         }
         let target = match self.listener {
@@ -100,48 +100,48 @@ impl Siege {
 #[test]
 fn a_frame_truncated_anywhere_is_rejected() {
     for listener in LISTENERS {
-        let mut siege = Siege::of(listener);
+        let mut fuzzed = FuzzTarget::of(listener);
         for (api_key, version) in all_on(listener) {
-            let frame = encode(&sample(&siege.bench, listener, api_key, version), version);
+            let frame = encode(&sample(&fuzzed.bench, listener, api_key, version), version);
             for cut in 4..frame.len() {
                 let what = format!("{api_key:?} v{version} truncated at {cut}");
-                siege.shoot(&what, relabelled(frame[..cut].to_vec()));
+                fuzzed.send_frame(&what, relabelled(frame[..cut].to_vec()));
             }
         }
-        assert_eq!(siege.answered, 0, "{listener:?}: no truncated frame is a valid request");
-        siege.ends_well();
+        assert_eq!(fuzzed.answered, 0, "{listener:?}: no truncated frame is a valid request");
+        fuzzed.ends_well();
     }
 }
 
 #[test]
 fn a_wrong_length_is_refused() {
-    let mut siege = Siege::of(Listener::Client);
+    let mut fuzzed = FuzzTarget::of(Listener::Client);
     let frame = encode(&metadata(TOPIC), 12);
     for cut in 0..frame.len() {
-        siege.shoot("a prefix", frame.slice(..cut));
+        fuzzed.send_frame("a prefix", frame.slice(..cut));
     }
-    siege.shoot("a byte too many", [&frame[..], &[0]].concat().into());
-    assert_eq!(siege.answered, 0);
-    siege.shoot("a byte too many, announced", relabelled([&frame[..], &[0]].concat()));
-    assert_eq!(siege.answered, 1, "as Kafka does");
-    siege.ends_well();
+    fuzzed.send_frame("a byte too many", [&frame[..], &[0]].concat().into());
+    assert_eq!(fuzzed.answered, 0);
+    fuzzed.send_frame("a byte too many, announced", relabelled([&frame[..], &[0]].concat()));
+    assert_eq!(fuzzed.answered, 1, "as Kafka does");
+    fuzzed.ends_well();
 }
 
 /// Replaces every byte of every sample request with other values.
 fn mutate(listener: Listener, api_key: ApiKey, runner: &mut TestRunner) {
-    let mut siege = Siege::of(listener);
+    let mut fuzzed = FuzzTarget::of(listener);
     let (min, max) = wire::versions(api_key);
     for version in min..=max {
-        let frame = encode(&sample(&siege.bench, listener, api_key, version), version);
+        let frame = encode(&sample(&fuzzed.bench, listener, api_key, version), version);
         for at in 4..frame.len() {
             let mask = (1..=255u8).new_tree(runner).expect("a value").current();
             let mut bytes = frame.to_vec();
             bytes[at] ^= mask;
-            siege.shoot(&format!("{api_key:?} v{version} byte {at} ^ {mask}"), bytes.into());
+            fuzzed.send_frame(&format!("{api_key:?} v{version} byte {at} ^ {mask}"), bytes.into());
         }
     }
-    assert!(siege.answered > 0 && siege.closed > 0, "{api_key:?}: both sides were seen");
-    siege.ends_well();
+    assert!(fuzzed.answered > 0 && fuzzed.closed > 0, "{api_key:?}: both sides were seen");
+    fuzzed.ends_well();
 }
 
 #[test]
@@ -174,23 +174,23 @@ fn extremes(listener: Listener, api_key: ApiKey) {
         &i64::MIN.to_be_bytes(),
         &(-1i64).to_be_bytes(),
     ];
-    let mut siege = Siege::of(listener);
+    let mut fuzzed = FuzzTarget::of(listener);
     let (min, max) = wire::versions(api_key);
     for version in min..=max {
-        let frame = encode(&sample(&siege.bench, listener, api_key, version), version);
+        let frame = encode(&sample(&fuzzed.bench, listener, api_key, version), version);
         for at in 12..frame.len() {
             for number in numbers.iter().filter(|number| at + number.len() <= frame.len()) {
                 let mut bytes = frame.to_vec();
                 bytes[at..at + number.len()].copy_from_slice(number);
-                siege.shoot(&format!("{api_key:?} v{version} {number:?} at {at}"), bytes.into());
+                fuzzed.send_frame(&format!("{api_key:?} v{version} {number:?} at {at}"), bytes.into());
             }
         }
     }
     match api_key {
         // As in Kafka, a voter that claims the maximum epoch makes further elections impossible. Only voters
         // can reach this listener. The brokers continue without a controller.
-        ApiKey::Vote | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch => siege.bystander_is_served(),
-        _ => siege.ends_well(),
+        ApiKey::Vote | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch => fuzzed.bystander_is_served(),
+        _ => fuzzed.ends_well(),
     }
 }
 
@@ -207,21 +207,22 @@ fn mutated_requests_are_harmless() {
     let mut runner = TestRunner::deterministic();
     let changes = proptest::collection::vec(change(), 1..4);
     for listener in LISTENERS {
-        let mut siege = Siege::of(listener);
+        let mut fuzzed = FuzzTarget::of(listener);
         // Election requests are special: see `extremes`.
         let is_vote = |key| matches!(key, ApiKey::Vote | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch);
         for (api_key, version) in all_on(listener).filter(|(key, _)| !is_vote(*key)) {
-            let frame = encode(&sample(&siege.bench, listener, api_key, version), version);
+            let frame = encode(&sample(&fuzzed.bench, listener, api_key, version), version);
             for _ in 0..25 {
                 let changes = changes.new_tree(&mut runner).expect("a value").current();
                 let bytes = changed(&frame, &changes);
                 if bytes.len() >= 4 {
-                    siege.shoot(&format!("{api_key:?} v{version} {changes:?}"), relabelled(bytes.into()));
+                    fuzzed
+                        .send_frame(&format!("{api_key:?} v{version} {changes:?}"), relabelled(bytes.into()));
                 }
             }
         }
-        assert!(siege.answered > 0 && siege.closed > 0, "{listener:?}: both sides were seen");
-        siege.ends_well();
+        assert!(fuzzed.answered > 0 && fuzzed.closed > 0, "{listener:?}: both sides were seen");
+        fuzzed.ends_well();
     }
 }
 
@@ -232,16 +233,16 @@ fn random_bytes_are_refused() {
     let keys = proptest::sample::select(wire::SUPPORTED);
     let shape = (keys, -1..20i16, proptest::collection::vec(any::<u8>(), 0..200));
     for listener in LISTENERS {
-        let mut siege = Siege::of(listener);
+        let mut fuzzed = FuzzTarget::of(listener);
         for _ in 0..2_000 {
             let (key, version, tail) = shape.new_tree(&mut runner).expect("a value").current();
             let mut bytes = vec![0; 4];
             bytes.extend_from_slice(&(key as i16).to_be_bytes());
             bytes.extend_from_slice(&version.to_be_bytes());
             bytes.extend_from_slice(&tail);
-            siege.shoot(&format!("random {key:?} v{version}"), relabelled(bytes));
+            fuzzed.send_frame(&format!("random {key:?} v{version}"), relabelled(bytes));
         }
-        siege.ends_well();
+        fuzzed.ends_well();
     }
 }
 
@@ -249,10 +250,10 @@ fn random_bytes_are_refused() {
 /// gigabytes.
 #[test]
 fn declared_arrays_without_elements_allocate_nothing() {
-    let mut siege = Siege::of(Listener::Client);
+    let mut fuzzed = FuzzTarget::of(Listener::Client);
     for listener in LISTENERS {
         for (api_key, version) in all_on(listener) {
-            let frame = encode(&sample(&siege.bench, listener, api_key, version), version);
+            let frame = encode(&sample(&fuzzed.bench, listener, api_key, version), version);
             for at in 12..frame.len() {
                 let plain = [&frame[..at], &i32::MAX.to_be_bytes(), &frame[(at + 4).min(frame.len())..]];
                 let compact = [&frame[..at], &[0xff, 0xff, 0xff, 0xff, 0x0f][..], &frame[at + 1..]];
@@ -264,8 +265,8 @@ fn declared_arrays_without_elements_allocate_nothing() {
     }
     let frame = encode(&metadata(TOPIC), 12);
     let lie = [&frame[..frame.len() - 40], &[0xff, 0xff, 0xff, 0xff, 0x0f][..], &frame[frame.len() - 39..]];
-    siege.shoot("four thousand million topics", relabelled(lie.concat()));
-    siege.ends_well();
+    fuzzed.send_frame("four thousand million topics", relabelled(lie.concat()));
+    fuzzed.ends_well();
 }
 
 #[test]

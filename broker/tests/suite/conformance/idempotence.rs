@@ -3,7 +3,7 @@
 
 use broker::ids::NodeId;
 use broker::log::BatchBuilder;
-use broker::time::{Duration, WORLD_BEGINS_UNIX_MS};
+use broker::time::{Duration, START_UNIX_MS};
 use broker::wire::{ErrorCode, Response};
 use bytes::Bytes;
 
@@ -16,7 +16,7 @@ const RECORDS: i32 = 2;
 fn batch(producer_id: i64, epoch: i16, sequence: i32) -> Bytes {
     let mut batch = BatchBuilder::new().producer(producer_id, epoch, sequence);
     for _ in 0..RECORDS {
-        batch.push(WORLD_BEGINS_UNIX_MS, None, Some(b"x"), &[]);
+        batch.push(START_UNIX_MS, None, Some(b"x"), &[]);
     }
     batch.build()
 }

@@ -12,7 +12,7 @@ use super::samples::*;
 use super::versions::error_of;
 
 /// A node id that does not exist.
-const NOBODY: i32 = 77;
+const UNKNOWN_NODE: i32 = 77;
 
 /// An invalid request: its description, the request, its version, and Kafka's error.
 type Case = (&'static str, Request, i16, ErrorCode);
@@ -46,7 +46,12 @@ fn topics() -> Vec<Case> {
         ("10,001 partitions", create(|t| t.with_num_partitions(10_001)), 7, PolicyViolation),
         ("no replica", create(|t| t.with_replication_factor(0)), 7, InvalidReplicationFactor),
         ("more replicas than brokers", create(|t| t.with_replication_factor(4)), 7, InvalidReplicationFactor),
-        ("a replica on an unknown broker", create(created_on(&[0, NOBODY])), 7, InvalidReplicaAssignment),
+        (
+            "a replica on an unknown broker",
+            create(created_on(&[0, UNKNOWN_NODE])),
+            7,
+            InvalidReplicaAssignment,
+        ),
         ("two replicas on one broker", create(created_on(&[0, 0])), 7, InvalidReplicaAssignment),
         ("an unknown config", create(|t| t.with_configs(vec![config])), 7, InvalidConfig),
         ("an unknown topic", delete_topics("nowhere", 6), 6, UnknownTopicOrPartition),
@@ -86,7 +91,7 @@ fn partitions() -> Vec<Case> {
         ("an unknown topic moves", reassign("nowhere", Some(&[0, 1, 2])), 0, UnknownTopicOrPartition),
         (
             "a reassignment to an unknown broker",
-            reassign(TOPIC, Some(&[0, 1, NOBODY])),
+            reassign(TOPIC, Some(&[0, 1, UNKNOWN_NODE])),
             0,
             InvalidReplicaAssignment,
         ),
@@ -118,7 +123,7 @@ fn alter(kind: i8, resource: &str, configs: &[(&str, &str)]) -> Request {
 fn settings() -> Vec<Case> {
     use ErrorCode::*;
     let good = ("retention.ms", "5");
-    let unregister = UnregisterBrokerRequest::default().with_broker_id(BrokerId(NOBODY));
+    let unregister = UnregisterBrokerRequest::default().with_broker_id(BrokerId(UNKNOWN_NODE));
     vec![
         (
             "configs of an unknown topic",
@@ -182,16 +187,21 @@ fn voters() -> Vec<Case> {
     let elsewhere = || Some(text("another-cluster"));
     vec![
         ("adding an existing voter", add(1).into(), 0, DuplicateVoter),
-        ("adding a voter that is not fetching", add(NOBODY).into(), 0, RequestTimedOut),
-        ("adding a voter without listeners", add(NOBODY).with_listeners(vec![]).into(), 0, InvalidRequest),
+        ("adding a voter that is not fetching", add(UNKNOWN_NODE).into(), 0, RequestTimedOut),
+        (
+            "adding a voter without listeners",
+            add(UNKNOWN_NODE).with_listeners(vec![]).into(),
+            0,
+            InvalidRequest,
+        ),
         ("a voter without an id", add(-1).into(), 0, InvalidRequest),
         (
             "a voter of another cluster",
-            add(NOBODY).with_cluster_id(elsewhere()).into(),
+            add(UNKNOWN_NODE).with_cluster_id(elsewhere()).into(),
             0,
             InconsistentClusterId,
         ),
-        ("removing an unknown voter", remove(NOBODY).into(), 0, VoterNotFound),
+        ("removing an unknown voter", remove(UNKNOWN_NODE).into(), 0, VoterNotFound),
         ("a removal elsewhere", remove(1).with_cluster_id(elsewhere()).into(), 0, InconsistentClusterId),
     ]
 }

@@ -35,7 +35,7 @@ enum Step {
     Snapshot(usize),
     Cut(usize, usize),
     Isolate(usize),
-    Mend,
+    Heal,
     AddVoter(usize),
     RemoveVoter(usize),
     Calm(u64),
@@ -52,13 +52,13 @@ fn step() -> impl Strategy<Value = Step> {
         14 => n.clone().prop_map(Step::Tick),
         10 => n.clone().prop_map(Step::Append),
         1 => n.clone().prop_map(Step::Crash),
-        2 => (n.clone(), any::<u64>()).prop_map(|(node, dice)| Step::PowerLoss(node, dice)),
+        2 => (n.clone(), any::<u64>()).prop_map(|(node, rng)| Step::PowerLoss(node, rng)),
         6 => n.clone().prop_map(Step::Boot),
         1 => n.clone().prop_map(Step::Resign),
         3 => n.clone().prop_map(Step::Snapshot),
         1 => (n.clone(), n.clone()).prop_map(|(from, to)| Step::Cut(from, to)),
         1 => n.prop_map(Step::Isolate),
-        2 => Just(Step::Mend),
+        2 => Just(Step::Heal),
         3 => (1u64..3000).prop_map(Step::Calm),
     ]
 }
@@ -107,7 +107,7 @@ fn take(world: &mut World, step: &Step) {
         Step::Snapshot(k) => world.snapshot(node(k)),
         Step::Cut(from, to) => world.cut(node(from), node(to)),
         Step::Isolate(k) => world.isolate(node(k)),
-        Step::Mend => world.mend(),
+        Step::Heal => world.heal_links(),
         Step::Calm(ms) => world.run_for(Duration::from_millis(*ms)),
     }
 }
@@ -115,7 +115,7 @@ fn take(world: &mut World, step: &Step) {
 /// Checks L-Q1 and L-Q2: without faults, a leader is elected within a few elections, and its appends commit
 /// on all nodes.
 fn heals(world: &mut World) {
-    world.mend();
+    world.heal_links();
     for node in world.nodes() {
         world.boot(node);
     }
@@ -136,13 +136,13 @@ fn heals(world: &mut World) {
 fn changes(world: &mut World) {
     for (adds, voter) in [(true, NodeId(5)), (true, NodeId(6)), (false, NodeId(1)), (true, NodeId(1))] {
         let leader = world.leader().expect("a leader");
-        let told = world.operator_told.len();
+        let told = world.operator_responses.len();
         match adds {
             true => world.add_voter(leader, voter),
             false => world.remove_voter(leader, voter),
         }
         world.run_for(Duration::from_secs(10));
-        let answer = world.operator_told[told..].last().cloned().flatten();
+        let answer = world.operator_responses[told..].last().cloned().flatten();
         let code = match answer.expect("an answer") {
             Response::AddRaftVoter(r) => r.error_code,
             Response::RemoveRaftVoter(r) => r.error_code,

@@ -129,11 +129,11 @@ fn k07_never_elects_a_leader() {
 fn power_losses_at_any_moment_of_an_election_give_no_second_leader() {
     for seed in 0..40 {
         let mut world = World::new(3, 0);
-        let mut dice = ChaCha8Rng::seed_from_u64(seed);
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
         for _ in 0..60 {
-            world.run_for(Duration::from_millis(dice.gen_range(1..700)));
-            let victim = NodeId(dice.gen_range(1..=3));
-            world.crash(victim, Some(Remains::Drawn(&mut dice)));
+            world.run_for(Duration::from_millis(rng.gen_range(1..700)));
+            let victim = NodeId(rng.gen_range(1..=3));
+            world.crash(victim, Some(Remains::Drawn(&mut rng)));
             world.boot(victim);
         }
     }

@@ -29,7 +29,7 @@ pub struct World {
     cut: BTreeSet<(NodeId, NodeId)>,
     values: u64,
     /// The responses that the operator received. `None` is a failed call.
-    pub operator_told: Vec<Option<Response>>,
+    pub operator_responses: Vec<Option<Response>>,
 }
 
 /// The pseudo node id of the operator that requests voter changes.
@@ -67,7 +67,7 @@ impl World {
             calls: Calls::default(),
             cut: BTreeSet::new(),
             values: 0,
-            operator_told: Vec::new(),
+            operator_responses: Vec::new(),
         };
         for node in world.nodes() {
             world.boot(node);
@@ -155,7 +155,7 @@ impl World {
 
     fn answer(&mut self, asker: Asker, result: CallResult) {
         if asker.node == OPERATOR {
-            self.operator_told.push(result.ok());
+            self.operator_responses.push(result.ok());
             return;
         }
         if self.hosts[&asker.node].boots == asker.boot {
@@ -220,7 +220,7 @@ impl World {
     }
 
     /// Heals all blocked links.
-    pub fn mend(&mut self) {
+    pub fn heal_links(&mut self) {
         self.cut.clear();
     }
 

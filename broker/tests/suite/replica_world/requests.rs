@@ -5,7 +5,7 @@ use broker::io::Listener;
 use broker::replica::VerificationResults;
 use broker::rpc::{Outbox, ReplyTo};
 use broker::testing::text;
-use broker::time::WORLD_BEGINS_UNIX_MS;
+use broker::time::START_UNIX_MS;
 use broker::wire::ApiKey;
 use broker::wire::messages::*;
 
@@ -99,7 +99,7 @@ impl World {
             "latest" => -1,
             "earliest" => -2,
             "max-timestamp" => -3,
-            ms => WORLD_BEGINS_UNIX_MS + ms.parse::<i64>().expect("milliseconds"),
+            ms => START_UNIX_MS + ms.parse::<i64>().expect("milliseconds"),
         };
         let asked = list_offsets_request::ListOffsetsPartition::default()
             .with_partition_index(number)

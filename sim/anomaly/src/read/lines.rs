@@ -72,7 +72,7 @@ pub struct Reader {
     /// The number of client and nemesis lines so far.
     count: i64,
     /// Unknown operation types, each with the first line on which it occurs.
-    strangers: BTreeMap<String, usize>,
+    unknown_functions: BTreeMap<String, usize>,
 }
 
 impl Reader {
@@ -98,7 +98,7 @@ impl Reader {
 
     pub fn finish(self) -> Result<History, HistoryError> {
         let history = self.names.history;
-        match self.strangers.into_iter().min_by_key(|(_, line)| *line) {
+        match self.unknown_functions.into_iter().min_by_key(|(_, line)| *line) {
             Some((name, line)) if history.ops.is_empty() => {
                 let what = format!(
                     "the history has no sends or polls, and `{name}` is unknown; only histories of Jepsen's Kafka workload can be checked"
@@ -131,8 +131,8 @@ impl Reader {
             Some(Some("read_uncommitted")) => true,
             _ => return Err("isolation must be \"read_committed\" or \"read_uncommitted\""),
         };
-        history.tells_ends = item.get("has_end").is_some_and(Item::is_true);
-        history.is_cut_off = history.tells_ends;
+        history.reports_log_ends = item.get("has_end").is_some_and(Item::is_true);
+        history.is_cut_off = history.reports_log_ends;
         for (key, about) in item.get("keys").into_iter().flat_map(Item::entries) {
             let key = self.names.key(key)?;
             let key = &mut self.names.history.keys[key];
@@ -230,7 +230,7 @@ impl Reader {
             "commit" => Function::Commit,
             "crash" | "debug-topic-partitions" => return None,
             _ => {
-                self.strangers.entry(word.to_owned()).or_insert(line);
+                self.unknown_functions.entry(word.to_owned()).or_insert(line);
                 return None;
             }
         })

@@ -1,7 +1,7 @@
 //! Tests parsing of both syntaxes and of invalid input.
 
 use super::names;
-use crate::{judge, read};
+use crate::{check_history, read};
 
 const EDN: &str = r#"{:index 0, :time 5, :type :invoke, :process 0, :f :send, :value [[:send 7 1] [:send 7 2]]}
 #jepsen.history.Op{:index 1, :time 6, :type :ok, :process 0, :f :send, :value [[:send 7 [0 1]] [:send 7 [1N 2]]]} ; größer ]
@@ -16,8 +16,8 @@ const JSON: &str = r#"{"kind":"op","i":0,"t":5,"p":0,"ty":"invoke","f":"send","m
 
 #[test]
 fn both_syntaxes_give_the_same_report() {
-    let [json, edn, vector] =
-        [JSON, EDN, &format!("[{EDN}]")].map(|text| judge(&read(text.as_bytes(), false).unwrap(), ""));
+    let [json, edn, vector] = [JSON, EDN, &format!("[{EDN}]")]
+        .map(|text| check_history(&read(text.as_bytes(), false).unwrap(), ""));
     assert_eq!(names(&json), ["lost-write", "torn-transaction", "unseen"]);
     assert_eq!((&json, &json), (&edn, &vector));
 }
@@ -71,7 +71,7 @@ fn any_corruption_gives_a_report_or_an_error_with_a_valid_line() {
             let mut text = text.to_owned();
             text.insert(at, damage);
             match read(text.as_bytes(), false) {
-                Ok(history) => assert!(judge(&history, "").events <= 3, "{text}"),
+                Ok(history) => assert!(check_history(&history, "").events <= 3, "{text}"),
                 Err(error) => assert!((1..=text.lines().count()).contains(&error.line), "{text}"),
             }
         }

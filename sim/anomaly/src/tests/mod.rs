@@ -11,7 +11,7 @@ mod pairs;
 use reports::model::HistoryReport;
 use serde_json::{Value, json};
 
-use super::{History, judge, read};
+use super::{History, check_history, read};
 
 /// Builds a history from a shorthand: operations separated by `;`, each as `PROCESS TYPE WORD...`. `+x3=a`
 /// sends `a` to `x` at offset 3 (`?` if unknown), and `x3=a` reads it. `@x3` is an offset to commit or seek
@@ -57,8 +57,8 @@ fn line(words: &[&str]) -> Value {
     line
 }
 
-fn judged(short: &str) -> HistoryReport {
-    judge(&history(short), "test")
+fn checked(short: &str) -> HistoryReport {
+    check_history(&history(short), "test")
 }
 
 fn names(report: &HistoryReport) -> Vec<&str> {

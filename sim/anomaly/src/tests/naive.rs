@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 
 use super::history;
-use crate::judge;
+use crate::check_history;
 
 /// Key and value.
 type Record = (char, usize);
@@ -219,9 +219,9 @@ proptest! {
         counts.retain(|_, count| *count > 0);
 
         history.options.has_ww_deps = ww;
-        let ours = judge(&history, "");
+        let ours = check_history(&history, "");
         history.options.is_jepsen_compatible = true;
-        let report = judge(&history, "");
+        let report = check_history(&history, "");
         let fast: BTreeMap<&str, usize> = report.counts.iter().map(|row| (&*row.anomaly, row.count as usize)).collect();
         prop_assert_eq!(&fast, &counts, "{}", short(&naive.0));
         for name in counts.keys().filter(|name| !name.ends_with("cycle-exists")) {

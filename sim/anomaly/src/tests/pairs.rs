@@ -4,10 +4,10 @@ use reports::model::Severity::{self, Error, Info, Tolerated, Vacuous};
 use reports::model::Verdict;
 use serde_json::json;
 
-use super::{history, judged, names};
+use super::{checked, history, names};
 use crate::Anomaly::{self, *};
 use crate::catalogue::Source;
-use crate::judge;
+use crate::check_history;
 
 /// Three records, written and read by clients that do nothing else.
 const ABC: &str = "8 ok +x0=a +x1=b +x2=c; 9 ok x0=a x1=b x2=c";
@@ -72,7 +72,7 @@ fn side(pair: &str, side: usize) -> String {
 #[test]
 fn each_anomaly_is_found_in_its_bad_history_and_not_in_the_near_miss() {
     for (anomaly, severity, ops, pair) in PAIRS {
-        let reports = [0, 1].map(|n| judged(&side(pair, n)));
+        let reports = [0, 1].map(|n| checked(&side(pair, n)));
         let [bad, near] = reports.each_ref().map(|report| {
             let found = report
                 .anomalies
@@ -101,7 +101,7 @@ fn each_anomaly_has_a_pair_and_is_documented() {
 
 #[test]
 fn a_finding_has_the_details_that_jepsen_gives() {
-    let report = judged(&format!("{ABC}; 1 ok x0=a; 1 ok x2=c; 2 ok x0=a"));
+    let report = checked(&format!("{ABC}; 1 ok x0=a; 1 ok x2=c; 2 ok x0=a"));
     let [skip] = &report.anomalies[..] else { panic!("{report:?}") };
     assert_eq!(skip.detail, json!({"delta": 2, "skipped": ["b"], "values": ["a", "c"]}));
     assert_eq!((skip.key.as_deref(), &skip.ops[..], skip.min_prefix), (Some("x"), &[5, 7, 1][..], 7));
@@ -115,9 +115,9 @@ fn jepsen_compatible_mode_has_jepsens_blind_spots() {
         ("WW; 1 ok x0=a; 0 ok +x0=a", &["G1c-realtime", "strong-PL-2-cycle-exists"]),
     ] {
         let mut history = history(&side(short, 0));
-        assert_eq!(judge(&history, "").verdict, Verdict::Violation, "{short}");
+        assert_eq!(check_history(&history, "").verdict, Verdict::Violation, "{short}");
         history.options.is_jepsen_compatible = true;
-        let report = judge(&history, "");
+        let report = check_history(&history, "");
         assert_eq!((report.verdict, &names(&report)[..]), (Verdict::Pass, expected), "{short}");
     }
 }
@@ -125,7 +125,7 @@ fn jepsen_compatible_mode_has_jepsens_blind_spots() {
 #[test]
 fn a_header_permits_only_what_it_explains() {
     let (lost, aborted) = ("0 ok +x0=a; 0 ok +x1=b; 1 ok x1=b", "0 fail +x0=a; 1 ok x0=a");
-    for (header, excused, verdict, other) in [
+    for (header, tolerated, verdict, other) in [
         (r#""keys":{"x":{"permits":{"lost":"acks=1"}}}"#, lost, Verdict::PermittedLoss, aborted),
         (r#""keys":{"x":{"compacted":true}}"#, lost, Verdict::Pass, aborted),
         (
@@ -142,10 +142,10 @@ fn a_header_permits_only_what_it_explains() {
         ),
         (r#""has_end":true"#, "ABC; 0 ok +x3=d", Verdict::Inconclusive, lost),
     ] {
-        let with = |short| judged(&format!(r#"{{"kind":"header",{header}}}; {}"#, side(short, 0))).verdict;
-        let without = judged(&side(excused, 0)).verdict;
+        let with = |short| checked(&format!(r#"{{"kind":"header",{header}}}; {}"#, side(short, 0))).verdict;
+        let without = checked(&side(tolerated, 0)).verdict;
         assert_eq!(
-            [without, with(excused), with(other)],
+            [without, with(tolerated), with(other)],
             [Verdict::Violation, verdict, Verdict::Violation],
             "{header}"
         );
@@ -154,14 +154,14 @@ fn a_header_permits_only_what_it_explains() {
 
 #[test]
 fn without_offsets_nothing_passes() {
-    assert_eq!(judged("0 ok +x?=a; 1 ok x?=a").verdict, Verdict::Inconclusive);
-    assert_eq!(judged("0 ok +y0=a; 1 ok y0=a; 0 ok +x?=a; 1 ok x?=a x?=a").verdict, Verdict::Inconclusive);
+    assert_eq!(checked("0 ok +x?=a; 1 ok x?=a").verdict, Verdict::Inconclusive);
+    assert_eq!(checked("0 ok +y0=a; 1 ok y0=a; 0 ok +x?=a; 1 ok x?=a x?=a").verdict, Verdict::Inconclusive);
 }
 
 #[test]
 fn a_setting_permits_a_consumer_anomaly_only_where_records_were_affected() {
     let header = r#"{"kind":"header","keys":{"x":{"permits":{"lost":"acks=1","doubled":"retries"}}}}"#;
-    let with = |short| judged(&format!("{header}; 0 ok +x0=a; 0 ok +x1=b; 0 ok +x2=c; {short}")).verdict;
+    let with = |short| checked(&format!("{header}; 0 ok +x0=a; 0 ok +x1=b; 0 ok +x2=c; {short}")).verdict;
     assert_eq!(with("1 ok x0=a; 1 ok x2=c"), Verdict::PermittedLoss);
     assert_eq!(with("1 ok x0=a; 1 ok x2=c; 2 ok x1=b"), Verdict::Violation);
     assert_eq!(with("1 ok x0=a x1=b x2=c; 1 ok x0=a"), Verdict::Violation);
@@ -171,21 +171,21 @@ fn a_setting_permits_a_consumer_anomaly_only_where_records_were_affected() {
 fn a_header_permits_duplicates_under_either_name() {
     for name in ["duplicated", "doubled"] {
         let header = format!(r#"{{"kind":"header","keys":{{"x":{{"permits":{{"{name}":"retries"}}}}}}}}"#);
-        let report = judged(&format!("{header}; 0 ok +x1=a; 1 ok x0=a x1=a"));
+        let report = checked(&format!("{header}; 0 ok +x1=a; 1 ok x0=a x1=a"));
         assert_eq!(report.verdict, Verdict::PermittedLoss, "{name}");
     }
 }
 
 #[test]
 fn a_resent_value_is_an_anomaly_only_if_it_is_stored_twice() {
-    assert_eq!(judged("0 info send +x?=a; 0 ok send +x0=a; 1 ok x0=a").verdict, Verdict::Pass);
-    assert_eq!(names(&judged("0 info send +x?=a; 0 ok send +x1=a; 1 ok x0=a; 2 ok x1=a")), ["duplicate"]);
+    assert_eq!(checked("0 info send +x?=a; 0 ok send +x0=a; 1 ok x0=a").verdict, Verdict::Pass);
+    assert_eq!(names(&checked("0 info send +x?=a; 0 ok send +x1=a; 1 ok x0=a; 2 ok x1=a")), ["duplicate"]);
 }
 
 #[test]
 fn a_record_skipped_by_a_seek_is_not_known_to_be_lost() {
     let report =
-        judged(r#"{"kind":"header","has_end":true}; 0 ok +x0=a; 0 ok +x1=b; 1 ok seek @x1; 1 ok x1=b"#);
+        checked(r#"{"kind":"header","has_end":true}; 0 ok +x0=a; 0 ok +x1=b; 1 ok seek @x1; 1 ok x1=b"#);
     assert_eq!((report.verdict, names(&report)), (Verdict::Inconclusive, vec!["unseen"]));
 }
 

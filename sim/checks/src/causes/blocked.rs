@@ -16,7 +16,7 @@ use super::taint::Consequence;
 use super::{Causes, Taint};
 use crate::anomaly::{Reader, Scope, Subject};
 use crate::model::{LogModel, Model};
-use crate::{GroupFacts, ProducerFacts};
+use crate::{GroupSpec, ProducerSpec};
 
 /// A taint that explains a lack of progress.
 #[derive(Debug, Clone)]
@@ -97,7 +97,7 @@ impl Causes {
     }
 
     /// Returns what blocks a producer. A plain one fails its records and continues; an application cannot skip its output.
-    fn of_producer(&self, producer: &ProducerFacts, model: &Model) -> Vec<Blocking> {
+    fn of_producer(&self, producer: &ProducerSpec, model: &Model) -> Vec<Blocking> {
         let client = || Subject::Client(producer.host);
         let mut all = Vec::from_iter(self.throttled(producer.host, PRODUCER_RATE, model));
         let Some(group) = model.config().group_of(producer.host) else { return all };
@@ -114,8 +114,10 @@ impl Causes {
             ..taint.derive_as(Consequence::Transactions, client().whole())
         });
         all.extend(deleted.map(Blocking::permanent));
-        let state =
-            producer.transactional_id.as_ref().and_then(|id| model.home_of(TRANSACTION_STATE_TOPIC, id));
+        let state = producer
+            .transactional_id
+            .as_ref()
+            .and_then(|id| model.coordinator_log(TRANSACTION_STATE_TOPIC, id));
         let logs = model.logs_of(&producer.topic).chain(state.map(|log| model.log(log)));
         let unavailable = logs.filter(|log| !log.is_deleted).filter_map(|log| leaderless(log, client()));
         all.extend(
@@ -174,7 +176,7 @@ impl Causes {
     fn of_group(
         &self,
         name: &Arc<str>,
-        facts: &GroupFacts,
+        facts: &GroupSpec,
         known: &[Blocking],
         model: &Model,
     ) -> Vec<Blocking> {

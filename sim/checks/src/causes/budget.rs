@@ -24,7 +24,7 @@ use engine::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
 use super::cause::{Cause, Copies, LossReason, LossRemedy, Medium};
 use super::{Observed, Taint};
 use crate::anomaly::Subject;
-use crate::model::{LogModel, Lost, Mistrust, Model, Responsible};
+use crate::model::{LogModel, Lost, Model, Responsible, UncleanShutdown};
 
 /// A clause of the budget that applies, with the events that made it apply.
 #[derive(Debug, Clone)]
@@ -80,7 +80,7 @@ impl Crashes {
                 let medium = if has_new_disk(log, host, model) { "disk" } else { "power" };
                 let what = format!("{} lost offsets {from}..{to} in a {medium} loss", name());
                 crashes.lossy.push((host, Responsible { fault: None, event, at, what }));
-            } else if let Some(Mistrust { event, at, is_unregistered }) = replica.mistrust {
+            } else if let Some(UncleanShutdown { event, at, is_unregistered }) = replica.unclean_shutdown {
                 crashes.has_unregistered |= is_unregistered;
                 let why = if is_unregistered { "its unregistration" } else { "an unclean shutdown" };
                 let what = format!("{} is not eligible for leadership after {why}", name());

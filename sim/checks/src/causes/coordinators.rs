@@ -146,7 +146,7 @@ impl Coordinators {
                 else {
                     return;
                 };
-                let log = model.home_of(TRANSACTION_STATE_TOPIC, transactional_id);
+                let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, transactional_id);
                 if *state == TransactionState::CompleteCommit
                     && log.and_then(|log| model.leader_of(model.log(log))) == Some(host)
                 {
@@ -306,7 +306,7 @@ fn lose_commits(parent: &Taint, group: &Arc<str>, events: &Range<u64>, model: &M
 /// Returns the offsets below a fork of the transactions whose markers were on the discarded branch. The
 /// producer's next marker, if there is one, decides their outcome.
 fn transactions_without_marker(log: &LogModel, fork: &Fork) -> Vec<Range<Offset>> {
-    let markers = log.abandoned_batches(fork).filter(|batch| batch.is_control);
+    let markers = log.discarded_batches(fork).filter(|batch| batch.is_control);
     let producers: VecSet<ProducerId> = markers.map(|marker| marker.producer_id).collect();
     if producers.is_empty() {
         return Vec::new();

@@ -15,7 +15,7 @@ use super::planned::records_of;
 use super::{Observed, Taint, Taints};
 use crate::RecordsDeletion;
 use crate::anomaly::Subject;
-use crate::model::{Chain, Deletion, LogModel, Model, Responsible, Standing, TopicGone};
+use crate::model::{Chain, Deletion, LogModel, Model, Responsible, Standing, TopicDeletion};
 
 /// One `DeleteRecords` of an operator.
 #[derive(Debug)]
@@ -187,7 +187,7 @@ fn by_age(log: &LogModel, chain: &Chain, from: Offset, model: &Model) -> Option<
     Some((RetentionRule::Age { ms, is_backdated }, old.last()?.end()))
 }
 
-fn delete_topic(gone: &TopicGone, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
+fn delete_topic(gone: &TopicDeletion, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
     let Some(request) = &gone.request else { return };
     let cause = Cause::DeletedByRequest(Request::Topic(gone.topic.as_str().into()));
     for log in model.logs_of(&gone.topic).filter_map(|log| model.index_of(&log.id)) {

@@ -13,7 +13,7 @@ use engine::trace::{Fact, StopKind, WorldFact};
 use super::cause::{Authority, Block, Carryover, Cause, ClientSetting, Expiry, Request};
 use super::{Observed, Taint, Taints, resets};
 use crate::anomaly::{Reader, Scope, Subject};
-use crate::model::{Absence, GroupPartition, LogModel, Model, Responsible, Told, TopicGone};
+use crate::model::{Absence, EventView, GroupPartition, LogModel, Model, Responsible, TopicDeletion};
 
 /// The tracked state of one group member.
 #[derive(Debug, Default)]
@@ -122,13 +122,13 @@ impl Groups {
         // ListOffsets names a topic and not its id, so a stale broker can return an offset of the deleted one.
         let is_of_old = |log: &LogModel| log.is_deleted || offset > log.stated;
         if model.log_of(partition).is_some_and(|log| is_of_old(model.log(log)))
-            || !matches!(model.told(event), Told::AsIs)
+            || !matches!(model.told(event), EventView::AsIs)
         {
             self.of_deleted.insert((host, partition.clone()));
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, event: u64) {
+    fn topic_gone(&mut self, gone: &TopicDeletion, event: u64) {
         self.deleted.extend(gone.request.clone().map(|request| (gone.topic.clone(), (request, event))));
         self.standing.topic_gone(&gone.topic);
         self.stuck.retain(|(_, partition), _| !gone.had(partition));
@@ -203,8 +203,8 @@ impl Groups {
         if !self.stuck.is_empty() {
             self.stuck.remove(&(name.as_str().into(), partition.clone()));
         }
-        let commits_early = facts.takes_time && facts.works_in_background && facts.commits_by_itself;
-        if self.deleted.is_empty() && !commits_early || !matches!(model.told(seen.event), Told::AsIs) {
+        let commits_early = facts.takes_time && facts.works_in_background && facts.auto_commits;
+        if self.deleted.is_empty() && !commits_early || !matches!(model.told(seen.event), EventView::AsIs) {
             return;
         }
         let member = self.members.entry(host).or_default();
@@ -267,8 +267,10 @@ impl Groups {
         let (Observed { event, model, .. }, (group, partition)) = (seen, &key);
         let Some((log, host)) = model.log_of(partition).zip(event.host) else { return };
         let replaced = |carryover| Cause::TopicReplaced(partition.topic.clone(), carryover);
-        if let Some((request, _)) =
-            self.deleted.get(&*partition.topic).filter(|_| matches!(model.told(event), Told::OfOld))
+        if let Some((request, _)) = self
+            .deleted
+            .get(&*partition.topic)
+            .filter(|_| matches!(model.told(event), EventView::DeletedTopic))
         {
             let what = format!(
                 "{} treats the re-created {partition} as the deleted one and rewinds to offset {offset}",

@@ -56,7 +56,7 @@ pub use cause::Cause;
 
 pub use taint::{Explained, Taint, Taints};
 
-use crate::{EndOfRun, JudgeConfig, Model, Step};
+use crate::{CheckerConfig, EndOfRun, Model, Step};
 
 /// One event, with what it changed and the model after it.
 #[derive(Clone, Copy)]
@@ -86,7 +86,7 @@ pub struct Causes {
 
 impl Causes {
     /// Returns the causes before the first event: those that follow from the plan.
-    pub fn new(config: &JudgeConfig) -> Causes {
+    pub fn new(config: &CheckerConfig) -> Causes {
         let mut causes = Causes::default();
         planned::record(config, &mut causes.taints);
         causes

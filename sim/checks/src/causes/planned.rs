@@ -4,20 +4,20 @@ use std::ops::Range;
 
 use engine::history::{Acks, Value};
 use engine::plan::HostId;
-use streams::plain::Excuse;
+use streams::plain::DifferenceCause;
 
 use super::cause::{Cause, ClientSetting, QueryRule};
 use super::{Taint, Taints};
 use crate::anomaly::Subject;
-use crate::{JudgeConfig, ProducerFacts};
+use crate::{CheckerConfig, ProducerSpec};
 
 /// Returns the identities of all records of a producer, in every incarnation.
-pub(super) fn records_of(producer: &ProducerFacts) -> Range<i64> {
+pub(super) fn records_of(producer: &ProducerSpec) -> Range<i64> {
     let first = |load: u32| Value::new(load * Value::INCARNATIONS, 0).0 as i64;
     first(producer.number)..first(producer.number + 1)
 }
 
-pub(super) fn record(config: &JudgeConfig, taints: &mut Taints) {
+pub(super) fn record(config: &CheckerConfig, taints: &mut Taints) {
     let mut add = |cause, scope| _ = taints.add(Taint::new(cause, scope, 0));
     for producer in &config.producers {
         let records = || Subject::Records(None).over(records_of(producer));
@@ -44,16 +44,22 @@ pub(super) fn record(config: &JudgeConfig, taints: &mut Taints) {
     }
 }
 
-fn uncommitted_readers(config: &JudgeConfig) -> impl Iterator<Item = HostId> {
+fn uncommitted_readers(config: &CheckerConfig) -> impl Iterator<Item = HostId> {
     let consumers = config.consumers.iter().filter(|one| !one.is_read_committed).map(|one| one.host);
     let groups = config.groups.values().filter(|group| !group.is_read_committed);
     consumers.chain(groups.flat_map(|group| group.members.iter().copied()))
 }
 
-fn query_rules(config: &JudgeConfig) -> impl Iterator<Item = QueryRule> {
+fn query_rules(config: &CheckerConfig) -> impl Iterator<Item = QueryRule> {
     config.streams.values().flat_map(|stream| {
         let relations = stream.topology.script.relations.iter();
-        let rows = [Excuse::Late, Excuse::Reopened, Excuse::Overtaken, Excuse::Scattered].map(QueryRule::Row);
+        let rows = [
+            DifferenceCause::Late,
+            DifferenceCause::Reopened,
+            DifferenceCause::Overtaken,
+            DifferenceCause::Scattered,
+        ]
+        .map(QueryRule::Row);
         relations.map(|relation| QueryRule::Malformed(relation.name.as_str().into())).chain(rows)
     })
 }

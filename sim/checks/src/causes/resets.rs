@@ -4,8 +4,8 @@ use broker::ids::Offset;
 use broker::time::Duration;
 use engine::plan::HostId;
 
-use crate::model::{LogModel, Placed};
-use crate::{GroupFacts, Model};
+use crate::model::{AppendedBatch, LogModel};
+use crate::{GroupSpec, Model};
 
 /// The longest that a response or a retried batch is delayed by a fault that has ended.
 const RECOVERY: Duration = Duration::from_secs(120);
@@ -14,7 +14,7 @@ const RECOVERY: Duration = Duration::from_secs(120);
 const LOOKUP: Duration = Duration::from_secs(2);
 
 /// Returns an offset that ListOffsets cannot have exceeded for this group, if one is known.
-pub(super) fn furthest(group: &GroupFacts, log: &LogModel, model: &Model) -> Option<Offset> {
+pub(super) fn furthest(group: &GroupSpec, log: &LogModel, model: &Model) -> Option<Offset> {
     // Another branch or a deleted topic of this name may have been the source.
     if !log.forks.is_empty() || model.old_logs(&log.id.partition).next().is_some() {
         return None;
@@ -24,7 +24,7 @@ pub(super) fn furthest(group: &GroupFacts, log: &LogModel, model: &Model) -> Opt
     stable.into_iter().chain(young).min()
 }
 
-fn batches(log: &LogModel) -> impl Iterator<Item = &Placed> {
+fn batches(log: &LogModel) -> impl Iterator<Item = &AppendedBatch> {
     log.lines.values().flat_map(|line| &line.batches)
 }
 
@@ -39,20 +39,20 @@ fn open_transaction(log: &LogModel, model: &Model) -> Option<Offset> {
 }
 
 /// Returns the end of the first batch that is younger than `age` and was committed before the lookup began (KIP-1106).
-fn young_batch_end(age: Duration, group: &GroupFacts, log: &LogModel, model: &Model) -> Option<Offset> {
+fn young_batch_end(age: Duration, group: &GroupSpec, log: &LogModel, model: &Model) -> Option<Offset> {
     let (config, now) = (model.config(), model.now());
     let clients: Vec<HostId> =
         config.producers.iter().map(|one| one.host).chain(group.members.iter().copied()).collect();
-    let is_calm = model.is_calm_for(RECOVERY, &clients);
+    let is_fault_free = model.is_fault_free_for(RECOVERY, &clients);
     let mut writers = config.producers.iter().filter(|producer| *producer.topic == *log.id.partition.topic);
     let is_prompt =
         writers.all(|writer| writer.transactional_id.is_none() && writer.limits.timestamps_behind.is_zero());
-    if !is_calm || !is_prompt || log.compacted.end > 0 || config.has_quotas() || !group.work.is_zero() {
+    if !is_fault_free || !is_prompt || log.compacted.end > 0 || config.has_quotas() || !group.work.is_zero() {
         return None;
     }
     let date = |ago: Duration| now.as_unix_ms() - ago.as_millis() as i64;
-    let is_young = |batch: &&Placed| (date(age)..date(LOOKUP)).contains(&batch.max_timestamp);
+    let is_young = |batch: &&AppendedBatch| (date(age)..date(LOOKUP)).contains(&batch.max_timestamp);
     let committed =
         batches(log).filter(|batch| batch.base >= log.start && log.committed.holds(batch.end(), batch.hash));
-    committed.filter(is_young).map(Placed::end).min()
+    committed.filter(is_young).map(AppendedBatch::end).min()
 }

@@ -15,7 +15,7 @@ use super::quotas::{PRODUCER_RATE, Quotas};
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
 use crate::model::{Model, Rejection};
-use crate::{ProducerFacts, SendLimits};
+use crate::{ProducerSpec, SendLimits};
 
 /// The detector of failed sends.
 #[derive(Debug, Default)]
@@ -83,14 +83,17 @@ impl Sends {
             && model.cluster().controller().is_some()
             && config.quotas_of(event.host?).next().is_none()
             && config.writer_of(record)?.transactional_id.is_none();
-        let since =
-            model.calm_since(event.host.as_slice())?.max(first.0).max(log.committed_at).max(log.changed_at);
+        let since = model
+            .fault_free_since(event.host.as_slice())?
+            .max(first.0)
+            .max(log.committed_at)
+            .max(log.changed_at);
         is_possible.then(|| (event.at - since).saturating_sub(config.clocks_lose))
     }
 }
 
 /// Returns whether a record of this producer can exceed a limit of its topic.
-pub(super) fn can_be_rejected(producer: &ProducerFacts, model: &Model) -> bool {
+pub(super) fn can_be_rejected(producer: &ProducerSpec, model: &Model) -> bool {
     // Without a response, a batch that is too large is never split.
     let limits = SendLimits {
         largest_record: producer.limits.largest_record.max(producer.limits.batch_size),

@@ -85,7 +85,7 @@ impl Sequences {
     ) {
         let Observed { event, step, model } = seen;
         if let (Some(branch), Some(log), Some(fork)) = (branch, step.log, &step.fork) {
-            let batches = model.log(log).abandoned_batches(fork).filter(|batch| batch.producer_id >= 0);
+            let batches = model.log(log).discarded_batches(fork).filter(|batch| batch.producer_id >= 0);
             batches.for_each(|batch| {
                 _ = self.lost.insert((log, batch.producer_id), (batch.producer_epoch, branch))
             });

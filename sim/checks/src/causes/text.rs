@@ -2,7 +2,7 @@
 
 use engine::history::{Acks, STANDING, STAYS_PAUSED};
 use engine::plan::KeptBy;
-use streams::plain::Excuse;
+use streams::plain::DifferenceCause;
 
 use super::cause::{
     Authority, Block, Carryover, Cause, ClientSetting, Copies, Delay, Expiry, Limit, LossReason, LossRemedy,
@@ -335,14 +335,18 @@ fn blocked(block: &Block) -> Text {
 fn query(rule: &QueryRule) -> Text {
     const GRACE: &str = "a longer GRACE PERIOD";
     match rule {
-        QueryRule::Row(Excuse::Late) => text("the records arrived after their windows had closed", GRACE),
-        QueryRule::Row(Excuse::Reopened) => {
+        QueryRule::Row(DifferenceCause::Late) => {
+            text("the records arrived after their windows had closed", GRACE)
+        }
+        QueryRule::Row(DifferenceCause::Reopened) => {
             text("a restarted task reopens closed windows (KAFKA-9368)", GRACE)
         }
-        QueryRule::Row(Excuse::Overtaken) => {
+        QueryRule::Row(DifferenceCause::Overtaken) => {
             text("a foreign-key inner join misses a deletion when the row changes concurrently", "LEFT JOIN")
         }
-        QueryRule::Row(Excuse::Scattered) => without_remedy("the records of a key are in several partitions"),
+        QueryRule::Row(DifferenceCause::Scattered) => {
+            without_remedy("the records of a key are in several partitions")
+        }
         QueryRule::Malformed(relation) => text(
             format!("the records do not match the columns of {relation} and are skipped"),
             "a producer with `values` of the declared types",

@@ -72,7 +72,7 @@ pub(super) fn finish(model: &Model, taints: &mut Taints) {
             .client(producer.host)
             .newest
             .is_none_or(|value| value.producer() % Value::INCARNATIONS == 0);
-        let is_safe = model.calm_since(&[producer.host]) == Some(Instant::ZERO)
+        let is_safe = model.fault_free_since(&[producer.host]) == Some(Instant::ZERO)
             && !is_operated
             && config.quotas_of(producer.host).next().is_none()
             && is_first_incarnation
@@ -105,7 +105,7 @@ impl Failover {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ProducerFacts;
+    use crate::ProducerSpec;
     use crate::fixture::{TraceBuilder, config, partition};
 
     #[test]
@@ -127,7 +127,7 @@ mod tests {
     fn the_failovers_of_two_producers_are_separate_taints() {
         let (mut taints, first) = (Taints::default(), config().producers.remove(0));
         let [one, other] =
-            [ProducerFacts { number: first.number + 1, ..first.clone() }, first].map(|producer| {
+            [ProducerSpec { number: first.number + 1, ..first.clone() }, first].map(|producer| {
                 let scope = Subject::Records(Some(partition())).over(records_of(&producer));
                 Taint::new(Cause::WeakAck(Acks::Leader), scope, 1)
             });

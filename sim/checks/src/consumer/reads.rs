@@ -17,7 +17,7 @@ use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 
 use crate::model::{LogModel, SUMMARISED};
 use crate::table::Table;
-use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation};
+use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation};
 
 /// Checks that a consumer neither re-reads nor skips records. Source: H-3, Jepsen's `nonmonotonic-poll` and
 /// `poll-skip`; KIP-232.
@@ -163,13 +163,19 @@ impl Check for ReadsMonotonic {
         }
     }
 
-    fn told_of_old(&mut self, event: &TraceEvent, _model: &Model, found: &mut Findings) {
+    fn observe_deleted_topic(&mut self, event: &TraceEvent, _model: &Model, found: &mut Findings) {
         if let Fact::Client(HistoryEvent::Polled { records, .. }) = &event.fact {
             found.skip(records.len() as u64, "the records were read from a deleted topic");
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.positions.retain(|(_, partition), _| !gone.had(partition));
     }
 }
@@ -333,7 +339,7 @@ impl Check for HighWatermarkVisible {
         anomaly.into_iter().for_each(|anomaly| found.anomaly(anomaly));
     }
 
-    fn told_of_old(&mut self, event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn observe_deleted_topic(&mut self, event: &TraceEvent, _model: &Model, _found: &mut Findings) {
         let (Fact::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
             (&event.fact, event.host)
         else {
@@ -342,7 +348,13 @@ impl Check for HighWatermarkVisible {
         self.seen(host, partition).goes_on_at = records.last().map(|(last, _)| last + 1);
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.seen.retain(|(_, partition), _| !gone.had(partition));
     }
 }
@@ -429,7 +441,13 @@ impl Check for OffsetsConsistent {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.values.retain(|partition, _| !gone.had(partition));
     }
 

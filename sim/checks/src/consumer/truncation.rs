@@ -8,7 +8,7 @@ use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Model, Step, TopicGone};
+use crate::{Check, Findings, Interest, Model, Step, TopicDeletion};
 
 /// A consumer's progress: its next offset, the hash of the log below that, and the leader epoch of the last
 /// record.
@@ -45,8 +45,10 @@ impl TruncationNoticed {
         if leader.is_some_and(|leader| mark.next <= leader.start) {
             return false;
         }
-        let held =
-            log.replicas.values().flat_map(|replica| replica.before_cuts.iter().chain([&replica.chain]));
+        let held = log
+            .replicas
+            .values()
+            .flat_map(|replica| replica.before_truncations.iter().chain([&replica.chain]));
         let mut known = held.chain(&log.former);
         !log.committed.holds(mark.next, mark.hash)
             && !known.any(|chain| chain.holds(mark.next, mark.hash) && chain.end() > first)
@@ -108,7 +110,13 @@ impl Check for TruncationNoticed {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.marks.retain(|(_, partition), _| !gone.had(partition));
     }
 }

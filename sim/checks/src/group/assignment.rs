@@ -139,7 +139,11 @@ fn shared(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Option<String> {
 
 /// Returns a description of a static member that appears twice. Its `member.id` starts with its
 /// `group.instance.id`, which is the client's name.
-fn doubled(group: &str, assignment: &[(Arc<str>, Vec<TopicPartition>)], model: &Model) -> Option<String> {
+fn duplicate_static_member(
+    group: &str,
+    assignment: &[(Arc<str>, Vec<TopicPartition>)],
+    model: &Model,
+) -> Option<String> {
     let group = model.config().groups.get(group).filter(|group| group.is_static)?;
     group.members.iter().find_map(|host| {
         let instance = format!("{}-", model.name(*host));
@@ -195,7 +199,8 @@ impl Check for GroupOwners {
                 format!("group {group}: generation {generation} was committed after generation {last}, expected a higher one"),
             ));
         }
-        if let Some(wrong) = shared(assignment).or_else(|| doubled(group, assignment, model)) {
+        if let Some(wrong) = shared(assignment).or_else(|| duplicate_static_member(group, assignment, model))
+        {
             let summary = format!("group {group}, generation {generation}: {wrong}");
             found.violation(Violation::seen_at(event, model, None, summary));
         }
@@ -237,8 +242,8 @@ impl Check for GroupEpochs {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let anew = self.beginnings.observe(event, model);
-        self.groups.retain(|group, _| anew != Some(group));
+        let restarted = self.beginnings.observe(event, model);
+        self.groups.retain(|group, _| restarted != Some(group));
         let Fact::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) = &event.fact
         else {
             return;
@@ -385,7 +390,7 @@ mod tests {
     use super::super::fixture::{GROUP, Member, group_config};
     use super::*;
     use crate::fixture::{CONSUMER, TraceBuilder};
-    use crate::{CheckResult, JudgeConfig};
+    use crate::{CheckResult, CheckerConfig};
 
     mod owners {
         use super::*;
@@ -435,8 +440,8 @@ mod tests {
             for (unclean_by_default, wanted) in
                 [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
             {
-                let mut trace = TraceBuilder::started(JudgeConfig { unclean_by_default, ..group_config() });
-                trace.coordinate(0).write_down(0).assigned(2, &["a"]).forget_group().assigned(2, &["b"]);
+                let mut trace = TraceBuilder::started(CheckerConfig { unclean_by_default, ..group_config() });
+                trace.coordinate(0).persist_group(0).assigned(2, &["a"]).forget_group().assigned(2, &["b"]);
                 assert_eq!(trace.outcome("group-owners"), wanted);
             }
         }
@@ -541,10 +546,10 @@ mod tests {
             for (unclean_by_default, wanted) in
                 [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
             {
-                let mut trace = TraceBuilder::started(JudgeConfig { unclean_by_default, ..group_config() });
+                let mut trace = TraceBuilder::started(CheckerConfig { unclean_by_default, ..group_config() });
                 trace
                     .coordinate(0)
-                    .write_down(0)
+                    .persist_group(0)
                     .has(3, &[("a", Some(3), &[])])
                     .forget_group()
                     .has(2, &[("a", Some(2), &[])]);

@@ -6,7 +6,7 @@ use broker::ids::TopicPartition;
 use broker::trace::Observation;
 use engine::trace::{Fact, TraceEvent};
 
-use crate::{Check, Findings, GroupFacts, Interest, Model, Step, Violation};
+use crate::{Check, Findings, GroupSpec, Interest, Model, Step, Violation};
 
 /// Checks that in a target assignment of the `uniform` assignor, no member has a partition that a member with
 /// at least two fewer could take. Source: KIP-848, `UniformAssignor`.
@@ -18,7 +18,7 @@ use crate::{Check, Findings, GroupFacts, Interest, Model, Step, Violation};
 pub struct GroupBalanced;
 
 /// Returns a description of a partition that could go to a member with at least two fewer.
-fn imbalance(assignment: &[(Arc<str>, Vec<TopicPartition>)], group: &GroupFacts) -> Option<String> {
+fn imbalance(assignment: &[(Arc<str>, Vec<TopicPartition>)], group: &GroupSpec) -> Option<String> {
     let most = assignment.iter().map(|(_, partitions)| partitions.len()).max()?;
     assignment.iter().filter(|(_, few)| few.len() + 1 < most).find_map(|(taker, few)| {
         let may_take = |one: &&TopicPartition| {
@@ -66,7 +66,7 @@ mod tests {
 
     /// Checks a target of two members. Each letter is a topic of a subscription, or one partition of that topic.
     fn outcome(subscriptions: [&str; 2], targets: [&str; 2]) -> CheckResult {
-        let mut group = GroupFacts { is_uniform: true, ..GroupFacts::default() };
+        let mut group = GroupSpec { is_uniform: true, ..GroupSpec::default() };
         for (host, topics) in (0..).zip(subscriptions) {
             group.add_member(HostId(host), &topics.chars().map(String::from).collect::<Vec<_>>());
         }

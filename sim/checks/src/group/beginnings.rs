@@ -48,8 +48,8 @@ impl Beginnings {
         let known = spoken.members.len();
         spoken.members.extend(members.into_iter().cloned());
         let is_found = is_all && spoken.last_by != Some(host) && spoken.members.len() > known;
-        let is_anew = epoch == 0 || (is_found && epoch <= spoken.last_epoch);
+        let is_reset = epoch == 0 || (is_found && epoch <= spoken.last_epoch);
         (spoken.last_by, spoken.last_epoch) = (Some(host), epoch);
-        is_anew.then_some(group)
+        is_reset.then_some(group)
     }
 }

@@ -18,7 +18,7 @@ use super::Epochs;
 use super::assignment::rewind;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::model::{Commit, GroupPartition, LogModel};
-use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation, WHOLE_TOPIC};
+use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation, WHOLE_TOPIC};
 
 /// A group and a `member.id`.
 type GroupMember = (Arc<str>, Arc<str>);
@@ -48,7 +48,7 @@ impl CommittedOffsetsDurable {
         commit.is_some_and(|commit| commit.event < event)
             && is_plain
             && asked_at > at + Self::PROPAGATION
-            && model.is_calm_for(model.now() - at + Self::PROPAGATION, &[])
+            && model.is_fault_free_for(model.now() - at + Self::PROPAGATION, &[])
             && model.is_writable(log)
             && log.changed_at < at
     }
@@ -143,7 +143,13 @@ impl Check for CommittedOffsetsDurable {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.deleted.insert(gone.topic.clone(), (event.event, event.at));
     }
 }
@@ -189,7 +195,7 @@ impl Check for CommitsBehindReads {
         found.examined += 1;
         let Some(reached) = self.positions.get(&(group.clone(), partition.clone())) else { return };
         found.evaluations += 1;
-        if offset > reached && !is_passed_over(group, partition, (*reached, *offset), model) {
+        if offset > reached && !has_no_readable_records(group, partition, (*reached, *offset), model) {
             let summary = format!(
                 "group {group} committed offset {offset} for {partition}, but its members have read only up to offset {reached}"
             );
@@ -205,14 +211,14 @@ impl Check for CommitsBehindReads {
         }
     }
 
-    fn told_of_old(&mut self, event: &TraceEvent, model: &Model, _found: &mut Findings) {
+    fn observe_deleted_topic(&mut self, event: &TraceEvent, model: &Model, _found: &mut Findings) {
         self.follow(event, model);
     }
 }
 
 /// Returns whether these offsets contain no record that the group's members would receive. The offsets may
 /// belong to a topic that has since been deleted.
-fn is_passed_over(
+fn has_no_readable_records(
     group: &str,
     partition: &TopicPartition,
     (from, to): (Offset, Offset),
@@ -352,7 +358,7 @@ mod tests {
 
     use super::super::fixture::{GROUP, group_config};
     use crate::fixture::{CONSUMER, TraceBuilder, batch, values};
-    use crate::{CheckResult, JudgeConfig};
+    use crate::{CheckResult, CheckerConfig};
 
     #[test]
     fn kip_1251_an_old_epoch_may_commit_only_partitions_owned_since_then() {
@@ -454,19 +460,19 @@ mod tests {
 
         #[test]
         fn a_commit_acknowledged_after_a_deletion_belongs_to_the_old_topic() {
-            for (knows_the_new_one, is_committed_anew, wanted) in [
+            for (knows_the_new_one, is_committed_again, wanted) in [
                 (false, false, CheckResult::Vacuous),
                 (true, false, CheckResult::PermittedLoss),
                 (true, true, CheckResult::Violated),
             ] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).accepted("a", 1, 5).replace_topic(knows_the_new_one).forgotten();
-                if is_committed_anew {
+                if is_committed_again {
                     trace.accepted("a", 1, 5);
                 }
                 let now = trace.saved(5).at();
                 trace.told(now, None);
-                assert_eq!(trace.outcome(NAME), wanted, "{knows_the_new_one} {is_committed_anew}");
+                assert_eq!(trace.outcome(NAME), wanted, "{knows_the_new_one} {is_committed_again}");
             }
         }
 
@@ -485,7 +491,7 @@ mod tests {
         /// Runs a trace in which offset 9 is acknowledged, the only member is away for `ms` milliseconds, and
         /// OffsetFetch then returns no offset.
         fn after_absence(ms: u64) -> CheckResult {
-            let mut trace = TraceBuilder::started(JudgeConfig {
+            let mut trace = TraceBuilder::started(CheckerConfig {
                 offsets_retention: Duration::from_secs(60),
                 ..group_config()
             });
@@ -502,7 +508,7 @@ mod tests {
         /// no offset after the events of `meanwhile`.
         fn after(meanwhile: impl Fn(&mut TraceBuilder) -> &mut TraceBuilder) -> CheckResult {
             let offsets_retention = Duration::from_secs(60);
-            let mut trace = TraceBuilder::started(JudgeConfig { offsets_retention, ..group_config() });
+            let mut trace = TraceBuilder::started(CheckerConfig { offsets_retention, ..group_config() });
             trace.coordinate(0).accepted("a", 1, 9).saved(9);
             let now = meanwhile(&mut trace).at();
             trace.told(now, None);
@@ -653,7 +659,7 @@ mod tests {
                 let mut config = group_config();
                 config.unclean_by_default = true;
                 let mut trace = TraceBuilder::started(config);
-                trace.coordinate(0).write_down(0).assigned(1, &["a"]);
+                trace.coordinate(0).persist_group(0).assigned(1, &["a"]);
                 if is_lost {
                     trace.forget_group();
                 }

@@ -13,18 +13,18 @@ use engine::history::{HistoryEvent, PositionReason};
 use engine::plan::HostId;
 
 use crate::fixture::{CONSUMER, DELETE_TOPIC, TraceBuilder, batch, config, partition};
-use crate::{GroupFacts, JudgeConfig};
+use crate::{CheckerConfig, GroupSpec};
 
 pub const GROUP: &str = "billing";
 
-pub fn group_config() -> JudgeConfig {
-    let group = GroupFacts {
+pub fn group_config() -> CheckerConfig {
+    let group = GroupSpec {
         members: vec![HostId(CONSUMER)],
         topics: vec!["orders".to_owned()],
         feature: Some(broker::metadata::GROUP_VERSION),
-        ..GroupFacts::default()
+        ..GroupSpec::default()
     };
-    JudgeConfig { groups: BTreeMap::from([(GROUP.to_owned(), group)]), ..config() }
+    CheckerConfig { groups: BTreeMap::from([(GROUP.to_owned(), group)]), ..config() }
 }
 
 /// A member of a consumer group: its name, its epoch (`None` if it has left) and its partitions.
@@ -59,7 +59,7 @@ impl TraceBuilder {
         self.change_coordinator(Election::Clean, leader, epoch)
     }
 
-    /// Elects broker 1 uncleanly, without the record of [`TraceBuilder::write_down`]. Broker 0 then truncates
+    /// Elects broker 1 uncleanly, without the record of [`TraceBuilder::persist_group`]. Broker 0 then truncates
     /// that record and leads again.
     pub fn forget_group(&mut self) -> &mut TraceBuilder {
         self.change_coordinator(Election::Unclean, Some(1), 1).begin_to_coordinate(1, 1, 0);
@@ -69,7 +69,7 @@ impl TraceBuilder {
     }
 
     /// Makes broker 0, the coordinator in epoch 0, append a record that is committed `ms` milliseconds later.
-    pub fn write_down(&mut self, ms: u64) -> &mut TraceBuilder {
+    pub fn persist_group(&mut self, ms: u64) -> &mut TraceBuilder {
         let (log, batch) = (offsets(), batch(0, 1, 0, 1));
         self.node(0, Observation::Appended { log, role: AppendRole::Leader(0), batch }).wait(ms);
         let isr = vec![NodeId(0)];

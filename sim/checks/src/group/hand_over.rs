@@ -11,7 +11,7 @@ use engine::history::{HistoryEvent, PositionReason};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
 
-use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation};
+use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation};
 
 /// Checks that an auto-committing member that revokes its partitions as soon as its commit is acknowledged
 /// has read nothing beyond that commit, so that the next owner repeats nothing. Source: KAFKA-14196; the rule
@@ -67,7 +67,7 @@ impl Check for GroupHandsOver {
             }
             Fact::Client(HistoryEvent::GroupRevoked { is_lost, is_saved, .. }) => {
                 // A member stops waiting for its final commit after `max.poll.interval.ms`.
-                if !is_lost && *is_saved && model.config().groups[group].commits_by_itself {
+                if !is_lost && *is_saved && model.config().groups[group].auto_commits {
                     self.given_up(host, event, model, found);
                 }
                 self.read.retain(|(reader, _), _| *reader != host);
@@ -76,7 +76,13 @@ impl Check for GroupHandsOver {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.read.retain(|(_, partition), _| !gone.had(partition));
     }
 }
@@ -124,7 +130,13 @@ impl Check for GroupResumes {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.told.retain(|(_, partition), _| !gone.had(partition));
     }
 }
@@ -143,7 +155,7 @@ mod tests {
         /// partitions, possibly with another commit in flight.
         fn outcome(committed: i64, at_once: bool, is_saved: bool) -> CheckResult {
             let mut config = group_config();
-            config.groups.get_mut(GROUP).expect("the fixture has the group").commits_by_itself = true;
+            config.groups.get_mut(GROUP).expect("the fixture has the group").auto_commits = true;
             let mut trace = TraceBuilder::started(config);
             trace.positioned(0).poll(0, values(0..4)).wait(1).saved(committed);
             if at_once {
@@ -172,7 +184,7 @@ mod tests {
         fn skipped_offsets_do_not_count_as_read() {
             for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
                 let mut config = group_config();
-                config.groups.get_mut(GROUP).expect("the fixture has the group").commits_by_itself = true;
+                config.groups.get_mut(GROUP).expect("the fixture has the group").auto_commits = true;
                 let mut trace = TraceBuilder::started(config);
                 trace.positioned(0).poll(0, values(0..4)).positioned(9);
                 if reads_on {

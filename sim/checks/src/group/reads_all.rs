@@ -13,7 +13,7 @@ use super::due::Due;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::model::{GroupPartition, LogModel};
 use crate::ranges::RangeSet;
-use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicGone};
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicDeletion};
 
 /// What the members of a group received of one partition.
 #[derive(Debug, Default)]
@@ -208,7 +208,13 @@ impl Check for GroupReadsAll {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.read.retain(|(_, partition), _| !gone.had(partition));
         self.at_work.values_mut().for_each(|at_work| at_work.retain(|(partition, ..)| !gone.had(partition)));
         self.due.topic_gone(&gone.topic);
@@ -234,18 +240,18 @@ mod tests {
     use super::super::fixture::{GROUP, group_config};
     use super::*;
     use crate::fixture::{CONSUMER, DELETE_TOPIC, TraceBuilder, batch, log, partition, values};
-    use crate::{CheckResult, GroupFacts, JudgeConfig};
+    use crate::{CheckResult, CheckerConfig, GroupSpec};
     use reports::model::Anomaly as Harm;
 
     const NAME: &str = "group-reads-all";
 
-    fn config(change: impl Fn(&mut GroupFacts)) -> JudgeConfig {
+    fn config(change: impl Fn(&mut GroupSpec)) -> CheckerConfig {
         let mut config = group_config();
         change(config.groups.get_mut(GROUP).expect("the fixture has the group"));
         config
     }
 
-    fn started(config: JudgeConfig) -> TraceBuilder {
+    fn started(config: CheckerConfig) -> TraceBuilder {
         let mut trace = TraceBuilder::started(config);
         trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
         trace
@@ -292,8 +298,7 @@ mod tests {
     /// member may then crash.
     fn half_done(in_background: bool, dies: bool) -> CheckResult {
         let mut trace = started(config(|group| {
-            (group.takes_time, group.works_in_background, group.commits_by_itself) =
-                (true, in_background, true);
+            (group.takes_time, group.works_in_background, group.auto_commits) = (true, in_background, true);
         }));
         trace.positioned(0).poll(0, values(0..3)).poll(3, values(3..8));
         trace.client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, 3) }).saved(8);

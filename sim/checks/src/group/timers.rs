@@ -11,12 +11,12 @@ use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
-use crate::{Check, Findings, GroupFacts, Interest, JudgeConfig, Model, Step, Violation};
+use crate::{Check, CheckerConfig, Findings, GroupSpec, Interest, Model, Step, Violation};
 
 /// After a disturbance, the time for a member's requests to time out and for it to find its coordinator again.
 const RECOVERY: Duration = Duration::from_secs(120);
 
-/// A coordinator expires a session no earlier than [`GroupFacts::shortest_session`] after a member stopped or a
+/// A coordinator expires a session no earlier than [`GroupSpec::shortest_session`] after a member stopped or a
 /// [disturbance](Model::disturbed_for) began. Source: CG-3; `session.timeout.ms`, KIP-848.
 #[derive(Debug, Default)]
 pub struct SessionsLegal {
@@ -26,7 +26,7 @@ pub struct SessionsLegal {
 
 impl SessionsLegal {
     /// Returns how long ago the earliest event was that can have interrupted a member's heartbeats.
-    fn interrupted_for(&self, name: &str, group: &GroupFacts, model: &Model) -> Duration {
+    fn interrupted_for(&self, name: &str, group: &GroupSpec, model: &Model) -> Duration {
         // A new coordinator and a rebalance each start the session again.
         let within = group.session.1 * 2 + group.rejoin + model.config().clocks_lose + RECOVERY;
         let stops = self
@@ -56,7 +56,7 @@ impl Check for SessionsLegal {
             }
             Fact::Node(Observation::SessionExpired { group: name }) => {
                 // A static member that exceeds `max.poll.interval.ms` stops its heartbeats without leaving.
-                let is_regular = |group: &&GroupFacts| {
+                let is_regular = |group: &&GroupSpec| {
                     group.work < group.rejoin && config.has_steady_network && !config.has_quotas()
                 };
                 let Some(group) = config.groups.get(&**name).filter(is_regular) else { return };
@@ -94,12 +94,12 @@ impl AutoCommitsRun {
     const SLACK: Duration = Duration::from_secs(10);
 
     /// Returns the group of a member, if nothing can keep the member from committing now.
-    fn stable_group<'a>(&self, host: HostId, model: &'a Model) -> Option<&'a GroupFacts> {
+    fn stable_group<'a>(&self, host: HostId, model: &'a Model) -> Option<&'a GroupSpec> {
         let config = model.config();
         let (name, group) = config.groups.get_key_value(config.group_of(host)?)?;
         let log = model.log(model.offsets_log(name)?);
         let changed_at = self.changed_at.get(name).map_or(log.changed_at, |at| log.changed_at.max(*at));
-        let is_stable = group.commits_by_itself
+        let is_stable = group.auto_commits
             && !group.takes_time
             && group.transforms_to.is_none()
             && !config.streams.contains_key(name)
@@ -107,13 +107,13 @@ impl AutoCommitsRun {
             && !config.has_quotas()
             && model.is_writable(log)
             && model.now() - changed_at > group.session.1 + Self::SLACK
-            && model.is_calm_for(group.rejoin + RECOVERY, &group.members);
+            && model.is_fault_free_for(group.rejoin + RECOVERY, &group.members);
         is_stable.then_some(group)
     }
 }
 
 impl Check for AutoCommitsRun {
-    fn new(config: &JudgeConfig) -> Self {
+    fn new(config: &CheckerConfig) -> Self {
         AutoCommitsRun { applies: config.has_auto_commits(), ..AutoCommitsRun::default() }
     }
 
@@ -202,9 +202,8 @@ mod tests {
 
     /// Returns a trace in which a member with `auto.commit.interval.ms=5000` has just polled records that it has not committed.
     fn uncommitted() -> TraceBuilder {
-        let mut config = group_config().with_group(|group| {
-            (group.commits_by_itself, group.commit_interval) = (true, Duration::from_secs(5))
-        });
+        let mut config = group_config()
+            .with_group(|group| (group.auto_commits, group.commit_interval) = (true, Duration::from_secs(5)));
         config.deletions.clear();
         let mut trace = TraceBuilder::started(config);
         trace.coordinate(0).wait(20_000).saved(0).poll(0, values(0..2));

@@ -16,7 +16,7 @@ use engine::trace::{Cluster, Fact, HostState, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::model::{Chain, LogModel, PartitionStep};
-use crate::{Check, Findings, Interest, Model, Step, TopicGone, Violation};
+use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation};
 
 /// Checks that a replica whose recovered log is shorter than before is not in the committed ISR, not an
 /// eligible leader replica and not the leader until it has caught up in its registered incarnation: it must
@@ -35,7 +35,7 @@ pub struct UncleanExclusion {
 
 impl UncleanExclusion {
     /// Checks one broker's role in one partition. `change` is the metadata change that gave it that role.
-    fn judge(
+    fn evaluate(
         &mut self,
         index: usize,
         node: NodeId,
@@ -111,16 +111,16 @@ impl Check for UncleanExclusion {
                     let state = model.log(change.log).partition.iter();
                     let members: Vec<NodeId> =
                         state.flat_map(|state| state.isr.iter().chain(&state.elr).copied()).collect();
-                    let judged = members
+                    let evaluated = members
                         .into_iter()
-                        .map(|node| self.judge(change.log, node, Some(change), model, found));
-                    wrong.extend(judged.flatten().map(|what| (change.log, what)));
+                        .map(|node| self.evaluate(change.log, node, Some(change), model, found));
+                    wrong.extend(evaluated.flatten().map(|what| (change.log, what)));
                 } else if let MetadataFact::BrokerUnfenced { broker } = fact {
                     let host = model.host_of(*broker);
                     let of_it = self.lossy.iter().filter(|(_, lossy)| Some(*lossy) == host);
                     let logs: Vec<usize> = of_it.map(|(log, _)| *log).collect();
                     for log in logs {
-                        wrong.extend(self.judge(log, *broker, None, model, found).map(|what| (log, what)));
+                        wrong.extend(self.evaluate(log, *broker, None, model, found).map(|what| (log, what)));
                     }
                 }
             }
@@ -137,7 +137,13 @@ impl Check for UncleanExclusion {
         }
     }
 
-    fn topic_gone(&mut self, _gone: &TopicGone, _event: &TraceEvent, model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        _gone: &TopicDeletion,
+        _event: &TraceEvent,
+        model: &Model,
+        _found: &mut Findings,
+    ) {
         self.lossy.retain(|(log, _)| !model.log(*log).is_deleted);
     }
 }
@@ -155,7 +161,7 @@ pub struct CandidatesComplete {
 }
 
 impl CandidatesComplete {
-    fn judge(&mut self, index: usize, node: NodeId, model: &Model, found: &mut Findings) {
+    fn evaluate(&mut self, index: usize, node: NodeId, model: &Model, found: &mut Findings) {
         let log = model.log(index);
         let Some(host) = model.host_of(node).filter(|_| model.is_serving(node)) else { return };
         found.compared(1);
@@ -182,11 +188,11 @@ impl CandidatesComplete {
         );
     }
 
-    fn judge_all(&mut self, index: usize, model: &Model, found: &mut Findings) {
+    fn evaluate_all(&mut self, index: usize, model: &Model, found: &mut Findings) {
         let candidates = |state: &'_ PartitionFact| state.isr.iter().chain(&state.elr).copied().collect();
         let members: Vec<NodeId> = model.log(index).partition.as_ref().map_or_else(Vec::new, candidates);
         for member in &members {
-            self.judge(index, *member, model, found);
+            self.evaluate(index, *member, model, found);
         }
     }
 }
@@ -203,12 +209,12 @@ impl Check for CandidatesComplete {
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
         let Fact::Node(observation) = &event.fact else { return };
         if let Some(change) = &step.partition {
-            return self.judge_all(change.log, model, found);
+            return self.evaluate_all(change.log, model, found);
         }
         match observation {
             Observation::IsrCommitted { .. } => {
                 if let Some(index) = step.log {
-                    self.judge_all(index, model, found);
+                    self.evaluate_all(index, model, found);
                 }
             }
             Observation::Truncated { .. } | Observation::LogOpened { .. } => {
@@ -217,7 +223,7 @@ impl Check for CandidatesComplete {
                     return;
                 };
                 if is_candidate(model.log(index), node) {
-                    self.judge(index, node, model, found);
+                    self.evaluate(index, node, model, found);
                 }
             }
             Observation::MetadataCommitted { fact: MetadataFact::BrokerUnfenced { broker }, .. }
@@ -225,7 +231,7 @@ impl Check for CandidatesComplete {
             {
                 for (index, log) in model.logs() {
                     if is_candidate(log, *broker) {
-                        self.judge(index, *broker, model, found);
+                        self.evaluate(index, *broker, model, found);
                     }
                 }
             }

@@ -43,7 +43,7 @@ fn can_lead(node: NodeId, log: &LogModel, model: &Model) -> bool {
     let replica = model.host_of(node).and_then(|host| log.replica(host));
     model.is_serving(node)
         && model.cluster().broker(node).is_some_and(|broker| !broker.is_shutting_down)
-        && replica.is_some_and(|replica| !replica.is_offline && replica.mistrust.is_none())
+        && replica.is_some_and(|replica| !replica.is_offline && replica.unclean_shutdown.is_none())
 }
 
 impl CandidatesKept {

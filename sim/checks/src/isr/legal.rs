@@ -111,7 +111,8 @@ fn wrong_step(
         return Some(format!("the leader changed within leader epoch {}", now.leader_epoch));
     }
     let is_last_known = |leader: &NodeId| {
-        before.last_known_elr == [*leader] && (knows_nobody(before) || forgets_lost(model, before, now))
+        before.last_known_elr == [*leader]
+            && (has_no_eligible_leader(before) || forgets_lost(model, before, now))
     };
     let may_lead = |leader: &NodeId| {
         let has_all = before.isr.contains(leader) || before.elr.contains(leader);
@@ -145,7 +146,7 @@ fn forgets_lost(model: &Model, before: &PartitionFact, now: &PartitionFact) -> b
     before.isr.is_empty() && is_away && !now.elr.contains(&lost) && !now.isr.contains(&lost)
 }
 
-fn knows_nobody(before: &PartitionFact) -> bool {
+fn has_no_eligible_leader(before: &PartitionFact) -> bool {
     before.isr.is_empty() && before.elr.is_empty()
 }
 
@@ -169,7 +170,7 @@ impl Check for IsrLegal {
         let log = model.log(change.log);
         let Some(now) = &log.partition else { return };
         found.compared(now.isr.len() as u64);
-        if now.knows_nobody(true) {
+        if now.has_no_eligible_leader(true) {
             let summary = format!(
                 "{}: the ISR is empty, and there is no eligible leader replica or last known leader",
                 log.id

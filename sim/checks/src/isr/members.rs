@@ -14,7 +14,7 @@ use engine::trace::{Fact, HostState, StopKind, TraceEvent, WorldFact};
 
 use crate::model::PartitionStep;
 use crate::model::is_instant;
-use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, Violation};
+use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, Violation};
 
 /// What is known of the leader of one partition.
 #[derive(Debug, Clone, Default)]
@@ -37,7 +37,7 @@ struct Leading {
 /// written since (`Replica.isCaughtUp`).
 #[derive(Debug, Default)]
 pub struct IsrShrinks {
-    patience: Duration,
+    max_lag: Duration,
     /// The leader's state, by log.
     leading: Vec<Leading>,
 }
@@ -66,9 +66,8 @@ impl IsrShrinks {
         let (Some(leader), Some(state)) = (leading.host, &model.log(log).partition) else { return };
         // A stale leader cannot change the ISR, and the new leader (possibly the same broker in a new epoch)
         // may not know yet that it leads.
-        let is_deposed =
-            state.leader != model.node_of(leader) || leading.epoch != model.log(log).newest_epoch;
-        if is_deposed || leading.is_asking || model.cluster().state(leader) == HostState::Paused {
+        let is_stale = state.leader != model.node_of(leader) || leading.epoch != model.log(log).newest_epoch;
+        if is_stale || leading.is_asking || model.cluster().state(leader) == HostState::Paused {
             return;
         }
         let replica = |host| model.log(log).replica(host);
@@ -88,7 +87,7 @@ impl IsrShrinks {
     }
 
     /// Ends the wait for this member, or for all members, and reports a violation if it took too long.
-    fn judge(
+    fn evaluate(
         &mut self,
         log: usize,
         member: Option<NodeId>,
@@ -99,7 +98,7 @@ impl IsrShrinks {
         if self.leading(log).stuck.is_empty() {
             return;
         }
-        let patience = self.patience + model.nodes_clock_loss();
+        let max_lag = self.max_lag + model.nodes_clock_loss();
         let leading = self.leading(log);
         let is_it = |id: &NodeId, _: &mut Instant| member.is_none_or(|member| member == *id);
         let over: Vec<(NodeId, Instant)> = leading.stuck.extract_if(.., is_it).collect();
@@ -109,7 +108,7 @@ impl IsrShrinks {
             return;
         }
         found.evaluations += over.len() as u64;
-        for (member, since) in over.into_iter().filter(|(_, since)| event.at - *since > patience) {
+        for (member, since) in over.into_iter().filter(|(_, since)| event.at - *since > max_lag) {
             let summary = format!(
                 "broker {member} stayed in the ISR of {} although it had replicated nothing since {since}",
                 model.log(log).id
@@ -134,7 +133,7 @@ impl IsrShrinks {
                 self.look(log, event.at, model);
             }
             Observation::Appended { role: AppendRole::Follower, .. } => {
-                self.judge(log, model.node_of(host), event, model, found);
+                self.evaluate(log, model.node_of(host), event, model, found);
                 self.look(log, event.at, model);
             }
             Observation::BecameLeader { leader_epoch, .. } if *leader_epoch == newest => {
@@ -149,7 +148,7 @@ impl IsrShrinks {
             }
             // The controller has changed the partition, which ends the wait.
             Observation::MetadataCommitted { .. } if step.partition.is_some() => {
-                self.judge(log, None, event, model, found);
+                self.evaluate(log, None, event, model, found);
                 self.look(log, event.at, model);
             }
             _ => {}
@@ -162,7 +161,7 @@ impl IsrShrinks {
         let led: Vec<usize> =
             (0..self.leading.len()).filter(|log| self.leading[*log].host == Some(host)).collect();
         for log in led {
-            self.judge(log, None, event, model, found);
+            self.evaluate(log, None, event, model, found);
             match &event.fact {
                 Fact::World(WorldFact::Stopped { .. }) => self.leading[log] = Leading::default(),
                 _ => self.look(log, event.at, model),
@@ -172,9 +171,9 @@ impl IsrShrinks {
 }
 
 impl Check for IsrShrinks {
-    fn new(config: &JudgeConfig) -> Self {
-        let patience = config.replica_lag_time * 3 / 2 + Self::SLACK;
-        IsrShrinks { patience, ..IsrShrinks::default() }
+    fn new(config: &CheckerConfig) -> Self {
+        let max_lag = config.replica_lag_time * 3 / 2 + Self::SLACK;
+        IsrShrinks { max_lag, ..IsrShrinks::default() }
     }
 
     fn interest(&self) -> Interest {
@@ -208,10 +207,10 @@ pub struct IsrStable {
     settles: Duration,
     /// The faults that have fired and not yet healed.
     active: VecSet<(String, u32)>,
-    last_trouble: Instant,
+    last_fault_at: Instant,
     /// How often each replica left the ISR during fault-free periods.
     left: VecMap<(usize, NodeId), u32>,
-    was_calm: bool,
+    was_fault_free: bool,
 }
 
 impl IsrStable {
@@ -219,12 +218,12 @@ impl IsrStable {
     const SETTLES: Duration = Duration::from_secs(20);
     /// How often a replica may leave the ISR in fault-free periods. Once can be due to a slow link.
     const FREE: u32 = 1;
-    fn is_calm(&self, now: Instant, model: &Model) -> bool {
+    fn is_fault_free(&self, now: Instant, model: &Model) -> bool {
         let hosts = 0..model.config().hosts.len() as u32;
         let mut nodes = hosts.map(engine::plan::HostId).filter(|host| model.node_of(*host).is_some());
         model.config().has_steady_network
             && self.active.is_empty()
-            && now - self.last_trouble >= self.settles
+            && now - self.last_fault_at >= self.settles
             && nodes.all(|node| model.runs(node))
     }
 
@@ -240,7 +239,7 @@ impl IsrStable {
             }
             _ => {}
         }
-        self.last_trouble = event.at;
+        self.last_fault_at = event.at;
     }
 
     /// Counts the replicas that this change removes from the ISR. Describes one that has now left too often
@@ -269,7 +268,7 @@ impl IsrStable {
 }
 
 impl Check for IsrStable {
-    fn new(config: &JudgeConfig) -> Self {
+    fn new(config: &CheckerConfig) -> Self {
         let settles = Self::SETTLES + config.replica_lag_time;
         IsrStable { settles, ..IsrStable::default() }
     }
@@ -288,10 +287,10 @@ impl Check for IsrStable {
         }
         let Some(change) = &step.partition else { return };
         found.examined += 1;
-        if !self.is_calm(event.at, model) {
+        if !self.is_fault_free(event.at, model) {
             return;
         }
-        self.was_calm = true;
+        self.was_fault_free = true;
         if let Some(summary) = self.leaves(change, model, found) {
             found.violation(Violation::seen_at(event, model, Some(change.log), summary));
         }
@@ -299,7 +298,7 @@ impl Check for IsrStable {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
         // A fault-free period in which no replica left the ISR counts as an evaluation.
-        if self.was_calm || self.is_calm(end.at, model) {
+        if self.was_fault_free || self.is_fault_free(end.at, model) {
             found.evaluations += model.logs().filter(|(_, log)| log.partition.is_some()).count() as u64;
         }
     }
@@ -383,10 +382,10 @@ mod tests {
                 from: nodes(&[0, 1, 2]),
                 to: nodes(&[0, 1]),
             };
-            let excuses: [Fact; 2] = [Fact::Node(asks), Fact::World(WorldFact::Paused)];
-            for excuse in excuses {
+            let exemptions: [Fact; 2] = [Fact::Node(asks), Fact::World(WorldFact::Paused)];
+            for exemption in exemptions {
                 let mut trace = stuck();
-                trace.wait(12_000).fact(Some(HostId(0).0), excuse);
+                trace.wait(12_000).fact(Some(HostId(0).0), exemption);
                 trace.wait(60_000).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
                 assert_eq!(trace.outcome(NAME), CheckResult::Held);
             }
@@ -429,7 +428,7 @@ mod tests {
 
         #[test]
         fn a_network_slower_than_the_timeouts_is_not_checked() {
-            let mut trace = TraceBuilder::started(JudgeConfig { has_steady_network: false, ..config() });
+            let mut trace = TraceBuilder::started(CheckerConfig { has_steady_network: false, ..config() });
             flap(trace.wait(60_000), 5);
             assert_eq!(trace.outcome(NAME), CheckResult::NotApplicable);
         }

@@ -41,9 +41,9 @@ impl Check for HighWatermarkAdvances {
     }
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
-        let Some(calm_since) = model.calm_since(&[]) else { return };
+        let Some(fault_free_since) = model.fault_free_since(&[]) else { return };
         let bound = model.config().replica_lag_time * 3 / 2 + model.nodes_clock_loss() + Self::SLACK;
-        if event.at - calm_since <= bound {
+        if event.at - fault_free_since <= bound {
             return;
         }
         found.compared(1);

@@ -6,7 +6,7 @@ use broker::trace::Observation;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
 use crate::model::LogModel;
-use crate::{Check, EndOfRun, EvidenceStep, Findings, Interest, JudgeConfig, Model, Step, Violation};
+use crate::{Check, CheckerConfig, EndOfRun, EvidenceStep, Findings, Interest, Model, Step, Violation};
 
 /// The name of the check in scenarios.
 pub const NAME: &str = "availability";
@@ -63,7 +63,7 @@ pub struct Availability {
 
 impl Availability {
     /// Returns whether the scenario sets either bound.
-    pub fn is_bounded(config: &JudgeConfig) -> bool {
+    pub fn is_bounded(config: &CheckerConfig) -> bool {
         Outage::ALL.iter().any(|outage| config.bound(NAME, outage.bound()).is_some())
     }
 
@@ -112,7 +112,7 @@ fn begun(mut violation: Violation, (at, event): (Instant, u64)) -> Violation {
 }
 
 impl Check for Availability {
-    fn new(config: &JudgeConfig) -> Self {
+    fn new(config: &CheckerConfig) -> Self {
         let bounds = Outage::ALL.map(|outage| config.bound(NAME, outage.bound()).map(Duration::from_micros));
         Availability { bounds, ..Availability::default() }
     }
@@ -161,13 +161,13 @@ mod tests {
     use crate::fixture::*;
     use engine::trace::CrashMode;
 
-    fn bounded(bound: &str, ms: u64) -> JudgeConfig {
+    fn bounded(bound: &str, ms: u64) -> CheckerConfig {
         let bounds = BTreeMap::from([(bound.to_owned(), ms * 1_000)]);
-        JudgeConfig { bounds: BTreeMap::from([(NAME.to_owned(), bounds)]), ..config() }
+        CheckerConfig { bounds: BTreeMap::from([(NAME.to_owned(), bounds)]), ..config() }
     }
 
     /// Returns a trace in which the leader crashes and another one is elected `ms` milliseconds later.
-    fn failover(config: JudgeConfig, ms: u64) -> TraceBuilder {
+    fn failover(config: CheckerConfig, ms: u64) -> TraceBuilder {
         let mut trace = TraceBuilder::started(config);
         trace.crash(0, CrashMode::Process).wait(ms).elect(Some(1), 1, &[1, 2]);
         trace

@@ -96,7 +96,7 @@ impl Check for FetcherState {
             return;
         }
         let fetcher = self.fetcher(index, host);
-        let (wrong, is_judged) = match observation {
+        let (wrong, is_evaluated) = match observation {
             Observation::FetcherChanged { leader_epoch, leader, .. } => {
                 let target = leader.map(|leader| (leader, *leader_epoch));
                 (fetcher.is_stated, fetcher.target) = (true, target);
@@ -111,7 +111,7 @@ impl Check for FetcherState {
             _ => return,
         };
         found.examined += 1;
-        found.evaluations += u64::from(is_judged);
+        found.evaluations += u64::from(is_evaluated);
         if let Some(what) = wrong
             && self.reported.insert((index, host))
         {

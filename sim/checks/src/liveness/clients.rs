@@ -11,10 +11,10 @@ use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
-use super::{Looked, PATIENCE, judge_one, partitions};
+use super::{Condition, GRACE_PERIOD, partitions, report_if_unmet};
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Subject};
 use crate::model::PartitionStep;
-use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicGone, WHOLE_TOPIC};
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicDeletion, WHOLE_TOPIC};
 
 /// A group's progress on one partition.
 #[derive(Debug, Default)]
@@ -189,7 +189,13 @@ impl Check for GroupsConverge {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.progress.retain(|(_, partition), _| !gone.had(partition));
     }
 
@@ -221,7 +227,7 @@ impl Check for GroupsConverge {
                 };
                 for wrong in [(owners != 1).then_some((since, what)), self.behind(group, partition, model)] {
                     let scopes = if wrong.is_some() { scopes() } else { Vec::new() };
-                    judge_one(Looked { log: Some(index), wrong }, PATIENCE, scopes, end, found);
+                    report_if_unmet(Condition { log: Some(index), wrong }, GRACE_PERIOD, scopes, end, found);
                 }
             }
         }
@@ -253,7 +259,7 @@ impl Check for WritesResolve {
                 );
             } else {
                 let wrong = (records > 0).then_some((client.active_at, what));
-                judge_one(Looked { log: None, wrong }, PATIENCE, scopes, end, found);
+                report_if_unmet(Condition { log: None, wrong }, GRACE_PERIOD, scopes, end, found);
             }
         }
     }
@@ -346,7 +352,7 @@ mod tests {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
                 let settle = trace.end();
-                trace.write_down(60_000).wait(age_ms);
+                trace.persist_group(60_000).wait(age_ms);
                 let end = EndOfRun { at: trace.at(), ..settle };
                 assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
             }

@@ -14,7 +14,7 @@ use engine::trace::{Fact, HostState, StopKind, TraceEvent, WorldFact};
 use super::{partitions, running};
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
 use crate::model::LogModel;
-use crate::{Check, EndOfRun, Findings, GroupFacts, Interest, Model, Responsible, Step, Violation};
+use crate::{Check, EndOfRun, Findings, GroupSpec, Interest, Model, Responsible, Step, Violation};
 
 /// A partition whose leader is down or missing, and that has a running eligible replica, gets a leader within
 /// `broker.session.timeout.ms`. With `unclean.leader.election.enable`, every replica is eligible. Source: CTL-3, CTL-5.
@@ -154,7 +154,7 @@ impl PartitionsReassigned {
     }
 
     /// Returns whether a group has a member that can take over, and a coordinator that can let it.
-    fn can_rebalance(&self, (name, group): (&str, &GroupFacts), model: &Model) -> bool {
+    fn can_rebalance(&self, (name, group): (&str, &GroupSpec), model: &Model) -> bool {
         // A member that writes does not poll while its output is unavailable.
         let writes = group.transforms_to.is_some() || model.config().streams.contains_key(name);
         let is_paused = |member: &HostId| model.cluster().state(*member) == HostState::Paused;

@@ -2,7 +2,7 @@
 //! active.
 //!
 //! A run that never reached its settle phase is not checked at its end, and work that is younger than
-//! [`PATIENCE`] is treated as in progress.
+//! [`GRACE_PERIOD`] is treated as in progress.
 //!
 //! | file | checks |
 //! |---|---|
@@ -38,7 +38,7 @@ use crate::anomaly::{Anomaly, AnomalyKind, Scope};
 
 /// The grace period at the end of a run. Anything younger is still in progress, because elections,
 /// registrations and fetches take seconds.
-const PATIENCE: Duration = Duration::from_secs(20);
+const GRACE_PERIOD: Duration = Duration::from_secs(20);
 
 /// Returns the host of a node if the node is running.
 fn running(model: &Model, node: NodeId) -> Option<HostId> {
@@ -57,7 +57,7 @@ fn partitions(model: &Model) -> impl Iterator<Item = (usize, &LogModel)> {
 }
 
 /// The result of evaluating one liveness condition.
-struct Looked {
+struct Condition {
     /// The log that the condition concerns.
     log: Option<usize>,
     /// The time since which the condition has been unmet at the latest, and a description. `None` if it is
@@ -65,26 +65,26 @@ struct Looked {
     wrong: Option<(Instant, String)>,
 }
 
-impl Looked {
-    fn right(log: Option<usize>) -> Looked {
-        Looked { log, wrong: None }
+impl Condition {
+    fn right(log: Option<usize>) -> Condition {
+        Condition { log, wrong: None }
     }
 
     /// Returns a condition that has been unmet for an unknown time.
-    fn wrong(log: Option<usize>, what: String) -> Looked {
-        Looked { log, wrong: Some((Instant::ZERO, what)) }
+    fn wrong(log: Option<usize>, what: String) -> Condition {
+        Condition { log, wrong: Some((Instant::ZERO, what)) }
     }
 }
 
 /// Reports the conditions that were not met in time. No cause can explain them.
-fn judge(looked: impl IntoIterator<Item = Looked>, end: &EndOfRun, found: &mut Findings) {
-    looked.into_iter().for_each(|looked| judge_one(looked, PATIENCE, Vec::new(), end, found));
+fn report_unmet(looked: impl IntoIterator<Item = Condition>, end: &EndOfRun, found: &mut Findings) {
+    looked.into_iter().for_each(|looked| report_if_unmet(looked, GRACE_PERIOD, Vec::new(), end, found));
 }
 
 /// Reports a condition that has been unmet for `grace` since the settle phase began. A cause in these scopes
 /// explains it.
-fn judge_one(
-    Looked { log, wrong }: Looked,
+fn report_if_unmet(
+    Condition { log, wrong }: Condition,
     grace: Duration,
     scopes: Vec<Scope>,
     end: &EndOfRun,

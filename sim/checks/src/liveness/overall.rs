@@ -9,7 +9,7 @@ use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
 use super::stalled;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
-use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicGone};
+use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicDeletion};
 
 /// Checks that the cluster settles within the time limit, the planned topics exist, and standalone consumers
 /// have read everything. Source: L-Q1, L-P1 to L-P7. The other checks of this module report the specific
@@ -93,7 +93,7 @@ impl Check for Liveness {
         let mut report = |what: String| {
             found.anomaly(stalled(end, started, end.at.saturating_since(started), Vec::new(), &what))
         };
-        if !end.settled && !end.is_excused {
+        if !end.settled && !end.is_unsettled_by_cause {
             report(format!("the cluster did not settle ({})", end.reason));
         }
         for (topic, wanted) in
@@ -107,7 +107,13 @@ impl Check for Liveness {
         self.check_consumers(end, started, model, found);
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.read.retain(|(_, partition), _| !gone.had(partition));
     }
 }

@@ -13,7 +13,7 @@ use broker::trace::Observation;
 use engine::plan::{HostId, HostKind};
 use engine::trace::{Fact, TraceEvent};
 
-use super::{Looked, PATIENCE, judge, judge_one, partitions, running, running_nodes};
+use super::{Condition, GRACE_PERIOD, partitions, report_if_unmet, report_unmet, running, running_nodes};
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::{Chain, LogModel};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
@@ -92,18 +92,18 @@ impl Check for IsrProposalsResolve {
                     state.isr.len() == open.to.len() && open.to.iter().all(|node| state.isr.contains(node))
                 })
         };
-        let mut looked: Vec<Looked> = open
+        let mut looked: Vec<Condition> = open
             .map(|(log, open)| {
                 let ids: Vec<i32> = open.to.iter().map(|node| node.0).collect();
                 let (name, id) = (model.name(open.host), &model.log(log).id);
                 let what =
                     format!("{name}, leader of {id} in epoch {}, still waits for the response to its proposed ISR {ids:?}", open.epoch);
                 let wrong = (!is_committed(log, open)).then_some((open.at, what));
-                Looked { log: Some(log), wrong }
+                Condition { log: Some(log), wrong }
             })
             .collect();
-        looked.extend((0..self.answered).map(|_| Looked::right(None)));
-        judge(looked, end, found);
+        looked.extend((0..self.answered).map(|_| Condition::right(None)));
+        report_unmet(looked, end, found);
     }
 }
 
@@ -112,23 +112,23 @@ impl Check for IsrProposalsResolve {
 #[derive(Debug, Default)]
 pub struct ReplicasConverge;
 
-fn look(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Looked> {
+fn look(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Condition> {
     let Some(state) = &log.partition else { return Vec::new() };
     let leader = state.leader.and_then(|leader| running(model, leader)).and_then(|host| log.replica(host));
     // `isr-full` reports a partition without a leader.
     let Some(leader) = leader.map(|leader| &leader.chain) else { return Vec::new() };
     // Groups keep committing offsets, so of a recent append only the committed part must be replicated.
-    let is_in_flight = log.is_under_way(end.at);
+    let is_in_flight = log.has_recent_uncommitted(end.at);
     let due = if is_in_flight { &log.committed } else { leader };
     let empty = Chain::default();
     let replicas = state.replicas.iter().filter_map(|node| Some((*node, running(model, *node)?)));
     let replicas = replicas.map(|(node, host)| {
         let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
         if chain.contains(due) && (is_in_flight || chain.end() == leader.end()) {
-            return Looked::right(Some(index));
+            return Condition::right(Some(index));
         }
         let how = if chain.end() == leader.end() { "with different content " } else { "" };
-        Looked::wrong(
+        Condition::wrong(
             Some(index),
             format!(
                 "{} on broker {node} ends at offset {} {how}and on its leader at offset {}",
@@ -141,7 +141,7 @@ fn look(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Look
     let (committed, end) = (log.committed.end(), due.end());
     let uncommitted =
         (committed < end).then(|| format!("{} is committed only up to offset {committed} of {end}", log.id));
-    replicas.chain(uncommitted.map(|what| Looked::wrong(Some(index), what))).collect()
+    replicas.chain(uncommitted.map(|what| Condition::wrong(Some(index), what))).collect()
 }
 
 impl Check for ReplicasConverge {
@@ -151,7 +151,7 @@ impl Check for ReplicasConverge {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
         let looked = partitions(model).flat_map(|(index, log)| look(index, log, end, model));
-        looked.for_each(|looked| judge_one(looked, Duration::ZERO, Vec::new(), end, found));
+        looked.for_each(|looked| report_if_unmet(looked, Duration::ZERO, Vec::new(), end, found));
     }
 }
 
@@ -192,9 +192,11 @@ impl Check for IsrFull {
                     Anomaly::new(AnomalyKind::Lost, scopes, summary).at(index, first..last).of(records),
                 );
             } else {
-                let looked =
-                    Looked { log: Some(index), wrong: wrong(log, model).map(|what| (Instant::ZERO, what)) };
-                judge_one(looked, Duration::ZERO, scopes, end, found);
+                let looked = Condition {
+                    log: Some(index),
+                    wrong: wrong(log, model).map(|what| (Instant::ZERO, what)),
+                };
+                report_if_unmet(looked, Duration::ZERO, scopes, end, found);
             }
         }
     }
@@ -237,15 +239,15 @@ impl Check for ReassignmentCompletes {
                     "the reassignment of {id} is still adding replicas {adding:?} and removing {removing:?}"
                 ),
             ));
-            judge_one(
-                Looked { log: Some(log), wrong },
-                PATIENCE,
+            report_if_unmet(
+                Condition { log: Some(log), wrong },
+                GRACE_PERIOD,
                 vec![Subject::Log(log).whole()],
                 end,
                 found,
             );
         }
-        judge((0..self.completed).map(|_| Looked::right(None)), end, found);
+        report_unmet((0..self.completed).map(|_| Condition::right(None)), end, found);
     }
 }
 
@@ -266,15 +268,15 @@ impl Check for BrokersUnfenced {
         let brokers = running_nodes(model).filter(|(host, _)| is_broker(host.0));
         let looked = brokers.map(|(host, node)| {
             if model.is_serving(node) {
-                return Looked::right(None);
+                return Condition::right(None);
             }
             let state = match model.cluster().broker(node) {
                 Some(broker) if broker.is_fenced => "is fenced",
                 _ => "has not registered since it last started",
             };
-            Looked::wrong(None, format!("{} is running but {state}", model.name(host)))
+            Condition::wrong(None, format!("{} is running but {state}", model.name(host)))
         });
-        judge(looked, end, found);
+        report_unmet(looked, end, found);
     }
 }
 

@@ -15,7 +15,7 @@ use broker::trace::{Observation, QuorumRole};
 use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
-use super::{Looked, PATIENCE, judge, running_nodes};
+use super::{Condition, GRACE_PERIOD, report_unmet, running_nodes};
 use crate::{Check, EndOfRun, Findings, Interest, Model, QuorumState, Step};
 
 /// Checks that at the end a running node leads the metadata quorum in the newest known epoch, and every other
@@ -39,9 +39,9 @@ impl Check for QuorumLeaderElected {
         };
         let Some(leader) = quorum_states.iter().find(is_leader) else {
             let what = format!("the metadata quorum has no leader in its newest epoch {newest}");
-            return judge([Looked::wrong(None, what)], end, found);
+            return report_unmet([Condition::wrong(None, what)], end, found);
         };
-        let looked = voters.iter().filter_map(|host| {
+        let conditions = voters.iter().filter_map(|host| {
             let quorum_state = model.quorum_state(*host)?;
             let is_with_it = quorum_state.epoch == newest && quorum_state.leader == leader.leader;
             let name = model.name(*host);
@@ -49,15 +49,16 @@ impl Check for QuorumLeaderElected {
                 "{name} is {:?} in quorum epoch {}, expected it to follow the leader of epoch {newest}",
                 quorum_state.role, quorum_state.epoch
             );
-            Some(Looked { log: None, wrong: (!is_with_it).then_some((quorum_state.since, what)) })
+            Some(Condition { log: None, wrong: (!is_with_it).then_some((quorum_state.since, what)) })
         });
         let inactive = (
             leader.since,
             format!("the leader of the quorum in epoch {newest} is not the active controller"),
         );
-        let active = Looked { log: None, wrong: model.cluster().controller().is_none().then_some(inactive) };
-        let looked: Vec<Looked> = looked.chain([active]).collect();
-        judge(looked, end, found);
+        let active =
+            Condition { log: None, wrong: model.cluster().controller().is_none().then_some(inactive) };
+        let conditions: Vec<Condition> = conditions.chain([active]).collect();
+        report_unmet(conditions, end, found);
     }
 }
 
@@ -109,14 +110,16 @@ impl Check for VoterChangesComplete {
         let committed = model.metadata_log().map_or(0, |(_, log)| log.committed.end());
         let open =
             format!("the voter set {:?} at offset {} is not committed", ids(&newest.voters), newest.offset);
-        let mut looked =
-            vec![Looked { log: None, wrong: (newest.offset >= committed).then_some((newest.since, open)) }];
-        looked.extend(known().map(|(host, known)| {
+        let mut conditions = vec![Condition {
+            log: None,
+            wrong: (newest.offset >= committed).then_some((newest.since, open)),
+        }];
+        conditions.extend(known().map(|(host, known)| {
             let (name, own) = (model.name(*host), ids(&known.voters));
             let what = format!("{name} has the voter set {own:?}, expected {:?}", ids(&newest.voters));
-            Looked { log: None, wrong: (known.voters != newest.voters).then_some((newest.since, what)) }
+            Condition { log: None, wrong: (known.voters != newest.voters).then_some((newest.since, what)) }
         }));
-        judge(looked, end, found);
+        report_unmet(conditions, end, found);
     }
 }
 
@@ -148,28 +151,28 @@ impl Check for MetadataConverges {
         }
         self.committed.push_back((event.at, log.committed.end()));
         // One entry older than the grace period is enough.
-        while self.committed.get(1).is_some_and(|(then, _)| event.at.saturating_since(*then) > PATIENCE) {
+        while self.committed.get(1).is_some_and(|(then, _)| event.at.saturating_since(*then) > GRACE_PERIOD) {
             self.committed.pop_front();
         }
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
         let Some((index, log)) = model.metadata_log() else { return };
-        let then = Instant(end.at.as_micros().saturating_sub(PATIENCE.as_micros() as u64));
+        let then = Instant(end.at.as_micros().saturating_sub(GRACE_PERIOD.as_micros() as u64));
         let wanted = self.committed_at(then);
-        let looked: Vec<Looked> = running_nodes(model)
+        let conditions: Vec<Condition> = running_nodes(model)
             .map(|(host, _)| {
                 let known = log.replica(host).map_or(0, |replica| replica.high_watermark);
                 if known >= wanted {
-                    return Looked::right(Some(index));
+                    return Condition::right(Some(index));
                 }
                 let name = model.name(host);
                 let what =
                     format!("{name} has metadata only up to offset {known}, although offset {wanted} was committed long before");
-                Looked::wrong(Some(index), what)
+                Condition::wrong(Some(index), what)
             })
             .collect();
-        judge(looked, end, found);
+        report_unmet(conditions, end, found);
     }
 }
 
@@ -210,7 +213,7 @@ impl Check for QuorumProgress {
         );
         let since = self.committed_at.unwrap_or(Instant::ZERO);
         let wrong = (written > committed).then_some((since, what));
-        judge([Looked { log: Some(index), wrong }], end, found);
+        report_unmet([Condition { log: Some(index), wrong }], end, found);
     }
 }
 
@@ -238,18 +241,18 @@ impl Check for ProspectiveLeaves {
         let quorum_states =
             running_nodes(model).filter_map(|(host, _)| Some((host, model.quorum_state(host)?)));
         let asking = quorum_states.filter(|(_, quorum_state)| quorum_state.role == QuorumRole::Prospective);
-        let mut looked: Vec<Looked> = asking
+        let mut conditions: Vec<Condition> = asking
             .map(|(host, quorum_state)| {
                 let what = format!(
                     "{} is still Prospective (requesting pre-votes) in epoch {}",
                     model.name(host),
                     quorum_state.epoch
                 );
-                Looked { log: None, wrong: Some((quorum_state.since, what)) }
+                Condition { log: None, wrong: Some((quorum_state.since, what)) }
             })
             .collect();
-        looked.extend((0..self.left).map(|_| Looked::right(None)));
-        judge(looked, end, found);
+        conditions.extend((0..self.left).map(|_| Condition::right(None)));
+        report_unmet(conditions, end, found);
     }
 }
 
@@ -261,7 +264,7 @@ mod tests {
 
     use super::*;
     use crate::fixture::*;
-    use crate::{CheckResult, JudgeConfig};
+    use crate::{CheckResult, CheckerConfig};
 
     mod quorum_leader {
         use super::*;
@@ -300,7 +303,7 @@ mod tests {
                 (Some(too_short), true, CheckResult::Violated),
                 (None, false, CheckResult::Violated),
             ] {
-                let mut trace = TraceBuilder::with(JudgeConfig { quorum_obstacle: obstacle, ..quorum() });
+                let mut trace = TraceBuilder::with(CheckerConfig { quorum_obstacle: obstacle, ..quorum() });
                 trace.world(0, WorldFact::Started { incarnation: 0 });
                 if was_led {
                     let (resource, name) = ("topic orders".to_owned(), "min.insync.replicas".to_owned());

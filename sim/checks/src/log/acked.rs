@@ -14,7 +14,7 @@ use engine::trace::{Fact, TraceEvent};
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 use crate::model::{Chain, LogModel};
 use crate::{
-    Check, EndOfRun, Findings, HeldRecord, Interest, Model, Responsible, Step, TopicGone, Violation,
+    Check, EndOfRun, Findings, HeldRecord, Interest, Model, Responsible, Step, TopicDeletion, Violation,
 };
 
 /// One acknowledged batch, or a range of summarised ones.
@@ -24,7 +24,7 @@ struct Run {
     /// The hash of the log up to the end of the batch, on a replica that reported it as committed.
     hash: Option<u64>,
     /// Whether the batch was acknowledged with `acks=all`.
-    is_promised: bool,
+    is_acks_all: bool,
     /// Whether this is a summarised range of committed batches. It is split where only a part is lost or
     /// deleted.
     is_summarised: bool,
@@ -74,7 +74,7 @@ fn was_read(log: usize, to: Offset, model: &Model) -> bool {
 
 /// Reports batches that were deleted with their topic, or from the start of their log.
 fn deleted(log: usize, mut gone: Vec<(Key, Run)>, model: &Model, found: &mut Findings) {
-    gone.retain(|(_, run)| run.is_promised);
+    gone.retain(|(_, run)| run.is_acks_all);
     found.evaluations += gone.len() as u64;
     let Some((from, to, records)) = extent(&gone) else { return };
     let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
@@ -88,10 +88,10 @@ fn deleted(log: usize, mut gone: Vec<(Key, Run)>, model: &Model, found: &mut Fin
 }
 
 /// Returns whether a batch had already been lost from its log before its offsets were deleted.
-fn was_abandoned(key: &Key, run: &Run, log: &LogModel, leader: &Chain) -> bool {
+fn was_lost_earlier(key: &Key, run: &Run, log: &LogModel, leader: &Chain) -> bool {
     let is_absent = match run.end <= log.committed.end() {
         true => run.end >= log.committed.start() && !run.is_in(&log.committed, log),
-        false => !run.is_promised && !run.is_in(leader, log),
+        false => !run.is_acks_all && !run.is_in(leader, log),
     };
     is_absent && !is_confirmed(key, run, &[], log) || is_read_as_other(key, run, log)
 }
@@ -101,7 +101,7 @@ fn removed(event: &TraceEvent, index: usize, mut gone: Vec<(Key, Run)>, model: &
     let log = model.log(index);
     if let Some(host) = log.last_leader.and_then(|node| model.host_of(node)) {
         let leader = log.replica(host).map_or(&log.committed, |replica| &replica.chain);
-        let lost = gone.extract_if(.., |(key, run)| was_abandoned(key, run, log, leader));
+        let lost = gone.extract_if(.., |(key, run)| was_lost_earlier(key, run, log, leader));
         missing(event, (index, host), lost.collect(), model, found);
     }
     deleted(index, gone, model, found);
@@ -116,7 +116,7 @@ fn missing(
     found: &mut Findings,
 ) {
     let (name, LogModel { id, newest_epoch: epoch, .. }) = (model.name(host), model.log(log));
-    let (promised, weak): (Vec<_>, Vec<_>) = lost.into_iter().partition(|(_, run)| run.is_promised);
+    let (promised, weak): (Vec<_>, Vec<_>) = lost.into_iter().partition(|(_, run)| run.is_acks_all);
     // One anomaly for each stretch that has one explanation: weak batches by producer, the others by offset.
     let weak = weak.chunk_by(|one, next| one.0.1.load() == next.0.1.load());
     for lost in
@@ -125,7 +125,7 @@ fn missing(
         }))
     {
         let Some((from, to, records)) = extent(lost) else { continue };
-        let ((base, value), Run { end, is_promised, acked: (acked, at), .. }) = lost[0].clone();
+        let ((base, value), Run { end, is_acks_all, acked: (acked, at), .. }) = lost[0].clone();
         let (are, last) = if records == 1 {
             ("record is", String::new())
         } else {
@@ -137,13 +137,13 @@ fn missing(
         );
         let subjects = [Subject::Branch(log), Subject::Log(log), Subject::Replica(log, host)];
         let mut scopes: Vec<Scope> =
-            subjects.into_iter().filter(|_| is_promised).map(|one| one.over(from..to)).collect();
+            subjects.into_iter().filter(|_| is_acks_all).map(|one| one.over(from..to)).collect();
         let newest = lost.iter().map(|((_, value), _)| value.0).fold(value.0, u64::max);
         let records_of = |partition| Subject::Records(partition).over(value.0 as i64..newest as i64 + 1);
         scopes.extend(
-            [None].into_iter().chain((!is_promised).then(|| Some(partition.clone()))).map(records_of),
+            [None].into_iter().chain((!is_acks_all).then(|| Some(partition.clone()))).map(records_of),
         );
-        let evidence = match is_promised {
+        let evidence = match is_acks_all {
             true => Responsible {
                 fault: None,
                 event: acked,
@@ -199,13 +199,13 @@ fn is_confirmed((base, value): &Key, run: &Run, held: &[HeldRecord], log: &LogMo
         held.binary_search_by_key(base, |record| record.offset).is_ok_and(|index| held[index].value == *value)
     };
     let is_read = || !log.is_forked_at(*base) && log.delivered_at(*base).any(|read| read == *value);
-    !run.is_promised && !run.is_summarised && (is_held() || is_read())
+    !run.is_acks_all && !run.is_summarised && (is_held() || is_read())
 }
 
 /// Returns whether consumers received another record at an offset that was acknowledged with `acks=1`. This tells apart two
 /// batches of equal size that two leaders appended there.
 fn is_read_as_other((base, value): &Key, run: &Run, log: &LogModel) -> bool {
-    !run.is_promised
+    !run.is_acks_all
         && !run.is_summarised
         && !log.is_forked_at(*base)
         && log.delivered_at(*base).any(|read| read != *value)
@@ -257,7 +257,7 @@ impl Check for AckedDurable {
             let run = Run {
                 end,
                 hash,
-                is_promised: *acks == Acks::All,
+                is_acks_all: *acks == Acks::All,
                 is_summarised: false,
                 acked: (event.event, event.at),
             };
@@ -274,7 +274,7 @@ impl Check for AckedDurable {
             // A stale leader can delete offsets at which the fate of a batch with `acks=1` is still open.
             let decided = deletion.to.min(model.log(log).committed.end());
             let gone = runs.extract_if(..(deletion.to, Value(0)), |_, run| {
-                run.end <= if run.is_promised { deletion.to } else { decided }
+                run.end <= if run.is_acks_all { deletion.to } else { decided }
             });
             removed(event, log, gone.collect(), model, found);
         }
@@ -289,7 +289,7 @@ impl Check for AckedDurable {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, event: &TraceEvent, model: &Model, found: &mut Findings) {
+    fn topic_gone(&mut self, gone: &TopicDeletion, event: &TraceEvent, model: &Model, found: &mut Findings) {
         for (log, runs) in self.runs.extract_if(.., |log, _| gone.had(&model.log(*log).id.partition)) {
             removed(event, log, runs.into_iter().collect(), model, found);
         }
@@ -311,7 +311,7 @@ impl Check for AckedDurable {
         for (key, run) in old {
             match ranges
                 .last_mut()
-                .filter(|(_, last)| (last.end, last.is_promised) == (key.0, run.is_promised))
+                .filter(|(_, last)| (last.end, last.is_acks_all) == (key.0, run.is_acks_all))
             {
                 Some((_, last)) => last.end = run.end,
                 None => ranges.push((key, Run { hash: None, is_summarised: true, ..run })),

@@ -22,7 +22,7 @@ use crate::ranges::RangeSet;
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
 
 /// Returns the violation of a log cleaner that did `what` with the record at `offset`.
-fn misdeed(event: &TraceEvent, model: &Model, log: usize, offset: Offset, what: &str) -> Violation {
+fn cleaner_violation(event: &TraceEvent, model: &Model, log: usize, offset: Offset, what: &str) -> Violation {
     let name = event.host.map_or_else(String::new, |host| model.name(host));
     let summary = format!("{name} compacted {}: offset {offset} {what}", model.log(log).id);
     Violation::seen_at(event, model, Some(log), summary).with_offsets(offset, offset + 1)
@@ -91,7 +91,7 @@ impl Check for CompactionKeepsLatest {
                 }
                 _ => continue,
             };
-            found.violation(misdeed(event, model, index, record.offset, what));
+            found.violation(cleaner_violation(event, model, index, record.offset, what));
         }
     }
 }
@@ -113,7 +113,7 @@ impl Check for OrderKept {
         found.compared(records.len() as u64);
         let mut before = pass.between(*from, *to).iter();
         if let Some(alien) = records.iter().find(|record| !before.any(|(old, _)| old == *record)) {
-            found.violation(misdeed(
+            found.violation(cleaner_violation(
                 event,
                 model,
                 index,
@@ -139,7 +139,7 @@ pub struct TombstonesSeen {
     /// The offsets of each log that each application has read. An application is a group, or one incarnation
     /// of a consumer.
     read: VecMap<(usize, Reader), RangeSet>,
-    lives: VecMap<HostId, u32>,
+    incarnations: VecMap<HostId, u32>,
 }
 
 /// The identity of a reading application: its first host and that host's incarnation.
@@ -151,7 +151,7 @@ impl TombstonesSeen {
         match config.group_of(host) {
             Some(group) => Some((*config.groups[group].members.first()?, 0)),
             None if config.consumers.iter().any(|one| one.host == host && one.is_verifier) => None,
-            None => Some((host, self.lives.get(&host).copied().unwrap_or(0))),
+            None => Some((host, self.incarnations.get(&host).copied().unwrap_or(0))),
         }
     }
 
@@ -191,7 +191,7 @@ impl TombstonesSeen {
                 let what = format!(
                     "is a tombstone that was removed {early_ms} ms earlier than delete.retention.ms={retention_ms} allows"
                 );
-                found.violation(misdeed(event, model, index, record.offset, &what));
+                found.violation(cleaner_violation(event, model, index, record.offset, &what));
             } else if !model.config().is_open {
                 self.expired.insert((index, key, record.offset));
             }
@@ -213,7 +213,7 @@ impl Check for TombstonesSeen {
                 self.read.entry(of).or_default().add_polled(records);
             }
             (Fact::World(WorldFact::Started { incarnation }), Some(host)) => {
-                _ = self.lives.insert(host, *incarnation)
+                _ = self.incarnations.insert(host, *incarnation)
             }
             _ => self.cleaned(event, step, model, found),
         }
@@ -271,7 +271,7 @@ impl Check for CompactionLag {
                 let what = format!(
                     "is removed at an age of {age_ms} ms, expected at least min.compaction.lag.ms={lag_ms}"
                 );
-                found.violation(misdeed(event, model, index, record.offset, &what));
+                found.violation(cleaner_violation(event, model, index, record.offset, &what));
             }
         }
     }
@@ -284,7 +284,7 @@ mod tests {
 
     use super::*;
     use crate::CheckResult::{self, Held, Violated};
-    use crate::JudgeConfig;
+    use crate::CheckerConfig;
     use crate::fixture::{TraceBuilder, batch, config, log, values};
 
     const VALUE: (RecordKind, Option<ProducerId>) = (Value { key: 1 }, None);
@@ -297,10 +297,10 @@ mod tests {
         written_with(config())
     }
 
-    fn written_with(config: JudgeConfig) -> TraceBuilder {
+    fn written_with(config: CheckerConfig) -> TraceBuilder {
         let config = config.with_setting("delete.retention.ms", "100");
         let mut trace =
-            TraceBuilder::started(JudgeConfig { has_compaction: true, has_tombstones: true, ..config });
+            TraceBuilder::started(CheckerConfig { has_compaction: true, has_tombstones: true, ..config });
         (0..3).for_each(|offset| _ = trace.write(0, &[1], batch(offset, 1, 0, 7)));
         trace.commit(0, 0, 0, 3);
         trace

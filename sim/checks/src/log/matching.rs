@@ -76,7 +76,7 @@ impl Check for LogMatching {
 
 /// The last high watermark that a leader reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-struct Said {
+struct ReportedHighWatermark {
     by: Option<HostId>,
     epoch: LeaderEpoch,
     mark: Offset,
@@ -91,7 +91,7 @@ struct Said {
 #[derive(Debug, Default)]
 pub struct TrueHighWatermarkMonotone {
     /// The last reported high watermark, by log.
-    said: Vec<Said>,
+    said: Vec<ReportedHighWatermark>,
     reported: VecSet<(usize, LeaderEpoch)>,
 }
 
@@ -111,9 +111,9 @@ impl Check for TrueHighWatermarkMonotone {
         }
         found.compared(1);
         if index >= self.said.len() {
-            self.said.resize(index + 1, Said::default());
+            self.said.resize(index + 1, ReportedHighWatermark::default());
         }
-        let now = Said { by: event.host, epoch: view.leader_epoch, mark: *to };
+        let now = ReportedHighWatermark { by: event.host, epoch: view.leader_epoch, mark: *to };
         let before = std::mem::replace(&mut self.said[index], now);
         let committed = log.committed.end();
         let is_applied = log.epoch_start.is_some_and(|start| *to >= start);

@@ -12,9 +12,9 @@ use broker::trace::{AppendRole, BatchFact};
 use crate::fixture::*;
 
 /// A small random number generator for generated histories (SplitMix64).
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut x = self.0;
@@ -59,26 +59,26 @@ impl Twin {
 /// Runs one random history. Returns whether the check and whether the reference found a violation. One in
 /// `spoils` replicated batches is corrupted.
 fn history(seed: u64, spoils: u64, looks_every: u64) -> (bool, bool) {
-    let mut dice = Dice(seed);
+    let mut rng = Rng(seed);
     let mut twin = Twin { lines: vec![Vec::new()], ..Twin::default() };
     let mut trace = TraceBuilder::started(config());
     let mut leader = 0_usize;
     let mut crc = 0;
     for step in 0..120 {
         let epoch = twin.lines.len() as i32 - 1;
-        match dice.below(8) {
+        match rng.below(8) {
             0..=2 => {
                 crc += 1;
-                let batch = batch(twin.end(leader), 1 + dice.below(3) as i64, epoch, crc);
+                let batch = batch(twin.end(leader), 1 + rng.below(3) as i64, epoch, crc);
                 twin.logs[leader].push(batch);
                 twin.lines[epoch as usize] = twin.logs[leader].clone();
                 trace.append(leader as u32, AppendRole::Leader(epoch), batch);
             }
             3..=5 => {
-                let host = (leader + 1 + dice.below(2) as usize) % 3;
+                let host = (leader + 1 + rng.below(2) as usize) % 3;
                 let at = twin.logs[host].len();
                 let Some(mut next) = twin.logs[leader].get(at).copied() else { continue };
-                if spoils > 0 && dice.below(spoils) == 0 {
+                if spoils > 0 && rng.below(spoils) == 0 {
                     next.crc = 1_000_000 + crc;
                 }
                 twin.logs[host].push(next);

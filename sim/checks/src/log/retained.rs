@@ -326,7 +326,7 @@ mod tests {
     use scenarios::model::Configured;
 
     use crate::fixture::*;
-    use crate::{CheckResult, JudgeConfig};
+    use crate::{CheckResult, CheckerConfig};
 
     mod recovery {
         use super::*;
@@ -399,7 +399,7 @@ mod tests {
 
         /// Returns a trace in which two of three batches are committed and acknowledged. An operator may
         /// request the deletion of the records below `before`.
-        fn written(config: JudgeConfig, before: Option<Offset>) -> TraceBuilder {
+        fn written(config: CheckerConfig, before: Option<Offset>) -> TraceBuilder {
             let mut trace = TraceBuilder::started(config.with_records_deletion(before));
             for base in [0, 2, 4] {
                 trace.write(0, &[1, 2], batch(base, 2, 0, base as u32));
@@ -475,7 +475,7 @@ mod tests {
         #[test]
         fn external_clients_may_delete_only_committed_records() {
             for (to, expected) in [(4, CheckResult::Held), (6, CheckResult::Violated)] {
-                let mut trace = TraceBuilder::started(JudgeConfig { is_open: true, ..config() });
+                let mut trace = TraceBuilder::started(CheckerConfig { is_open: true, ..config() });
                 for base in [0, 2, 4] {
                     trace.write(0, &[1, 2], batch(base, 2, 0, base as u32));
                 }

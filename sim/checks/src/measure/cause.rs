@@ -8,7 +8,7 @@ use engine::trace::WorldFact;
 
 /// One firing of a fault, as it affected one host.
 #[derive(Debug, Clone)]
-struct Strike {
+struct Firing {
     /// The fault's id and firing number, as `id#n`.
     name: String,
     at: Instant,
@@ -23,7 +23,7 @@ struct Strike {
 /// The fault firings that targeted each host, and the time since which each host has been out of service.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Causes {
-    strikes: VecMap<HostId, Vec<Strike>>,
+    firings: VecMap<HostId, Vec<Firing>>,
     out: VecMap<HostId, (u64, Instant)>,
 }
 
@@ -38,8 +38,8 @@ impl Causes {
                 let over = Self::MOMENTARY.contains(&kind.as_str()).then_some(event);
                 let in_turns = kind == "rolling_restart";
                 for host in targets {
-                    let strike = Strike { name: format!("{id}#{n}"), at, event, in_turns, over };
-                    self.strikes.entry(*host).or_default().push(strike);
+                    let firing = Firing { name: format!("{id}#{n}"), at, event, in_turns, over };
+                    self.firings.entry(*host).or_default().push(firing);
                 }
             }
             WorldFact::FaultHealed { id, n } => self.over(event, id, *n),
@@ -50,8 +50,8 @@ impl Causes {
     /// Marks a fault firing as ended: it was healed, or the operator's request completed.
     pub fn over(&mut self, event: u64, id: &str, n: u32) {
         let name = format!("{id}#{n}");
-        for strike in self.strikes.values_mut().flatten().filter(|strike| strike.name == name) {
-            strike.over.get_or_insert(event);
+        for firing in self.firings.values_mut().flatten().filter(|firing| firing.name == name) {
+            firing.over.get_or_insert(event);
         }
     }
 
@@ -69,23 +69,23 @@ impl Causes {
     /// service, or else the last active one. Returns `None` if no fault did and the cluster moved the leader
     /// by itself.
     pub fn of(&self, host: HostId) -> Option<(String, Instant)> {
-        let mut strikes = self.strikes.get(&host)?.iter().rev();
-        let (strike, went) = match self.out.get(&host) {
+        let mut firings = self.firings.get(&host)?.iter().rev();
+        let (firing, went) = match self.out.get(&host) {
             Some((since, went)) => {
-                let did = |strike: &&Strike| {
-                    strike.event <= *since && strike.over.is_none_or(|over| over >= *since)
+                let did = |firing: &&Firing| {
+                    firing.event <= *since && firing.over.is_none_or(|over| over >= *since)
                 };
-                (strikes.find(did)?, *went)
+                (firings.find(did)?, *went)
             }
-            None => (strikes.find(|strike| strike.over.is_none() && !strike.in_turns)?, Instant::ZERO),
+            None => (firings.find(|firing| firing.over.is_none() && !firing.in_turns)?, Instant::ZERO),
         };
-        Some((strike.name.clone(), if strike.in_turns { went } else { strike.at }))
+        Some((firing.name.clone(), if firing.in_turns { went } else { firing.at }))
     }
 
     /// Returns the last fault that targeted the host, even if it has ended, for when the controller notices
     /// it late.
     pub fn last(&self, host: HostId) -> Option<(String, Instant)> {
-        self.strikes.get(&host)?.last().map(|strike| (strike.name.clone(), strike.at))
+        self.firings.get(&host)?.last().map(|firing| (firing.name.clone(), firing.at))
     }
 }
 

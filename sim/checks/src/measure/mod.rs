@@ -269,7 +269,7 @@ impl Meter {
                 let waited_since = now.service.waits_since();
                 now.service.answered(host, values);
                 let newest = base_offset.map(|base| base + values.len() as Offset - 1);
-                let is_telling = now.service.believes(*acks);
+                let is_telling = now.service.proves_availability(*acks);
                 let epoch = newest.filter(|_| is_telling).and_then(|newest| now.service.serves(newest));
                 let Some(epoch) = epoch else { return };
                 now.service.succeeded(event.at, waited_since);
@@ -282,7 +282,7 @@ impl Meter {
             }
             HistoryEvent::Polled { partition, records } => {
                 let Some(now) = self.now.get_mut(partition) else { return };
-                if model.config().reads_at_once(host) {
+                if model.config().is_standalone_consumer(host) {
                     now.service.read(event.at, || model.config().may_stay_open(&partition.topic));
                 }
                 let newest = records.last().map(|(offset, _)| *offset);

@@ -5,7 +5,7 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NO_EPOCH, Offset};
 use broker::time::{Duration, Instant};
 use broker::trace::PartitionFact;
-use engine::history::{Acks, UnderWay, Value};
+use engine::history::{Acks, InFlightRecords, Value};
 use engine::plan::HostId;
 use reports::model::{Availability, Window};
 
@@ -38,7 +38,7 @@ pub(super) struct Service {
     /// Whether any producer uses `acks=all`, in which case an `acks=1` response does not prove availability.
     needs_isr: bool,
     /// The records that await a response, by producer.
-    waiting: VecMap<HostId, UnderWay>,
+    waiting: VecMap<HostId, InFlightRecords>,
     /// The send time of the first record that failed since the last successful write.
     failed: Option<Instant>,
     /// The time of the last successful write. The next field is the time of the last delivery to a consumer.
@@ -56,7 +56,7 @@ pub(super) struct Service {
 const BELOW_MIN_ISR: &str = "ISR below min.insync.replicas";
 
 /// A write that waits this long counts as a stall, whatever the reason. Source: ours.
-const STANDSTILL: Duration = Duration::from_secs(1);
+const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 
 impl Default for Service {
     fn default() -> Service {
@@ -132,7 +132,7 @@ impl Service {
 
     /// Returns whether an acknowledgement proves that writes succeed again. One with `acks=1` does only if no
     /// producer uses `acks=all` and no stale leader can have sent it.
-    pub fn believes(&mut self, acks: Acks) -> bool {
+    pub fn proves_availability(&mut self, acks: Acks) -> bool {
         self.needs_isr |= acks == Acks::All;
         acks == Acks::All || (acks == Acks::Leader && !self.needs_isr && self.is_alone)
     }
@@ -147,7 +147,7 @@ impl Service {
     pub fn failed(&mut self, producer: HostId, values: &[Value]) {
         let first = self.answered(producer, values);
         self.failed = self.failed.into_iter().chain(first).min();
-        if self.waiting.values().all(UnderWay::is_empty) {
+        if self.waiting.values().all(InFlightRecords::is_empty) {
             self.unread_since = None;
         }
     }
@@ -172,7 +172,7 @@ impl Service {
         let pause = at - since.max(last);
         if micros(pause) > self.availability.unread_us {
             self.availability.unread_us = micros(pause);
-            let is_for_one = pause >= STANDSTILL && held_up >= pause / 2;
+            let is_for_one = pause >= STALL_THRESHOLD && held_up >= pause / 2;
             self.availability.unread_because = is_for_one.then(transactions).flatten();
         }
     }
@@ -190,7 +190,7 @@ impl Service {
 
     /// Returns the send time of the oldest record that has not succeeded yet.
     pub fn waits_since(&self) -> Option<Instant> {
-        self.waiting.values().filter_map(UnderWay::oldest).chain(self.failed).min()
+        self.waiting.values().filter_map(InFlightRecords::oldest).chain(self.failed).min()
     }
 
     /// Records a successful write that [proves availability](Self::proves_availability). Records had been
@@ -202,7 +202,7 @@ impl Service {
         let last = self.succeeded_at.replace(at);
         if self.interrupted.is_none()
             && let (Some(last), Some(waited)) = (last, waited_since)
-            && at - waited.max(last) >= STANDSTILL
+            && at - waited.max(last) >= STALL_THRESHOLD
         {
             self.interrupt(last, "no answer");
         }

@@ -11,7 +11,7 @@ use engine::plan::HostId;
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
 use crate::model::GroupPartition;
-use crate::{GroupFacts, Model};
+use crate::{GroupSpec, Model};
 
 /// The longest period in which no member of a group read a partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -31,7 +31,7 @@ type Since = (Instant, bool);
 
 /// Returns the setting that explains why a partition had no reader for `time` after its member left: the
 /// longest timeout that had elapsed, unless the period was much longer than that.
-fn reason(group: &GroupFacts, time: Duration) -> Option<String> {
+fn reason(group: &GroupSpec, time: Duration) -> Option<String> {
     let (name, session) = &group.session;
     let settings = [(name.as_str(), *session), ("max.poll.interval.ms", group.rejoin)];
     let over = settings.into_iter().filter(|(_, setting)| *setting <= time);

@@ -9,7 +9,7 @@ use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
 use engine::trace::{StopKind, TraceEvent, WorldFact};
 
-use super::{Model, Step, Told};
+use super::{EventView, Model, Step};
 
 /// The state of one client.
 #[derive(Debug, Clone, Default)]
@@ -191,7 +191,7 @@ impl Model {
                 }
                 if let Some(base) = base_offset.filter(|_| !is_idempotent)
                     && let Some(log) = self.log_of(partition)
-                    && matches!(self.told(event), Told::AsIs)
+                    && matches!(self.told(event), EventView::AsIs)
                 {
                     step.acked_hash = self.logs[log].acknowledge(base, values);
                 }
@@ -237,7 +237,7 @@ impl Model {
         host: HostId,
         partition: &TopicPartition,
     ) -> Option<(usize, &mut Read)> {
-        let log = self.log_of(partition).filter(|_| matches!(self.told(event), Told::AsIs))?;
+        let log = self.log_of(partition).filter(|_| matches!(self.told(event), EventView::AsIs))?;
         Some((log, self.clients.0[host.0 as usize].reads.entry(log).or_default()))
     }
 

@@ -6,7 +6,7 @@ use broker::trace::{Election, MetadataFact, PartitionFact};
 use engine::plan::HostId;
 use engine::trace::{CrashMode, StopKind, TraceEvent, WorldFact};
 
-use super::{Mistrust, Model, PartitionStep, Responsible, Step, Unclean};
+use super::{Model, PartitionStep, Responsible, Step, Unclean, UncleanShutdown};
 
 impl Model {
     pub(super) fn metadata(&mut self, event: &TraceEvent, fact: &MetadataFact, step: &mut Step) {
@@ -14,25 +14,25 @@ impl Model {
             MetadataFact::BrokerRegistered { broker, .. } => self.registered(*broker),
             MetadataFact::BrokerUnregistered { broker } => {
                 if let Some(host) = self.host_of(*broker) {
-                    self.mistrust(event, host, true);
+                    self.unclean_shutdown(event, host, true);
                 }
             }
             MetadataFact::BrokerFenced { broker } => {
-                self.tell(event, None, format!("broker {broker} is fenced"));
+                self.record_evidence(event, None, format!("broker {broker} is fenced"));
             }
             MetadataFact::BrokerShuttingDown { broker } => {
-                self.tell(event, None, format!("broker {broker} is shutting down"));
+                self.record_evidence(event, None, format!("broker {broker} is shutting down"));
             }
             MetadataFact::FeatureChanged { name, level } => {
                 let kept_eligible = std::mem::replace(&mut self.keeps_eligible, self.cluster.has_elr());
                 if self.keeps_eligible && !kept_eligible {
-                    self.look_who_has_no_leader();
+                    self.mark_missing_last_leaders();
                 }
-                self.look_who_is_abandoned(event);
-                self.tell(event, None, format!("feature {name} is at level {level}"));
+                self.handle_elr_disabled(event);
+                self.record_evidence(event, None, format!("feature {name} is at level {level}"));
             }
             MetadataFact::BrokerUnfenced { broker } => {
-                self.tell(event, None, format!("broker {broker} is unfenced"));
+                self.record_evidence(event, None, format!("broker {broker} is unfenced"));
             }
             MetadataFact::TopicDeleted { topic_id, topic } => {
                 self.configs_deleted(topic);
@@ -84,7 +84,7 @@ impl Model {
         let trusted = state.isr.iter().filter(|member| self.is_serving(**member));
         let trusted: Vec<HostId> = trusted.filter_map(|member| self.host_of(*member)).collect();
         for host in trusted {
-            self.logs[index].replica_mut(host).mistrust = None;
+            self.logs[index].replica_mut(host).unclean_shutdown = None;
         }
         let is_forced = self.min_isr_changed.as_ref().is_some_and(|(resource, at)| {
             let is_it = resource.strip_prefix("topic ").is_none_or(|topic| *topic == *id.partition.topic);
@@ -102,12 +102,12 @@ impl Model {
             log.leaderless = None;
         }
         log.lacks_last_leader &= state.leader.is_none();
-        if log.lacks_last_leader && state.knows_nobody(true) {
-            log.abandon(event, ELIGIBLE_LEADER_REPLICAS);
+        if log.lacks_last_leader && state.has_no_eligible_leader(true) {
+            log.mark_no_eligible_leader(event, ELIGIBLE_LEADER_REPLICAS);
         }
         if let Some((setting, before)) = forgetful.zip(before.as_ref()) {
-            if before.isr.is_empty() && state.knows_nobody(!lost_elr) {
-                log.abandon(event, setting);
+            if before.isr.is_empty() && state.has_no_eligible_leader(!lost_elr) {
+                log.mark_no_eligible_leader(event, setting);
             }
             if !before.elr.is_empty() && state.elr.is_empty() {
                 log.forget_eligible(setting);
@@ -135,14 +135,14 @@ impl Model {
                 what.push_str(&format!(", {word} {members:?}"));
             }
         }
-        self.tell(event, Some(index), what);
+        self.record_evidence(event, Some(index), what);
         step.partition = Some(PartitionStep { log: index, before, last_leader, election });
     }
 
     /// Marks the partitions that have no leader when eligible leader replicas are enabled. The controller
     /// records no last known leader for them, so if their last in-sync replica returns from a crash, no
     /// replica is eligible.
-    fn look_who_has_no_leader(&mut self) {
+    fn mark_missing_last_leaders(&mut self) {
         for log in &mut self.logs {
             log.lacks_last_leader = log.partition.as_ref().is_some_and(|state| state.leader.is_none());
         }
@@ -151,13 +151,13 @@ impl Model {
     /// Updates the partitions if the eligible leader replicas feature was disabled. The last known leader may
     /// then no longer lead, and replicas that were eligible stay so until the partition changes, even if they
     /// lose records.
-    fn look_who_is_abandoned(&mut self, event: &TraceEvent) {
+    fn handle_elr_disabled(&mut self, event: &TraceEvent) {
         if !self.lost_elr() {
             return;
         }
         for log in &mut self.logs {
-            if log.partition.as_ref().is_some_and(|state| state.knows_nobody(false)) {
-                log.abandon(event, ELIGIBLE_LEADER_REPLICAS);
+            if log.partition.as_ref().is_some_and(|state| state.has_no_eligible_leader(false)) {
+                log.mark_no_eligible_leader(event, ELIGIBLE_LEADER_REPLICAS);
             }
             if log.partition.as_ref().is_some_and(|state| !state.elr.is_empty()) {
                 log.forget_eligible(ELIGIBLE_LEADER_REPLICAS);
@@ -182,13 +182,13 @@ impl Model {
                     host.faults.push(cause.clone());
                 }
             }
-            self.tell(event, None, format!("{what} ({id})"));
+            self.record_evidence(event, None, format!("{what} ({id})"));
         }
         let Some(id) = host else { return };
         let Some(host) = self.hosts.get_mut(id.0 as usize) else { return };
         match fact {
             WorldFact::Started { .. } => {
-                self.tell(event, None, format!("{} starts", self.name(id)));
+                self.record_evidence(event, None, format!("{} starts", self.name(id)));
             }
             WorldFact::SyncsLost => {
                 self.logs.iter_mut().filter(|log| !log.id.is_metadata()).for_each(|log| log.damage(id, 0))
@@ -216,7 +216,11 @@ impl Model {
                     step.is_quorum_incomplete = self.was_last_voter(id);
                 }
                 self.replicas_stop(event, id, kind);
-                self.tell(event, None, format!("{} stops: {}", self.name(id), stop_words(kind)));
+                self.record_evidence(
+                    event,
+                    None,
+                    format!("{} stops: {}", self.name(id), describe_stop(kind)),
+                );
             }
             _ => {}
         }
@@ -224,24 +228,24 @@ impl Model {
 }
 
 impl Model {
-    fn mistrust(&mut self, event: &TraceEvent, host: HostId, is_unregistered: bool) {
-        let mistrust = Mistrust { event: event.event, at: event.at, is_unregistered };
+    fn unclean_shutdown(&mut self, event: &TraceEvent, host: HostId, is_unregistered: bool) {
+        let unclean_shutdown = UncleanShutdown { event: event.event, at: event.at, is_unregistered };
         for replica in self.logs.iter_mut().filter_map(|log| log.replicas.get_mut(&host)) {
-            replica.mistrust = Some(mistrust);
+            replica.unclean_shutdown = Some(unclean_shutdown);
         }
     }
 
     /// Handles a failed log directory. The broker can then no longer prove a clean shutdown.
     pub(super) fn log_dir_failed(&mut self, event: &TraceEvent, host: HostId, path: &str, logs: &[LogId]) {
-        self.mistrust(event, host, false);
+        self.unclean_shutdown(event, host, false);
         for log in self.logs.iter_mut().filter(|log| logs.contains(&log.id)) {
             log.replica_mut(host).is_offline = true;
         }
-        self.tell(event, None, format!("{path} of {} is offline", self.name(host)));
+        self.record_evidence(event, None, format!("{path} of {} is offline", self.name(host)));
     }
 
     fn log_dir_wiped(&mut self, event: &TraceEvent, host: HostId, logs: &[LogId]) {
-        self.mistrust(event, host, false);
+        self.unclean_shutdown(event, host, false);
         let gone = self.logs.iter_mut().filter(|log| logs.contains(&log.id));
         for replica in gone.filter_map(|log| log.replicas.get_mut(&host)) {
             (replica.power, replica.flushed, replica.was_wiped) = (Some((event.event, event.at)), 0, true);
@@ -253,7 +257,7 @@ impl Model {
         let is_wipe = *kind == StopKind::Crash(CrashMode::Wipe);
         let is_power = is_wipe || *kind == StopKind::Crash(CrashMode::Power);
         if !kind.is_orderly() {
-            self.mistrust(event, id, false);
+            self.unclean_shutdown(event, id, false);
         }
         for replica in self.logs.iter_mut().filter_map(|log| log.replicas.get_mut(&id)) {
             replica.led_until = replica.led_until.min(event.event);
@@ -271,7 +275,7 @@ impl Model {
     }
 }
 
-fn stop_words(kind: &StopKind) -> String {
+fn describe_stop(kind: &StopKind) -> String {
     match kind {
         StopKind::Crash(CrashMode::Process) => "process crash".to_owned(),
         StopKind::Crash(CrashMode::Power) => "power loss".to_owned(),

@@ -167,7 +167,7 @@ impl LogModel {
     /// Handles a follower whose log ended at `end` and that has replicated this batch. If the marker of a
     /// transaction that is open there was compacted away in between, the follower applies the producer's next
     /// marker to that transaction, as in Kafka.
-    pub(super) fn pass_over_markers(&mut self, host: HostId, end: Offset, batch: &BatchFact) {
+    pub(super) fn record_missed_markers(&mut self, host: HostId, end: Offset, batch: &BatchFact) {
         let Some(open_from) =
             self.replica(host).and_then(|replica| replica.undecided).filter(|_| end <= batch.base_offset)
         else {
@@ -199,8 +199,10 @@ impl LogModel {
         if self.compacted.end == 0 || self.compacted.is_inherited {
             return None;
         }
-        let held =
-            self.replicas.values().flat_map(|replica| replica.before_cuts.iter().chain([&replica.chain]));
+        let held = self
+            .replicas
+            .values()
+            .flat_map(|replica| replica.before_truncations.iter().chain([&replica.chain]));
         let mut known = [&self.committed].into_iter().chain(held).chain(&self.former);
         known.find(|chain| {
             chain.is_anchored()
@@ -253,7 +255,7 @@ impl Model {
                     self.logs[index].id,
                     step.removed.len()
                 );
-                self.tell(event, Some(index), what);
+                self.record_evidence(event, Some(index), what);
             }
             Observation::Cleaning { step: CleaningStep::Done, .. } => _ = log.compacted.passes.remove(&host),
             Observation::FoundCompacted { log_end, .. }

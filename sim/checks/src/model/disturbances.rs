@@ -121,15 +121,15 @@ impl Model {
     /// Returns the time since which the nodes and these clients have been fault-free: nothing has happened
     /// that can delay their requests. A broker may be down. Returns `None` during a disturbance, and if the
     /// network is too slow for the configured timeouts.
-    pub fn calm_since(&self, clients: &[HostId]) -> Option<Instant> {
+    pub fn fault_free_since(&self, clients: &[HostId]) -> Option<Instant> {
         let start = Some(Instant::ZERO).filter(|_| self.config.has_steady_network)?;
         self.disturbances.of(clients).try_fold(start, |latest, (_, end)| Some(latest.max(end?)))
     }
 
     /// Returns whether the nodes and these clients have been fault-free for this long, or since the start of
     /// the run.
-    pub fn is_calm_for(&self, time: Duration, clients: &[HostId]) -> bool {
-        self.calm_since(clients).is_some_and(|since| since == Instant::ZERO || self.now - since > time)
+    pub fn is_fault_free_for(&self, time: Duration, clients: &[HostId]) -> bool {
+        self.fault_free_since(clients).is_some_and(|since| since == Instant::ZERO || self.now - since > time)
     }
 
     /// Returns how long ago the oldest disturbance of the nodes or these clients began that is active or ended `within` this time.
@@ -157,9 +157,9 @@ mod tests {
         let fired =
             WorldFact::FaultFired { id: id.clone(), n: 1, kind, what, targets: vec![HostId(CONSUMER)] };
         trace.fact(None, engine::trace::Fact::World(fired)).wait(5_000);
-        assert_eq!(trace.model().calm_since(&[HostId(PRODUCER)]), Some(Instant::ZERO));
-        assert_eq!(trace.model().calm_since(&[HostId(CONSUMER)]), None);
+        assert_eq!(trace.model().fault_free_since(&[HostId(PRODUCER)]), Some(Instant::ZERO));
+        assert_eq!(trace.model().fault_free_since(&[HostId(CONSUMER)]), None);
         trace.fact(None, engine::trace::Fact::World(WorldFact::FaultHealed { id, n: 1 }));
-        assert_eq!(trace.model().calm_since(&[HostId(CONSUMER)]), Some(trace.at()));
+        assert_eq!(trace.model().fault_free_since(&[HostId(CONSUMER)]), Some(trace.at()));
     }
 }

@@ -5,7 +5,7 @@ use broker::trace::{AppendRole, BatchFact, LeaderView, TruncationReason};
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
-use super::{Chain, Deletion, Fork, Line, LogModel, Loss, Lost, Placed, Reopened, Replica};
+use super::{AppendedBatch, Chain, Deletion, Fork, Line, LogModel, Loss, Lost, Reopened, Replica};
 use crate::{Model, Step};
 
 impl Model {
@@ -52,7 +52,8 @@ impl Model {
         let same_as_before = chain.common_end(&replica.chain);
         // A truncation is durable only once it is synced. A power loss may bring back the truncated records,
         // even if the broker has restarted since.
-        let former = if power.is_some() { std::mem::take(&mut replica.before_cuts) } else { Vec::new() };
+        let former =
+            if power.is_some() { std::mem::take(&mut replica.before_truncations) } else { Vec::new() };
         let common_end =
             former.iter().map(|before| chain.common_end(before)).fold(same_as_before, Offset::max);
         step.reopened =
@@ -86,13 +87,13 @@ impl Model {
     ) {
         let log = &mut self.logs[index];
         match role {
-            AppendRole::Follower => log.pass_over_start(host),
+            AppendRole::Follower => log.align_below_log_start(host),
             AppendRole::Leader(_) => log.waits(event.at),
         }
         let mut chain = std::mem::take(&mut log.replica_mut(host).chain);
         let (mut before, epoch) = (chain.end(), chain.last_epoch());
         if role == AppendRole::Follower {
-            log.pass_over_markers(host, before, batch);
+            log.record_missed_markers(host, before, batch);
             let is_behind_gap = before < batch.base_offset;
             before = log.restore(&mut chain, batch);
             log.compacted.is_copied |= is_behind_gap;
@@ -124,7 +125,7 @@ impl Model {
                 }
                 let records = u32::try_from(batch.last_offset + 1 - base).unwrap_or(0);
                 let BatchFact { producer_epoch, is_control, bytes, max_timestamp, .. } = *batch;
-                line.batches.push(Placed {
+                line.batches.push(AppendedBatch {
                     base,
                     hash,
                     records,
@@ -151,16 +152,16 @@ impl Model {
         let is_merged =
             log.replica(host).is_some_and(|one| to < one.chain.merged() && one.chain.border(to) < to);
         let has_border = is_merged || log.replica(host).is_none_or(|replica| replica.chain.border(to) == to);
-        let is_anew =
+        let is_reset =
             matches!(reason, TruncationReason::OutOfRange | TruncationReason::Snapshot) || !has_border;
-        let rebuilt = (is_anew || is_merged).then(|| Chain::starting_at(to, [&log.committed]));
+        let rebuilt = (is_reset || is_merged).then(|| Chain::starting_at(to, [&log.committed]));
         let replica = log.replica_mut(host);
-        replica.remember_cut(replica.chain.clone());
+        replica.remember_truncation(replica.chain.clone());
         match rebuilt {
             Some(chain) => replica.chain = chain,
             None => _ = replica.chain.truncate(to),
         }
-        replica.start = if is_anew { to } else { replica.start };
+        replica.start = if is_reset { to } else { replica.start };
         // A snapshot is on disk and committed before it takes the log's place.
         let is_snapshot = reason == TruncationReason::Snapshot;
         replica.flushed = if is_snapshot { to } else { replica.flushed.min(to) };
@@ -285,6 +286,6 @@ impl Model {
         step.deletion = Some(Deletion { from: std::mem::replace(&mut log.start, to), to, is_by_retention });
         let what =
             format!("{} on {}: the log start offset advances to {to}", self.logs[index].id, self.name(host));
-        self.tell(event, Some(index), what);
+        self.record_evidence(event, Some(index), what);
     }
 }

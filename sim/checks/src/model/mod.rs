@@ -36,7 +36,7 @@ mod summary;
 mod topics;
 mod unclean;
 
-use crate::JudgeConfig;
+use crate::CheckerConfig;
 use activity::Activities;
 use clients::Clients;
 use commits::Commits;
@@ -52,15 +52,15 @@ pub use compacted::{Compacted, Standing};
 pub use evidence::{EvidenceStep, Responsible, StepFacts};
 pub use faults::is_instant;
 pub use rejection::Rejection;
-pub use replica::{Fork, Line, LogModel, Loss, Lost, Mistrust, Placed, Replica, Unclean};
+pub use replica::{AppendedBatch, Fork, Line, LogModel, Loss, Lost, Replica, Unclean, UncleanShutdown};
 pub use step::{Deletion, Host, PartitionStep, QuorumState, Reopened, Step};
 pub use summary::{SUMMARISED, Summary};
-pub use topics::{ACKED_BY_NOBODY, Told, TopicGone};
+pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, TopicDeletion};
 
 /// The checker's model of the cluster, built from the trace and shared by all checks.
 #[derive(Debug, Clone)]
 pub struct Model {
-    config: JudgeConfig,
+    config: CheckerConfig,
     cluster: Cluster,
     hosts: Vec<Host>,
     logs: Vec<LogModel>,
@@ -91,15 +91,15 @@ pub struct Model {
     activities: Activities,
     /// The time of the last event.
     now: Instant,
-    story: VecDeque<(Option<usize>, EvidenceStep)>,
+    recent_events: VecDeque<(Option<usize>, EvidenceStep)>,
 }
 
 impl Model {
     /// The number of recent events that are kept as evidence.
-    const STORY: usize = 256;
+    const RECENT_EVENTS: usize = 256;
 
     /// Creates the model for the start of a run.
-    pub fn new(config: JudgeConfig) -> Model {
+    pub fn new(config: CheckerConfig) -> Model {
         let count = config.hosts.len();
         Model {
             cluster: Cluster::new((0..count).map(|host| config.node_of(HostId(host as u32))).collect()),
@@ -126,16 +126,16 @@ impl Model {
             commits: Commits::default(),
             activities: Activities::default(),
             now: Instant::ZERO,
-            story: VecDeque::new(),
+            recent_events: VecDeque::new(),
         }
     }
 
     /// Returns the static configuration of the run.
-    pub fn config(&self) -> &JudgeConfig {
+    pub fn config(&self) -> &CheckerConfig {
         &self.config
     }
 
-    pub(super) fn reconfigure(&mut self, config: JudgeConfig) {
+    pub(super) fn reconfigure(&mut self, config: CheckerConfig) {
         self.config = config;
     }
 
@@ -230,14 +230,14 @@ impl Model {
 
     /// Returns the log of the internal topic's partition that a key maps to. The key is a group id or a
     /// `transactional.id`.
-    pub fn home_of(&self, topic: &str, key: &str) -> Option<usize> {
+    pub fn coordinator_log(&self, topic: &str, key: &str) -> Option<usize> {
         let count = self.partition_count(topic);
         self.log_of(&TopicPartition::new(topic, partition_of(key, count as i32)))
     }
 
     /// Returns the log that holds a group's offsets and membership.
     pub fn offsets_log(&self, group: &str) -> Option<usize> {
-        self.home_of(OFFSETS_TOPIC, group)
+        self.coordinator_log(OFFSETS_TOPIC, group)
     }
 
     /// Returns whether the broker on this host coordinates the group in the newest committed leader epoch.
@@ -273,7 +273,7 @@ impl Model {
     }
 
     /// Returns how a client event is presented to the checks, given the topics that were deleted.
-    pub fn told(&self, event: &TraceEvent) -> Told {
+    pub fn told(&self, event: &TraceEvent) -> EventView {
         self.topics.put(event)
     }
 
@@ -389,7 +389,7 @@ impl Model {
     /// Returns at most `count` recent notable events of a log and of the cluster, oldest first.
     pub fn evidence(&self, log: Option<usize>, count: usize) -> Vec<EvidenceStep> {
         let is_about = |of: &Option<usize>| of.is_none() || *of == log;
-        let about = self.story.iter().rev().filter(|(of, _)| is_about(of)).take(count);
+        let about = self.recent_events.iter().rev().filter(|(of, _)| is_about(of)).take(count);
         let mut steps: Vec<EvidenceStep> = about.map(|(_, step)| step.clone()).collect();
         steps.reverse();
         steps
@@ -436,12 +436,12 @@ impl Model {
         index
     }
 
-    fn tell(&mut self, event: &TraceEvent, log: Option<usize>, what: String) {
-        if self.story.len() == Self::STORY {
-            self.story.pop_front();
+    fn record_evidence(&mut self, event: &TraceEvent, log: Option<usize>, what: String) {
+        if self.recent_events.len() == Self::RECENT_EVENTS {
+            self.recent_events.pop_front();
         }
         let step = EvidenceStep::new(event.event, event.at, event.host, what);
-        self.story.push_back((log, step));
+        self.recent_events.push_back((log, step));
     }
 
     fn node(&mut self, event: &TraceEvent, host: HostId, observation: &Observation, step: &mut Step) {
@@ -462,7 +462,7 @@ impl Model {
                 step.log = Some(index);
                 let log = &mut self.logs[index];
                 if let Some(replica) = log.replicas.remove(&host) {
-                    log.remember(replica.before_cuts.into_iter().chain([replica.chain]));
+                    log.remember(replica.before_truncations.into_iter().chain([replica.chain]));
                 }
             }
             Observation::Appended { log, role, batch } => {
@@ -475,7 +475,7 @@ impl Model {
                 let index = self.index(log);
                 step.log = Some(index);
                 if *reason != TruncationReason::Recovery {
-                    step.cut_from_high_watermark =
+                    step.high_watermark_before_truncation =
                         self.logs[index].replica(host).map(|replica| replica.high_watermark);
                     self.truncated(index, host, *to, *reason);
                     if *reason == TruncationReason::OutOfRange {
@@ -485,7 +485,7 @@ impl Model {
                         "{} truncates {log} from offset {from} to {to} ({reason:?})",
                         self.name(host)
                     );
-                    self.tell(event, Some(index), what);
+                    self.record_evidence(event, Some(index), what);
                 }
             }
             Observation::Flushed { log, up_to } => {
@@ -498,7 +498,7 @@ impl Model {
                 let index = self.index(log);
                 step.log = Some(index);
                 if leader.is_none() {
-                    self.logs[index].pass_over_start(host);
+                    self.logs[index].align_below_log_start(host);
                 }
                 self.logs[index].replica_mut(host).high_watermark = *to;
                 self.logs[index].stated = self.logs[index].stated.max(*to);
@@ -523,7 +523,7 @@ impl Model {
                 step.log = Some(index);
                 let what =
                     format!("{} leads {log} in epoch {leader_epoch} from {epoch_start}", self.name(host));
-                self.tell(event, Some(index), what);
+                self.record_evidence(event, Some(index), what);
                 let log = &mut self.logs[index];
                 log.begun_epoch = log.begun_epoch.max(*leader_epoch);
                 log.replicas.get_mut(&host).into_iter().for_each(|replica| replica.led_until = u64::MAX);
@@ -562,7 +562,11 @@ impl Model {
             Observation::LogDirFailed { path, logs, .. } => self.log_dir_failed(event, host, path, logs),
             Observation::LogMoved { log, path } => {
                 let index = self.index(log);
-                self.tell(event, Some(index), format!("{} has moved {log} to {path}", self.name(host)));
+                self.record_evidence(
+                    event,
+                    Some(index),
+                    format!("{} has moved {log} to {path}", self.name(host)),
+                );
             }
             Observation::FirstUndecided { log, offset } => {
                 let index = self.index(log);
@@ -575,7 +579,7 @@ impl Model {
                 let joining = to.iter().filter(|node| !from.contains(node));
                 joining
                     .filter_map(|node| self.cluster.host_of(*node))
-                    .for_each(|host| self.logs[index].pass_over_start(host));
+                    .for_each(|host| self.logs[index].align_below_log_start(host));
             }
             Observation::FetcherChanged { log, leader_epoch, leader } => {
                 let index = self.index(log);

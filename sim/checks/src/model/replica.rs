@@ -34,7 +34,7 @@ pub struct Replica {
     pub power: Option<(u64, Instant)>,
     /// The unclean shutdown or unregistration after which the broker has not yet rejoined the committed ISR.
     /// Until it does, the controller treats the replica as if it had lost its log tail (KIP-966).
-    pub mistrust: Option<Mistrust>,
+    pub unclean_shutdown: Option<UncleanShutdown>,
     /// Whether the last power loss also destroyed synced data, because the disk ignored syncs or was
     /// corrupted.
     pub is_damaged: bool,
@@ -45,7 +45,7 @@ pub struct Replica {
     /// Whether the disk of the replica's log directory alone was ever replaced.
     pub was_wiped: bool,
     /// The replica's content before each truncation since its last power loss.
-    pub before_cuts: Vec<Chain>,
+    pub before_truncations: Vec<Chain>,
     /// The records lost in the last power loss, until they are re-fetched.
     pub lost: Option<Lost>,
     /// The last event at which the broker acted as the leader; `u64::MAX` while it still does.
@@ -57,12 +57,12 @@ pub struct Replica {
 impl Replica {
     /// The number of pre-truncation contents that are kept. Further truncations between two power losses are
     /// not tracked.
-    pub const CUTS: usize = 8;
+    pub const MAX_TRUNCATIONS: usize = 8;
 
     /// Keeps the content from before a truncation, which a power loss may bring back.
-    pub fn remember_cut(&mut self, before: Chain) {
-        if self.before_cuts.len() < Replica::CUTS {
-            self.before_cuts.push(before);
+    pub fn remember_truncation(&mut self, before: Chain) {
+        if self.before_truncations.len() < Replica::MAX_TRUNCATIONS {
+            self.before_truncations.push(before);
         }
     }
 }
@@ -70,7 +70,7 @@ impl Replica {
 /// An unclean shutdown or an unregistration, after which the controller must assume that a broker has lost
 /// records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Mistrust {
+pub struct UncleanShutdown {
     /// The event of the shutdown or unregistration.
     pub event: u64,
     /// The simulated time of that event.
@@ -105,7 +105,7 @@ impl Lost {
 
 /// One batch that a leader appended, or several old ones that were merged and have no producer id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Placed {
+pub struct AppendedBatch {
     /// The base offset of the batch.
     pub base: Offset,
     /// The hash of the log up to the end of the batch.
@@ -124,7 +124,7 @@ pub struct Placed {
     pub max_timestamp: i64,
 }
 
-impl Placed {
+impl AppendedBatch {
     /// Returns the offset after the batch's last record.
     pub fn end(&self) -> Offset {
         self.base + Offset::from(self.records)
@@ -169,19 +169,19 @@ pub struct Line {
     /// The simulated time of the first append.
     pub at: Instant,
     /// The batches, in offset order.
-    pub batches: Vec<Placed>,
+    pub batches: Vec<AppendedBatch>,
 }
 
 impl Line {
     /// Returns the batch with this base offset.
-    pub fn at(&self, base: Offset) -> Option<&Placed> {
+    pub fn at(&self, base: Offset) -> Option<&AppendedBatch> {
         let found = self.batches.binary_search_by_key(&base, |placed| placed.base);
         found.ok().and_then(|at| self.batches.get(at))
     }
 
     /// Returns the batch that ends at this offset.
-    pub fn ending_at(&self, end: Offset) -> Option<&Placed> {
-        self.batches.get(self.batches.binary_search_by_key(&end, Placed::end).ok()?)
+    pub fn ending_at(&self, end: Offset) -> Option<&AppendedBatch> {
+        self.batches.get(self.batches.binary_search_by_key(&end, AppendedBatch::end).ok()?)
     }
 }
 
@@ -371,7 +371,7 @@ impl LogModel {
 
     /// Records that no replica is eligible to lead any more since `setting` changed: `min.insync.replicas` (ELR-5), or the
     /// feature that keeps eligible leader replicas (KIP-966).
-    pub fn abandon(&mut self, event: &TraceEvent, setting: &'static str) {
+    pub fn mark_no_eligible_leader(&mut self, event: &TraceEvent, setting: &'static str) {
         let since =
             Responsible::event(event, format!("{setting} changes, and {} has no eligible leader", self.id));
         self.leaderless.get_or_insert(Leaderless { setting, had_no_leader: self.lacks_last_leader, since });
@@ -393,11 +393,11 @@ impl LogModel {
     }
 
     /// How long uncommitted records count as in flight. After that they count as stuck.
-    const UNDER_WAY: Duration = Duration::from_secs(1);
+    const MAX_IN_FLIGHT_TIME: Duration = Duration::from_secs(1);
 
     /// Returns whether the leader has uncommitted records that are recent enough to count as in flight.
-    pub fn is_under_way(&self, now: Instant) -> bool {
-        self.waits_since.is_some_and(|since| now - since < LogModel::UNDER_WAY)
+    pub fn has_recent_uncommitted(&self, now: Instant) -> bool {
+        self.waits_since.is_some_and(|since| now - since < LogModel::MAX_IN_FLIGHT_TIME)
     }
 
     /// Returns since when a leader has had records above the high watermark without moving it.
@@ -414,7 +414,7 @@ impl LogModel {
     pub fn commits(&mut self, high_watermark: Offset, leader_end: Offset, now: Instant) {
         self.committed_at = now;
         let since = self.waits_since.take();
-        if since.is_some_and(|since| now - since >= LogModel::UNDER_WAY) {
+        if since.is_some_and(|since| now - since >= LogModel::MAX_IN_FLIGHT_TIME) {
             self.resumed_at = now;
         }
         self.waits_since = (high_watermark < leader_end).then_some(now);
@@ -438,7 +438,7 @@ impl LogModel {
     /// appends, raises its high watermark or joins the ISR. No client can read what it held there, and its
     /// leader has nothing to compare that with. Source: KIP-107, `LeaderEpochFileCache.endOffsetFor`;
     /// `findings/in-sync-without-records.sh`.
-    pub fn pass_over_start(&mut self, host: HostId) {
+    pub fn align_below_log_start(&mut self, host: HostId) {
         let Some(replica) = self.replicas.get(&host).filter(|replica| replica.chain.end() <= self.start)
         else {
             return;
@@ -455,7 +455,7 @@ impl LogModel {
             let chain = Chain::starting_at(end, [history]);
             let replica = self.replica_mut(host);
             let before = std::mem::replace(&mut replica.chain, chain);
-            replica.remember_cut(before);
+            replica.remember_truncation(before);
         }
     }
 
@@ -470,7 +470,7 @@ impl LogModel {
     /// Keeps contents that a replica no longer has. Only the newest are retained.
     pub fn remember(&mut self, former: impl IntoIterator<Item = Chain>) {
         self.former.extend(former);
-        self.former.drain(..self.former.len().saturating_sub(2 * Replica::CUTS));
+        self.former.drain(..self.former.len().saturating_sub(2 * Replica::MAX_TRUNCATIONS));
     }
 
     /// Discards the batches that every replica has deleted, keeping only their hash.
@@ -478,7 +478,7 @@ impl LogModel {
         let Some(from) = self.replicas.values().map(|replica| replica.start).min() else { return };
         for replica in self.replicas.values_mut() {
             replica.chain.forget(from);
-            replica.before_cuts.iter_mut().for_each(|before| before.forget(from));
+            replica.before_truncations.iter_mut().for_each(|before| before.forget(from));
         }
         self.former.iter_mut().for_each(|former| former.forget(from));
         self.committed.forget(from);
@@ -506,7 +506,7 @@ impl LogModel {
     }
 
     /// Returns the batch of `chain` that holds `offset`, as its leader appended it.
-    pub fn batch_at(&self, chain: &Chain, offset: Offset) -> Option<&Placed> {
+    pub fn batch_at(&self, chain: &Chain, offset: Offset) -> Option<&AppendedBatch> {
         let batches = &self.lines.get(&chain.epoch_at(offset)?)?.batches;
         batches.get(batches.partition_point(|placed| placed.end() <= offset))
     }
@@ -516,13 +516,13 @@ impl LogModel {
         &'a self,
         chain: &'a Chain,
         offsets: Range<Offset>,
-    ) -> impl Iterator<Item = &'a Placed> {
+    ) -> impl Iterator<Item = &'a AppendedBatch> {
         let at = move |offset: Offset| self.batch_at(chain, offset).filter(|_| offset < offsets.end);
         std::iter::successors(at(offsets.start), move |last| at(last.end()))
     }
 
     /// Returns the batches that any leader appended on the discarded branch.
-    pub fn abandoned_batches(&self, fork: &Fork) -> impl Iterator<Item = &Placed> {
+    pub fn discarded_batches(&self, fork: &Fork) -> impl Iterator<Item = &AppendedBatch> {
         self.lines.range(..=fork.epoch).flat_map(|(_, line)| {
             let first = line.batches.partition_point(|placed| placed.end() <= fork.offsets.start);
             line.batches[first..].iter().take_while(|placed| placed.base < fork.offsets.end)

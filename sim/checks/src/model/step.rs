@@ -5,7 +5,7 @@ use broker::time::Instant;
 use broker::trace::{Election, PartitionFact, QuorumRole, RecordFact};
 use engine::plan::HostId;
 
-use super::{Fork, Loss, Responsible, Standing, TopicGone};
+use super::{Fork, Loss, Responsible, Standing, TopicDeletion};
 
 /// The model's state of one host.
 #[derive(Debug, Clone, Default)]
@@ -88,7 +88,7 @@ pub struct Step {
     /// The log end offset and the last leader epoch before an append.
     pub appended_at: Option<(Offset, Option<LeaderEpoch>)>,
     /// The replica's high watermark before a truncation.
-    pub cut_from_high_watermark: Option<Offset>,
+    pub high_watermark_before_truncation: Option<Offset>,
     /// The deletion, if the log start offset advanced beyond that of every replica.
     pub deletion: Option<Deletion>,
     /// The records that a log cleaner removed.
@@ -122,5 +122,5 @@ pub struct Step {
     /// Whether more of the log has been summarised.
     pub is_summarised: bool,
     /// The topic that the event deleted.
-    pub topic_gone: Option<TopicGone>,
+    pub topic_gone: Option<TopicDeletion>,
 }

@@ -1,16 +1,16 @@
 //! Summarises old records, so that the checker's memory does not grow with every record of a long run.
 //!
 //! Records are summarised once every replica has them, every reader has received them, and
-//! [`JudgeConfig::recent_records`] further records are committed. The checks then keep ranges, and the model
+//! [`CheckerConfig::recent_records`] further records are committed. The checks then keep ranges, and the model
 //! keeps one hash for each leader epoch. That hash still covers every batch: a replica that reloads or
 //! fetches them again is compared at the end of the range.
 //!
-//! [`JudgeConfig::recent_records`]: crate::CheckerConfig::recent_records
+//! [`CheckerConfig::recent_records`]: crate::CheckerConfig::recent_records
 
 use broker::config::TopicConfig;
 use broker::ids::Offset;
 
-use super::{LogModel, Model, Placed, Step};
+use super::{AppendedBatch, LogModel, Model, Step};
 
 /// The reason that a check gives when it skips a comparison because the record was summarised.
 pub const SUMMARISED: &str = "the records are old, and the checker has kept only their ranges";
@@ -130,7 +130,8 @@ impl LogModel {
         }
         let committed = &self.committed;
         for line in self.lines.values_mut() {
-            let is_committed = |batch: &Placed| batch.end() <= to && committed.holds(batch.end(), batch.hash);
+            let is_committed =
+                |batch: &AppendedBatch| batch.end() <= to && committed.holds(batch.end(), batch.hash);
             line.batches.dedup_by(|next, last| is_committed(next) && last.absorb(next));
         }
         self.acked.forget(to);
@@ -140,14 +141,14 @@ impl LogModel {
     }
 }
 
-impl Placed {
+impl AppendedBatch {
     /// Extends this batch by the next one, unless either is a control batch. Returns whether it did.
-    fn absorb(&mut self, next: &Placed) -> bool {
+    fn absorb(&mut self, next: &AppendedBatch) -> bool {
         let is_adjacent = self.end() == next.base && !self.is_control && !next.is_control;
         let Some(records) = self.records.checked_add(next.records).filter(|_| is_adjacent) else {
             return false;
         };
-        *self = Placed {
+        *self = AppendedBatch {
             base: self.base,
             records,
             producer_id: -1,
@@ -167,7 +168,7 @@ mod tests {
 
     use super::SUMMARISED;
     use crate::fixture::*;
-    use crate::{CheckResult, JudgeConfig};
+    use crate::{CheckResult, CheckerConfig};
 
     const BATCHES: i64 = 600;
 
@@ -177,7 +178,7 @@ mod tests {
 
     /// Returns a trace in which every batch is replicated, acknowledged and read.
     fn long() -> TraceBuilder {
-        let mut trace = TraceBuilder::started(JudgeConfig {
+        let mut trace = TraceBuilder::started(CheckerConfig {
             recent_records: Some(8),
             deletions: Default::default(),
             ..config().with_unclean_elections()

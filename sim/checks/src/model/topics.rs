@@ -10,21 +10,21 @@ use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
 
 use super::Responsible;
-use crate::JudgeConfig;
+use crate::CheckerConfig;
 
 /// The text that stands in for an error name when a deleted topic has acknowledged a write.
-pub const ACKED_BY_NOBODY: &str = "acknowledged by a deleted topic";
+pub const ACKED_BY_DELETED_TOPIC: &str = "acknowledged by a deleted topic";
 
 /// The deletion of a topic, with all its records.
 #[derive(Debug, Clone)]
-pub struct TopicGone {
+pub struct TopicDeletion {
     /// The name of the topic.
     pub topic: String,
     /// The operator's request; `None` if there was none.
     pub request: Option<Responsible>,
 }
 
-impl TopicGone {
+impl TopicDeletion {
     /// Returns whether this partition belongs to the deleted topic, by name.
     pub fn had(&self, partition: &TopicPartition) -> bool {
         *partition.topic == *self.topic
@@ -32,13 +32,13 @@ impl TopicGone {
 }
 
 /// The way in which a client event is presented to the checks, given the topics that were deleted.
-pub enum Told {
+pub enum EventView {
     /// The event is passed on unchanged.
     AsIs,
     /// The event is replaced by this one.
     Instead(Box<TraceEvent>),
-    /// The event concerns a deleted topic and is passed only to [`crate::Check::told_of_old`].
-    OfOld,
+    /// The event concerns a deleted topic and is passed only to [`crate::Check::observe_deleted_topic`].
+    DeletedTopic,
 }
 
 /// The current topic id of each name, and the id that each client knows.
@@ -64,7 +64,12 @@ pub struct Topics {
 
 impl Topics {
     /// Processes one event. `is_first` is set for the first report of a committed metadata record.
-    pub fn observe(&mut self, event: &TraceEvent, is_first: bool, config: &JudgeConfig) -> Option<TopicGone> {
+    pub fn observe(
+        &mut self,
+        event: &TraceEvent,
+        is_first: bool,
+        config: &CheckerConfig,
+    ) -> Option<TopicDeletion> {
         if let (Some(host), Fact::Client(fact)) = (event.host, &event.fact)
             && !matches!(fact, HistoryEvent::Polled { .. })
         {
@@ -110,7 +115,7 @@ impl Topics {
         }
     }
 
-    fn metadata(&mut self, fact: &MetadataFact) -> Option<TopicGone> {
+    fn metadata(&mut self, fact: &MetadataFact) -> Option<TopicDeletion> {
         match fact {
             MetadataFact::TopicCreated { topic, topic_id } => {
                 self.first.entry(topic.clone()).or_insert(*topic_id);
@@ -121,7 +126,7 @@ impl Topics {
                 self.first.entry(topic.clone()).or_insert(*topic_id);
                 self.newest.retain(|_, id| id != topic_id);
                 self.deleted.insert(topic.clone());
-                Some(TopicGone { topic: topic.clone(), request: self.asked.get(topic).cloned() })
+                Some(TopicDeletion { topic: topic.clone(), request: self.asked.get(topic).cloned() })
             }
             _ => None,
         }
@@ -129,45 +134,45 @@ impl Topics {
 
     /// Returns how an event is presented to the checks. A response about a deleted topic says nothing about
     /// the current one, and a write acknowledged there has an unknown outcome.
-    pub fn put(&self, event: &TraceEvent) -> Told {
-        let (Fact::Client(fact), Some(host)) = (&event.fact, event.host) else { return Told::AsIs };
+    pub fn put(&self, event: &TraceEvent) -> EventView {
+        let (Fact::Client(fact), Some(host)) = (&event.fact, event.host) else { return EventView::AsIs };
         if self.deleted.is_empty() {
-            return Told::AsIs;
+            return EventView::AsIs;
         }
         match fact {
             HistoryEvent::Acked { partition, values, .. } if self.is_gone(host, partition) => {
                 let fact = Fact::Client(HistoryEvent::Failed {
                     partition: partition.clone(),
                     is_definite: false,
-                    error: ACKED_BY_NOBODY.to_owned(),
+                    error: ACKED_BY_DELETED_TOPIC.to_owned(),
                     setting: None,
                     values: values.clone(),
                 });
-                Told::Instead(Box::new(TraceEvent { fact, ..event.clone() }))
+                EventView::Instead(Box::new(TraceEvent { fact, ..event.clone() }))
             }
             HistoryEvent::Polled { partition, .. }
             | HistoryEvent::Processed { partition, .. }
             | HistoryEvent::Derived { from: partition, .. }
                 if self.has_old(host, partition) =>
             {
-                Told::OfOld
+                EventView::DeletedTopic
             }
             HistoryEvent::Positioned { partition, .. }
             | HistoryEvent::CaughtUp { partition, .. }
             | HistoryEvent::EndOffset { partition, .. }
                 if self.is_gone(host, partition) =>
             {
-                Told::OfOld
+                EventView::DeletedTopic
             }
             HistoryEvent::OffsetsCommitted { .. } | HistoryEvent::OffsetsFetched { .. } => {
                 self.offsets_told(fact.clone(), host, event)
             }
-            _ => Told::AsIs,
+            _ => EventView::AsIs,
         }
     }
 
     /// Returns the event with the offsets of deleted topics removed.
-    fn offsets_told(&self, mut fact: HistoryEvent, host: HostId, event: &TraceEvent) -> Told {
+    fn offsets_told(&self, mut fact: HistoryEvent, host: HostId, event: &TraceEvent) -> EventView {
         match &mut fact {
             HistoryEvent::OffsetsCommitted { offsets, .. } => {
                 offsets.retain(|(partition, _)| !self.is_gone(host, partition));
@@ -177,7 +182,7 @@ impl Topics {
             }
             _ => {}
         }
-        Told::Instead(Box::new(TraceEvent { fact: Fact::Client(fact), ..event.clone() }))
+        EventView::Instead(Box::new(TraceEvent { fact: Fact::Client(fact), ..event.clone() }))
     }
 
     /// Returns the topic id that a client knows for this name.

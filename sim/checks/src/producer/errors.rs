@@ -179,7 +179,7 @@ pub struct ThrottlingLegal {
 fn bytes_sent(host: HostId, model: &Model) -> Option<u64> {
     let newest = model.client(host).newest.filter(|value| value.producer() % Value::INCARNATIONS == 0)?;
     let is_calm =
-        model.calm_since(&[host]) == Some(Instant::ZERO) && model.config().settings.changes.is_empty();
+        model.fault_free_since(&[host]) == Some(Instant::ZERO) && model.config().settings.changes.is_empty();
     // Twice the size, for batches that are split and for responses.
     is_calm.then_some(
         (newest.n() + 1).saturating_mul(2 * model.config().writer_of(newest)?.limits.largest_record),

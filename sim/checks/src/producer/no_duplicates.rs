@@ -14,7 +14,7 @@ use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::model::SUMMARISED;
 use crate::ranges::RangeSet;
 use crate::table::Table;
-use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, TopicGone};
+use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, TopicDeletion};
 
 #[derive(Debug, Clone, Copy)]
 struct Sequence {
@@ -219,7 +219,7 @@ impl NoDuplicates {
 }
 
 impl Check for NoDuplicates {
-    fn new(config: &JudgeConfig) -> Self {
+    fn new(config: &CheckerConfig) -> Self {
         let idempotent = config.producers.iter().filter(|producer| producer.is_idempotent());
         let idempotent = idempotent.map(|producer| producer.number).collect();
         NoDuplicates { idempotent, ..NoDuplicates::default() }
@@ -263,7 +263,13 @@ impl Check for NoDuplicates {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         for known in &mut self.partitions {
             known.take_if(|partition| gone.had(partition));
         }

@@ -13,7 +13,7 @@ use super::written;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::model::LogModel;
 use crate::table::Table;
-use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, TopicGone, WHOLE_TOPIC};
+use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, TopicDeletion, WHOLE_TOPIC};
 
 /// The records that one producer sends with one key are in one partition, so that they are read in order. Source: H-5, KIP-195.
 ///
@@ -264,7 +264,7 @@ impl ProducerOrder {
 }
 
 impl Check for ProducerOrder {
-    fn new(config: &JudgeConfig) -> Self {
+    fn new(config: &CheckerConfig) -> Self {
         let idempotent = config.producers.iter().filter(|producer| producer.is_idempotent());
         let idempotent = idempotent.map(|producer| producer.number).collect();
         ProducerOrder { idempotent, ..ProducerOrder::default() }
@@ -299,7 +299,13 @@ impl Check for ProducerOrder {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.last.retain(|(_, partition), _| !gone.had(partition));
     }
 
@@ -339,7 +345,7 @@ impl Check for ProducerOrder {
 #[cfg(test)]
 mod tests {
     use crate::fixture::*;
-    use crate::{CheckResult, JudgeConfig, NotIdempotent};
+    use crate::{CheckResult, CheckerConfig, NotIdempotent};
     use reports::model::Anomaly as Harm;
 
     mod key_order {
@@ -353,7 +359,7 @@ mod tests {
             growing_with(config(), partition)
         }
 
-        fn growing_with(config: JudgeConfig, partition: i32) -> TraceBuilder {
+        fn growing_with(config: CheckerConfig, partition: i32) -> TraceBuilder {
             let mut trace = TraceBuilder::keyed(config);
             trace.send(values(1..3)).grow();
             trace.hold(0, Some(7), values(1..3)).hold(partition, Some(7), values(3..4));

@@ -15,7 +15,7 @@ use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
-use crate::model::{Placed, SUMMARISED};
+use crate::model::{AppendedBatch, SUMMARISED};
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 /// The producer batches in one replica's log, in offset order.
@@ -127,8 +127,8 @@ fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], model: &
             None => state.last_offset < written.start.max(written.summarised),
         };
         if !is_right {
-            let in_log = expected.copied().flatten().map_or("nothing".to_owned(), |state| words(&state));
-            return Some(format!("has producer state {}, but its log has {in_log}", words(state)));
+            let in_log = expected.copied().flatten().map_or("nothing".to_owned(), |state| describe(&state));
+            return Some(format!("has producer state {}, but its log has {in_log}", describe(state)));
         }
     }
     let is_stated = |id: ProducerId| stated.iter().any(|state| state.producer_id == id);
@@ -137,10 +137,10 @@ fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], model: &
             && !is_stated(expected.producer_id)
             && !written.may_have_expired(expected, model)
     })?;
-    Some(format!("has no producer state for {}", words(&forgotten)))
+    Some(format!("has no producer state for {}", describe(&forgotten)))
 }
 
-fn words(state: &ProducerFact) -> String {
+fn describe(state: &ProducerFact) -> String {
     let ProducerFact { producer_id, producer_epoch, last_sequence, last_offset } = state;
     format!(
         "sequence {last_sequence} of producer {producer_id} (epoch {producer_epoch}) at offset {last_offset}"
@@ -198,7 +198,7 @@ impl Check for ProducerStateIsFold {
                     let summary = format!(
                         "{} compacts away {}, which is the producer's last batch ({})",
                         model.name(host),
-                        words(&last),
+                        describe(&last),
                         model.log(index).id
                     );
                     found.violation(Violation::seen_at(event, model, Some(index), summary));
@@ -344,7 +344,7 @@ fn appended_at<'a>(
     model: &'a Model,
     partition: &'a TopicPartition,
     base: Offset,
-) -> impl Iterator<Item = &'a Placed> {
+) -> impl Iterator<Item = &'a AppendedBatch> {
     let newest = model.log_of(partition).map(|log| model.log(log));
     let lines = newest.into_iter().flat_map(|log| log.lines.values().rev());
     lines.filter_map(move |line| line.at(base))
@@ -374,7 +374,8 @@ impl Check for RetrySameOffset {
             return found.skip(1, SUMMARISED);
         }
         found.compared(values.len() as u64);
-        let is_it = |placed: &Placed| placed.producer_id >= 0 && placed.records as usize == values.len();
+        let is_it =
+            |placed: &AppendedBatch| placed.producer_id >= 0 && placed.records as usize == values.len();
         if appended_at(model, partition, *base).any(is_it) {
             return;
         }

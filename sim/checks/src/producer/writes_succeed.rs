@@ -11,10 +11,10 @@ use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
 use super::written;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::model::{ACKED_BY_NOBODY, Rejection};
+use crate::model::{ACKED_BY_DELETED_TOPIC, Rejection};
 use crate::ranges::RangeSet;
 use crate::{
-    Check, EndOfRun, Findings, Interest, Model, Responsible, Step, TopicGone, Violation, WHOLE_TOPIC,
+    Check, EndOfRun, Findings, Interest, Model, Responsible, Step, TopicDeletion, Violation, WHOLE_TOPIC,
 };
 
 /// Every record that an application sends is acknowledged or, with `acks=0`, is in the log at the end.
@@ -42,7 +42,7 @@ fn failed(
         return;
     };
     let kind = match writer.transactional_id {
-        None if error != ACKED_BY_NOBODY => AnomalyKind::Failed,
+        None if error != ACKED_BY_DELETED_TOPIC => AnomalyKind::Failed,
         Some(_) if Rejection::of(error).is_some() => AnomalyKind::Rejected,
         _ => return,
     };
@@ -105,7 +105,13 @@ impl Check for WritesSucceed {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        found: &mut Findings,
+    ) {
         for (_, (_, values)) in self.unanswered.extract_if(.., |partition, _| gone.had(partition)) {
             found.skip(values.count(), REMOVED);
         }
@@ -186,7 +192,7 @@ mod tests {
     use super::*;
     use crate::fixture::*;
     use crate::group::fixture::{GROUP, group_config};
-    use crate::{CheckResult, JudgeConfig};
+    use crate::{CheckResult, CheckerConfig};
     use broker::time::Duration;
     use engine::history::Acks;
     use reports::model::Anomaly as Harm;
@@ -194,7 +200,7 @@ mod tests {
     const NAME: &str = "writes-succeed";
 
     /// Returns a configuration with `delivery.timeout.ms=5000`.
-    fn impatient() -> JudgeConfig {
+    fn impatient() -> CheckerConfig {
         config().with_producer(|one| one.limits.delivery_timeout = Duration::from_secs(5))
     }
 

@@ -115,7 +115,7 @@ impl Check for NoTruncationBelowCommit {
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
         let Fact::Node(Observation::Truncated { log, to, reason, .. }) = &event.fact else { return };
-        let (Some(mark), Some(host)) = (step.cut_from_high_watermark, event.host) else { return };
+        let (Some(mark), Some(host)) = (step.high_watermark_before_truncation, event.host) else { return };
         if !log.is_metadata() {
             return;
         }

@@ -13,7 +13,7 @@ use engine::trace::{Fact, TraceEvent, WorldFact};
 use super::commit::contradicts;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::{LogModel, Replica};
-use crate::{Check, Findings, Interest, JudgeConfig, Model, Step, Violation};
+use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 
 /// No leader of the latest epoch lacks a committed record or commits conflicting records. Every
 /// node's log matches the committed log below its high watermark. The latest committed record is always
@@ -93,7 +93,7 @@ impl Check for QuorumCommitDurable {
 
 /// The offsets that one node has reported since it last booted.
 #[derive(Debug, Clone, Copy, Default)]
-struct Said {
+struct ReportedOffsets {
     committed: Option<Offset>,
     applied: Option<Offset>,
     digested: Option<Offset>,
@@ -106,7 +106,7 @@ struct Said {
 pub struct QuorumHighWatermarkMonotone {
     exposed: Offset,
     /// The reported offsets, indexed by host.
-    said: Vec<Said>,
+    reported_offsets: Vec<ReportedOffsets>,
 }
 
 /// Stores `now` in `last`, and returns a description of the violation if it is lower than the previous value.
@@ -116,9 +116,9 @@ fn follows(last: &mut Option<Offset>, now: Offset, what: &str) -> Option<String>
 }
 
 impl Check for QuorumHighWatermarkMonotone {
-    fn new(config: &JudgeConfig) -> Self {
-        let said = vec![Said::default(); config.hosts.len()];
-        QuorumHighWatermarkMonotone { said, ..QuorumHighWatermarkMonotone::default() }
+    fn new(config: &CheckerConfig) -> Self {
+        let reported_offsets = vec![ReportedOffsets::default(); config.hosts.len()];
+        QuorumHighWatermarkMonotone { reported_offsets, ..QuorumHighWatermarkMonotone::default() }
     }
 
     fn interest(&self) -> Interest {
@@ -129,10 +129,14 @@ impl Check for QuorumHighWatermarkMonotone {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Some(said) = event.host.and_then(|host| self.said.get_mut(host.0 as usize)) else { return };
+        let Some(reported_offsets) =
+            event.host.and_then(|host| self.reported_offsets.get_mut(host.0 as usize))
+        else {
+            return;
+        };
         let wrong = match &event.fact {
             Fact::Node(Observation::HighWatermark { log, to, leader, .. }) if log.is_metadata() => {
-                let own = follows(&mut said.committed, *to, "its high watermark");
+                let own = follows(&mut reported_offsets.committed, *to, "its high watermark");
                 let is_exposed = leader.is_some() && step.is_current_leader;
                 let lower = is_exposed && *to < self.exposed;
                 let before = self.exposed;
@@ -145,15 +149,17 @@ impl Check for QuorumHighWatermarkMonotone {
                     })
                 })
             }
-            Fact::Node(Observation::MetadataCommitted { offset, .. }) => {
-                follows(&mut said.applied, *offset, "the metadata offset that its controller has applied")
-            }
+            Fact::Node(Observation::MetadataCommitted { offset, .. }) => follows(
+                &mut reported_offsets.applied,
+                *offset,
+                "the metadata offset that its controller has applied",
+            ),
             Fact::Node(Observation::MetadataApplied { offset, .. }) => {
-                follows(&mut said.digested, *offset, "the metadata offset that it has applied")
+                follows(&mut reported_offsets.digested, *offset, "the metadata offset that it has applied")
             }
             Fact::Node(_) => return,
             _ => {
-                *said = Said::default();
+                *reported_offsets = ReportedOffsets::default();
                 return;
             }
         };
@@ -184,7 +190,7 @@ pub struct SyncedBeforePromised {
 }
 
 impl Check for SyncedBeforePromised {
-    fn new(config: &JudgeConfig) -> Self {
+    fn new(config: &CheckerConfig) -> Self {
         let voters = Model::new(config.clone()).controllers().collect();
         SyncedBeforePromised { voters, ..SyncedBeforePromised::default() }
     }
@@ -342,7 +348,7 @@ mod tests {
     mod synced_promise {
         use super::*;
 
-        fn outcome(config: JudgeConfig, is_synced: bool) -> CheckResult {
+        fn outcome(config: CheckerConfig, is_synced: bool) -> CheckResult {
             let mut trace = TraceBuilder::with(config);
             trace.quorum_append(1, AppendRole::Follower, batch(0, 1, 1, 1));
             if is_synced {

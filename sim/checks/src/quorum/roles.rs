@@ -12,7 +12,7 @@ use engine::plan::{HostId, HostKind};
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
 use crate::{
-    Check, EndOfRun, EvidenceStep, Findings, Interest, JudgeConfig, Model, QuorumState, Step, Violation,
+    Check, CheckerConfig, EndOfRun, EvidenceStep, Findings, Interest, Model, QuorumState, Step, Violation,
 };
 
 /// A node bumps the epoch and becomes a candidate only after a majority of its voter set granted it a
@@ -28,7 +28,7 @@ pub struct PreVoteQuiet {
 }
 
 impl PreVoteQuiet {
-    fn said_yes(
+    fn granted_pre_vote(
         &mut self,
         host: HostId,
         epoch: LeaderEpoch,
@@ -64,11 +64,11 @@ impl PreVoteQuiet {
         let (node, voters) = (model.node_of(host)?, model.voters(host));
         let others = self.granted.get(&node).filter(|(asked, _)| *asked == before.epoch);
         // The candidate's own vote counts only if it is a voter (KIP-853).
-        let said_yes = |voter: &&NodeId| {
+        let granted_pre_vote = |voter: &&NodeId| {
             let other = model.host_of(**voter);
             **voter == node || others.zip(other).is_some_and(|((_, hosts), other)| hosts.contains(&other))
         };
-        let (yes, all) = (voters.iter().filter(said_yes).count(), voters.len());
+        let (yes, all) = (voters.iter().filter(granted_pre_vote).count(), voters.len());
         (2 * yes <= all)
             .then(|| format!("bumps the epoch to {epoch} with pre-votes from only {yes} of {all} voters"))
     }
@@ -83,7 +83,7 @@ impl Check for PreVoteQuiet {
         let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
         let wrong = match observation {
             Observation::PreVoteGranted { epoch, candidate } => {
-                self.said_yes(host, *epoch, *candidate, model, found)
+                self.granted_pre_vote(host, *epoch, *candidate, model, found)
             }
             Observation::QuorumRoleChanged { epoch, role: QuorumRole::Candidate, .. } => {
                 self.stands(host, *epoch, step, model, found)
@@ -259,7 +259,7 @@ fn begun(mut violation: Violation, since: Instant) -> Violation {
 }
 
 impl Check for SingleActive {
-    fn new(config: &JudgeConfig) -> Self {
+    fn new(config: &CheckerConfig) -> Self {
         let active = vec![false; config.hosts.len()];
         let bound = config.quorum_fetch_timeout * Self::FETCH_TIMEOUTS + config.clocks_lose;
         SingleActive { bound, active, ..SingleActive::default() }
@@ -299,7 +299,7 @@ mod tests {
 
     use super::*;
     use crate::fixture::*;
-    use crate::{CheckResult, JudgeConfig};
+    use crate::{CheckResult, CheckerConfig};
 
     mod pre_vote {
         use super::*;
@@ -406,7 +406,11 @@ mod tests {
     mod roles {
         use super::*;
 
-        fn outcome(config: JudgeConfig, host: u32, roles: &[(i32, QuorumRole, Option<i32>)]) -> CheckResult {
+        fn outcome(
+            config: CheckerConfig,
+            host: u32,
+            roles: &[(i32, QuorumRole, Option<i32>)],
+        ) -> CheckResult {
             let mut trace = TraceBuilder::with(config);
             for (epoch, role, leader) in roles {
                 let (epoch, role, leader) = (*epoch, *role, leader.map(NodeId));

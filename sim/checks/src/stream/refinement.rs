@@ -13,17 +13,17 @@ use super::{StreamFacts, committed, partitions};
 use crate::anomaly::{Anomaly, AnomalyKind, QueryRule, Scope, Subject};
 use crate::model::LogModel;
 use crate::ranges::RangeSet;
-use crate::{Check, EndOfRun, Findings, Interest, JudgeConfig, Model, Step, WHOLE_TOPIC};
+use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, WHOLE_TOPIC};
 
 /// When a run has settled, each relation equals the plain evaluation ([`streams::plain`]) of its query. Source: W-1.
 ///
 /// A relation whose input was deleted or compacted away cannot be checked, and the run proves nothing about it.
 #[derive(Debug, Default)]
-pub struct Refinement(VecMap<String, Course>);
+pub struct Refinement(VecMap<String, AppProgress>);
 
 /// The progress of one stream application.
 #[derive(Debug, Default)]
-struct Course {
+struct AppProgress {
     /// The offsets at which tasks started reading each partition.
     starts: VecMap<TopicPartition, BTreeSet<Offset>>,
     /// For each partition, the last committed offset reported to an instance.
@@ -36,7 +36,7 @@ struct Course {
     read_below_start: VecMap<TopicPartition, RangeSet>,
 }
 
-impl Course {
+impl AppProgress {
     fn observe(&mut self, fact: &HistoryEvent, model: &Model) {
         let start = |log: &LogModel| if log.is_deleted { Offset::MAX } else { log.start };
         self.began.get_or_insert_with(|| model.all_logs().map(|(index, log)| (index, start(log))).collect());
@@ -128,7 +128,7 @@ fn anomaly(name: &str, facts: &StreamFacts, difference: &Difference, history: &H
         0 => AnomalyKind::StaleResult,
         _ => AnomalyKind::MissingResult,
     };
-    let rows = difference.excuse.map(|excuse| Subject::Rows(QueryRule::Row(excuse)));
+    let rows = difference.cause.map(|cause| Subject::Rows(QueryRule::Row(cause)));
     let spans =
         history.spans(difference).into_iter().map(|events| Subject::Results(name.into()).over(events));
     let scopes = rows.into_iter().map(Subject::whole).chain(spans);
@@ -164,13 +164,13 @@ fn misfits(facts: &StreamFacts, end: &EndOfRun, found: &mut Findings) {
 
 /// Returns whether all input and output records of a relation still exist. Compaction preserves a table's
 /// content but not its history.
-fn is_whole(facts: &StreamFacts, course: &Course, relation: usize, model: &Model) -> bool {
+fn is_whole(facts: &StreamFacts, progress: &AppProgress, relation: usize, model: &Model) -> bool {
     let script = &facts.topology.script;
     let has_lost = |id: usize, is_table: bool| {
         let mut logs =
             model.all_logs().filter(|(_, log)| *log.id.partition.topic == *facts.topology.topics[id].name);
         logs.any(|(index, log)| {
-            let began = course.began.as_ref().and_then(|began| began.get(&index)).copied().unwrap_or(0);
+            let began = progress.began.as_ref().and_then(|began| began.get(&index)).copied().unwrap_or(0);
             let has_history = log.compacted.end <= began && (!log.is_deleted || began == Offset::MAX);
             !log.is_deleted && log.start > began || !is_table && !has_history
         })
@@ -179,7 +179,7 @@ fn is_whole(facts: &StreamFacts, course: &Course, relation: usize, model: &Model
     let was_replaced = |id: usize| {
         let name = &facts.topology.topics[id].name;
         model.all_logs().any(|(index, log)| {
-            let began = course.began.as_ref().and_then(|began| began.get(&index)).copied().unwrap_or(0);
+            let began = progress.began.as_ref().and_then(|began| began.get(&index)).copied().unwrap_or(0);
             *log.id.partition.topic == **name && log.is_deleted && log.stated > began
         })
     };
@@ -201,19 +201,19 @@ impl Check for Refinement {
         }
     }
 
-    fn new(config: &JudgeConfig) -> Self {
-        Refinement(config.streams.keys().map(|name| (name.clone(), Course::default())).collect())
+    fn new(config: &CheckerConfig) -> Self {
+        Refinement(config.streams.keys().map(|name| (name.clone(), AppProgress::default())).collect())
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _found: &mut Findings) {
-        let course = model.config().stream_of(event).and_then(|(name, _)| self.0.get_mut(name));
-        if let (Some(course), Fact::Client(fact)) = (course, &event.fact) {
-            course.observe(fact, model);
+        let progress = model.config().stream_of(event).and_then(|(name, _)| self.0.get_mut(name));
+        if let (Some(progress), Fact::Client(fact)) = (progress, &event.fact) {
+            progress.observe(fact, model);
         }
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (name, course) in &self.0 {
+        for (name, progress) in &self.0 {
             if !end.is_drained {
                 found.skip(1, "the run ended before the application had finished");
                 continue;
@@ -227,13 +227,13 @@ impl Check for Refinement {
                 ));
                 continue;
             }
-            if !course.check_finished(name, model, found) {
+            if !progress.check_finished(name, model, found) {
                 found.skip(1, "the application did not process all its input");
                 continue;
             }
             let facts = &model.config().streams[name];
             let log = |topic| {
-                partitions(facts, topic, end).map(|one| course.entries(name, one, end, model)).collect()
+                partitions(facts, topic, end).map(|one| progress.entries(name, one, end, model)).collect()
             };
             let logs: Vec<Vec<_>> = (0..facts.topology.topics.len()).map(log).collect();
             let written: VecSet<usize> =
@@ -241,7 +241,7 @@ impl Check for Refinement {
             misfits(facts, end, found);
             let mut history = None;
             for relation in written {
-                if !is_whole(facts, course, relation, model) {
+                if !is_whole(facts, progress, relation, model) {
                     let (topic, remedy) =
                         (&facts.topology.topics[relation].name, "cleanup.policy=delete with retention.ms=-1");
                     found.skip(1, "input or output of the application was deleted");

@@ -51,14 +51,14 @@ mod tests {
     use super::*;
     use crate::CheckResult::{Held, Vacuous, Violated};
     use crate::fixture::{CONSUMER, TraceBuilder, config, partition};
-    use crate::{GroupFacts, StreamFacts};
+    use crate::{GroupSpec, StreamFacts};
 
     #[test]
     fn a_standby_needs_the_setting() {
         for (configured, is_standby, expected) in [(0, false, Held), (0, true, Violated), (1, true, Vacuous)]
         {
             let (mut config, members) = (config(), vec![HostId(CONSUMER)]);
-            let group = GroupFacts { members, feature: Some(STREAMS_VERSION), ..GroupFacts::default() };
+            let group = GroupSpec { members, feature: Some(STREAMS_VERSION), ..GroupSpec::default() };
             let stream = StreamFacts {
                 topology: Default::default(),
                 is_exactly_once: true,

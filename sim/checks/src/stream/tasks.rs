@@ -96,12 +96,12 @@ impl Check for TaskOwnedOnce {
 pub struct TasksBalanced {
     instances: Instances,
     /// The tasks that were revoked and not yet opened by another instance, with the time of revocation.
-    on_the_way: VecMap<(String, TaskId), Instant>,
+    in_handover: VecMap<(String, TaskId), Instant>,
 }
 
 /// The longest time for a task handover. The new owner learns of it with its next heartbeat
 /// (`group.streams.max.heartbeat.interval.ms`, KIP-1071).
-const LONGEST_WAY: Duration = Duration::from_secs(15);
+const MAX_HANDOVER: Duration = Duration::from_secs(15);
 
 impl Check for TasksBalanced {
     fn interest(&self) -> Interest {
@@ -117,9 +117,9 @@ impl Check for TasksBalanced {
         };
         match told {
             StreamEvent::Closed { task, is_clean: true } => {
-                _ = self.on_the_way.insert((name.clone(), *task), event.at)
+                _ = self.in_handover.insert((name.clone(), *task), event.at)
             }
-            StreamEvent::Opened { task } => _ = self.on_the_way.remove(&(name.clone(), *task)),
+            StreamEvent::Opened { task } => _ = self.in_handover.remove(&(name.clone(), *task)),
             _ => {}
         }
     }
@@ -129,10 +129,13 @@ impl Check for TasksBalanced {
         for (name, facts) in config.streams.iter().filter(|_| end.settled) {
             let instances =
                 || config.groups[name].members.iter().filter_map(|member| self.instances.0.get(member));
-            let patience = facts.probing_interval + config.clocks_lose + Duration::from_secs(1);
+            let grace_period = facts.probing_interval + config.clocks_lose + Duration::from_secs(1);
             let waits = instances()
-                .any(|one| one.warming_since.is_some_and(|since| end.at < since + patience))
-                || self.on_the_way.iter().any(|((of, _), since)| of == name && end.at < *since + LONGEST_WAY);
+                .any(|one| one.warming_since.is_some_and(|since| end.at < since + grace_period))
+                || self
+                    .in_handover
+                    .iter()
+                    .any(|((of, _), since)| of == name && end.at < *since + MAX_HANDOVER);
             let counts: VecSet<usize> = instances().map(|one| one.tasks.len()).collect();
             let is_agreed = instances().map(|one| one.generation).collect::<VecSet<_>>().len() == 1;
             let Some((least, most)) = counts.first().zip(counts.last()).filter(|_| is_agreed && !waits)
@@ -158,12 +161,12 @@ impl Check for TasksBalanced {
 mod tests {
     use super::*;
     use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, config};
-    use crate::{CheckResult, GroupFacts, StreamFacts};
+    use crate::{CheckResult, GroupSpec, StreamFacts};
 
     /// Two instances, each in a generation with tasks of these partitions.
     fn trace(shares: [(i32, &[u32]); 2], is_warming: bool) -> TraceBuilder {
         let (mut config, members) = (config(), vec![HostId(PRODUCER), HostId(CONSUMER)]);
-        config.groups = [("app".to_owned(), GroupFacts { members, ..GroupFacts::default() })].into();
+        config.groups = [("app".to_owned(), GroupSpec { members, ..GroupSpec::default() })].into();
         let facts = StreamFacts {
             topology: Default::default(),
             is_exactly_once: true,

@@ -10,9 +10,9 @@ use engine::trace::{Fact, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::group::Due;
-use crate::model::ACKED_BY_NOBODY;
+use crate::model::ACKED_BY_DELETED_TOPIC;
 use crate::ranges::RangeSet;
-use crate::{Check, EndOfRun, Findings, GroupFacts, Interest, Model, Step, TopicGone};
+use crate::{Check, EndOfRun, Findings, GroupSpec, Interest, Model, Step, TopicDeletion};
 
 /// An input log of a group, with the offsets whose output copies were delivered.
 #[derive(Debug)]
@@ -193,7 +193,7 @@ impl ExactlyOnce {
     }
 
     /// Reports the inputs of which no copy was written.
-    fn check_inputs(&mut self, (group, facts): (&str, &GroupFacts), model: &Model, found: &mut Findings) {
+    fn check_inputs(&mut self, (group, facts): (&str, &GroupSpec), model: &Model, found: &mut Findings) {
         for (index, log) in model.logs().filter(|(_, log)| facts.wants(&log.id.partition.topic)) {
             found.evaluations += 1;
             let (source, partition) = (self.source(group, index), &log.id.partition);
@@ -211,7 +211,7 @@ impl ExactlyOnce {
 }
 
 /// Returns a client that reads everything that a group writes, and only what is committed.
-fn reader_of(group: &GroupFacts, model: &Model) -> Option<HostId> {
+fn reader_of(group: &GroupSpec, model: &Model) -> Option<HostId> {
     let whole = model.config().consumers.iter().filter(|one| one.partitions.is_none() && !one.begins_at_end);
     let mut readers =
         whole.filter(|one| one.is_read_committed && Some(&one.topic) == group.transforms_to.as_ref());
@@ -247,7 +247,7 @@ impl Check for ExactlyOnce {
                     .into_iter()
                     .for_each(|log| self.acked(log, (*base..).zip(values.iter().copied())));
             }
-            Fact::Client(HistoryEvent::Failed { error, .. }) if error != ACKED_BY_NOBODY => {}
+            Fact::Client(HistoryEvent::Failed { error, .. }) if error != ACKED_BY_DELETED_TOPIC => {}
             // These records were acknowledged by a topic that has been deleted.
             Fact::Client(
                 HistoryEvent::Acked { partition, values, .. }
@@ -266,7 +266,13 @@ impl Check for ExactlyOnce {
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {
+    fn topic_gone(
+        &mut self,
+        gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
         self.due.topic_gone(&gone.topic);
     }
 
@@ -300,7 +306,7 @@ mod tests {
     use reports::model::Anomaly;
 
     use crate::fixture::*;
-    use crate::{CheckResult, JudgeConfig};
+    use crate::{CheckResult, CheckerConfig};
 
     const NAME: &str = "exactly-once";
     const OLD: TopicId = TopicId::from_u128(78);
@@ -308,7 +314,7 @@ mod tests {
 
     /// Returns a trace in which three records are committed and an application has made copies 1 to 3 of
     /// them.
-    fn copied(config: JudgeConfig) -> TraceBuilder {
+    fn copied(config: CheckerConfig) -> TraceBuilder {
         let mut trace = TraceBuilder::started(config);
         trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
         (0..3).for_each(|offset| derive(&mut trace, offset as u64 + 1, offset));
@@ -368,7 +374,7 @@ mod tests {
 
     #[test]
     fn t_9_record_without_a_copy_is_rejected_once_the_run_has_settled() {
-        let outcome = |config: JudgeConfig, is_settled: bool| {
+        let outcome = |config: CheckerConfig, is_settled: bool| {
             let mut trace = copied(config);
             trace.poll_copies(0, values(1..3));
             let mut end = trace.end();

@@ -10,7 +10,7 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
-use crate::{Check, Findings, Interest, JudgeConfig, Model, Step, Violation};
+use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 
 /// Under one coordinator, a transaction goes through its states in order, its producer epoch never decreases,
 /// and its transactional id expires only after `transactional.id.expiration.ms` without a change. No producer
@@ -50,14 +50,14 @@ fn may_follow(before: TransactionState, state: TransactionState) -> bool {
 }
 
 /// Returns the shortest time after which a broker, whatever happens to its clock, may expire an idle transactional id.
-fn shortest_expiration(config: &JudgeConfig) -> Duration {
+fn shortest_expiration(config: &CheckerConfig) -> Duration {
     let configured = config.settings.nodes.iter().map(|node| node.transactional_id_expiration).min();
     let errors = [config.clocks_gain, config.clocks_lose, config.clocks_apart, Duration::from_millis(1)];
     errors.into_iter().fold(configured.unwrap_or_default(), Duration::saturating_sub)
 }
 
 /// Returns whether a change aborts an open transaction in an epoch that its producer did not request.
-fn fences(before: &Reported, after: &Reported, transactional_id: &str, config: &JudgeConfig) -> bool {
+fn fences(before: &Reported, after: &Reported, transactional_id: &str, config: &CheckerConfig) -> bool {
     let is_raised = (before.state, after.state)
         == (TransactionState::Ongoing, TransactionState::PrepareAbort)
         && before.producer != after.producer;
@@ -124,7 +124,7 @@ impl Check for TransactionStates {
                     after.is_fencing_epoch = before.is_fencing_epoch && before.producer == after.producer
                         || fences(before, &after, transactional_id, model.config());
                     if let Some(wrong) = wrong(before, &after, model) {
-                        let log = model.home_of(TRANSACTION_STATE_TOPIC, transactional_id);
+                        let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, transactional_id);
                         let summary = format!("transactional id {transactional_id} {wrong}");
                         found.violation(Violation::seen_at(event, model, log, summary));
                     }
@@ -143,7 +143,7 @@ mod tests {
     use super::TransactionState::*;
     use super::*;
     use crate::CheckResult::{self, Held, Violated};
-    use crate::GroupFacts;
+    use crate::GroupSpec;
     use crate::fixture::{TraceBuilder, config};
 
     /// Runs the check on these changes, each given as coordinator epoch, producer epoch, state and the
@@ -160,7 +160,7 @@ mod tests {
         let members = vec![config.producers[0].host];
         config
             .groups
-            .insert("copy".to_owned(), GroupFacts { members, keeps_producer_epoch, ..GroupFacts::default() });
+            .insert("copy".to_owned(), GroupSpec { members, keeps_producer_epoch, ..GroupSpec::default() });
         config.producers[0].transactional_id = Some("copy-0".to_owned());
         let transactional_id_expiration = Duration::from_secs(10);
         config.settings.nodes = vec![BrokerConfig { transactional_id_expiration, ..BrokerConfig::default() }];

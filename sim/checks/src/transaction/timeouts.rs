@@ -10,7 +10,7 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
-use crate::{Check, Findings, Interest, JudgeConfig, Model, Step, Violation};
+use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 
 /// A coordinator times out a transaction no earlier than the producer's `transaction.timeout.ms` after it
 /// began. While the cluster is [fault-free](Model::fault_free_since), it does so at its next scan. Source:
@@ -35,7 +35,7 @@ struct Reported {
 const SLACK: Duration = Duration::from_secs(10);
 
 /// Returns the `transaction.timeout.ms` of a producer in the plan, and by how much clock faults can change its measurement.
-fn timeout(transactional_id: &str, config: &JudgeConfig) -> Option<(Duration, Duration)> {
+fn timeout(transactional_id: &str, config: &CheckerConfig) -> Option<(Duration, Duration)> {
     let producer =
         config.producers.iter().find(|one| one.transactional_id.as_deref() == Some(transactional_id))?;
     let errors = [config.clocks_gain, config.clocks_lose, config.clocks_apart];
@@ -46,7 +46,7 @@ fn timeout(transactional_id: &str, config: &JudgeConfig) -> Option<(Duration, Du
 }
 
 fn violation(event: &TraceEvent, transactional_id: &str, what: &str, model: &Model) -> Violation {
-    let log = model.home_of(TRANSACTION_STATE_TOPIC, transactional_id);
+    let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, transactional_id);
     Violation::seen_at(event, model, log, format!("the transaction of {transactional_id} {what}"))
 }
 
@@ -85,7 +85,7 @@ impl Check for TransactionTimeouts {
             // A broker that restarts can load the log again in the same epoch.
             Observation::BecameLeader { .. } => {
                 self.0.retain(|(other, id), _| {
-                    *other != host || model.home_of(TRANSACTION_STATE_TOPIC, id) != step.log
+                    *other != host || model.coordinator_log(TRANSACTION_STATE_TOPIC, id) != step.log
                 });
             }
             &Observation::TransactionChanged {
@@ -110,11 +110,11 @@ impl Check for TransactionTimeouts {
     fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
         let config = model.config();
         for ((_, id), reported) in self.0.iter_mut().filter(|(_, reported)| reported.is_open) {
-            let log = model.home_of(TRANSACTION_STATE_TOPIC, id).map(|log| model.log(log));
+            let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, id).map(|log| model.log(log));
             let log =
                 log.filter(|log| log.newest_epoch == reported.coordinator_epoch && model.is_writable(log));
-            let (Some(log), Some(calm_since), Some((timeout, error))) =
-                (log, model.calm_since(&[]), timeout(id, config))
+            let (Some(log), Some(fault_free_since), Some((timeout, error))) =
+                (log, model.fault_free_since(&[]), timeout(id, config))
             else {
                 continue;
             };
@@ -126,7 +126,7 @@ impl Check for TransactionTimeouts {
                 .max()
                 .unwrap_or_default();
             let expired_at = reported.since + timeout + error;
-            let working_since = calm_since.max(log.changed_at).max(log.resumed_at);
+            let working_since = fault_free_since.max(log.changed_at).max(log.resumed_at);
             found.compared(1);
             if event.at > expired_at.max(working_since) + scan + error + SLACK && log.waits_since().is_none()
             {

@@ -12,7 +12,7 @@ const RETURNS: [&str; 2] = ["heal", "restart"];
 
 /// One firing of a fault.
 #[derive(Debug, Clone)]
-pub(super) struct Strike<'a> {
+pub(super) struct Firing<'a> {
     pub id: &'a str,
     pub n: u32,
     pub kind: &'a str,
@@ -22,7 +22,7 @@ pub(super) struct Strike<'a> {
     pub end: Option<usize>,
 }
 
-impl Strike<'_> {
+impl Firing<'_> {
     /// Returns whether the fault was still in effect at trace index `place`.
     pub fn is_in_effect(&self, place: usize) -> bool {
         LASTING.contains(&self.kind) && self.at < place && self.end.is_none_or(|end| end > place)
@@ -40,36 +40,36 @@ impl Strike<'_> {
 
     /// Returns whether the end of the fault deserves its own step. A crash does not, because the restart is
     /// already a step.
-    pub fn has_telling_end(&self) -> bool {
+    pub fn has_reportable_end(&self) -> bool {
         LASTING.contains(&self.kind) && self.kind != "crash"
     }
 }
 
 /// Every firing in the trace, in order.
-pub(super) fn strikes(trace: &[TraceEvent]) -> Vec<Strike<'_>> {
-    let mut strikes: Vec<Strike<'_>> = Vec::new();
+pub(super) fn firings(trace: &[TraceEvent]) -> Vec<Firing<'_>> {
+    let mut firings: Vec<Firing<'_>> = Vec::new();
     for (at, event) in trace.iter().enumerate() {
         match &event.fact {
             Fact::World(WorldFact::FaultFired { id, n, kind, targets, .. }) => {
-                strikes.push(Strike { id, n: *n, kind, targets, at, end: None });
+                firings.push(Firing { id, n: *n, kind, targets, at, end: None });
             }
             Fact::World(WorldFact::FaultHealed { id, n }) => {
-                let ended = strikes.iter_mut().rev().find(|strike| strike.id == id && strike.n == *n);
-                if let Some(strike) = ended {
-                    strike.end.get_or_insert(at);
+                let ended = firings.iter_mut().rev().find(|firing| firing.id == id && firing.n == *n);
+                if let Some(firing) = ended {
+                    firing.end.get_or_insert(at);
                 }
             }
             Fact::World(WorldFact::Started { .. }) => {
                 let Some(host) = event.host else { continue };
-                let crashes = strikes.iter_mut().filter(|strike| strike.kind == "crash");
-                for strike in crashes.filter(|strike| strike.targets.contains(&host)) {
-                    strike.end.get_or_insert(at);
+                let crashes = firings.iter_mut().filter(|firing| firing.kind == "crash");
+                for firing in crashes.filter(|firing| firing.targets.contains(&host)) {
+                    firing.end.get_or_insert(at);
                 }
             }
             _ => {}
         }
     }
-    strikes
+    firings
 }
 
 #[cfg(test)]
@@ -101,8 +101,8 @@ mod tests {
     fn fault_is_in_effect_until_it_is_healed() {
         let healed = WorldFact::FaultHealed { id: "cut".to_owned(), n: 1 };
         let trace = trace(vec![(None, fired("cut", "partition", 0)), (None, phase()), (None, healed)]);
-        let strikes = strikes(&trace);
-        assert!(strikes[0].is_in_effect(1) && !strikes[0].is_in_effect(2));
+        let firings = firings(&trace);
+        assert!(firings[0].is_in_effect(1) && !firings[0].is_in_effect(2));
     }
 
     #[test]
@@ -114,16 +114,16 @@ mod tests {
             (Some(0), back),
             (None, fired("again", "restart", 0)),
         ]);
-        let strikes = strikes(&trace);
-        assert!(strikes[0].is_in_effect(1) && !strikes[0].is_in_effect(2), "only its own machine ends it");
-        assert!(!strikes[1].is_in_effect(4), "it acts once");
+        let firings = firings(&trace);
+        assert!(firings[0].is_in_effect(1) && !firings[0].is_in_effect(2), "only its own machine ends it");
+        assert!(!firings[1].is_in_effect(4), "it acts once");
     }
 
     #[test]
     fn fault_affects_its_targets_or_all_machines() {
-        let strike = |targets| Strike { id: "a", n: 1, kind: "pause", targets, at: 0, end: None };
+        let firing = |targets| Firing { id: "a", n: 1, kind: "pause", targets, at: 0, end: None };
         let replicas = VecSet::from_iter([HostId(1)]);
-        assert!(strike(&[HostId(1)]).touches(&replicas) && strike(&[]).touches(&replicas));
-        assert!(!strike(&[HostId(2)]).touches(&replicas));
+        assert!(firing(&[HostId(1)]).touches(&replicas) && firing(&[]).touches(&replicas));
+        assert!(!firing(&[HostId(2)]).touches(&replicas));
     }
 }

@@ -8,23 +8,23 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `question.rs` | [`Question`]: the finding to explain |
+//! | `query.rs` | [`ExplainQuery`]: the finding to explain |
 //! | `kind.rs` | [`Kind`]: the kinds of events that checks use as evidence |
 //! | `state.rs` | each replica's high watermark, log end offset and epochs, event by event |
 //! | `faults.rs` | which faults were in effect, and on which machines |
 //! | `window.rs` | where the explanation starts, and its key events |
-//! | `story.rs` | [`explain`]: selects the steps |
-//! | `words.rs` | the text of each step |
+//! | `explanation.rs` | [`explain`]: selects the steps |
+//! | `describe.rs` | the text of each step |
 
+mod describe;
+mod explanation;
 mod faults;
 mod kind;
-mod question;
+mod query;
 mod state;
-mod story;
 mod window;
-mod words;
 
+pub use describe::record_name;
+pub use explanation::{Explanation, evidence, explain};
 pub use kind::Kind;
-pub use question::Question;
-pub use story::{Story, evidence, explain};
-pub use words::record_name;
+pub use query::ExplainQuery;

@@ -7,7 +7,7 @@ use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
 use super::kind::Kind;
-use super::question::Question;
+use super::query::ExplainQuery;
 use super::state::PartitionState;
 
 /// The trace indexes of an explanation's start and key events.
@@ -33,27 +33,27 @@ const QUORUM_EVENTS: usize = 8;
 const READS: usize = 3;
 
 /// Finds the start and key events of a finding's explanation.
-pub(super) fn of(question: &Question<'_>, recipe: &[Kind], trace: &[TraceEvent]) -> Window {
+pub(super) fn of(query: &ExplainQuery<'_>, evidence_kinds: &[Kind], trace: &[TraceEvent]) -> Window {
     let mut window = Window::default();
-    let Some(partition) = question.partition else {
-        if recipe.contains(&Kind::Quorum) {
+    let Some(partition) = query.partition else {
+        if evidence_kinds.contains(&Kind::Quorum) {
             window.others = last(trace, QUORUM_EVENTS, is_quorum);
             window.start = window.others.first().copied().unwrap_or(trace.len());
         }
         return window;
     };
-    if let Some((first, _)) = question.offsets {
-        record(&mut window, partition, first, recipe, trace);
+    if let Some((first, _)) = query.offsets {
+        record(&mut window, partition, first, evidence_kinds, trace);
     }
-    if recipe.contains(&Kind::Read) {
-        window.others = reads(question, partition, trace);
+    if evidence_kinds.contains(&Kind::Read) {
+        window.others = reads(query, partition, trace);
     }
-    if recipe.contains(&Kind::Quorum) {
+    if evidence_kinds.contains(&Kind::Quorum) {
         window.others = last(trace, QUORUM_EVENTS, is_quorum);
     }
     let begins = [window.append, window.ack, window.others.first().copied()];
     let begin = begins.into_iter().flatten().min();
-    window.start = calm_before(begin, partition, trace);
+    window.start = under_replicated_since(begin, partition, trace);
     window
 }
 
@@ -62,19 +62,19 @@ fn record(
     window: &mut Window,
     partition: &TopicPartition,
     offset: Offset,
-    recipe: &[Kind],
+    evidence_kinds: &[Kind],
     trace: &[TraceEvent],
 ) {
-    if recipe.contains(&Kind::Ack) {
+    if evidence_kinds.contains(&Kind::Ack) {
         window.ack = trace.iter().position(|event| acks(event, partition, offset));
     }
-    if recipe.contains(&Kind::Commit) {
+    if evidence_kinds.contains(&Kind::Commit) {
         window.commit = trace.iter().position(|event| commits(event, partition, offset));
     }
     let told = window.ack.or(window.commit).unwrap_or(trace.len());
     let is_append = |event: &TraceEvent| appends(event, partition, offset).is_some();
     window.append = trace[..told].iter().rposition(is_append);
-    let Some(append) = window.append.filter(|_| recipe.contains(&Kind::Overwrite)) else { return };
+    let Some(append) = window.append.filter(|_| evidence_kinds.contains(&Kind::Overwrite)) else { return };
     let epoch = appends(&trace[append], partition, offset);
     let is_other =
         |event: &TraceEvent| appends(event, partition, offset).is_some_and(|own| Some(own) != epoch);
@@ -126,9 +126,9 @@ fn is_quorum(event: &TraceEvent) -> bool {
 
 /// Returns the consumer's last reads and position changes for `reads-monotonic`, and otherwise the last
 /// deliveries of the affected offsets.
-fn reads(question: &Question<'_>, partition: &TopicPartition, trace: &[TraceEvent]) -> Vec<usize> {
-    let host: Option<HostId> = question.host.filter(|_| question.check == "reads-monotonic");
-    let (low, high) = question.offsets.unwrap_or((Offset::MIN, Offset::MAX));
+fn reads(query: &ExplainQuery<'_>, partition: &TopicPartition, trace: &[TraceEvent]) -> Vec<usize> {
+    let host: Option<HostId> = query.host.filter(|_| query.check == "reads-monotonic");
+    let (low, high) = query.offsets.unwrap_or((Offset::MIN, Offset::MAX));
     last(trace, READS, |event| match &event.fact {
         Fact::Client(HistoryEvent::Polled { partition: of, records }) if of == partition => match host {
             Some(host) => event.host == Some(host),
@@ -150,7 +150,7 @@ fn last(trace: &[TraceEvent], count: usize, is_one: impl Fn(&TraceEvent) -> bool
 
 /// Returns the trace index since which the partition has been under-replicated at `begin`, or `begin` if its
 /// ISR was full then. Without `begin`, falls back to the partition's second-to-last change.
-fn calm_before(begin: Option<usize>, partition: &TopicPartition, trace: &[TraceEvent]) -> usize {
+fn under_replicated_since(begin: Option<usize>, partition: &TopicPartition, trace: &[TraceEvent]) -> usize {
     let mut state = PartitionState::default();
     let mut changes = Vec::new();
     let mut since = None;

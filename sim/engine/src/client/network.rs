@@ -215,8 +215,9 @@ impl<T> Network<T> {
             State::Down { .. } => {
                 let connection = ConnectionId::outgoing(self.next_connection);
                 self.next_connection += 1;
-                let patience = SETUP_TIMEOUT.saturating_mul(1 << peer.failures.min(4)).min(SETUP_TIMEOUT_MAX);
-                peer.state = State::Connecting { connection, deadline: now + patience };
+                let setup_timeout =
+                    SETUP_TIMEOUT.saturating_mul(1 << peer.failures.min(4)).min(SETUP_TIMEOUT_MAX);
+                peer.state = State::Connecting { connection, deadline: now + setup_timeout };
                 peer.is_wanted = false;
                 self.by_connection.insert(connection, node);
                 out.effects.push(Effect::Connect { connection, to: peer.address.clone() });

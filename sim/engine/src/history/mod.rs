@@ -27,12 +27,12 @@
 //! | [`HistoryEvent::TransactionBegun`], [`HistoryEvent::TransactionEnded`] | the records sent in between are committed atomically |
 //! | [`HistoryEvent::Stream`] | task events of a streams application |
 //!
-//! [`UnderWay`] tracks the records whose outcome is still pending. [`Standing`] tracks the partitions that a
+//! [`InFlightRecords`] tracks the records whose outcome is still pending. [`Standing`] tracks the partitions that a
 //! group's assignment may lack.
 
+mod in_flight;
 mod standing;
 mod stream;
-mod under_way;
 
 use std::sync::Arc;
 
@@ -41,9 +41,9 @@ use broker::log::Record;
 use broker::time::{Duration, Instant};
 use broker::wire::ErrorCode;
 
+pub use in_flight::InFlightRecords;
 pub use standing::{STANDING, Standing};
 pub use stream::{StreamEvent, raw, task_name};
-pub use under_way::UnderWay;
 
 /// The cause of [`HistoryEvent::LeftPaused`], and its remedy.
 pub const STAYS_PAUSED: (&str, &str) =

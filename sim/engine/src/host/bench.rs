@@ -61,7 +61,7 @@ pub fn messages(n: u64) -> BenchResult {
         wall_watchdog: Duration::from_secs(3_600),
     };
     let start = ProcessTime::now();
-    let end = run(spec, Box::new(Nobody));
+    let end = run(spec, Box::new(NullObserver));
     BenchResult { messages: end.frames, cpu_us: micros(start.elapsed()) }
 }
 
@@ -136,9 +136,9 @@ impl Machine for RingMachine {
     }
 }
 
-struct Nobody;
+struct NullObserver;
 
-impl Observer for Nobody {
+impl Observer for NullObserver {
     fn input(&mut self, _: Instant, _: HostId, _: &Input) {}
     fn fact(&mut self, _: Instant, _: Option<HostId>, _: Fact) {}
     fn after_step(&mut self, _: &mut dyn Control) {}

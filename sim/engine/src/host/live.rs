@@ -24,7 +24,7 @@ const TURNS: usize = 256;
 const LONGEST_WAIT_US: u64 = 100_000;
 /// The timeout for controlled shutdown, in microseconds; a network partition or a missing controller may
 /// prevent it.
-const FAREWELL_US: u64 = 15_000_000;
+const SHUTDOWN_TIMEOUT_US: u64 = 15_000_000;
 
 /// An input from outside the simulation.
 pub enum Arrival {
@@ -106,7 +106,7 @@ impl Live<'_> {
             self.answer();
             // Real-time mode has no madsim tasks, so drop pending start and stop requests.
             self.sim.core.lifecycle.clear();
-            self.listen(if has_more { Some(0) } else { self.sim.core.agenda.next_at() });
+            self.listen(if has_more { Some(0) } else { self.sim.core.event_queue.next_at() });
         }
         tell_facts(&mut self.sim);
     }
@@ -115,7 +115,7 @@ impl Live<'_> {
     /// shutdown.
     fn shut_down(&mut self, brokers: &[HostId]) {
         let core = &mut self.sim.core;
-        let until = core.now.saturating_add(FAREWELL_US);
+        let until = core.now.saturating_add(SHUTDOWN_TIMEOUT_US);
         for broker in brokers {
             core.resume(*broker);
             core.tell(*broker, Input::ShutdownRequested);
@@ -134,7 +134,7 @@ impl Live<'_> {
         let sim = &mut self.sim;
         tell_facts(sim);
         while sim.core.end.is_none()
-            && let Some(event) = sim.core.agenda.pop_due(sim.core.now)
+            && let Some(event) = sim.core.event_queue.pop_due(sim.core.now)
         {
             if sim.core.happen(event) {
                 observe(sim, |observer, control| observer.alarm(control));
@@ -194,8 +194,8 @@ impl Live<'_> {
     /// Closes a connection whose client is gone, as soon as it is open.
     fn close_if_left(&mut self, id: ConnectionId) {
         if !self.clients.contains_key(&id) && !self.opening.contains(&id) {
-            let (net, mut around) = self.sim.core.net();
-            net.close(&mut around, self.outside.0, id);
+            let (net, mut ctx) = self.sim.core.net();
+            net.close(&mut ctx, self.outside.0, id);
         }
     }
 
@@ -217,11 +217,11 @@ impl Live<'_> {
 
     fn arrive(&mut self, arrival: Arrival) {
         let outside = self.outside.0;
-        let (net, mut around) = self.sim.core.net();
+        let (net, mut ctx) = self.sim.core.net();
         match arrival {
             Arrival::Connected { client, to, answers } => {
                 let id = ConnectionId::outgoing(client);
-                match net.connect(&mut around, outside, id, &to) {
+                match net.connect(&mut ctx, outside, id, &to) {
                     Ok(()) => {
                         self.clients.insert(id, answers);
                         self.opening.insert(id);
@@ -230,7 +230,7 @@ impl Live<'_> {
                 }
             }
             Arrival::Frame { client, frame, taken } => {
-                net.send(&mut around, outside, ConnectionId::outgoing(client), frame);
+                net.send(&mut ctx, outside, ConnectionId::outgoing(client), frame);
                 drop(taken);
             }
             Arrival::Closed { client } => {

@@ -73,7 +73,7 @@ impl Scheduler {
             let core = &mut sim.core;
             core.pump = Some(context.waker().clone());
             core.pump_until = u64::MAX;
-            let Some(at) = core.agenda.next_at() else { return Poll::Pending };
+            let Some(at) = core.event_queue.next_at() else { return Poll::Pending };
             core.pump_until = at;
             while pump.timers.peek().is_some_and(|&Reverse(timer)| timer <= core.now) {
                 pump.timers.pop();
@@ -103,7 +103,7 @@ impl Scheduler {
             if !sim.core.lifecycle.is_empty() {
                 return false;
             }
-            match sim.core.agenda.pop_due(sim.core.now) {
+            match sim.core.event_queue.pop_due(sim.core.now) {
                 Some(event) => {
                     if sim.core.happen(event) {
                         observe(sim, |observer, control| observer.alarm(control));
@@ -113,7 +113,7 @@ impl Scheduler {
                     }
                 }
                 None => {
-                    let is_quiet = sim.core.agenda.next_at().is_none()
+                    let is_quiet = sim.core.event_queue.next_at().is_none()
                         && !sim.core.hosts.iter().any(|host| host.is_ready());
                     if is_quiet {
                         sim.core.end(EndReason::Quiet);
@@ -131,7 +131,7 @@ impl Scheduler {
         }
         let worked = turn(&mut sim, host);
         let core = &mut sim.core;
-        if core.agenda.next_at().is_none_or(|at| at < core.pump_until) {
+        if core.event_queue.next_at().is_none_or(|at| at < core.pump_until) {
             core.wake_pump();
         }
         let slot = &mut core.hosts[host as usize];
@@ -196,7 +196,7 @@ impl Scheduler {
             }
         }
         tell_facts(&mut sim);
-        sim.core.agenda.clear();
+        sim.core.event_queue.clear();
         sim.core.pump = None;
         let orders = std::mem::take(&mut sim.core.lifecycle);
         drop(sim);

@@ -26,7 +26,7 @@ pub(super) fn turn(sim: &mut Sim, host: u32) -> bool {
     let failure = if boots {
         boot(sim, host, &mut outputs)
     } else {
-        let Some(input) = slot.next_input(host, core.now, &mut core.agenda) else {
+        let Some(input) = slot.next_input(host, core.now, &mut core.event_queue) else {
             sim.outputs = outputs;
             return false;
         };
@@ -83,7 +83,7 @@ fn carry_out(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
     let mut stop = None;
     let at = Instant(sim.core.now);
     for effect in out.effects.list.drain(..) {
-        let (net, mut around) = sim.core.net();
+        let (net, mut ctx) = sim.core.net();
         match effect {
             Effect::Observe(observation) => {
                 if let Some(observer) = &mut sim.observer {
@@ -91,12 +91,12 @@ fn carry_out(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
                 }
             }
             _ if stop.is_some() => {}
-            Effect::Send { connection, frame } => net.send(&mut around, host, connection, frame),
+            Effect::Send { connection, frame } => net.send(&mut ctx, host, connection, frame),
             Effect::Connect { connection, to } => {
-                let refused = net.connect(&mut around, host, connection, &to);
+                let refused = net.connect(&mut ctx, host, connection, &to);
                 stop = refused.err().map(|message| StopKind::Panic { message });
             }
-            Effect::Close { connection } => net.close(&mut around, host, connection),
+            Effect::Close { connection } => net.close(&mut ctx, host, connection),
             Effect::Halt { reason } => stop = Some(StopKind::Halt { reason }),
         }
     }

@@ -6,7 +6,7 @@ use broker::ids::TopicPartition;
 use broker::io::Listener;
 use scenarios::model::{Configured, ElectionKind, Operation, PartitionRef, Replicas, Target};
 
-use super::strike::{Strike, Struck};
+use super::injection::{Injection, InjectionOutcome};
 use super::target::partitions;
 use crate::client::{AdminStep, AdminTask, ConfigOwner};
 use crate::plan::{HostId, HostKind};
@@ -19,27 +19,29 @@ struct Order {
 }
 
 /// Submits the task for an operation to the operator.
-pub(super) fn operate(strike: &mut Strike<'_>, operation: &Operation) -> Struck {
-    let Some(operator) = strike.plan.operator else { return Struck::NoEffect };
-    let Some(Order { what, steps, targets }) = order(strike, operation) else { return Struck::NoTarget };
-    let task = AdminTask { fault: strike.fault.to_owned(), n: strike.n, steps };
-    strike.control.tell(operator, task.to_input());
-    Struck::Did { targets, what, undo: Vec::new(), isolated: Vec::new() }
+pub(super) fn operate(injection: &mut Injection<'_>, operation: &Operation) -> InjectionOutcome {
+    let Some(operator) = injection.plan.operator else { return InjectionOutcome::NoEffect };
+    let Some(Order { what, steps, targets }) = order(injection, operation) else {
+        return InjectionOutcome::NoTarget;
+    };
+    let task = AdminTask { fault: injection.fault.to_owned(), n: injection.n, steps };
+    injection.control.tell(operator, task.to_input());
+    InjectionOutcome::Applied { targets, what, undo: Vec::new(), isolated: Vec::new() }
 }
 
 /// Builds the task for an operation. Returns `None` if its target does not exist.
-fn order(strike: &mut Strike<'_>, operation: &Operation) -> Option<Order> {
+fn order(injection: &mut Injection<'_>, operation: &Operation) -> Option<Order> {
     let of_topic = |topic: &String, what: &str, steps: Vec<AdminStep>| {
         Some(Order { what: format!("{what} topic {topic}"), steps, targets: Vec::new() })
     };
     match operation {
         Operation::Elect { partition, kind } => {
-            let about = existing(strike, partition);
+            let about = existing(injection, partition);
             let (topic, partitions) = of_one_topic(&about);
             let is_unclean = *kind == ElectionKind::Unclean;
             let kind = if is_unclean { "unclean" } else { "preferred" };
             let steps = vec![AdminStep::Elect { topic, partitions, is_unclean, is_needed: true }];
-            let targets = leaders(strike, &about);
+            let targets = leaders(injection, &about);
             (!about.is_empty()).then(|| Order {
                 what: format!("{kind} election of {partition}"),
                 steps,
@@ -47,25 +49,26 @@ fn order(strike: &mut Strike<'_>, operation: &Operation) -> Option<Order> {
             })
         }
         Operation::MoveLeader { partition, to } => {
-            let to = *brokers(strike, to).first()?;
-            let about = existing(strike, partition);
-            let steps: Vec<AdminStep> = about.iter().flat_map(|one| move_leader(strike, one, to)).collect();
+            let to = *brokers(injection, to).first()?;
+            let about = existing(injection, partition);
+            let steps: Vec<AdminStep> =
+                about.iter().flat_map(|one| move_leader(injection, one, to)).collect();
             let (what, targets) =
-                (format!("leadership of {partition} to broker {to}"), leaders(strike, &about));
+                (format!("leadership of {partition} to broker {to}"), leaders(injection, &about));
             (!steps.is_empty()).then_some(Order { what, steps, targets })
         }
         Operation::Reassign { partition, replicas } => {
             let replicas: Vec<i32> = match replicas {
                 Replicas::Listed(ids) => ids.iter().map(|id| *id as i32).collect(),
-                Replicas::Target(target) => brokers(strike, target),
+                Replicas::Target(target) => brokers(injection, target),
             };
-            let about = existing(strike, partition);
+            let about = existing(injection, partition);
             if replicas.is_empty() || about.is_empty() {
                 return None;
             }
             let what = format!("{partition}: replicas become {replicas:?}");
             let steps = reassign(&about, &replicas);
-            Some(Order { what, steps, targets: leaders(strike, &about) })
+            Some(Order { what, steps, targets: leaders(injection, &about) })
         }
         Operation::DeleteTopic { topic } => {
             of_topic(topic, "delete", vec![AdminStep::DeleteTopic { topic: topic.clone() }])
@@ -88,7 +91,7 @@ fn order(strike: &mut Strike<'_>, operation: &Operation) -> Option<Order> {
             Some(Order { what: format!("{of}: {}", set.join(", ")), steps, targets: Vec::new() })
         }
         Operation::UpdateFeature { name, level } => {
-            let is_upgrade = *level > strike.view.feature_level(name);
+            let is_upgrade = *level > injection.view.feature_level(name);
             let steps = vec![AdminStep::UpdateFeature { name: name.clone(), level: *level, is_upgrade }];
             Some(Order { what: format!("feature {name} to level {level}"), steps, targets: Vec::new() })
         }
@@ -110,7 +113,7 @@ fn order(strike: &mut Strike<'_>, operation: &Operation) -> Option<Order> {
             Some(Order { what, steps: vec![step], targets: Vec::new() })
         }
         Operation::DeleteRecords { partition, before } => {
-            let about = existing(strike, partition);
+            let about = existing(injection, partition);
             let below = |one: &TopicPartition| AdminStep::DeleteRecords {
                 topic: one.topic.to_string(),
                 partition: one.partition,
@@ -121,33 +124,38 @@ fn order(strike: &mut Strike<'_>, operation: &Operation) -> Option<Order> {
                 ..0 => format!("delete what {partition} has below the high watermark"),
                 _ => format!("delete what {partition} has below {before}"),
             };
-            (!steps.is_empty()).then(|| Order { what, steps, targets: leaders(strike, &about) })
+            (!steps.is_empty()).then(|| Order { what, steps, targets: leaders(injection, &about) })
         }
-        Operation::MoveLog { partition, target, dir } => move_log(strike, partition, target, dir),
+        Operation::MoveLog { partition, target, dir } => move_log(injection, partition, target, dir),
         Operation::Unregister { target } => {
-            let step = |broker: i32, _: &Strike<'_>, _| AdminStep::Unregister { broker };
-            for_each(strike, target, "unregister broker", is_broker, step)
+            let step = |broker: i32, _: &Injection<'_>, _| AdminStep::Unregister { broker };
+            for_each(injection, target, "unregister broker", is_broker, step)
         }
         Operation::AddVoter { target } => {
-            let step = |controller: i32, strike: &Strike<'_>, host: HostId| {
-                let (host, port) = (strike.plan.host_name(host).to_owned(), Listener::Controller.port());
+            let step = |controller: i32, injection: &Injection<'_>, host: HostId| {
+                let (host, port) = (injection.plan.host_name(host).to_owned(), Listener::Controller.port());
                 AdminStep::AddVoter { controller, host, port }
             };
-            for_each(strike, target, "add voter", is_controller, step)
+            for_each(injection, target, "add voter", is_controller, step)
         }
         Operation::RemoveVoter { target } => {
-            let step = |controller: i32, _: &Strike<'_>, _| AdminStep::RemoveVoter { controller };
-            for_each(strike, target, "remove voter", is_controller, step)
+            let step = |controller: i32, _: &Injection<'_>, _| AdminStep::RemoveVoter { controller };
+            for_each(injection, target, "remove voter", is_controller, step)
         }
     }
 }
 
 /// Builds one log directory move for each matching replica on the target brokers.
-fn move_log(strike: &mut Strike<'_>, reference: &PartitionRef, target: &Target, dir: &str) -> Option<Order> {
+fn move_log(
+    injection: &mut Injection<'_>,
+    reference: &PartitionRef,
+    target: &Target,
+    dir: &str,
+) -> Option<Order> {
     let (mut steps, mut hosts) = (Vec::new(), Vec::new());
-    for (host, broker) in nodes(strike, target, is_broker) {
-        for one in existing(strike, reference) {
-            if strike.view.partition(&one)?.replicas.iter().any(|id| id.0 == broker) {
+    for (host, broker) in nodes(injection, target, is_broker) {
+        for one in existing(injection, reference) {
+            if injection.view.partition(&one)?.replicas.iter().any(|id| id.0 == broker) {
                 steps.push(AdminStep::MoveLog {
                     broker,
                     topic: one.topic.to_string(),
@@ -159,20 +167,20 @@ fn move_log(strike: &mut Strike<'_>, reference: &PartitionRef, target: &Target, 
         }
     }
     hosts.dedup();
-    let what = format!("{reference} moves to {dir} of {}", strike.names(&hosts));
+    let what = format!("{reference} moves to {dir} of {}", injection.names(&hosts));
     (!steps.is_empty()).then_some(Order { what, steps, targets: Vec::new() })
 }
 
 /// Builds one step for each node of one kind among the target's hosts.
 fn for_each(
-    strike: &mut Strike<'_>,
+    injection: &mut Injection<'_>,
     target: &Target,
     what: &str,
     is_one: fn(&HostKind) -> bool,
-    step: impl Fn(i32, &Strike<'_>, HostId) -> AdminStep,
+    step: impl Fn(i32, &Injection<'_>, HostId) -> AdminStep,
 ) -> Option<Order> {
-    let members = nodes(strike, target, is_one);
-    let steps: Vec<AdminStep> = members.iter().map(|(host, id)| step(*id, strike, *host)).collect();
+    let members = nodes(injection, target, is_one);
+    let steps: Vec<AdminStep> = members.iter().map(|(host, id)| step(*id, injection, *host)).collect();
     let ids: Vec<String> = members.iter().map(|(_, id)| id.to_string()).collect();
     let targets = members.iter().map(|(host, _)| *host).collect();
     (!steps.is_empty()).then(|| Order { what: format!("{what} {}", ids.join(", ")), steps, targets })
@@ -180,8 +188,8 @@ fn for_each(
 
 /// Builds the steps that make a broker the preferred replica and elect it. A broker without a replica
 /// replaces the preferred leader.
-fn move_leader(strike: &Strike<'_>, partition: &TopicPartition, to: i32) -> Vec<AdminStep> {
-    let Some(state) = strike.view.partition(partition) else { return Vec::new() };
+fn move_leader(injection: &Injection<'_>, partition: &TopicPartition, to: i32) -> Vec<AdminStep> {
+    let Some(state) = injection.view.partition(partition) else { return Vec::new() };
     let replicas: Vec<i32> = state.replicas.iter().map(|id| id.0).collect();
     let others: Vec<i32> = match replicas.contains(&to) {
         true => replicas.iter().copied().filter(|id| *id != to).collect(),
@@ -216,25 +224,25 @@ fn of_one_topic(about: &[TopicPartition]) -> (String, Vec<i32>) {
 }
 
 /// Returns the referenced partitions that exist.
-fn existing(strike: &Strike<'_>, reference: &PartitionRef) -> Vec<TopicPartition> {
-    let mut about = partitions(reference, strike.view);
-    about.retain(|partition| strike.view.partition(partition).is_some());
+fn existing(injection: &Injection<'_>, reference: &PartitionRef) -> Vec<TopicPartition> {
+    let mut about = partitions(reference, injection.view);
+    about.retain(|partition| injection.view.partition(partition).is_some());
     about
 }
 
 /// Returns the hosts that lead these partitions, so that leadership changes there are attributed to the
 /// operator.
-fn leaders(strike: &Strike<'_>, about: &[TopicPartition]) -> Vec<HostId> {
-    let states = about.iter().filter_map(|partition| strike.view.partition(partition));
-    let mut hosts: Vec<HostId> = states.filter_map(|state| strike.view.host_of(state.leader?)).collect();
+fn leaders(injection: &Injection<'_>, about: &[TopicPartition]) -> Vec<HostId> {
+    let states = about.iter().filter_map(|partition| injection.view.partition(partition));
+    let mut hosts: Vec<HostId> = states.filter_map(|state| injection.view.host_of(state.leader?)).collect();
     sort(&mut hosts);
     hosts.dedup();
     hosts
 }
 
 /// Returns the ids of the brokers among a target's hosts.
-fn brokers(strike: &mut Strike<'_>, target: &Target) -> Vec<i32> {
-    nodes(strike, target, is_broker).into_iter().map(|(_, id)| id).collect()
+fn brokers(injection: &mut Injection<'_>, target: &Target) -> Vec<i32> {
+    nodes(injection, target, is_broker).into_iter().map(|(_, id)| id).collect()
 }
 
 fn is_broker(kind: &HostKind) -> bool {
@@ -246,9 +254,13 @@ fn is_controller(kind: &HostKind) -> bool {
 }
 
 /// Returns the nodes of one kind among a target's hosts, with their ids.
-fn nodes(strike: &mut Strike<'_>, target: &Target, is_one: fn(&HostKind) -> bool) -> Vec<(HostId, i32)> {
-    let members = strike.resolve(target);
-    let id = |host: HostId| match &strike.plan.hosts.get(host.0 as usize)?.kind {
+fn nodes(
+    injection: &mut Injection<'_>,
+    target: &Target,
+    is_one: fn(&HostKind) -> bool,
+) -> Vec<(HostId, i32)> {
+    let members = injection.resolve(target);
+    let id = |host: HostId| match &injection.plan.hosts.get(host.0 as usize)?.kind {
         kind @ HostKind::Node { node_id, .. } if is_one(kind) => Some((host, node_id.0)),
         _ => None,
     };

@@ -19,7 +19,7 @@ enum Reading {
 }
 
 /// The context in which conditions are evaluated.
-pub struct Eyes<'a> {
+pub struct ConditionContext<'a> {
     pub plan: &'a Plan,
     pub view: &'a ClusterView,
     pub bindings: &'a Bindings,
@@ -87,7 +87,7 @@ fn set(ids: impl Iterator<Item = u32>) -> Reading {
     Reading::Set(ids)
 }
 
-impl Eyes<'_> {
+impl ConditionContext<'_> {
     /// Returns whether the condition holds now. A comparison is false if an operand cannot be read (no such
     /// partition, no leader, an empty target).
     pub fn holds(&self, condition: &Condition) -> bool {
@@ -190,7 +190,7 @@ impl Eyes<'_> {
 
     /// Resolves a target. In a condition, `random(...)` selects the same hosts every time.
     fn hosts(&self, target: &Target) -> Vec<HostId> {
-        let mut dice = self.plan.seed.stream("condition");
-        resolve(target, self.plan, self.view, self.bindings, &mut dice)
+        let mut rng = self.plan.seed.stream("condition");
+        resolve(target, self.plan, self.view, self.bindings, &mut rng)
     }
 }

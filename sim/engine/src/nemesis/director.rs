@@ -1,17 +1,17 @@
 //! Advances a run through its phases and injects faults when they are due.
 
 use broker::io::Input;
-use broker::node::ASKS_TO_GO;
+use broker::node::CONTROLLED_SHUTDOWN_TIMEOUT;
 use broker::time::{Duration, Instant};
 use reports::model::{UnfiredFault, UnfiredReason};
 use scenarios::model::{Condition, Heal, Operation, PhaseEnd, PhaseKind, Verb};
 
-use super::condition::{Eyes, depends_on, time_marks};
+use super::condition::{ConditionContext, depends_on, time_marks};
 use super::held::Held;
-use super::points::Sight;
+use super::injection::{Injection, InjectionOutcome, LeftOut};
+use super::points::ObservedEvent;
 use super::rolling::Rolling;
-use super::strike::{LeftOut, Strike, Struck};
-use super::trigger::{Look, Watch};
+use super::trigger::{TriggerInput, Watch};
 use super::{Bindings, Change, ClusterView, PhaseRecord, heal, resolve};
 use crate::client::ProducerConfig;
 use crate::plan::{FaultScope, HostId, Plan, PlannedPhase, PlannedPoint, PlannedTrigger, usual_range};
@@ -19,7 +19,7 @@ use crate::trace::{Fact, WorldFact};
 use crate::world::Control;
 
 /// How long after the last progress a client or replica still counts as making progress. Source: ours.
-const GETS_ON: Duration = Duration::from_secs(20);
+const PROGRESS_WINDOW: Duration = Duration::from_secs(20);
 /// The minimum length of the settle phase, so that the cluster notices what was healed at its start. Source:
 /// ours.
 const SETTLES_NOT_BEFORE: Duration = Duration::from_secs(3);
@@ -71,7 +71,7 @@ pub struct Director {
     other_wake: Option<Instant>,
     is_ended: bool,
     is_settled: bool,
-    is_excused: bool,
+    is_unsettled_by_cause: bool,
     hit_time_limit: bool,
     is_cut_short: bool,
     facts: Vec<WorldFact>,
@@ -109,7 +109,7 @@ impl Director {
             other_wake: None,
             is_ended: false,
             is_settled: false,
-            is_excused: false,
+            is_unsettled_by_cause: false,
             hit_time_limit: false,
             is_cut_short: false,
             facts: Vec::new(),
@@ -161,9 +161,9 @@ impl Director {
         if view.steps() > self.steps.0 {
             self.steps = (view.steps(), now);
         }
-        self.hear(view, now);
+        self.read_operator_results(view, now);
         self.expire(now, control);
-        if view.is_anybody_leaving() {
+        if view.has_broker_shutting_down() {
             self.left_at = now;
         }
         self.held.start_awaited(control);
@@ -173,20 +173,20 @@ impl Director {
         let is_settling =
             self.current().is_some_and(|phase| phase.kind == PhaseKind::Settle && heals_all(phase));
         if is_settling && !self.is_unregistering() {
-            heal::restart_outcasts(view, &mut self.held, control);
+            heal::restart_unregistered(view, &mut self.held, control);
             self.note_healed(now);
         }
         self.roll(view, now, control);
         // After a fault fires, the view must be updated before anything else is decided in this event.
-        if !self.strike_next(view, now, control) {
+        if !self.inject_next(view, now, control) {
             self.end_phase_if_over(view, now, control);
         }
         if now.as_micros() >= self.plan.time_limit_us && !self.is_ended {
             self.hit_time_limit = true;
             // Not settling is no failure if the settle timeout has not expired yet.
             let settle = self.phases.last().filter(|phase| phase.kind == PhaseKind::Settle);
-            self.is_excused |= settle.is_some_and(|settle| now < self.settles_until(settle.start));
-            self.is_cut_short = settle.is_some() && now < self.gets_on_until();
+            self.is_unsettled_by_cause |= settle.is_some_and(|settle| now < self.settles_until(settle.start));
+            self.is_cut_short = settle.is_some() && now < self.progress_deadline();
             self.end_run(control);
         }
         self.look_ahead(now, control);
@@ -201,9 +201,9 @@ impl Director {
         if std::mem::take(&mut self.happening).is_empty() {
             return;
         }
-        let eyes = Eyes { plan: &self.plan, view, bindings: &self.bindings, events: &[], now };
+        let context = ConditionContext { plan: &self.plan, view, bindings: &self.bindings, events: &[], now };
         for (watch, fault) in self.watches.iter_mut().zip(&self.plan.faults) {
-            watch.event_is_over(fault, &eyes);
+            watch.event_is_over(fault, &context);
         }
     }
 
@@ -214,8 +214,8 @@ impl Director {
             return;
         }
         let (Some(host), Fact::Node(fact)) = (host, fact) else { return };
-        let sight = Sight { host, fact, plan: &self.plan, view, bindings: &self.bindings };
-        let happening = self.events.iter().filter(|point| sight.is_at(point)).cloned();
+        let observed = ObservedEvent { host, fact, plan: &self.plan, view, bindings: &self.bindings };
+        let happening = self.events.iter().filter(|point| observed.is_at(point)).cloned();
         let before = self.happening.len();
         self.happening.extend(happening);
         self.is_hit |= self.happening.len() > before;
@@ -227,8 +227,8 @@ impl Director {
                 }
                 _ => continue,
             };
-            let sight = Sight { host, fact, plan: &self.plan, view, bindings: &self.bindings };
-            self.is_hit |= self.watches[index].sees(fault, &sight, after);
+            let observed = ObservedEvent { host, fact, plan: &self.plan, view, bindings: &self.bindings };
+            self.is_hit |= self.watches[index].sees(fault, &observed, after);
         }
     }
 
@@ -296,11 +296,11 @@ impl Director {
         let is_past = |micros: u64| passed >= Duration::from_micros(micros);
         let all_well = Condition::And(vec![Condition::Drained, Condition::AllIsrFull]);
         let events = &self.happening;
-        let eyes = Eyes { plan: &self.plan, view, bindings: &self.bindings, events, now };
-        let met = |condition| eyes.holds(condition);
+        let context = ConditionContext { plan: &self.plan, view, bindings: &self.bindings, events, now };
+        let met = |condition| context.holds(condition);
         // At its timeout a cluster counts as healthy if clients are blocked only for permitted reasons.
         let is_whole = || {
-            let is_at_work = self.is_operator_at_work() && !view.has_abandoned();
+            let is_at_work = self.is_operator_at_work() && !view.has_partition_without_eligible_leader();
             view.drained_at_last() && view.all_isr_full() && !is_at_work
         };
         let (is_over, is_met) = match &phase.end {
@@ -314,8 +314,8 @@ impl Director {
                     PhaseKind::Settle => now >= self.settles_until(record.start),
                     _ => within.is_some_and(|within| is_past(within.0)),
                 };
-                let is_calm = phase.kind != PhaseKind::Settle || self.is_calm(view, record.start, now);
-                let is_met = is_calm && met(condition);
+                let is_stable = phase.kind != PhaseKind::Settle || self.is_stable(view, record.start, now);
+                let is_met = is_stable && met(condition);
                 (is_met || is_late, is_met)
             }
             PhaseEnd::AfterFaults { quiet, at_most } => {
@@ -328,9 +328,10 @@ impl Director {
             return;
         }
         let is_settle = phase.kind == PhaseKind::Settle;
-        (self.is_settled, self.is_excused) = (is_settle && is_met, is_settle && !is_met && is_whole());
+        (self.is_settled, self.is_unsettled_by_cause) =
+            (is_settle && is_met, is_settle && !is_met && is_whole());
         if let Some(record) = self.phases.last_mut() {
-            record.is_met = is_met || self.is_excused;
+            record.is_met = is_met || self.is_unsettled_by_cause;
         }
         self.enter(self.phases.len(), view, now, control);
     }
@@ -339,8 +340,8 @@ impl Director {
     /// replicas make progress, until producers' delivery timeouts expire, and until a broker whose controlled
     /// shutdown is not approved exits on its own.
     fn settles_until(&self, start: Instant) -> Instant {
-        let start = start.max(self.left_at.min(start + ASKS_TO_GO));
-        (start + self.bound()).max(self.gets_on_until())
+        let start = start.max(self.left_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT));
+        (start + self.bound()).max(self.progress_deadline())
     }
 
     /// Returns how long a cluster may take to settle without any progress.
@@ -351,14 +352,14 @@ impl Director {
 
     /// Returns the time until which the last progress still counts. Applications with a processing time get
     /// longer, since they may have a backlog.
-    fn gets_on_until(&self) -> Instant {
-        self.steps.1 + if self.longest_work.is_zero() { GETS_ON } else { self.bound() }
+    fn progress_deadline(&self) -> Instant {
+        self.steps.1 + if self.longest_work.is_zero() { PROGRESS_WINDOW } else { self.bound() }
     }
 
     /// Returns whether the cluster state can be trusted after healing. A just-healed cluster may only look
     /// healthy: until a restarted broker registers, the metadata describes its previous log. A controller
     /// that was removed from the voters resigns when that is committed, so another must have taken over.
-    fn is_calm(&self, view: &ClusterView, start: Instant, now: Instant) -> bool {
+    fn is_stable(&self, view: &ClusterView, start: Instant, now: Instant) -> bool {
         let is_node = |host| self.plan.node_id(host).is_some() && !self.held.is_idle(host);
         let mut nodes = self.plan.hosts().filter(|(host, _)| is_node(*host));
         now >= start.max(self.left_at) + SETTLES_NOT_BEFORE
@@ -390,7 +391,7 @@ impl Director {
     // ---- faults ----
 
     /// Injects the first due fault, in plan order. Returns `false` if none had an effect.
-    fn strike_next(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) -> bool {
+    fn inject_next(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) -> bool {
         for index in 0..self.watches.len() {
             let after = match &self.plan.faults[index].trigger {
                 PlannedTrigger::After { fault, .. } | PlannedTrigger::On { after: Some(fault), .. } => {
@@ -399,13 +400,13 @@ impl Director {
                 _ => None,
             };
             let events = &self.happening;
-            let eyes = Eyes { plan: &self.plan, view, bindings: &self.bindings, events, now };
-            let look = Look { eyes, after };
+            let context = ConditionContext { plan: &self.plan, view, bindings: &self.bindings, events, now };
+            let trigger_input = TriggerInput { context, after };
             let was_over = self.watches[index].is_over;
-            let is_due = self.watches[index].is_due(&self.plan.faults[index], &look);
+            let is_due = self.watches[index].is_due(&self.plan.faults[index], &trigger_input);
             if is_due {
                 let facts = self.facts.len();
-                self.strike(index, view, now, control);
+                self.injection(index, view, now, control);
                 if self.facts.len() > facts {
                     return true;
                 }
@@ -421,16 +422,16 @@ impl Director {
         self.watches[index].completed
     }
 
-    fn strike(&mut self, index: usize, view: &ClusterView, now: Instant, control: &mut dyn Control) {
+    fn injection(&mut self, index: usize, view: &ClusterView, now: Instant, control: &mut dyn Control) {
         let fault = self.plan.faults[index].clone();
         self.watches[index].tried += 1;
-        let mut dice = fault.dice(self.plan.seed, self.watches[index].tried);
+        let mut rng = fault.rng(self.plan.seed, self.watches[index].tried);
         if self.left_out.covers(index, &fault.verb) {
             let meant = fault
                 .verb
                 .targets()
                 .first()
-                .map(|one| resolve(one, &self.plan, view, &self.bindings, &mut dice));
+                .map(|one| resolve(one, &self.plan, view, &self.bindings, &mut rng));
             return self.leave_out(index, meant.unwrap_or_default(), now);
         }
         // A heal counts as fired even if there was nothing to heal: the cluster is healthy afterwards.
@@ -441,10 +442,10 @@ impl Director {
             }),
             _ => None,
         };
-        let struck = if self.is_inert {
-            Struck::NoEffect
+        let outcome = if self.is_inert {
+            InjectionOutcome::NoEffect
         } else {
-            let mut strike = Strike {
+            let mut injection = Injection {
                 fault: &fault.id,
                 n: self.watches[index].fired + 1,
                 verb: &fault.verb,
@@ -453,33 +454,33 @@ impl Director {
                 bindings: &self.bindings,
                 held: &mut self.held,
                 control,
-                dice: &mut dice,
+                rng: &mut rng,
                 is_chaos: fault.is_chaos,
             };
-            match (strike.carry_out(), healed) {
-                (Struck::NoEffect, Some(what)) => Struck::Did {
+            match (injection.carry_out(), healed) {
+                (InjectionOutcome::NoEffect, Some(what)) => InjectionOutcome::Applied {
                     targets: Vec::new(),
                     what: what.to_owned(),
                     undo: Vec::new(),
                     isolated: Vec::new(),
                 },
-                (struck, _) => struck,
+                (outcome, _) => outcome,
             }
         };
         self.last_resolved = Some(now);
-        match struck {
-            Struck::NoTarget => self.watches[index].missed = Some(UnfiredReason::NoTarget),
-            Struck::NoEffect => self.watches[index].missed = Some(UnfiredReason::NoEffect),
-            Struck::Skipped => self.skipped += 1,
-            Struck::Began { targets, what, course } => {
+        match outcome {
+            InjectionOutcome::NoTarget => self.watches[index].missed = Some(UnfiredReason::NoTarget),
+            InjectionOutcome::NoEffect => self.watches[index].missed = Some(UnfiredReason::NoEffect),
+            InjectionOutcome::Skipped => self.skipped += 1,
+            InjectionOutcome::Began { targets, what, params } => {
                 self.watches[index].fired += 1;
                 let n = self.watches[index].fired;
-                self.rolling.push(Rolling::new(index, n, &course, &targets));
+                self.rolling.push(Rolling::new(index, n, &params, &targets));
                 let kind = fault.verb.word().to_owned();
                 self.facts.push(WorldFact::FaultFired { id: fault.id, n, kind, what, targets });
                 self.roll(view, now, control);
             }
-            Struck::Did { targets, what, undo, isolated } => {
+            InjectionOutcome::Applied { targets, what, undo, isolated } => {
                 let watch = &mut self.watches[index];
                 watch.fired += 1;
                 let n = watch.fired;
@@ -495,7 +496,7 @@ impl Director {
                 }
                 self.held.hold(&fault.id, n, undo, isolated);
                 if let Verb::Operate { operation: Operation::Unregister { .. }, .. } = fault.verb {
-                    self.held.cast_out(&fault.id, n, &targets);
+                    self.held.note_unregistered(&fault.id, n, &targets);
                 }
                 let kind = fault.verb.word().to_owned();
                 self.facts.push(WorldFact::FaultFired { id: fault.id, n, kind, what, targets });
@@ -532,7 +533,7 @@ impl Director {
     }
 
     /// Processes the results of finished operator tasks.
-    fn hear(&mut self, view: &ClusterView, now: Instant) {
+    fn read_operator_results(&mut self, view: &ClusterView, now: Instant) {
         for report in view.operated().iter().skip(self.heard) {
             self.heard += 1;
             let Some(index) = self.plan.faults.iter().position(|fault| fault.id == report.fault) else {
@@ -616,7 +617,7 @@ impl Director {
             if let WorldFact::FaultHealed { id, n } = &fact
                 && let Some(index) = self.plan.faults.iter().position(|fault| fault.id == *id)
             {
-                self.expiries.retain(|(_, fault, strike)| (*fault, *strike) != (index, *n));
+                self.expiries.retain(|(_, fault, injection)| (*fault, *injection) != (index, *n));
                 self.watches[index].completed = self.watches[index].completed.or(Some(now));
                 self.last_resolved = Some(now);
             }
@@ -699,8 +700,8 @@ impl Director {
 
     /// Returns whether the cluster failed to settle only for permitted reasons, or because the run ended
     /// first.
-    pub fn is_excused(&self) -> bool {
-        self.is_excused
+    pub fn is_unsettled_by_cause(&self) -> bool {
+        self.is_unsettled_by_cause
     }
 
     /// Returns whether the run ended while clients or replicas were still making progress.

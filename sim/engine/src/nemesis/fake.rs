@@ -8,7 +8,7 @@ use scenarios::model::{DiskMode, Milli};
 use crate::client::AdminTask;
 use crate::plan::HostId;
 use crate::trace::CrashMode;
-use crate::world::{Control, Cut, CutId, DiskTrouble, HostState, Intercept, LinkEffect, Passing};
+use crate::world::{Control, Cut, CutId, DiskImpairment, HostState, InFlightMessage, Intercept, LinkEffect};
 
 /// Fake [`Control`]: states only.
 #[derive(Debug, Default)]
@@ -55,13 +55,13 @@ impl Control for FakeControl {
     fn state(&self, host: HostId) -> HostState {
         self.states[host.0 as usize]
     }
-    fn passing(&self) -> Vec<Passing> {
+    fn passing(&self) -> Vec<InFlightMessage> {
         Vec::new()
     }
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool {
-        let is_struck = self.shift(host, &[HostState::Up, HostState::Paused], HostState::Down);
-        self.crashed.extend(is_struck.then_some(host));
-        is_struck || mode == CrashMode::Wipe
+        let is_crashed = self.shift(host, &[HostState::Up, HostState::Paused], HostState::Down);
+        self.crashed.extend(is_crashed.then_some(host));
+        is_crashed || mode == CrashMode::Wipe
     }
     fn start(&mut self, host: HostId) -> bool {
         self.shift(host, &[HostState::Down], HostState::Up)
@@ -87,7 +87,7 @@ impl Control for FakeControl {
         self.intercepts.push((id, what));
         CutId(id)
     }
-    fn trouble_disk(&mut self, _: HostId, _: Option<LogDir>, _: DiskTrouble) -> CutId {
+    fn impair_disk(&mut self, _: HostId, _: Option<LogDir>, _: DiskImpairment) -> CutId {
         CutId(self.id())
     }
     fn damage_disk(&mut self, host: HostId, _: Option<LogDir>, _: DiskMode) -> bool {

@@ -5,65 +5,72 @@ use broker::log::LogDir;
 use scenarios::model::{ClockFault, DiskFault, DiskMode, Micros};
 
 use super::held::Undo;
-use super::strike::{Strike, Struck};
+use super::injection::{Injection, InjectionOutcome};
 use crate::plan::{HostId, Plan};
-use crate::world::DiskTrouble;
+use crate::world::DiskImpairment;
 
 /// The default delay that a slow disk adds to a sync.
 const DELAY: Micros = Micros(500_000);
 
 /// Injects a disk fault on those targets that are nodes.
-pub(super) fn disk(strike: &mut Strike<'_>, fault: &DiskFault) -> Struck {
-    let mut targets = strike.resolve(&fault.target);
-    let plan = strike.plan;
+pub(super) fn disk(injection: &mut Injection<'_>, fault: &DiskFault) -> InjectionOutcome {
+    let mut targets = injection.resolve(&fault.target);
+    let plan = injection.plan;
     let dir = |host: &HostId| log_dir(plan, *host, fault.dir.as_ref()?);
     targets.retain(|host| plan.node_id(*host).is_some() && fault.dir.is_some() == dir(host).is_some());
     if targets.is_empty() {
-        return Struck::NoTarget;
+        return InjectionOutcome::NoTarget;
     }
     let (ends_node, is_damage) =
         (matches!(fault.mode, DiskMode::Full | DiskMode::Error), fault.mode.is_damage());
-    if !strike.is_allowed(&targets)
-        || (ends_node || is_damage) && !strike.may_crash(&targets, is_damage)
-        || fault.mode == DiskMode::Wipe && !strike.may_lose_disks(&targets)
+    if !injection.is_allowed(&targets)
+        || (ends_node || is_damage) && !injection.may_crash(&targets, is_damage)
+        || fault.mode == DiskMode::Wipe && !injection.may_lose_disks(&targets)
     {
-        return Struck::Skipped;
+        return InjectionOutcome::Skipped;
     }
-    let (trouble, words) = trouble(fault);
+    let (impairment, words) = impairment(fault);
     let mut undo = Vec::new();
-    match trouble {
-        Some(trouble) => {
+    match impairment {
+        Some(impairment) => {
             undo.extend(
-                targets.iter().map(|host| Undo::Heal(strike.control.trouble_disk(*host, dir(host), trouble))),
+                targets
+                    .iter()
+                    .map(|host| Undo::Heal(injection.control.impair_disk(*host, dir(host), impairment))),
             );
             undo.extend(targets.iter().filter(|_| ends_node).map(|host| Undo::Revive(*host)));
         }
         None => {
-            targets.retain(|host| strike.control.damage_disk(*host, dir(host), fault.mode));
+            targets.retain(|host| injection.control.damage_disk(*host, dir(host), fault.mode));
             undo.extend(targets.iter().map(|host| Undo::Start(*host)));
         }
     }
     if targets.is_empty() {
-        return Struck::NoEffect;
+        return InjectionOutcome::NoEffect;
     }
     let isolated = if ends_node || fault.mode == DiskMode::Stall { targets.clone() } else { Vec::new() };
     let part = fault.dir.as_ref().map_or(String::new(), |path| format!("{path} of "));
-    Struck::Did { what: format!("{words} {part}{}", strike.names(&targets)), targets, undo, isolated }
+    InjectionOutcome::Applied {
+        what: format!("{words} {part}{}", injection.names(&targets)),
+        targets,
+        undo,
+        isolated,
+    }
 }
 
 /// Returns the lasting effect of a disk fault, if it has one, and its description.
-fn trouble(fault: &DiskFault) -> (Option<DiskTrouble>, &'static str) {
+fn impairment(fault: &DiskFault) -> (Option<DiskImpairment>, &'static str) {
     match fault.mode {
         DiskMode::Slow => {
-            (Some(DiskTrouble::Slow { delay_us: fault.delay.unwrap_or(DELAY).0 }), "slow disk of")
+            (Some(DiskImpairment::Slow { delay_us: fault.delay.unwrap_or(DELAY).0 }), "slow disk of")
         }
-        DiskMode::Stall => (Some(DiskTrouble::Stalled), "syncs stall on"),
+        DiskMode::Stall => (Some(DiskImpairment::Stalled), "syncs stall on"),
         DiskMode::Full if fault.bytes.is_some() => {
-            (Some(DiskTrouble::Full { bytes: fault.bytes }), "small disk for")
+            (Some(DiskImpairment::Full { bytes: fault.bytes }), "small disk for")
         }
-        DiskMode::Full => (Some(DiskTrouble::Full { bytes: None }), "full disk of"),
-        DiskMode::Error => (Some(DiskTrouble::Failing), "failing disk of"),
-        DiskMode::Lost => (Some(DiskTrouble::Lying), "syncs do nothing on"),
+        DiskMode::Full => (Some(DiskImpairment::Full { bytes: None }), "full disk of"),
+        DiskMode::Error => (Some(DiskImpairment::Failing), "failing disk of"),
+        DiskMode::Lost => (Some(DiskImpairment::Lying), "syncs do nothing on"),
         DiskMode::Torn => (None, "power loss and a torn write on"),
         DiskMode::Misdirected => (None, "power loss and a misdirected write on"),
         DiskMode::BitRot => (None, "power loss and bit rot on"),
@@ -78,15 +85,15 @@ fn log_dir(plan: &Plan, host: HostId, path: &str) -> Option<LogDir> {
 }
 
 /// Skews the clocks of the targets, whether they run or not.
-pub(super) fn clock(strike: &mut Strike<'_>, fault: &ClockFault) -> Struck {
-    let targets = strike.resolve(&fault.target);
+pub(super) fn clock(injection: &mut Injection<'_>, fault: &ClockFault) -> InjectionOutcome {
+    let targets = injection.resolve(&fault.target);
     if targets.is_empty() {
-        return Struck::NoTarget;
+        return InjectionOutcome::NoTarget;
     }
     let (mut undo, speed) = (Vec::new(), fault.speed());
     for host in &targets {
-        strike.control.set_date_back(*host, fault.back.unwrap_or_default().0);
-        let id = strike.control.skew_clock(*host, fault.jump.unwrap_or_default().0, speed);
+        injection.control.set_date_back(*host, fault.back.unwrap_or_default().0);
+        let id = injection.control.skew_clock(*host, fault.jump.unwrap_or_default().0, speed);
         undo.extend(speed.map(|_| Undo::Heal(id)));
     }
     let jumps = fault.jump.map(|jump| format!("jumps {jump} ahead"));
@@ -95,7 +102,7 @@ pub(super) fn clock(strike: &mut Strike<'_>, fault: &ClockFault) -> Struck {
         0 => "stands still".to_owned(),
         milli => format!("makes {} of a second", Micros(milli * 1_000)),
     });
-    let deeds: Vec<String> = jumps.into_iter().chain(back).chain(runs).collect();
-    let what = format!("clock of {} {}", strike.names(&targets), deeds.join(" and "));
-    Struck::Did { targets, what, undo, isolated: Vec::new() }
+    let effects: Vec<String> = jumps.into_iter().chain(back).chain(runs).collect();
+    let what = format!("clock of {} {}", injection.names(&targets), effects.join(" and "));
+    InjectionOutcome::Applied { targets, what, undo, isolated: Vec::new() }
 }

@@ -23,7 +23,7 @@ pub(super) enum Undo {
 }
 
 #[derive(Debug, Clone)]
-struct Grip {
+struct ActiveEffect {
     fault: String,
     n: u32,
     undo: Vec<Undo>,
@@ -34,14 +34,14 @@ struct Grip {
 /// All active fault effects, in the order of injection.
 #[derive(Debug, Clone, Default)]
 pub struct Held {
-    grips: Vec<Grip>,
+    active_effects: Vec<ActiveEffect>,
     healed: Vec<(String, u32)>,
     /// Standby machines that have never run and stay down until a fault starts them.
     idle: Vec<HostId>,
     /// Machines that are shutting down and will be restarted once they are down.
     awaited: Vec<HostId>,
     /// Running brokers that the operator unregisters, each with the fault and firing responsible.
-    outcasts: VecMap<HostId, (String, u32)>,
+    brokers_to_restart: VecMap<HostId, (String, u32)>,
     /// When unregistered brokers were last restarted. The view does not reflect the restart at that instant.
     brought_back: Option<Instant>,
 }
@@ -60,19 +60,19 @@ impl Held {
     /// Records the effects of the `n`-th firing of a fault.
     pub(super) fn hold(&mut self, fault: &str, n: u32, undo: Vec<Undo>, isolated: Vec<HostId>) {
         if !undo.is_empty() {
-            self.grips.push(Grip { fault: fault.to_owned(), n, undo, isolated });
+            self.active_effects.push(ActiveEffect { fault: fault.to_owned(), n, undo, isolated });
         }
     }
 
     /// Records that the `n`-th firing of a fault unregisters these brokers.
-    pub(super) fn cast_out(&mut self, fault: &str, n: u32, brokers: &[HostId]) {
-        self.outcasts.extend(brokers.iter().map(|host| (*host, (fault.to_owned(), n))));
+    pub(super) fn note_unregistered(&mut self, fault: &str, n: u32, brokers: &[HostId]) {
+        self.brokers_to_restart.extend(brokers.iter().map(|host| (*host, (fault.to_owned(), n))));
     }
 
     /// Records that an unregistered broker was restarted, so that it registers again.
     pub(super) fn bring_back(&mut self, broker: HostId, now: Instant) {
         self.brought_back = Some(now);
-        self.healed.extend(self.outcasts.remove(&broker));
+        self.healed.extend(self.brokers_to_restart.remove(&broker));
     }
 
     /// Returns whether unregistered brokers were restarted at this very instant.
@@ -82,12 +82,12 @@ impl Held {
 
     /// Undoes the active effects of one firing. Returns whether there were any.
     pub(super) fn release(&mut self, fault: &str, n: u32, control: &mut dyn Control) -> bool {
-        self.release_where(control, |grip| grip.fault == fault && grip.n == n)
+        self.release_where(control, |effect| effect.fault == fault && effect.n == n)
     }
 
     /// Undoes the active effects of these faults. Returns whether there were any.
     pub(super) fn release_faults(&mut self, faults: &[String], control: &mut dyn Control) -> bool {
-        self.release_where(control, |grip| faults.contains(&grip.fault))
+        self.release_where(control, |effect| faults.contains(&effect.fault))
     }
 
     /// Undoes all active effects. Returns whether there were any.
@@ -95,12 +95,16 @@ impl Held {
         self.release_where(control, |_| true)
     }
 
-    fn release_where(&mut self, control: &mut dyn Control, mut choose: impl FnMut(&Grip) -> bool) -> bool {
-        let (chosen, rest): (Vec<Grip>, Vec<Grip>) =
-            std::mem::take(&mut self.grips).into_iter().partition(|grip| choose(grip));
-        self.grips = rest;
-        for grip in &chosen {
-            for undo in &grip.undo {
+    fn release_where(
+        &mut self,
+        control: &mut dyn Control,
+        mut choose: impl FnMut(&ActiveEffect) -> bool,
+    ) -> bool {
+        let (chosen, rest): (Vec<ActiveEffect>, Vec<ActiveEffect>) =
+            std::mem::take(&mut self.active_effects).into_iter().partition(|effect| choose(effect));
+        self.active_effects = rest;
+        for effect in &chosen {
+            for undo in &effect.undo {
                 match undo {
                     Undo::Start(host) => control.start(*host),
                     Undo::Revive(host) => {
@@ -115,13 +119,13 @@ impl Held {
                     Undo::Heal(cut) => control.heal(*cut),
                 };
             }
-            self.healed.push((grip.fault.clone(), grip.n));
+            self.healed.push((effect.fault.clone(), effect.n));
         }
         !chosen.is_empty()
     }
 
     fn holds(&self, undo: Undo) -> bool {
-        self.grips.iter().any(|grip| grip.undo.contains(&undo))
+        self.active_effects.iter().any(|effect| effect.undo.contains(&undo))
     }
 
     /// Starts a machine now if it is down, otherwise as soon as it is.
@@ -147,13 +151,13 @@ impl Held {
     pub(super) fn started(&mut self, host: HostId) {
         self.idle.retain(|idle| *idle != host);
         self.awaited.retain(|awaited| *awaited != host);
-        for grip in &mut self.grips {
-            grip.undo.retain(|undo| ![Undo::Start(host), Undo::StartWhenDown(host)].contains(undo));
-            if grip.undo.is_empty() {
-                self.healed.push((grip.fault.clone(), grip.n));
+        for effect in &mut self.active_effects {
+            effect.undo.retain(|undo| ![Undo::Start(host), Undo::StartWhenDown(host)].contains(undo));
+            if effect.undo.is_empty() {
+                self.healed.push((effect.fault.clone(), effect.n));
             }
         }
-        self.grips.retain(|grip| !grip.undo.is_empty());
+        self.active_effects.retain(|effect| !effect.undo.is_empty());
     }
 
     /// Takes the events for the faults healed since the last call.
@@ -165,6 +169,6 @@ impl Held {
     /// Returns whether this machine is down, paused or isolated.
     pub(super) fn is_impaired(&self, host: HostId, control: &dyn Control) -> bool {
         (control.state(host) != HostState::Up && !self.is_idle(host))
-            || self.grips.iter().any(|grip| grip.isolated.contains(&host))
+            || self.active_effects.iter().any(|effect| effect.isolated.contains(&host))
     }
 }

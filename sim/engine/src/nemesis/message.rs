@@ -4,24 +4,29 @@ use broker::wire::ApiKey;
 use scenarios::model::{MessageFilter, Target};
 
 use super::held::Undo;
-use super::strike::{Strike, Struck};
+use super::injection::{Injection, InjectionOutcome};
 use crate::plan::HostId;
-use crate::world::{Fate, Intercept, TrafficClass};
+use crate::world::{Intercept, InterceptAction, TrafficClass};
 
 /// Delays or drops the messages that match a filter.
-pub(super) fn catch(strike: &mut Strike<'_>, what: &MessageFilter, fate: Fate, word: &str) -> Struck {
-    let mut resolve = |target: &Option<Target>| target.as_ref().map(|target| strike.resolve(target));
+pub(super) fn catch(
+    injection: &mut Injection<'_>,
+    what: &MessageFilter,
+    fate: InterceptAction,
+    word: &str,
+) -> InjectionOutcome {
+    let mut resolve = |target: &Option<Target>| target.as_ref().map(|target| injection.resolve(target));
     let (from, to) = (resolve(&what.from), resolve(&what.to));
     if from.as_ref().is_some_and(Vec::is_empty) || to.as_ref().is_some_and(Vec::is_empty) {
-        return Struck::NoTarget;
+        return InjectionOutcome::NoTarget;
     }
     let names =
-        |hosts: &Option<Vec<HostId>>| hosts.as_ref().map_or("anybody".to_owned(), |h| strike.names(h));
+        |hosts: &Option<Vec<HostId>>| hosts.as_ref().map_or("anybody".to_owned(), |h| injection.names(h));
     let which = what.nth.map_or(String::new(), |nth| format!(" no. {nth}"));
     let words = format!("{}{which} {word}: {} -> {}", what.message, names(&from), names(&to));
     let targets = from.clone().or_else(|| to.clone()).unwrap_or_default();
     let rule = Intercept {
-        fault: strike.fault.to_owned(),
+        fault: injection.fault.to_owned(),
         message: what.message.to_string(),
         api_key: what.message.key,
         is_response: what.message.is_response,
@@ -31,16 +36,16 @@ pub(super) fn catch(strike: &mut Strike<'_>, what: &MessageFilter, fate: Fate, w
         nth: what.nth,
         fate,
     };
-    let undo = vec![Undo::Heal(strike.control.intercept(rule))];
-    Struck::Did { targets, what: words, undo, isolated: Vec::new() }
+    let undo = vec![Undo::Heal(injection.control.intercept(rule))];
+    InjectionOutcome::Applied { targets, what: words, undo, isolated: Vec::new() }
 }
 
 /// Holds back the controllers' responses to these brokers' metadata fetches. For the limits of random faults
 /// the brokers count as isolated, because they miss all changes meanwhile.
-pub(super) fn metadata_lag(strike: &mut Strike<'_>, target: &Target) -> Struck {
-    let from = Some(strike.plan.controllers());
+pub(super) fn metadata_lag(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
+    let from = Some(injection.plan.controllers());
     let rule = |to| Intercept {
-        fault: strike.fault.to_owned(),
+        fault: injection.fault.to_owned(),
         message: "Fetch response".to_owned(),
         api_key: ApiKey::Fetch as i16,
         is_response: true,
@@ -48,15 +53,15 @@ pub(super) fn metadata_lag(strike: &mut Strike<'_>, target: &Target) -> Struck {
         to: Some(to),
         class: Some(TrafficClass::Controller),
         nth: None,
-        fate: Fate::Held,
+        fate: InterceptAction::Held,
     };
-    catch_of_brokers(strike, target, "metadata held back from", rule)
+    catch_of_brokers(injection, target, "metadata held back from", rule)
 }
 
 /// Drops these brokers' heartbeats. Their connections stay open, and other traffic is not delayed.
-pub(super) fn fence(strike: &mut Strike<'_>, target: &Target) -> Struck {
+pub(super) fn fence(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
     let rule = |from| Intercept {
-        fault: strike.fault.to_owned(),
+        fault: injection.fault.to_owned(),
         message: "BrokerHeartbeat request".to_owned(),
         api_key: ApiKey::BrokerHeartbeat as i16,
         is_response: false,
@@ -64,27 +69,27 @@ pub(super) fn fence(strike: &mut Strike<'_>, target: &Target) -> Struck {
         to: None,
         class: None,
         nth: None,
-        fate: Fate::Swallowed,
+        fate: InterceptAction::Swallowed,
     };
-    catch_of_brokers(strike, target, "heartbeats swallowed of", rule)
+    catch_of_brokers(injection, target, "heartbeats swallowed of", rule)
 }
 
 fn catch_of_brokers(
-    strike: &mut Strike<'_>,
+    injection: &mut Injection<'_>,
     target: &Target,
     word: &str,
     rule: impl FnOnce(Vec<HostId>) -> Intercept,
-) -> Struck {
-    let brokers = strike.plan.brokers();
-    let mut victims = strike.resolve(target);
+) -> InjectionOutcome {
+    let brokers = injection.plan.brokers();
+    let mut victims = injection.resolve(target);
     victims.retain(|host| brokers.contains(host));
     if victims.is_empty() {
-        return Struck::NoTarget;
+        return InjectionOutcome::NoTarget;
     }
-    if !strike.is_allowed(&victims) {
-        return Struck::Skipped;
+    if !injection.is_allowed(&victims) {
+        return InjectionOutcome::Skipped;
     }
-    let undo = vec![Undo::Heal(strike.control.intercept(rule(victims.clone())))];
-    let what = format!("{word} {}", strike.names(&victims));
-    Struck::Did { targets: victims.clone(), what, undo, isolated: victims }
+    let undo = vec![Undo::Heal(injection.control.intercept(rule(victims.clone())))];
+    let what = format!("{word} {}", injection.names(&victims));
+    InjectionOutcome::Applied { targets: victims.clone(), what, undo, isolated: victims }
 }

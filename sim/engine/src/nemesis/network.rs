@@ -4,7 +4,7 @@ use scenarios::model::{Direction, Distribution, Halves, LinkScope, Links, Partit
 
 use super::ClusterView;
 use super::held::Undo;
-use super::strike::{Strike, Struck};
+use super::injection::{Injection, InjectionOutcome};
 use super::target::{Bindings, resolve, split};
 use crate::plan::{HostId, Plan, PlannedFault};
 use crate::world::{Cut, LatencyDist, LinkEffect, TrafficClass};
@@ -19,18 +19,18 @@ fn classes(links: Links) -> (Vec<TrafficClass>, &'static str) {
 }
 
 /// Returns all hosts that are not in `hosts`.
-fn others(strike: &Strike<'_>, hosts: &[HostId]) -> Vec<HostId> {
-    strike.plan.hosts().map(|(id, _)| id).filter(|id| !hosts.contains(id)).collect()
+fn others(injection: &Injection<'_>, hosts: &[HostId]) -> Vec<HostId> {
+    injection.plan.hosts().map(|(id, _)| id).filter(|id| !hosts.contains(id)).collect()
 }
 
 /// Returns the two sides of a network partition; `None` for other shapes.
-fn sides(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<(Vec<HostId>, Vec<HostId>)> {
+fn sides(injection: &mut Injection<'_>, shape: &PartitionShape) -> Option<(Vec<HostId>, Vec<HostId>)> {
     Some(match shape {
         PartitionShape::Isolate { isolate, from } => {
-            let one = strike.resolve(isolate);
+            let one = injection.resolve(isolate);
             let mut other = match from {
-                Some(from) => strike.resolve(from),
-                None => others(strike, &one),
+                Some(from) => injection.resolve(from),
+                None => others(injection, &one),
             };
             // Isolating a set from itself cuts all links inside it.
             if one != other {
@@ -39,12 +39,12 @@ fn sides(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<(Vec<HostId>
             (one, other)
         }
         PartitionShape::Halves(Halves::Drawn { of }) => {
-            let members = strike.resolve(of);
-            split(members, strike.dice)
+            let members = injection.resolve(of);
+            split(members, injection.rng)
         }
         PartitionShape::Halves(Halves::Given { one, other }) => {
-            let one = strike.resolve(one);
-            let other = strike.resolve(other);
+            let one = injection.resolve(one);
+            let other = injection.resolve(other);
             (one, other)
         }
         PartitionShape::Groups(_) | PartitionShape::Bridge { .. } | PartitionShape::Ring { .. } => {
@@ -57,14 +57,14 @@ fn sides(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<(Vec<HostId>
 /// must not depend on roles.
 pub fn sides_drawn(plan: &Plan, fault: &PlannedFault) -> Option<(Vec<HostId>, Vec<HostId>)> {
     let Verb::Partition { shape, .. } = &fault.verb else { return None };
-    let mut dice = fault.dice(plan.seed, 1);
-    let mut meant = |target| resolve(target, plan, &ClusterView::new(plan), &Bindings::new(), &mut dice);
+    let mut rng = fault.rng(plan.seed, 1);
+    let mut meant = |target| resolve(target, plan, &ClusterView::new(plan), &Bindings::new(), &mut rng);
     let members = match shape {
         PartitionShape::Halves(Halves::Drawn { of }) => meant(of),
         PartitionShape::Bridge { bridge } => nodes_but(plan, &meant(bridge)),
         _ => return None,
     };
-    Some(split(members, &mut dice))
+    Some(split(members, &mut rng))
 }
 
 fn nodes_but(plan: &Plan, hosts: &[HostId]) -> Vec<HostId> {
@@ -80,10 +80,10 @@ struct Web {
     words: String,
 }
 
-fn web(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<Web> {
+fn web(injection: &mut Injection<'_>, shape: &PartitionShape) -> Option<Web> {
     match shape {
         PartitionShape::Groups(targets) => {
-            let groups: Vec<Vec<HostId>> = targets.iter().map(|target| strike.resolve(target)).collect();
+            let groups: Vec<Vec<HostId>> = targets.iter().map(|target| injection.resolve(target)).collect();
             let mut pairs = Vec::new();
             for (place, one) in groups.iter().enumerate() {
                 pairs.extend(groups[place + 1..].iter().map(|other| (one.clone(), other.clone())));
@@ -91,27 +91,31 @@ fn web(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<Web> {
             let largest = groups.iter().max_by_key(|group| group.len())?.clone();
             let members: Vec<HostId> = groups.iter().flatten().copied().collect();
             let cut_off = members.iter().copied().filter(|host| !largest.contains(host)).collect();
-            let names: Vec<String> = groups.iter().map(|group| strike.names(group)).collect();
+            let names: Vec<String> = groups.iter().map(|group| injection.names(group)).collect();
             Some(Web { members, pairs, cut_off, words: names.join(" | ") })
         }
         PartitionShape::Bridge { bridge } => {
-            let bridge = strike.resolve(bridge);
-            let (one, other) = split(nodes_but(strike.plan, &bridge), strike.dice);
-            let words =
-                format!("{} | {} over {}", strike.names(&one), strike.names(&other), strike.names(&bridge));
+            let bridge = injection.resolve(bridge);
+            let (one, other) = split(nodes_but(injection.plan, &bridge), injection.rng);
+            let words = format!(
+                "{} | {} over {}",
+                injection.names(&one),
+                injection.names(&other),
+                injection.names(&bridge)
+            );
             let is_there = !bridge.is_empty() && !one.is_empty();
             let pairs = if is_there { vec![(one.clone(), other)] } else { Vec::new() };
             Some(Web { members: bridge, pairs, cut_off: one, words })
         }
         PartitionShape::Ring { ring } => {
-            let members = strike.resolve(ring);
+            let members = injection.resolve(ring);
             let last = members.len().saturating_sub(1);
             let mut pairs = Vec::new();
             for one in 0..members.len() {
                 let others = (one + 2..members.len()).filter(|other| (one, *other) != (0, last));
                 pairs.extend(others.map(|other| (vec![members[one]], vec![members[other]])));
             }
-            let words = format!("ring of {}", strike.names(&members));
+            let words = format!("ring of {}", injection.names(&members));
             Some(Web { members, pairs, cut_off: Vec::new(), words })
         }
         PartitionShape::Isolate { .. } | PartitionShape::Halves(_) => None,
@@ -120,56 +124,58 @@ fn web(strike: &mut Strike<'_>, shape: &PartitionShape) -> Option<Web> {
 
 /// Cuts the links of a shape.
 pub(super) fn cut(
-    strike: &mut Strike<'_>,
+    injection: &mut Injection<'_>,
     shape: &PartitionShape,
     one_way: Option<Direction>,
     links: Links,
-) -> Struck {
+) -> InjectionOutcome {
     let (classes, word) = classes(links);
-    if let Some((one, other)) = sides(strike, shape) {
-        return cut_sides(strike, (one, other), one_way, &classes, word);
+    if let Some((one, other)) = sides(injection, shape) {
+        return cut_sides(injection, (one, other), one_way, &classes, word);
     }
-    let Some(Web { members, pairs, cut_off, words }) = web(strike, shape) else { return Struck::NoTarget };
+    let Some(Web { members, pairs, cut_off, words }) = web(injection, shape) else {
+        return InjectionOutcome::NoTarget;
+    };
     if members.is_empty() || pairs.iter().any(|(one, other)| one.is_empty() || other.is_empty()) {
-        return Struck::NoTarget;
+        return InjectionOutcome::NoTarget;
     }
     if pairs.is_empty() {
-        return Struck::NoEffect;
+        return InjectionOutcome::NoEffect;
     }
     let cut_off = if classes.is_empty() { cut_off } else { Vec::new() };
-    if !strike.is_allowed(&cut_off) {
-        return Struck::Skipped;
+    if !injection.is_allowed(&cut_off) {
+        return InjectionOutcome::Skipped;
     }
     let mut undo = Vec::new();
     for (one, other) in &pairs {
         for (from, to) in [(one, other), (other, one)] {
             let cut = Cut { from: from.clone(), to: to.clone(), classes: classes.clone() };
-            undo.push(Undo::Heal(strike.control.cut(cut)));
+            undo.push(Undo::Heal(injection.control.cut(cut)));
         }
     }
     let what = format!("{word} links cut: {words}");
-    Struck::Did { targets: members, what, undo, isolated: cut_off }
+    InjectionOutcome::Applied { targets: members, what, undo, isolated: cut_off }
 }
 
 fn cut_sides(
-    strike: &mut Strike<'_>,
+    injection: &mut Injection<'_>,
     (one, other): (Vec<HostId>, Vec<HostId>),
     one_way: Option<Direction>,
     classes: &[TrafficClass],
     word: &str,
-) -> Struck {
+) -> InjectionOutcome {
     if one.is_empty() || other.is_empty() || (one.len() == 1 && one == other) {
-        return Struck::NoTarget;
+        return InjectionOutcome::NoTarget;
     }
     // `split` puts the smaller half first, so that half counts as isolated.
     let cut_off = if classes.is_empty() { one.clone() } else { Vec::new() };
-    if !strike.is_allowed(&cut_off) {
-        return Struck::Skipped;
+    if !injection.is_allowed(&cut_off) {
+        return InjectionOutcome::Skipped;
     }
     let mut undo = Vec::new();
     let mut cut = |from: &[HostId], to: &[HostId]| {
         let cut = Cut { from: from.to_vec(), to: to.to_vec(), classes: classes.to_vec() };
-        undo.push(Undo::Heal(strike.control.cut(cut)));
+        undo.push(Undo::Heal(injection.control.cut(cut)));
     };
     if one_way != Some(Direction::Inbound) || one == other {
         cut(&one, &other);
@@ -182,20 +188,21 @@ fn cut_sides(
         Some(Direction::Inbound) => "<-",
         None => "<->",
     };
-    let is_the_rest = one.len() + other.len() >= strike.plan.hosts.len() && one != other;
-    let has_clients = other.iter().any(|host| strike.plan.node_id(*host).is_none());
-    let other = if is_the_rest && has_clients { "everybody else".to_owned() } else { strike.names(&other) };
-    let what = format!("{word} links cut: {} {arrow} {other}", strike.names(&one));
-    Struck::Did { targets: one, what, undo, isolated: cut_off }
+    let is_the_rest = one.len() + other.len() >= injection.plan.hosts.len() && one != other;
+    let has_clients = other.iter().any(|host| injection.plan.node_id(*host).is_none());
+    let other =
+        if is_the_rest && has_clients { "everybody else".to_owned() } else { injection.names(&other) };
+    let what = format!("{word} links cut: {} {arrow} {other}", injection.names(&one));
+    InjectionOutcome::Applied { targets: one, what, undo, isolated: cut_off }
 }
 
 /// Returns the two ends of a link effect.
-fn ends(strike: &mut Strike<'_>, scope: &LinkScope) -> (Vec<HostId>, Vec<HostId>) {
+fn ends(injection: &mut Injection<'_>, scope: &LinkScope) -> (Vec<HostId>, Vec<HostId>) {
     match scope {
-        LinkScope::Between { one, other } => (strike.resolve(one), strike.resolve(other)),
+        LinkScope::Between { one, other } => (injection.resolve(one), injection.resolve(other)),
         LinkScope::Node { target } => {
-            let one = strike.resolve(target);
-            let other = others(strike, &one);
+            let one = injection.resolve(target);
+            let other = others(injection, &one);
             (one, other)
         }
     }
@@ -203,19 +210,19 @@ fn ends(strike: &mut Strike<'_>, scope: &LinkScope) -> (Vec<HostId>, Vec<HostId>
 
 /// Adds latency, packet loss or a bandwidth limit to links, in both directions.
 pub(super) fn degrade(
-    strike: &mut Strike<'_>,
+    injection: &mut Injection<'_>,
     scope: &LinkScope,
     delay: Option<&Distribution>,
     loss: Ppm,
     bandwidth: Option<u64>,
-) -> Struck {
-    let (one, other) = ends(strike, scope);
+) -> InjectionOutcome {
+    let (one, other) = ends(injection, scope);
     if one.is_empty() || other.is_empty() {
-        return Struck::NoTarget;
+        return InjectionOutcome::NoTarget;
     }
     let delay = delay.map(LatencyDist::of).filter(|delay| *delay != LatencyDist::Constant(0));
     if delay.is_none() && loss.0 == 0 && bandwidth.is_none() {
-        return Struck::NoEffect;
+        return InjectionOutcome::NoEffect;
     }
     let mut words = Vec::new();
     match &delay {
@@ -231,26 +238,27 @@ pub(super) fn degrade(
         let (from, to) = (from.to_vec(), to.to_vec());
         let effect =
             LinkEffect { from, to, delay: delay.clone(), loss_ppm: loss.0, bandwidth_bps: bandwidth };
-        Undo::Heal(strike.control.degrade(effect))
+        Undo::Heal(injection.control.degrade(effect))
     };
     let undo = vec![effect(&one, &other), effect(&other, &one)];
-    let (names, rest) = (strike.names(&one), strike.names(&other));
+    let (names, rest) = (injection.names(&one), injection.names(&other));
     let what = format!("links {names} <-> {rest}: {}", words.join(", "));
-    Struck::Did { targets: one, what, undo, isolated: Vec::new() }
+    InjectionOutcome::Applied { targets: one, what, undo, isolated: Vec::new() }
 }
 
 /// Resets connections. With `is_told` both ends notice at once; otherwise the second end notices when it next
 /// sends.
-pub(super) fn reset(strike: &mut Strike<'_>, scope: &LinkScope, is_told: bool) -> Struck {
-    let (one, other) = ends(strike, scope);
+pub(super) fn reset(injection: &mut Injection<'_>, scope: &LinkScope, is_told: bool) -> InjectionOutcome {
+    let (one, other) = ends(injection, scope);
     if one.is_empty() || other.is_empty() {
-        return Struck::NoTarget;
+        return InjectionOutcome::NoTarget;
     }
-    let count = strike.control.reset(&one, &other, is_told);
+    let count = injection.control.reset(&one, &other, is_told);
     if count == 0 {
-        return Struck::NoEffect;
+        return InjectionOutcome::NoEffect;
     }
     let word = if is_told { "reset" } else { "forgotten by the first end" };
-    let what = format!("{count} connections {word}: {} <-> {}", strike.names(&one), strike.names(&other));
-    Struck::Did { targets: one, what, undo: Vec::new(), isolated: Vec::new() }
+    let what =
+        format!("{count} connections {word}: {} <-> {}", injection.names(&one), injection.names(&other));
+    InjectionOutcome::Applied { targets: one, what, undo: Vec::new(), isolated: Vec::new() }
 }

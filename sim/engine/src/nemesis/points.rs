@@ -169,7 +169,7 @@ pub fn target_of(host: HostId, plan: &Plan) -> Option<Target> {
 }
 
 /// A node event together with the state at the time it occurred.
-pub(super) struct Sight<'a> {
+pub(super) struct ObservedEvent<'a> {
     pub host: HostId,
     pub fact: &'a Observation,
     pub plan: &'a Plan,
@@ -177,7 +177,7 @@ pub(super) struct Sight<'a> {
     pub bindings: &'a Bindings,
 }
 
-impl Sight<'_> {
+impl ObservedEvent<'_> {
     /// Returns whether the event matches a trigger's point. Every controller reports each committed record;
     /// without a node only the first report counts.
     pub fn is_at(&self, point: &PlannedPoint) -> bool {
@@ -199,8 +199,8 @@ impl Sight<'_> {
         match &point.node {
             Some(target) => {
                 // A role resolves to one node; a random target resolves to the same nodes every time.
-                let mut dice = self.plan.seed.stream("point");
-                resolve(target, self.plan, self.view, self.bindings, &mut dice).contains(&self.host)
+                let mut rng = self.plan.seed.stream("point");
+                resolve(target, self.plan, self.view, self.bindings, &mut rng).contains(&self.host)
             }
             None => match self.fact {
                 Observation::MetadataCommitted { .. } => self.view.is_news(),

@@ -41,7 +41,7 @@ pub(super) struct Rolling {
 
 /// The parameters of a rolling restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Course {
+pub(super) struct RollingParams {
     pub mode: RollingMode,
     pub gap: Duration,
     pub down: Duration,
@@ -49,8 +49,8 @@ pub(super) struct Course {
 
 impl Rolling {
     /// Creates a rolling restart that has not stopped any machine yet.
-    pub fn new(fault: usize, n: u32, course: &Course, hosts: &[HostId]) -> Rolling {
-        let Course { mode, gap, down } = *course;
+    pub fn new(fault: usize, n: u32, params: &RollingParams, hosts: &[HostId]) -> Rolling {
+        let RollingParams { mode, gap, down } = *params;
         Rolling { fault, n, mode, gap, down, rest: hosts.iter().copied().collect(), turn: None }
     }
 

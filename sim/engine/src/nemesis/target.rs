@@ -12,16 +12,16 @@ use crate::seed::ChaCha8Rng;
 /// The hosts that faults have bound to names with `as`.
 pub type Bindings = VecMap<String, Vec<HostId>>;
 
-/// Returns the hosts that match a target now, sorted and without duplicates. `dice` is the random stream for
+/// Returns the hosts that match a target now, sorted and without duplicates. `rng` is the random stream for
 /// `random(...)`.
 pub fn resolve(
     target: &Target,
     plan: &Plan,
     view: &ClusterView,
     bindings: &Bindings,
-    dice: &mut ChaCha8Rng,
+    rng: &mut ChaCha8Rng,
 ) -> Vec<HostId> {
-    let mut inner = |target: &Target| resolve(target, plan, view, bindings, dice);
+    let mut inner = |target: &Target| resolve(target, plan, view, bindings, rng);
     let mut hosts = match target {
         Target::Leader(p) => nodes_of(p, view, |state| state.leader.into_iter().collect()),
         Target::Follower(p) => nodes_of(p, view, |state| except(&state.replicas, state.leader)),
@@ -47,7 +47,7 @@ pub fn resolve(
         Target::Bound(name) => bindings.get(name).cloned().unwrap_or_default(),
         Target::Random { count, of } => {
             let members = inner(of);
-            choose(*count as usize, members, dice)
+            choose(*count as usize, members, rng)
         }
         Target::Union(a, b) => {
             let mut a = inner(a);
@@ -72,17 +72,17 @@ pub fn resolve(
 }
 
 /// Samples `count` distinct members, or all if there are fewer.
-fn choose(count: usize, mut members: Vec<HostId>, dice: &mut ChaCha8Rng) -> Vec<HostId> {
+fn choose(count: usize, mut members: Vec<HostId>, rng: &mut ChaCha8Rng) -> Vec<HostId> {
     let mut chosen = Vec::new();
     while chosen.len() < count && !members.is_empty() {
-        chosen.push(members.remove(below(members.len() as u64, dice) as usize));
+        chosen.push(members.remove(below(members.len() as u64, rng) as usize));
     }
     chosen
 }
 
 /// Splits the members at random into two sides whose sizes differ by at most one.
-pub(super) fn split(members: Vec<HostId>, dice: &mut ChaCha8Rng) -> (Vec<HostId>, Vec<HostId>) {
-    let mut one = choose(members.len() / 2, members.clone(), dice);
+pub(super) fn split(members: Vec<HostId>, rng: &mut ChaCha8Rng) -> (Vec<HostId>, Vec<HostId>) {
+    let mut one = choose(members.len() / 2, members.clone(), rng);
     sort(&mut one);
     let other = members.into_iter().filter(|host| !one.contains(host)).collect();
     (one, other)

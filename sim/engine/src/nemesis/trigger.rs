@@ -4,8 +4,8 @@ use broker::time::{Duration, Instant};
 use reports::model::UnfiredReason;
 
 use super::Change;
-use super::condition::{Eyes, depends_on, time_marks};
-use super::points::Sight;
+use super::condition::{ConditionContext, depends_on, time_marks};
+use super::points::ObservedEvent;
 use crate::plan::{FaultScope, Plan, PlannedFault, PlannedTrigger, below};
 use crate::seed::ChaCha8Rng;
 
@@ -39,8 +39,8 @@ pub(super) struct Watch {
 }
 
 /// The inputs for deciding whether a fault is due.
-pub(super) struct Look<'a> {
-    pub eyes: Eyes<'a>,
+pub(super) struct TriggerInput<'a> {
+    pub context: ConditionContext<'a>,
     /// The completion time of the fault that `after` refers to.
     pub after: Option<Instant>,
 }
@@ -116,9 +116,9 @@ impl Watch {
     }
 
     /// Returns whether the fault is due; true once for each firing.
-    pub fn is_due(&mut self, fault: &PlannedFault, look: &Look<'_>) -> bool {
+    pub fn is_due(&mut self, fault: &PlannedFault, trigger_input: &TriggerInput<'_>) -> bool {
         let (Some(anchor), false) = (self.anchor, self.is_over) else { return false };
-        let is_past = |at: Option<Instant>| at.is_some_and(|at| look.eyes.now >= at);
+        let is_past = |at: Option<Instant>| at.is_some_and(|at| trigger_input.context.now >= at);
         match &fault.trigger {
             PlannedTrigger::At { .. } => {
                 let is_due = is_past(self.next);
@@ -134,7 +134,7 @@ impl Watch {
                 true
             }
             PlannedTrigger::When { condition, once, .. } => {
-                let is_true = look.eyes.holds(condition);
+                let is_true = trigger_input.context.holds(condition);
                 let is_due = is_true && !self.was_true;
                 self.was_true = is_true;
                 self.is_over = (is_due && *once) || (!is_due && self.tried == 0 && is_past(self.deadline));
@@ -142,17 +142,19 @@ impl Watch {
             }
             PlannedTrigger::On { after, within_us, .. } => {
                 if after.is_some() {
-                    self.deadline = look.after.and_then(|after| within_us.map(|within| later(after, within)));
+                    self.deadline =
+                        trigger_input.after.and_then(|after| within_us.map(|within| later(after, within)));
                 }
-                self.next = self.next.filter(|from| look.eyes.now < *from);
+                self.next = self.next.filter(|from| trigger_input.context.now < *from);
                 let is_due = std::mem::take(&mut self.is_hit);
                 self.is_over = is_due || is_past(self.deadline);
                 is_due
             }
             PlannedTrigger::After { condition, within_us, .. } => {
-                let Some(after) = look.after else { return false };
+                let Some(after) = trigger_input.after else { return false };
                 self.deadline = within_us.map(|within| later(after, within));
-                let is_due = condition.as_ref().is_none_or(|condition| look.eyes.holds(condition));
+                let is_due =
+                    condition.as_ref().is_none_or(|condition| trigger_input.context.holds(condition));
                 self.is_over = is_due || is_past(self.deadline);
                 is_due
             }
@@ -161,10 +163,10 @@ impl Watch {
 
     /// Handles a node event and returns whether the fault's injection point has been reached. `after`: the
     /// fault that this one waits for, if any, has completed.
-    pub fn sees(&mut self, fault: &PlannedFault, sight: &Sight<'_>, after: bool) -> bool {
+    pub fn sees(&mut self, fault: &PlannedFault, observed: &ObservedEvent<'_>, after: bool) -> bool {
         let PlannedTrigger::On { point, .. } = &fault.trigger else { return false };
         let is_early = self.next.is_some();
-        if !self.is_watching() || is_early || !after || !sight.is_at(point) {
+        if !self.is_watching() || is_early || !after || !observed.is_at(point) {
             return false;
         }
         self.seen += 1;
@@ -179,11 +181,11 @@ impl Watch {
     }
 
     /// Handles the end of a node event: a condition that held only because of it can trigger again.
-    pub fn event_is_over(&mut self, fault: &PlannedFault, eyes: &Eyes<'_>) {
+    pub fn event_is_over(&mut self, fault: &PlannedFault, context: &ConditionContext<'_>) {
         if let PlannedTrigger::When { condition, .. } = &fault.trigger {
             let mut has_event = false;
             condition.events(&mut |_| has_event = true);
-            self.was_true &= !has_event || eyes.holds(condition);
+            self.was_true &= !has_event || context.holds(condition);
         }
     }
 

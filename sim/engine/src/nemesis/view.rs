@@ -101,7 +101,7 @@ pub struct ClusterView {
     groups: Vec<GroupReads>,
     writers: Vec<Writer>,
     /// Partitions without an eligible leader.
-    given_up: VecSet<TopicPartition>,
+    no_eligible_leader: VecSet<TopicPartition>,
     operated: Vec<Report>,
     /// Machines that are not in service from the start.
     standby: VecSet<HostId>,
@@ -114,7 +114,7 @@ pub struct ClusterView {
     is_lost: bool,
     /// Brokers that crashed and are not yet back in the ISR of all their partitions; `true` if they may have
     /// lost data.
-    shaken: VecMap<NodeId, bool>,
+    recovering: VecMap<NodeId, bool>,
     /// The committed voters of the metadata quorum, and the offset of their record.
     voters: (Offset, Vec<NodeId>),
     /// The voter set that each node knows, which may not be committed yet.
@@ -219,7 +219,7 @@ impl ClusterView {
             late: Late::new(groups.len()),
             groups,
             writers: Writer::all(plan),
-            given_up: VecSet::new(),
+            no_eligible_leader: VecSet::new(),
 
             operated: Vec::new(),
             standby: plan.standby.iter().copied().collect(),
@@ -227,7 +227,7 @@ impl ClusterView {
             leaving: VecSet::new(),
             quorum_epoch: 0,
             is_lost: false,
-            shaken: VecMap::new(),
+            recovering: VecMap::new(),
 
             voters: (-1, plan.voters().into_iter().filter_map(|host| plan.node_id(host)).collect()),
             named_voters: VecMap::new(),
@@ -348,7 +348,7 @@ impl ClusterView {
             }
             Observation::LogDirFailed { .. } => {
                 if let Some(node) = self.node_of(host) {
-                    self.shaken.entry(node).or_default();
+                    self.recovering.entry(node).or_default();
                 }
                 return Change::METADATA;
             }
@@ -382,7 +382,7 @@ impl ClusterView {
         match fact {
             MetadataFact::TopicDeleted { topic, topic_id } => {
                 self.partitions.retain(|_, partition| partition.log.topic_id != *topic_id);
-                self.given_up.retain(|partition| *partition.topic != **topic);
+                self.no_eligible_leader.retain(|partition| *partition.topic != **topic);
 
                 self.wanted.retain(|partition, _| *partition.topic != **topic);
                 self.readers.retain(|(_, partition)| *partition.topic != **topic);
@@ -391,17 +391,17 @@ impl ClusterView {
             MetadataFact::PartitionChanged { log, state, .. } => {
                 let partition = Partition { log: log.clone(), state: state.clone() };
                 self.partitions.insert(log.partition.clone(), partition);
-                match state.knows_nobody(self.has_eligible_replicas()) {
-                    true => self.give_up(&log.partition),
+                match state.has_no_eligible_leader(self.has_eligible_replicas()) {
+                    true => self.mark_no_eligible_leader(&log.partition),
                     false => self.want(&log.partition, state.replicas.len()),
                 }
-                self.calm();
+                self.forget_recovered();
             }
             MetadataFact::FeatureChanged { name, .. } if name == ELIGIBLE_LEADER_REPLICAS => {
                 let is_on = self.has_eligible_replicas();
-                let lost = self.partitions.iter().filter(|(_, one)| one.state.knows_nobody(is_on));
+                let lost = self.partitions.iter().filter(|(_, one)| one.state.has_no_eligible_leader(is_on));
                 let lost: Vec<TopicPartition> = lost.map(|(partition, _)| partition.clone()).collect();
-                lost.iter().for_each(|partition| self.give_up(partition));
+                lost.iter().for_each(|partition| self.mark_no_eligible_leader(partition));
             }
             MetadataFact::FeatureChanged { .. }
             | MetadataFact::BrokerRegistered { .. }
@@ -460,14 +460,16 @@ impl ClusterView {
             HistoryEvent::TransactionEnded { is_committed } => {
                 self.resolved(host, 1);
                 if *is_committed == Some(true) {
-                    self.got_on(host);
+                    self.count_progress(host);
                 } else if !self.is_streaming(host) {
                     // The application will reread its input. A streams application gives up its assignment
                     // for that instead.
                     self.forget_reads(host, None);
                 }
             }
-            HistoryEvent::OffsetsCommitted { .. } if self.workers.contains(&host) => self.got_on(host),
+            HistoryEvent::OffsetsCommitted { .. } if self.workers.contains(&host) => {
+                self.count_progress(host)
+            }
             HistoryEvent::GroupAssigned { partitions, .. } => {
                 self.has_share(host, partitions.iter().cloned().collect());
             }
@@ -499,7 +501,7 @@ impl ClusterView {
     }
 
     /// Counts an application's commit as progress, if it has a processing time.
-    fn got_on(&mut self, host: HostId) {
+    fn count_progress(&mut self, host: HostId) {
         self.steps += u64::from(self.workers.contains(&host));
     }
 
@@ -521,28 +523,29 @@ impl ClusterView {
     }
 
     /// Forgets the crashes of brokers that have fully recovered.
-    fn calm(&mut self) {
+    fn forget_recovered(&mut self) {
         let is_whole = |view: &ClusterView, node: NodeId| {
             let is_in = |state: &PartitionFact| !state.replicas.contains(&node) || state.isr.contains(&node);
-            view.host_of(node).is_some_and(|host| view.is_at_work(host) && !view.cluster.is_outcast(host))
+            view.host_of(node).is_some_and(|host| view.is_at_work(host) && !view.cluster.needs_restart(host))
                 && view.partitions().all(is_in)
         };
-        let whole: Vec<NodeId> = self.shaken.keys().copied().filter(|node| is_whole(self, *node)).collect();
+        let whole: Vec<NodeId> =
+            self.recovering.keys().copied().filter(|node| is_whole(self, *node)).collect();
         whole.iter().for_each(|node| {
-            self.shaken.remove(node);
+            self.recovering.remove(node);
         });
     }
 
     /// Marks a partition as having no eligible leader; only an unclean election can recover it.
-    fn give_up(&mut self, partition: &TopicPartition) {
+    fn mark_no_eligible_leader(&mut self, partition: &TopicPartition) {
         self.wanted.remove(partition);
         self.readers.retain(|(_, read)| read != partition);
-        self.given_up.insert(partition.clone());
+        self.no_eligible_leader.insert(partition.clone());
     }
 
     /// Expects this partition with this many replicas. Consumers of its topic must also read a new partition.
     fn want(&mut self, partition: &TopicPartition, replicas: usize) {
-        self.given_up.remove(partition);
+        self.no_eligible_leader.remove(partition);
         if let Some(wanted) = self.wanted.get_mut(partition) {
             *wanted = replicas;
         } else if self.topics.contains(&*partition.topic) {
@@ -604,15 +607,15 @@ impl ClusterView {
         if let (WorldFact::Stopped { kind: StopKind::Crash(mode) }, Some(host)) = (fact, host)
             && let Some(node) = self.node_of(host)
         {
-            *self.shaken.entry(node).or_default() |= *mode != CrashMode::Process;
+            *self.recovering.entry(node).or_default() |= *mode != CrashMode::Process;
         }
         match (fact, host) {
             (WorldFact::LogDirWiped { .. }, Some(host)) => {
-                self.shaken.extend(self.node_of(host).map(|node| (node, true)))
+                self.recovering.extend(self.node_of(host).map(|node| (node, true)))
             }
             (WorldFact::Stopped { kind: kind @ StopKind::Halt { .. } }, Some(host)) if !kind.is_orderly() => {
                 if let Some(node) = self.node_of(host) {
-                    self.shaken.entry(node).or_default();
+                    self.recovering.entry(node).or_default();
                 }
             }
             _ => {}

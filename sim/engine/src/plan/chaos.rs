@@ -12,7 +12,7 @@ use super::{ChaosLimits, FaultScope, Plan, PlannedFault, PlannedPoint, PlannedTr
 use crate::seed::{ChaCha8Rng, Seed};
 
 /// The maximum number of random faults of one type; more indicates a mistake in the scenario.
-const MOST_STRIKES: usize = 5_000;
+const MAX_FAULTS_PER_TYPE: usize = 5_000;
 
 /// Returns the limits of random faults. A replica-minority `max_down` refers to the smallest replication
 /// factor.
@@ -29,32 +29,32 @@ pub(super) fn limits(scenario: &Scenario, plan_topics: &[super::PlannedTopic], s
 
 /// Generates all random faults, ordered by type and time. `horizon_us` is the maximum length of the run
 /// phases.
-pub(super) fn strikes(scenario: &Scenario, plan: &Plan, horizon_us: u64) -> Vec<PlannedFault> {
+pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -> Vec<PlannedFault> {
     let chaos = &scenario.chaos;
     let seed = plan.seed;
     let scale = draw(&scenario.swarm.rate_scale, &mut seed.stream("chaos/rate_scale")).0.max(1);
-    let strikes = Strikes { seed, horizon_us, scale, swarm: &scenario.swarm };
+    let random_faults = FaultGenerator { seed, horizon_us, scale, swarm: &scenario.swarm };
     let mut all = Vec::new();
     if let Some(crash) = &chaos.crash {
-        strikes.kind("crash", crash.mean_every, &crash.down, &mut all, |dice| {
-            let target = weighted(&crash.targets, dice)?.clone();
-            Some(Verb::Crash { target, mode: *weighted(&crash.mode, dice)?, bind: None })
+        random_faults.kind("crash", crash.mean_every, &crash.down, &mut all, |rng| {
+            let target = weighted(&crash.targets, rng)?.clone();
+            Some(Verb::Crash { target, mode: *weighted(&crash.mode, rng)?, bind: None })
         });
     }
     if let Some(pause) = &chaos.pause {
-        strikes.kind("pause", pause.mean_every, &pause.hold, &mut all, |dice| {
-            Some(Verb::Pause { target: weighted(&pause.targets, dice)?.clone(), bind: None })
+        random_faults.kind("pause", pause.mean_every, &pause.hold, &mut all, |rng| {
+            Some(Verb::Pause { target: weighted(&pause.targets, rng)?.clone(), bind: None })
         });
     }
     if let Some(partition) = &chaos.partition {
-        strikes.kind("partition", partition.mean_every, &partition.hold, &mut all, |dice| {
-            Some(cut(*weighted(&partition.shapes, dice)?, partition, dice))
+        random_faults.kind("partition", partition.mean_every, &partition.hold, &mut all, |rng| {
+            Some(cut(*weighted(&partition.shapes, rng)?, partition, rng))
         });
     }
     if let Some(link) = &chaos.link {
         let nodes = node_targets(plan);
-        strikes.kind("link", link.mean_every, &link.hold, &mut all, |dice| {
-            let (one, other) = two_of(&nodes, dice)?;
+        random_faults.kind("link", link.mean_every, &link.hold, &mut all, |rng| {
+            let (one, other) = two_of(&nodes, rng)?;
             let scope = LinkScope::Between { one, other };
             Some(Verb::Link {
                 scope,
@@ -65,24 +65,24 @@ pub(super) fn strikes(scenario: &Scenario, plan: &Plan, horizon_us: u64) -> Vec<
         });
     }
     if let Some(hold) = &chaos.hold {
-        strikes.kind("hold", hold.mean_every, &hold.hold, &mut all, |dice| {
-            let message = weighted(&hold.messages, dice)?.clone();
+        random_faults.kind("hold", hold.mean_every, &hold.hold, &mut all, |rng| {
+            let message = weighted(&hold.messages, rng)?.clone();
             let what = MessageFilter { message, from: None, to: None, nth: Some(1) };
             Some(Verb::Hold { what, bind: None })
         });
     }
     if let Some(disk) = &chaos.disk {
         let dirs = plan.first_broker().effective_log_dirs().to_vec();
-        strikes.kind("disk", disk.mean_every, &disk.hold, &mut all, |dice| {
-            let (target, mode) = (weighted(&disk.targets, dice)?.clone(), *weighted(&disk.mode, dice)?);
+        random_faults.kind("disk", disk.mean_every, &disk.hold, &mut all, |rng| {
+            let (target, mode) = (weighted(&disk.targets, rng)?.clone(), *weighted(&disk.mode, rng)?);
             // The first directory stands for all of them.
-            let drawn = if dirs.len() > 1 { place(dirs.len(), dice)? } else { 0 };
+            let drawn = if dirs.len() > 1 { place(dirs.len(), rng)? } else { 0 };
             let dir = (drawn > 0).then(|| dirs[drawn].clone());
             Some(Verb::Disk(DiskFault { target, mode, dir, delay: None, bytes: None, bind: None }))
         });
     }
     if let Some(clock) = &chaos.clock {
-        strikes.kind("clock", clock.mean_every, &clock.hold, &mut all, |dice| skew(clock, dice));
+        random_faults.kind("clock", clock.mean_every, &clock.hold, &mut all, |rng| skew(clock, rng));
     }
     type Verbs = fn(Target) -> Verb;
     let nodes: [(&str, &Option<ChaosNodes>, Verbs); 4] = [
@@ -93,14 +93,14 @@ pub(super) fn strikes(scenario: &Scenario, plan: &Plan, horizon_us: u64) -> Vec<
     ];
     for (kind, table, verb) in nodes {
         let Some(table) = table else { continue };
-        strikes.kind(kind, table.mean_every, &table.hold, &mut all, |dice| {
-            Some(verb(weighted(&table.targets, dice)?.clone()))
+        random_faults.kind(kind, table.mean_every, &table.hold, &mut all, |rng| {
+            Some(verb(weighted(&table.targets, rng)?.clone()))
         });
     }
     all
 }
 
-struct Strikes<'a> {
+struct FaultGenerator<'a> {
     seed: Seed,
     horizon_us: u64,
     /// Factor of every rate, in thousandths.
@@ -108,7 +108,7 @@ struct Strikes<'a> {
     swarm: &'a Swarm,
 }
 
-impl Strikes<'_> {
+impl FaultGenerator<'_> {
     /// Generates the faults of one type. Intervals come from one random stream and the details of each fault
     /// from its own, so that changing the details in a scenario does not change the times.
     fn kind(
@@ -127,14 +127,14 @@ impl Strikes<'_> {
         let gap = Distribution::Exponential { mean };
         let mut gaps = self.seed.stream(&format!("chaos/{kind}"));
         let mut at_us = 0_u64;
-        for n in 1..=MOST_STRIKES {
+        for n in 1..=MAX_FAULTS_PER_TYPE {
             at_us = at_us.saturating_add(sample(&gap, &mut gaps).max(1));
             if at_us >= self.horizon_us {
                 return;
             }
             let stream = format!("chaos/{kind}/{n}");
-            let mut dice = self.seed.stream(&stream);
-            let Some(verb) = verb(&mut dice) else { return };
+            let mut rng = self.seed.stream(&stream);
+            let Some(verb) = verb(&mut rng) else { return };
             let lasts = !matches!(&verb, Verb::Clock(clock) if clock.speed().is_none());
             all.push(PlannedFault {
                 id: format!("chaos-{kind}-{n}"),
@@ -143,16 +143,16 @@ impl Strikes<'_> {
                 is_chaos: true,
                 scope: FaultScope::AfterStart,
                 verb,
-                hold_us: lasts.then(|| sample(hold, &mut dice).max(1)),
+                hold_us: lasts.then(|| sample(hold, &mut rng).max(1)),
             });
         }
     }
 
     /// Returns a trigger at this time, or at the first randomly chosen injection point after it.
     fn trigger(&self, at_us: u64, stream: &str) -> PlannedTrigger {
-        let mut dice = self.seed.stream(&format!("{stream}/point"));
-        let waits = below(1_000_000, &mut dice) < u64::from(self.swarm.at_points.0);
-        match weighted(&self.swarm.points, &mut dice).filter(|_| waits) {
+        let mut rng = self.seed.stream(&format!("{stream}/point"));
+        let waits = below(1_000_000, &mut rng) < u64::from(self.swarm.at_points.0);
+        match weighted(&self.swarm.points, &mut rng).filter(|_| waits) {
             None => PlannedTrigger::At { at_us },
             Some(point) => {
                 let point = PlannedPoint { point: point.clone(), node: None, partition: None, nth: 1 };
@@ -162,39 +162,39 @@ impl Strikes<'_> {
     }
 }
 
-fn skew(table: &ChaosClock, dice: &mut ChaCha8Rng) -> Option<Verb> {
-    let (target, mode) = (weighted(&table.targets, dice)?.clone(), *weighted(&table.mode, dice)?);
-    let by = Micros(sample(&table.by, dice));
+fn skew(table: &ChaosClock, rng: &mut ChaCha8Rng) -> Option<Verb> {
+    let (target, mode) = (weighted(&table.targets, rng)?.clone(), *weighted(&table.mode, rng)?);
+    let by = Micros(sample(&table.by, rng));
     Some(Verb::Clock(ClockFault {
         target,
         jump: (mode == ClockMode::Jump).then_some(by),
         back: (mode == ClockMode::Back).then_some(by),
-        drift: (mode == ClockMode::Drift).then(|| draw(&table.drift, dice)),
+        drift: (mode == ClockMode::Drift).then(|| draw(&table.drift, rng)),
         freeze: mode == ClockMode::Freeze,
         bind: None,
     }))
 }
 
-fn everybody() -> Target {
+fn all_nodes() -> Target {
     Target::Union(Box::new(Target::Brokers), Box::new(Target::Controllers))
 }
 
-fn cut(shape: ChaosShape, table: &ChaosPartition, dice: &mut ChaCha8Rng) -> Verb {
+fn cut(shape: ChaosShape, table: &ChaosPartition, rng: &mut ChaCha8Rng) -> Verb {
     use scenarios::model::Direction::{Inbound, Outbound};
-    let any = || Target::Random { count: 1, of: Box::new(everybody()) };
+    let any = || Target::Random { count: 1, of: Box::new(all_nodes()) };
     // Sample only the keys that the scenario has, so that an absent key does not shift other samples.
-    let target = table.targets.as_ref().and_then(|targets| weighted(targets, dice)).cloned();
-    let links = table.links.as_ref().and_then(|links| weighted(links, dice)).copied();
+    let target = table.targets.as_ref().and_then(|targets| weighted(targets, rng)).cloned();
+    let links = table.links.as_ref().and_then(|links| weighted(links, rng)).copied();
     let isolate = || PartitionShape::Isolate { isolate: target.unwrap_or_else(any), from: None };
     let (shape, one_way) = match shape {
         ChaosShape::Isolate => (isolate(), None),
-        ChaosShape::Halves => (PartitionShape::Halves(Halves::Drawn { of: everybody() }), None),
+        ChaosShape::Halves => (PartitionShape::Halves(Halves::Drawn { of: all_nodes() }), None),
         ChaosShape::Bridge => {
-            let bridge = Target::Random { count: 1, of: Box::new(everybody()) };
+            let bridge = Target::Random { count: 1, of: Box::new(all_nodes()) };
             (PartitionShape::Bridge { bridge }, None)
         }
-        ChaosShape::Ring => (PartitionShape::Ring { ring: everybody() }, None),
-        ChaosShape::OneWay => (isolate(), Some(if below(2, dice) == 0 { Inbound } else { Outbound })),
+        ChaosShape::Ring => (PartitionShape::Ring { ring: all_nodes() }, None),
+        ChaosShape::OneWay => (isolate(), Some(if below(2, rng) == 0 { Inbound } else { Outbound })),
     };
     Verb::Partition { shape, one_way, links: links.unwrap_or(Links::All), bind: None }
 }
@@ -207,10 +207,10 @@ fn node_targets(plan: &Plan) -> Vec<Target> {
     (0..brokers.len() as u32).map(Target::Broker).chain(lone).collect()
 }
 
-fn two_of(nodes: &[Target], dice: &mut ChaCha8Rng) -> Option<(Target, Target)> {
-    let one = place(nodes.len(), dice)?;
+fn two_of(nodes: &[Target], rng: &mut ChaCha8Rng) -> Option<(Target, Target)> {
+    let one = place(nodes.len(), rng)?;
     let mut rest: Vec<&Target> = nodes.iter().collect();
     let one = rest.remove(one);
-    let other = *rest.get(place(rest.len(), dice)?)?;
+    let other = *rest.get(place(rest.len(), rng)?)?;
     Some((one.clone(), other.clone()))
 }

@@ -23,7 +23,7 @@ pub fn clock_errors_of(plan: &Plan, faults: &[PlannedFault]) -> ClockErrors {
     let (mut gain_us, mut loss_us, mut back_us) = (0_u64, 0_u64, 0_u64);
     for fault in faults {
         let Verb::Clock(clock) = &fault.verb else { continue };
-        let strikes = match fault.trigger {
+        let firings = match fault.trigger {
             PlannedTrigger::Every { every_us, count, .. } => {
                 count.map_or(plan.time_limit_us / every_us, u64::from)
             }
@@ -31,13 +31,13 @@ pub fn clock_errors_of(plan: &Plan, faults: &[PlannedFault]) -> ClockErrors {
             _ => 1,
         };
         let lasts_ms =
-            fault.hold_us.unwrap_or(u64::MAX).saturating_mul(strikes).min(plan.time_limit_us) / 1_000;
+            fault.hold_us.unwrap_or(u64::MAX).saturating_mul(firings).min(plan.time_limit_us) / 1_000;
         let us_per_ms = clock.speed().map_or(1_000, |speed| speed.0);
-        let jumps_us = clock.jump.unwrap_or_default().0.saturating_mul(strikes);
+        let jumps_us = clock.jump.unwrap_or_default().0.saturating_mul(firings);
         gain_us = gain_us
             .saturating_add(jumps_us)
             .saturating_add(lasts_ms.saturating_mul(us_per_ms.saturating_sub(1_000)));
-        back_us = back_us.saturating_add(clock.back.unwrap_or_default().0.saturating_mul(strikes));
+        back_us = back_us.saturating_add(clock.back.unwrap_or_default().0.saturating_mul(firings));
         loss_us += lasts_ms * 1_000_u64.saturating_sub(us_per_ms);
     }
     let [gain, loss, back] = [gain_us, loss_us, back_us].map(Duration::from_micros);

@@ -85,8 +85,8 @@ pub enum PlanError {
 }
 
 /// Samples an index below `n`; `None` if `n` is 0.
-pub(super) fn place(n: usize, dice: &mut ChaCha8Rng) -> Option<usize> {
-    (n > 0).then(|| below(n as u64, dice) as usize)
+pub(super) fn place(n: usize, rng: &mut ChaCha8Rng) -> Option<usize> {
+    (n > 0).then(|| below(n as u64, rng) as usize)
 }
 
 impl Plan {
@@ -173,8 +173,8 @@ impl Plan {
             plan.racks.insert(name.clone(), members);
         }
         plan.network.links = links(scenario, &plan);
-        let strikes = chaos::strikes(scenario, &plan, horizon_us(scenario));
-        plan.faults.extend(strikes);
+        let random_faults = chaos::random_faults(scenario, &plan, horizon_us(scenario));
+        plan.faults.extend(random_faults);
         Ok(plan)
     }
 }

@@ -29,7 +29,7 @@ pub struct PlannedFault {
 
 impl PlannedFault {
     /// Returns the random stream for the fault's `n`-th injection attempt, starting at 1.
-    pub fn dice(&self, seed: Seed, n: u32) -> ChaCha8Rng {
+    pub fn rng(&self, seed: Seed, n: u32) -> ChaCha8Rng {
         seed.stream(&format!("{}/{n}", self.stream))
     }
 }

@@ -218,10 +218,10 @@ fn owned(pairs: &[(&str, &str)]) -> ConfigMap {
 }
 
 /// Generates a record value for a producer with `values`: a JSON object.
-pub fn draw_value(fields: &BTreeMap<String, Field>, dice: &mut ChaCha8Rng) -> Vec<u8> {
+pub fn draw_value(fields: &BTreeMap<String, Field>, rng: &mut ChaCha8Rng) -> Vec<u8> {
     let mut one = |field: &Field| match field {
-        Field::OneOf(all) => place(all.len(), dice).map(|n| all[n].clone()).unwrap_or_default(),
-        Field::Number(range) => draw(range, dice).into(),
+        Field::OneOf(all) => place(all.len(), rng).map(|n| all[n].clone()).unwrap_or_default(),
+        Field::Number(range) => draw(range, rng).into(),
     };
     let object: BTreeMap<&String, serde_json::Value> =
         tree(fields.iter().map(|(name, field)| (name, one(field))));

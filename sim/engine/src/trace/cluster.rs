@@ -66,13 +66,13 @@ struct Host {
     /// The current or last incarnation; `None` if the machine has never booted.
     incarnation: Option<u32>,
     /// Whether its broker knows that its registration is invalid, or has a failed log directory.
-    is_outcast: bool,
+    needs_restart: bool,
     /// The newest quorum epoch in which the node has persisted a vote.
     voted: Option<LeaderEpoch>,
 }
 
 impl Host {
-    const NEW: Host = Host { state: HostState::Down, incarnation: None, is_outcast: false, voted: None };
+    const NEW: Host = Host { state: HostState::Down, incarnation: None, needs_restart: false, voted: None };
 }
 
 /// The state of machines, brokers, features and the active controller.
@@ -116,7 +116,7 @@ impl Cluster {
                 self.hosts[host.0 as usize].voted = Some(*epoch);
             }
             (Fact::Node(Observation::BrokerReplaced | Observation::LogDirFailed { .. }), Some(host)) => {
-                self.hosts[host.0 as usize].is_outcast = true;
+                self.hosts[host.0 as usize].needs_restart = true;
             }
             (Fact::Node(Observation::MetadataCommitted { offset, fact }), _) => {
                 let is_news = self.committed.is_news(*offset);
@@ -134,7 +134,7 @@ impl Cluster {
         let state = match fact {
             WorldFact::Started { incarnation } => {
                 let host = &mut self.hosts[host.0 as usize];
-                (host.incarnation, host.is_outcast) = (Some(*incarnation), false);
+                (host.incarnation, host.needs_restart) = (Some(*incarnation), false);
                 HostState::Up
             }
             WorldFact::Resumed => HostState::Up,
@@ -247,8 +247,8 @@ impl Cluster {
 
     /// Returns whether the broker knows that its registration was replaced or removed, or has a failed log
     /// directory. Only a restart recovers it.
-    pub fn is_outcast(&self, host: HostId) -> bool {
-        self.hosts[host.0 as usize].is_outcast
+    pub fn needs_restart(&self, host: HostId) -> bool {
+        self.hosts[host.0 as usize].needs_restart
     }
 
     /// Returns the committed level of a feature; `None` if none is committed.

@@ -2,7 +2,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `operator.rs` | [`OperatorDesk`]: runs the operator that executes administrative actions |
+//! | `operator.rs` | [`OperatorProgram`]: runs the operator that executes administrative actions |
 //! | `setup.rs` | [`Setup`]: creates the scenario's topics |
 //! | `produce.rs` | [`ProduceLoad`]: produces records with unique ids at a fixed rate |
 //! | `consume.rs` | [`ConsumeLoad`]: reads partitions continuously |
@@ -40,7 +40,7 @@ pub use consume::ConsumeLoad;
 pub use gauge::Gauge;
 pub use keys::{Keys, key_number};
 pub use obstacle::obstacle;
-pub use operator::OperatorDesk;
+pub use operator::OperatorProgram;
 pub use produce::ProduceLoad;
 pub use reach::{quorum_obstacle, reader_obstacle};
 pub use setup::Setup;

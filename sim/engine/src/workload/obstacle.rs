@@ -14,7 +14,7 @@ pub fn obstacle(plan: &Plan, group: &str) -> Option<(String, String)> {
     let brokers = plan.first_broker_count();
     let all: Option<Vec<(String, String)>> = members
         .map(|member| {
-            without_home(member, &broker, brokers)
+            missing_coordinator(member, &broker, brokers)
                 .or_else(|| of_member(member, &broker))
                 .or_else(|| reader_obstacle(plan, member.host, &member.config))
         })
@@ -24,7 +24,11 @@ pub fn obstacle(plan: &Plan, group: &str) -> Option<(String, String)> {
 
 /// Detects an internal topic that cannot be created because its replication factor exceeds the broker count,
 /// so that there is no coordinator.
-fn without_home(member: &PlannedMember, broker: &BrokerConfig, brokers: usize) -> Option<(String, String)> {
+fn missing_coordinator(
+    member: &PlannedMember,
+    broker: &BrokerConfig,
+    brokers: usize,
+) -> Option<(String, String)> {
     let offsets = ("offsets.topic.replication.factor", broker.offsets_topic_replication_factor);
     let transactions =
         ("transaction.state.log.replication.factor", broker.transaction_topic_replication_factor);
@@ -149,7 +153,7 @@ mod tests {
     #[test]
     fn there_is_no_coordinator_with_fewer_brokers_than_offsets_replicas() {
         let member = member("earliest", 300_000, 1, false);
-        let reason = |brokers| without_home(&member, &BrokerConfig::default(), brokers);
+        let reason = |brokers| missing_coordinator(&member, &BrokerConfig::default(), brokers);
         assert_eq!(reason(3), None);
         let told = reason(1).map(|(reason, _)| reason);
         assert_eq!(told.as_deref(), Some("offsets.topic.replication.factor=3 with 1 broker"));

@@ -8,7 +8,7 @@ use crate::host::{Boot, Machine, Outputs, Program};
 
 /// The program of the operator's machine. It exists only in runs with administrative actions.
 #[derive(Debug, Clone)]
-pub struct OperatorDesk {
+pub struct OperatorProgram {
     /// `client.id`.
     pub name: String,
     /// `bootstrap.servers`.
@@ -19,7 +19,7 @@ pub struct OperatorDesk {
     pub topics: Vec<NewTopic>,
 }
 
-impl Program for OperatorDesk {
+impl Program for OperatorProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
         let topics = self.topics.clone();
         let operator = Operator::new(self.config.clone(), &self.name, &self.bootstrap, topics, boot.seed);

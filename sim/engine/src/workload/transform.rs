@@ -78,7 +78,7 @@ impl Program for TransformLoad {
             work: None,
             is_undone: false,
             is_stopping: false,
-            misfit: None,
+            config_error: None,
             now: boot.now,
             load: self.clone(),
         }))
@@ -107,7 +107,7 @@ struct TransformMachine {
     is_undone: bool,
     is_stopping: bool,
     /// The configuration error that makes the application halt.
-    misfit: Option<String>,
+    config_error: Option<String>,
     now: Instant,
 }
 
@@ -122,8 +122,8 @@ impl TransformMachine {
                 Some(TransactionStage::Open) => self.finish(now, out),
                 Some(TransactionStage::Failed) => {
                     self.undo();
-                    self.misfit = self.producer.misfit();
-                    self.is_stopping |= self.misfit.is_some();
+                    self.config_error = self.producer.config_error();
+                    self.is_stopping |= self.config_error.is_some();
                     self.producer.abort(now, out);
                     true
                 }
@@ -230,7 +230,7 @@ impl Machine for TransformMachine {
         self.producer.step(now, input, out);
         self.go_on(now, out);
         if self.consumer.is_closed() {
-            let reason = self.misfit.take().unwrap_or_else(|| "controlled shutdown".to_owned());
+            let reason = self.config_error.take().unwrap_or_else(|| "controlled shutdown".to_owned());
             out.effects.push(Effect::Halt { reason });
         }
     }

@@ -117,7 +117,7 @@ impl SkewedClock {
     }
 
     /// Removes the speed set by this fault. Returns `false` if the fault does not apply to this clock.
-    pub(crate) fn mend(&mut self, id: CutId, now: u64) -> bool {
+    pub(crate) fn heal_fault(&mut self, id: CutId, now: u64) -> bool {
         let is_own = self.speeds.remove(&id).is_some();
         if is_own {
             self.skew(id, now, 0, None);
@@ -150,7 +150,11 @@ mod tests {
         clock.skew(CutId(1), 10, 100, Some(Milli(2_000)));
         clock.skew(CutId(2), 20, 0, Some(Milli(0)));
         assert_eq!((clock.read(25), clock.world_of(Instant(131))), (Instant(130), None));
-        assert!(clock.mend(CutId(2), 30) && clock.mend(CutId(1), 40) && !clock.mend(CutId(1), 40));
+        assert!(
+            clock.heal_fault(CutId(2), 30)
+                && clock.heal_fault(CutId(1), 40)
+                && !clock.heal_fault(CutId(1), 40)
+        );
         assert_eq!(clock.read(50), Instant(160));
         assert_eq!(
             [5, 60, 130, 131, 160].map(|reading| clock.world_of(Instant(reading))),

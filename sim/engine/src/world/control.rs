@@ -53,7 +53,7 @@ pub struct LinkEffect {
 
 /// The action taken on an intercepted message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Fate {
+pub enum InterceptAction {
     /// The message, and everything after it on the same connection, is held until the rule is removed.
     Held,
     /// The message's connection is reset instead of delivering it.
@@ -82,12 +82,12 @@ pub struct Intercept {
     /// If set, only the n-th matching message is intercepted, counting from 1.
     pub nth: Option<u32>,
     /// The action taken on a matching message.
-    pub fate: Fate,
+    pub fate: InterceptAction,
 }
 
 /// A message in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Passing {
+pub struct InFlightMessage {
     /// The sending host.
     pub from: HostId,
     /// The receiving host.
@@ -102,7 +102,7 @@ pub struct Passing {
 
 /// A disk fault that lasts until it is healed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DiskTrouble {
+pub enum DiskImpairment {
     /// Each sync takes this much longer.
     Slow { delay_us: u64 },
     /// New syncs do not complete.
@@ -128,7 +128,7 @@ pub trait Control {
     /// Returns the run state of a machine.
     fn state(&self, host: HostId) -> HostState;
     /// Returns all messages in flight, sorted.
-    fn passing(&self) -> Vec<Passing>;
+    fn passing(&self) -> Vec<InFlightMessage>;
     /// Crashes a machine. Returns `false` if it is already down, except that a wipe also applies to a machine
     /// that is down.
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool;
@@ -145,7 +145,7 @@ pub trait Control {
     /// Installs a rule that holds or drops messages of one kind.
     fn intercept(&mut self, what: Intercept) -> CutId;
     /// Injects a lasting fault into a machine's disks, or into one log directory. It persists across reboots.
-    fn trouble_disk(&mut self, host: HostId, dir: Option<LogDir>, trouble: DiskTrouble) -> CutId;
+    fn impair_disk(&mut self, host: HostId, dir: Option<LogDir>, impairment: DiskImpairment) -> CutId;
     /// Cuts a machine's power and corrupts a batch on its disk, or replaces the disk. Returns `false` as for
     /// [`Control::crash`].
     fn damage_disk(&mut self, host: HostId, dir: Option<LogDir>, mode: DiskMode) -> bool;

@@ -10,13 +10,13 @@ use broker::log::LogDir;
 use broker::time::{Duration, Instant};
 use scenarios::model::{DiskMode, Milli};
 
-use super::agenda::{Agenda, Event, NetEvent, Tenant};
 use super::clock::SkewedClock;
-use super::control::{Control, Cut, CutId, DiskTrouble, Intercept, LinkEffect, Passing};
+use super::control::{Control, Cut, CutId, DiskImpairment, InFlightMessage, Intercept, LinkEffect};
 use super::disk::SimDisk;
+use super::event_queue::{ConnectionHandle, Event, EventQueue, NetEvent};
 use super::host_slot::HostSlot;
 use super::latency::Sampler;
-use super::net::{Around, Leaving, Links, SimNet};
+use super::net::{Leaving, Links, NetContext, SimNet};
 use super::panics::caught;
 use super::spec::WorldSpec;
 use crate::plan::HostId;
@@ -56,7 +56,7 @@ pub(crate) struct Core {
     /// How long a node takes from its start until it runs.
     boot: Delay,
     pub(crate) net: SimNet,
-    pub(crate) agenda: Agenda,
+    pub(crate) event_queue: EventQueue,
     /// Events not yet reported to the observer.
     pub(crate) facts: Vec<(Option<HostId>, Fact)>,
     /// Lifecycle changes not yet applied by the scheduler.
@@ -95,7 +95,7 @@ impl Core {
             hosts,
             boot: spec.timing.boot,
             net: SimNet::new(links, spec.timing, names, count),
-            agenda: Agenda::default(),
+            event_queue: EventQueue::default(),
             facts: Vec::new(),
             lifecycle: Vec::new(),
             end: None,
@@ -112,20 +112,20 @@ impl Core {
     }
 
     /// Returns the network and the parts of the world that it needs.
-    pub(crate) fn net(&mut self) -> (&mut SimNet, Around<'_>) {
-        let around = Around {
+    pub(crate) fn net(&mut self) -> (&mut SimNet, NetContext<'_>) {
+        let ctx = NetContext {
             now: self.now,
-            agenda: &mut self.agenda,
+            event_queue: &mut self.event_queue,
             hosts: &mut self.hosts,
             facts: &mut self.facts,
         };
-        (&mut self.net, around)
+        (&mut self.net, ctx)
     }
 
     /// Processes an event from the queue. Returns whether it is the observer's alarm.
     pub(crate) fn happen(&mut self, event: Event) -> bool {
         match event {
-            Event::Net(tenant, event) => self.net_event(tenant, event),
+            Event::Net(handle, event) => self.net_event(handle, event),
             Event::Disk { host, incarnation, token } => {
                 let token = broker::io::SyncToken(token);
                 let slot = &mut self.hosts[host as usize];
@@ -138,7 +138,7 @@ impl Core {
             Event::Deadline { host, incarnation } => {
                 let slot = &mut self.hosts[host as usize];
                 if slot.incarnation == incarnation && slot.state != HostState::Down {
-                    slot.deadline_came(host, self.now, &mut self.agenda);
+                    slot.deadline_came(host, self.now, &mut self.event_queue);
                 }
             }
             Event::Booted { host } => {
@@ -151,9 +151,9 @@ impl Core {
         false
     }
 
-    fn net_event(&mut self, tenant: Tenant, event: NetEvent) {
-        let (net, mut around) = self.net();
-        net.on(&mut around, tenant, event);
+    fn net_event(&mut self, handle: ConnectionHandle, event: NetEvent) {
+        let (net, mut ctx) = self.net();
+        net.on(&mut ctx, handle, event);
     }
 
     /// Schedules the syncs that a machine asked for in its step, and its next deadline.
@@ -161,9 +161,9 @@ impl Core {
         let slot = &mut self.hosts[host as usize];
         while let Some((token, latency)) = slot.disk.take_requested() {
             let event = Event::Disk { host, incarnation: slot.incarnation, token: token.0 };
-            self.agenda.schedule(self.now.saturating_add(latency), event);
+            self.event_queue.schedule(self.now.saturating_add(latency), event);
         }
-        slot.ask_deadline(host, self.now, &mut self.agenda);
+        slot.ask_deadline(host, self.now, &mut self.event_queue);
     }
 
     /// Starts the next incarnation of a machine.
@@ -217,8 +217,8 @@ impl Core {
             }
         };
         if kind != StopKind::End {
-            let (net, mut around) = self.net();
-            net.host_stopped(&mut around, host, leaving);
+            let (net, mut ctx) = self.net();
+            net.host_stopped(&mut ctx, host, leaving);
         }
         self.record(host, WorldFact::Stopped { kind });
         if lost != Default::default() {
@@ -261,18 +261,18 @@ impl Control for Core {
             .map_or(HostState::Down, |slot| slot.runs_at.map_or(slot.state, |_| HostState::Starting))
     }
 
-    fn passing(&self) -> Vec<Passing> {
+    fn passing(&self) -> Vec<InFlightMessage> {
         self.net.passing()
     }
 
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool {
         let is_alive = self.state(host) != HostState::Down;
         let has_disk = self.slot(host).is_some_and(|slot| slot.boots > 0);
-        let is_struck = is_alive || (mode == CrashMode::Wipe && has_disk);
-        if is_struck {
+        let is_crashed = is_alive || (mode == CrashMode::Wipe && has_disk);
+        if is_crashed {
             self.stop(host.0, StopKind::Crash(mode));
         }
-        is_struck
+        is_crashed
     }
 
     fn start(&mut self, host: HostId) -> bool {
@@ -283,7 +283,7 @@ impl Control for Core {
             let time = self.boot.draw(&mut self.seed.stream(&format!("boot/{}/{}", host.0, slot.boots)));
             let Instant(at) = Instant(self.now) + time;
             slot.runs_at = Some(at);
-            self.agenda.schedule(at, Event::Booted { host: host.0 });
+            self.event_queue.schedule(at, Event::Booted { host: host.0 });
         } else {
             self.run(host.0);
         }
@@ -320,9 +320,9 @@ impl Control for Core {
         self.net.intercept(what)
     }
 
-    fn trouble_disk(&mut self, host: HostId, dir: Option<LogDir>, trouble: DiskTrouble) -> CutId {
+    fn impair_disk(&mut self, host: HostId, dir: Option<LogDir>, impairment: DiskImpairment) -> CutId {
         let id = self.net.links.next_id();
-        self.hosts[host.0 as usize].disk.trouble(id, dir, trouble);
+        self.hosts[host.0 as usize].disk.impairment(id, dir, impairment);
         id
     }
 
@@ -330,12 +330,12 @@ impl Control for Core {
         if mode == DiskMode::Wipe && dir.is_none() {
             return self.crash(host, CrashMode::Wipe);
         }
-        let is_struck = self.crash(host, CrashMode::Power)
+        let is_crashed = self.crash(host, CrashMode::Power)
             || mode == DiskMode::Wipe && self.hosts[host.0 as usize].boots > 0;
-        if is_struck && let Some(fact) = self.hosts[host.0 as usize].disk.damage(dir, mode) {
+        if is_crashed && let Some(fact) = self.hosts[host.0 as usize].disk.damage(dir, mode) {
             self.record(host.0, fact);
         }
-        is_struck
+        is_crashed
     }
 
     fn skew_clock(&mut self, host: HostId, jump_us: u64, speed: Option<Milli>) -> CutId {
@@ -354,19 +354,21 @@ impl Control for Core {
     }
 
     fn heal(&mut self, id: CutId) -> bool {
-        if let Some(host) =
-            self.hosts.iter_mut().position(|slot| slot.disk.mend(id) || slot.clock.mend(id, self.now))
+        if let Some(host) = self
+            .hosts
+            .iter_mut()
+            .position(|slot| slot.disk.heal_fault(id) || slot.clock.heal_fault(id, self.now))
         {
             self.after_machine(host as u32);
             return true;
         }
-        let (net, mut around) = self.net();
-        net.heal_intercept(&mut around, id) || net.links.heal(id)
+        let (net, mut ctx) = self.net();
+        net.heal_intercept(&mut ctx, id) || net.links.heal(id)
     }
 
     fn reset(&mut self, from: &[HostId], to: &[HostId], is_told: bool) -> usize {
-        let (net, mut around) = self.net();
-        net.reset_between(&mut around, from, to, is_told)
+        let (net, mut ctx) = self.net();
+        net.reset_between(&mut ctx, from, to, is_told)
     }
 
     fn tell(&mut self, host: HostId, input: Input) {
@@ -377,7 +379,7 @@ impl Control for Core {
     }
 
     fn wake_at(&mut self, at: Instant) {
-        self.agenda.set_alarm(at.0.max(self.now));
+        self.event_queue.set_alarm(at.0.max(self.now));
     }
 
     fn reseed(&mut self, seed: Seed) {

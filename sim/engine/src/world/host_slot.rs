@@ -5,9 +5,9 @@ use std::task::Waker;
 
 use broker::io::Input;
 
-use super::agenda::{Agenda, Event};
 use super::clock::SkewedClock;
 use super::disk::SimDisk;
+use super::event_queue::{Event, EventQueue};
 use super::machine::{Machine, Program};
 use crate::trace::HostState;
 
@@ -88,7 +88,7 @@ impl HostSlot {
     }
 
     /// Takes the next input. `TimerDue` is skipped if the machine has postponed its deadline meanwhile.
-    pub(crate) fn next_input(&mut self, host: u32, now: u64, agenda: &mut Agenda) -> Option<Input> {
+    pub(crate) fn next_input(&mut self, host: u32, now: u64, event_queue: &mut EventQueue) -> Option<Input> {
         loop {
             let input = self.mailbox.pop_front()?;
             if !matches!(input, Input::TimerDue) {
@@ -98,19 +98,19 @@ impl HostSlot {
             if self.timer.deadline.is_some_and(|deadline| deadline <= now) {
                 return Some(input);
             }
-            self.arm(host, agenda);
+            self.arm(host, event_queue);
         }
     }
 
     /// Reads the machine's next deadline and arms its timer.
-    pub(crate) fn ask_deadline(&mut self, host: u32, now: u64, agenda: &mut Agenda) {
+    pub(crate) fn ask_deadline(&mut self, host: u32, now: u64, event_queue: &mut EventQueue) {
         let deadline = self.machine.as_ref().and_then(|machine| machine.next_deadline());
         self.timer.deadline = deadline.and_then(|at| self.clock.world_of(at)).map(|at| at.max(now));
-        self.arm(host, agenda);
+        self.arm(host, event_queue);
     }
 
     /// Handles a timer event from the queue.
-    pub(crate) fn deadline_came(&mut self, host: u32, now: u64, agenda: &mut Agenda) {
+    pub(crate) fn deadline_came(&mut self, host: u32, now: u64, event_queue: &mut EventQueue) {
         if self.timer.armed.is_some_and(|armed| armed <= now) {
             self.timer.armed = None;
         }
@@ -121,15 +121,15 @@ impl HostSlot {
             self.timer.is_queued = true;
             self.give(Input::TimerDue);
         } else {
-            self.arm(host, agenda);
+            self.arm(host, event_queue);
         }
     }
 
-    fn arm(&mut self, host: u32, agenda: &mut Agenda) {
+    fn arm(&mut self, host: u32, event_queue: &mut EventQueue) {
         let Some(deadline) = self.timer.deadline else { return };
         if !self.timer.is_queued && self.timer.armed.is_none_or(|armed| deadline < armed) {
             self.timer.armed = Some(deadline);
-            agenda.schedule(deadline, Event::Deadline { host, incarnation: self.incarnation });
+            event_queue.schedule(deadline, Event::Deadline { host, incarnation: self.incarnation });
         }
     }
 }

@@ -16,11 +16,11 @@
 //! | `panics.rs` | converts panics of machines to values |
 //! | `plugin.rs` | the world as a madsim plugin |
 
-mod agenda;
 mod clock;
 mod control;
 pub(crate) mod core;
 mod disk;
+mod event_queue;
 mod host_slot;
 mod latency;
 mod machine;
@@ -30,7 +30,8 @@ pub(crate) mod plugin;
 mod spec;
 
 pub use self::control::{
-    Control, Cut, CutId, DiskTrouble, Fate, Intercept, LinkEffect, Observer, Passing, TrafficClass,
+    Control, Cut, CutId, DiskImpairment, InFlightMessage, Intercept, InterceptAction, LinkEffect, Observer,
+    TrafficClass,
 };
 pub use self::core::EndReason;
 pub use self::disk::{DiskBackend, Kept};

@@ -18,7 +18,7 @@ fn plan(text: &str) -> Plan {
 #[test]
 fn a_loss_that_the_simulator_reports_is_no_disagreement() {
     let (outcome, find) = run(&plan(LOSES_RECORDS));
-    assert!(outcome.judgement.findings.iter().any(|finding| finding.is_violated()));
+    assert!(outcome.check_results.findings.iter().any(|finding| finding.is_violated()));
     assert_eq!(find, None);
 }
 
@@ -51,7 +51,7 @@ fn soak_plan(kind: Kind, seed: u64) -> Plan {
 fn assert_agreement(seed: u64, check: &str, result: CheckResult) {
     let (outcome, find) = run(&soak_plan(Kind::Any, seed));
     assert_eq!(find, None, "plan {seed}");
-    let finding = outcome.judgement.findings.iter().find(|finding| finding.check == check).unwrap();
+    let finding = outcome.check_results.findings.iter().find(|finding| finding.check == check).unwrap();
     assert_eq!(finding.result, result, "plan {seed}");
 }
 
@@ -97,7 +97,7 @@ fn the_history_of_a_topic_ends_with_its_deletion() {
 
 fn assert_no_violation(seed: u64) {
     let (outcome, find) = run(&soak_plan(Kind::Safe, seed));
-    let violated = outcome.judgement.findings.iter().find(|finding| finding.is_violated());
+    let violated = outcome.check_results.findings.iter().find(|finding| finding.is_violated());
     assert_eq!((violated, find), (None, None), "plan {seed}");
 }
 
@@ -154,6 +154,6 @@ fn what_a_stale_leader_acknowledged_is_not_ordered_in_a_deleted_topic() {
 #[test]
 fn a_static_leader_does_not_assign_before_it_has_metadata() {
     let (outcome, _) = run(&soak_plan(Kind::Safe, 308_552));
-    let reads = outcome.judgement.findings.iter().find(|finding| finding.check == "group-reads-all");
+    let reads = outcome.check_results.findings.iter().find(|finding| finding.check == "group-reads-all");
     assert_eq!(reads.map(|finding| finding.result), Some(CheckResult::Held));
 }

@@ -4,7 +4,7 @@
 use broker::collections::VecMap;
 use reports::model::{CurvePoint, Effect, Turn};
 
-use super::Inquiry;
+use super::ExplainContext;
 use crate::nemesis::LeftOut;
 use crate::trace::{Fact, TraceEvent, WorldFact};
 
@@ -13,10 +13,10 @@ use crate::trace::{Fact, TraceEvent, WorldFact};
 const PARTS: u64 = 6;
 
 /// Returns the failure curve and, if it rises, the event at which it rises most.
-pub(super) fn measure(inquiry: &Inquiry<'_>) -> Option<(Vec<CurvePoint>, Option<Turn>)> {
-    let trace = inquiry.trace();
-    let mut curve = Curve { inquiry, failed: VecMap::new() };
-    let end = inquiry.symptom.at().0;
+pub(super) fn measure(context: &ExplainContext<'_>) -> Option<(Vec<CurvePoint>, Option<Turn>)> {
+    let trace = context.trace();
+    let mut curve = Curve { context, failed: VecMap::new() };
+    let end = context.symptom.at().0;
     let between = (0..PARTS).map(|part| trace.partition_point(|event| event.at.0 < end * part / PARTS));
     for place in between.chain([trace.len()]) {
         curve.at(place.min(trace.len() - 1))?;
@@ -24,7 +24,7 @@ pub(super) fn measure(inquiry: &Inquiry<'_>) -> Option<(Vec<CurvePoint>, Option<
     let mut turn = None;
     while let Some(((from, before), (to, after))) = curve.steepest() {
         if to == from + 1 {
-            turn = Some(Turn { step: inquiry.step(deed(&trace[to..])), before, after });
+            turn = Some(Turn { step: context.step(decisive_event(&trace[to..])), before, after });
             break;
         }
         curve.at(curve.between(from, to))?;
@@ -39,7 +39,7 @@ pub(super) fn measure(inquiry: &Inquiry<'_>) -> Option<(Vec<CurvePoint>, Option<
 
 /// Returns the first of these events or, if that only ends a fault or a phase, the fault that fires in the
 /// same step as a result.
-fn deed(facts: &[TraceEvent]) -> &TraceEvent {
+fn decisive_event(facts: &[TraceEvent]) -> &TraceEvent {
     let is_cue = |one: &&TraceEvent| {
         matches!(one.fact, Fact::World(WorldFact::FaultHealed { .. } | WorldFact::PhaseStarted { .. }))
     };
@@ -48,16 +48,16 @@ fn deed(facts: &[TraceEvent]) -> &TraceEvent {
 }
 
 struct Curve<'a> {
-    inquiry: &'a Inquiry<'a>,
+    context: &'a ExplainContext<'a>,
     /// The number of failed continuations, by the trace index after which the run was continued.
     failed: VecMap<usize, u32>,
 }
 
 impl Curve<'_> {
     fn at(&mut self, place: usize) -> Option<()> {
-        let (inquiry, moment) = (self.inquiry, &self.inquiry.trace()[place]);
-        (inquiry.effort.progress)(&format!("continuing from {}", reports::time::seconds(moment.at.0)));
-        let tally = inquiry.continued(&inquiry.outcome.plan, moment.event, LeftOut::AllHarm)?;
+        let (context, moment) = (self.context, &self.context.trace()[place]);
+        (context.effort.progress)(&format!("continuing from {}", reports::time::seconds(moment.at.0)));
+        let tally = context.continued(&context.outcome.plan, moment.event, LeftOut::AllHarm)?;
         self.failed.insert(place, tally.failed);
         Some(())
     }
@@ -69,16 +69,16 @@ impl Curve<'_> {
         let rise = |((_, before), (_, after)): &((usize, u32), (usize, u32))| after.saturating_sub(*before);
         let steepest = points().zip(points().skip(1)).max_by_key(rise);
         steepest.filter(|((_, before), (_, after))| {
-            Effect::of(*before, *after, self.inquiry.effort.runs) <= Effect::Rarer
+            Effect::of(*before, *after, self.context.effort.runs) <= Effect::Rarer
         })
     }
 
     /// Chooses the next trace index to measure: just before or after a fault if one is in the range, since
     /// the curve usually jumps there.
     fn between(&self, from: usize, to: usize) -> usize {
-        let place = |event| self.inquiry.trace().partition_point(|fact| fact.event < event);
-        let strikes = self.inquiry.strikes().iter().map(|strike| place(strike.event));
-        let edges = strikes.flat_map(|place| [place.saturating_sub(1), place]);
+        let place = |event| self.context.trace().partition_point(|fact| fact.event < event);
+        let firings = self.context.firings().iter().map(|firing| place(firing.event));
+        let edges = firings.flat_map(|place| [place.saturating_sub(1), place]);
         let edges: Vec<usize> = edges.filter(|edge| (from + 1..to).contains(edge)).collect();
         edges.get(edges.len() / 2).copied().unwrap_or(from.midpoint(to))
     }

@@ -6,7 +6,7 @@ use broker::trace::Observation;
 use reports::Report;
 use reports::model::{Anomaly, Effect, Fault, Step, WhatIf};
 
-use super::{Inquiry, struck};
+use super::{ExplainContext, fired};
 use crate::check::{self, Kind};
 use crate::history::HistoryEvent;
 use crate::plan::Plan;
@@ -17,23 +17,29 @@ use crate::triage::{Symptom, booted};
 const LINES: usize = 6;
 
 /// Selects the events of the explanation, in time order. The last one is the symptom.
-pub(super) fn choose(inquiry: &Inquiry<'_>, report: &Report, faults: &[WhatIf]) -> Vec<Step> {
-    let plan = &inquiry.outcome.plan;
-    let rule = first_broken_rule(inquiry);
-    let cause = rule.as_ref().unwrap_or(inquiry.symptom);
-    let (story, of_cause) = (story(inquiry, inquiry.symptom, report), story(inquiry, cause, report));
-    let of = |story: &[(Kind, Step)], kinds: &[Kind]| -> Vec<Step> {
-        story.iter().rev().filter(|(kind, _)| kinds.contains(kind)).map(|(_, step)| step.clone()).collect()
+pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[WhatIf]) -> Vec<Step> {
+    let plan = &context.outcome.plan;
+    let rule = first_broken_rule(context);
+    let cause = rule.as_ref().unwrap_or(context.symptom);
+    let (evidence_steps, of_cause) =
+        (evidence_steps(context, context.symptom, report), evidence_steps(context, cause, report));
+    let of = |evidence_steps: &[(Kind, Step)], kinds: &[Kind]| -> Vec<Step> {
+        evidence_steps
+            .iter()
+            .rev()
+            .filter(|(kind, _)| kinds.contains(kind))
+            .map(|(_, step)| step.clone())
+            .collect()
     };
     // The first of each kind, then the second of each, and so on.
     let kinds = [
-        vec![seen(plan, inquiry.symptom)],
+        vec![seen(plan, context.symptom)],
         rule.iter().map(|rule| seen(plan, rule)).collect(),
-        of(&story, &[Kind::Ack]),
-        of(&story, &[Kind::Election]).into_iter().take(1).collect(),
-        needed(inquiry, faults, cause),
-        of(&story, &[Kind::Cut, Kind::Lost]),
-        of_clients(inquiry),
+        of(&evidence_steps, &[Kind::Ack]),
+        of(&evidence_steps, &[Kind::Election]).into_iter().take(1).collect(),
+        needed(context, faults, cause),
+        of(&evidence_steps, &[Kind::Cut, Kind::Lost]),
+        of_clients(context),
         of(&of_cause, &[Kind::Change, Kind::Proposal, Kind::Quorum]),
     ];
     let mut lines: Vec<Step> = Vec::new();
@@ -47,13 +53,13 @@ pub(super) fn choose(inquiry: &Inquiry<'_>, report: &Report, faults: &[WhatIf]) 
 /// Returns the faults that may have been necessary for the symptom. Those before the cause come first. Among
 /// them, held messages and data loss come first, since the other lines do not reveal them; then the most
 /// recent.
-fn needed(inquiry: &Inquiry<'_>, faults: &[WhatIf], cause: &Symptom) -> Vec<Step> {
+fn needed(context: &ExplainContext<'_>, faults: &[WhatIf], cause: &Symptom) -> Vec<Step> {
     let is_idle = |event| faults.iter().any(|row| row.event == Some(event) && row.effect == Effect::None);
-    let mut needed: Vec<&Fault> = inquiry.strikes().iter().rev().filter(|one| !is_idle(one.event)).collect();
+    let mut needed: Vec<&Fault> = context.firings().iter().rev().filter(|one| !is_idle(one.event)).collect();
     let is_telling =
         |one: &Fault| one.kind == "hold" || one.mode.as_ref().is_some_and(|mode| mode != "process");
     sort_by_key(&mut needed, |one| (one.event > cause.event(), !is_telling(one)));
-    needed.into_iter().map(struck).collect()
+    needed.into_iter().map(fired).collect()
 }
 
 /// Adds a step, merging steps on the same node at the same time into one line.
@@ -69,9 +75,9 @@ fn add(lines: &mut Vec<Step>, step: &Step) {
 }
 
 /// Returns the first violation before the symptom, of a check at any level. It names the mechanism.
-fn first_broken_rule(inquiry: &Inquiry<'_>) -> Option<Symptom> {
-    let all = inquiry.outcome.judgement.findings.iter().flat_map(Symptom::of_finding);
-    all.filter(|one| one.anomaly().is_none() && one.event() < inquiry.symptom.event())
+fn first_broken_rule(context: &ExplainContext<'_>) -> Option<Symptom> {
+    let all = context.outcome.check_results.findings.iter().flat_map(Symptom::of_finding);
+    all.filter(|one| one.anomaly().is_none() && one.event() < context.symptom.event())
         .min_by_key(Symptom::event)
 }
 
@@ -80,9 +86,9 @@ fn seen(plan: &Plan, symptom: &Symptom) -> Step {
 }
 
 /// Returns the steps of the symptom's evidence, with the reason for each ISR change.
-fn story(inquiry: &Inquiry<'_>, symptom: &Symptom, report: &Report) -> Vec<(Kind, Step)> {
-    let plan = &inquiry.outcome.plan;
-    let evidence = check::evidence(plan, inquiry.trace(), &symptom.question()).unwrap_or_default();
+fn evidence_steps(context: &ExplainContext<'_>, symptom: &Symptom, report: &Report) -> Vec<(Kind, Step)> {
+    let plan = &context.outcome.plan;
+    let evidence = check::evidence(plan, context.trace(), &symptom.question()).unwrap_or_default();
     let told = |(kind, evidence)| {
         let mut step = step(plan, &evidence);
         if let Some(change) = report.isr_changes.iter().find(|change| change.event == Some(step.event)) {
@@ -91,7 +97,7 @@ fn story(inquiry: &Inquiry<'_>, symptom: &Symptom, report: &Report) -> Vec<(Kind
         (kind, step)
     };
     // The initial creation of a partition explains nothing.
-    let begin = booted(inquiry.outcome);
+    let begin = booted(context.outcome);
     evidence
         .into_iter()
         .filter(|(kind, step)| *kind != Kind::Change || step.event > begin)
@@ -102,9 +108,9 @@ fn story(inquiry: &Inquiry<'_>, symptom: &Symptom, report: &Report) -> Vec<(Kind
 /// Returns the relevant client events, latest first: assignments, revocations and offset commits if the
 /// symptom concerns a group; position resets if records are unread; failed sends if records are failed or
 /// duplicated.
-fn of_clients(inquiry: &Inquiry<'_>) -> Vec<Step> {
-    let sentence = inquiry.symptom.sentence();
-    let (anomaly, place) = (inquiry.symptom.anomaly(), inquiry.symptom.question().partition);
+fn of_clients(context: &ExplainContext<'_>) -> Vec<Step> {
+    let sentence = context.symptom.sentence();
+    let (anomaly, place) = (context.symptom.anomaly(), context.symptom.question().partition);
     let is_about = |event: &&TraceEvent| match &event.fact {
         Fact::Client(
             HistoryEvent::GroupAssigned { group, .. } | HistoryEvent::GroupRevoked { group, .. },
@@ -121,9 +127,9 @@ fn of_clients(inquiry: &Inquiry<'_>) -> Vec<Step> {
         }
         _ => false,
     };
-    let mut events: Vec<&TraceEvent> = inquiry.trace().iter().rev().filter(is_about).collect();
+    let mut events: Vec<&TraceEvent> = context.trace().iter().rev().filter(is_about).collect();
     // Keep only the latest event of each host.
     let mut hosts = std::collections::BTreeSet::new();
     events.retain(|event| hosts.insert(event.host));
-    events.into_iter().map(|event| inquiry.step(event)).collect()
+    events.into_iter().map(|event| context.step(event)).collect()
 }

@@ -1,6 +1,6 @@
 //! Explains why a run failed by continuing it in different ways.
 //!
-//! A continuation repeats the run up to an event and then diverges with another seed ([`Detour`]). It counts
+//! A continuation repeats the run up to an event and then diverges with another seed ([`BranchPoint`]). It counts
 //! as failing if it has the same anomaly or violation.
 //!
 //! | file | contents |
@@ -25,7 +25,7 @@ use super::{Symptom, booted};
 use crate::nemesis::LeftOut;
 use crate::plan::Plan;
 use crate::report::{Origin, Printer, TraceLevel, report};
-use crate::run::{Detour, Outcome, RunOptions, Stage, simulate, suite};
+use crate::run::{BranchPoint, Outcome, RunOptions, Stage, simulate, suite};
 use crate::seed::Seed;
 use crate::trace::TraceEvent;
 
@@ -51,23 +51,23 @@ pub fn explain(
     symptom: &Symptom,
     effort: &Effort<'_>,
 ) -> Option<Explanation> {
-    let inquiry = Inquiry { outcome, symptom, effort };
+    let context = ExplainContext { outcome, symptom, effort };
     let report = report(outcome, origin);
-    let (curve, turn) = curve::measure(&inquiry)?;
-    let faults = what_if::faults(&inquiry)?;
-    let as_it_is = inquiry.continued(&outcome.plan, booted(outcome), LeftOut::Nothing)?.failed;
+    let (curve, turn) = curve::measure(&context)?;
+    let faults = what_if::faults(&context)?;
+    let as_it_is = context.continued(&outcome.plan, booted(outcome), LeftOut::Nothing)?.failed;
     Some(Explanation {
         schema: Explanation::SCHEMA.to_owned(),
         verdict: symptom.verdict(),
         check: symptom.check.to_owned(),
         summary: symptom.sentence(),
-        lines: lines::choose(&inquiry, &report, &faults),
+        lines: lines::choose(&context, &report, &faults),
         prevented_by: symptom.remedy().map(str::to_owned),
         runs: effort.runs,
         curve,
         turn,
         failed_as_it_is: as_it_is,
-        settings: what_if::settings(&inquiry, &origin.parsed, as_it_is)?,
+        settings: what_if::settings(&context, &origin.parsed, as_it_is)?,
         faults,
         replay: format!("kafkasim replay {}", origin.choice(report.seed)),
         scenario: report.scenario,
@@ -76,7 +76,7 @@ pub fn explain(
 }
 
 /// The run and symptom that are being explained.
-struct Inquiry<'a> {
+struct ExplainContext<'a> {
     outcome: &'a Outcome,
     symptom: &'a Symptom,
     effort: &'a Effort<'a>,
@@ -92,18 +92,18 @@ struct Tally {
     instead: VecSet<String>,
 }
 
-impl Inquiry<'_> {
+impl ExplainContext<'_> {
     fn continued(&self, plan: &Plan, after: u64, left_out: LeftOut) -> Option<Tally> {
         let Effort { runs, workers, interrupted, .. } = *self.effort;
         let ends = suite::spread(runs as usize, workers, interrupted, |n| {
             let outcome = continuation(plan, after, left_out, n);
-            (!self.symptom.harms(&outcome)).then(|| (self.is_void(&outcome), self.troubles(&outcome)))
+            (!self.symptom.harms(&outcome)).then(|| (self.is_void(&outcome), self.side_effects(&outcome)))
         });
         let saved: Vec<_> = ends.into_iter().collect::<Option<Vec<_>>>()?.into_iter().flatten().collect();
         Some(Tally {
             failed: runs - saved.len() as u32,
             void: saved.iter().filter(|(is_void, _)| *is_void).count() as u32,
-            instead: saved.into_iter().flat_map(|(_, troubles)| troubles).collect(),
+            instead: saved.into_iter().flat_map(|(_, side_effects)| side_effects).collect(),
         })
     }
 
@@ -114,20 +114,26 @@ impl Inquiry<'_> {
             .unfired
             .iter()
             .filter(|one| !matches!(one.reason, UnfiredReason::NoTarget | UnfiredReason::NoEffect));
-        let has_struck = |faults: &[Fault], id: &str| faults.iter().any(|strike| strike.id == id);
+        let has_fired = |faults: &[Fault], id: &str| faults.iter().any(|firing| firing.id == id);
         outcome.end_reason != EndReason::Settled
             || waiting
-                .any(|one| has_struck(self.strikes(), &one.id) && !has_struck(&outcome.tally.faults, &one.id))
+                .any(|one| has_fired(self.firings(), &one.id) && !has_fired(&outcome.tally.faults, &one.id))
     }
 
     /// Returns short descriptions of the side effects of a continuation that did not fail.
-    fn troubles(&self, outcome: &Outcome) -> Vec<String> {
+    fn side_effects(&self, outcome: &Outcome) -> Vec<String> {
         let worst = Symptom::all(outcome).into_iter().next().map(|symptom| match symptom.anomaly() {
             Some(anomaly) => format!("records {anomaly}"),
             None => format!("{} violated", symptom.check),
         });
         let [before, now] = [self.outcome, outcome].map(|run| {
-            run.judgement.measurements.availability.values().map(|one| one.unwritable_us).max().unwrap_or(0)
+            run.check_results
+                .measurements
+                .availability
+                .values()
+                .map(|one| one.unwritable_us)
+                .max()
+                .unwrap_or(0)
         });
         let is_longer = now > before + before / 4 + NOTICED_US;
         worst.into_iter().chain(is_longer.then(|| "writes are unavailable for longer".to_owned())).collect()
@@ -140,15 +146,15 @@ impl Inquiry<'_> {
     }
 
     /// Returns the faults that fired before the symptom, in order.
-    fn strikes(&self) -> &[Fault] {
-        let strikes = &self.outcome.tally.faults;
-        &strikes[..strikes.partition_point(|strike| strike.event <= self.symptom.event())]
+    fn firings(&self) -> &[Fault] {
+        let firings = &self.outcome.tally.faults;
+        &firings[..firings.partition_point(|firing| firing.event <= self.symptom.event())]
     }
 
     /// Formats an event as the trace does.
     fn step(&self, event: &TraceEvent) -> Step {
-        match self.strikes().iter().find(|strike| strike.event == event.event) {
-            Some(strike) => struck(strike),
+        match self.firings().iter().find(|firing| firing.event == event.event) {
+            Some(firing) => fired(firing),
             None => Printer::new(&self.outcome.plan, TraceLevel::Debug)
                 .step(event)
                 .expect("the debug level prints every event"),
@@ -159,10 +165,11 @@ impl Inquiry<'_> {
 /// Runs the n-th continuation of a plan after an event.
 fn continuation(plan: &Plan, after: u64, left_out: LeftOut, n: usize) -> Outcome {
     let seed = Seed(plan.seed.derive(&format!("continuation/{n}")));
-    let options = RunOptions { detour: Some(Detour { after, seed, left_out }), ..RunOptions::default() };
+    let options =
+        RunOptions { branch_point: Some(BranchPoint { after, seed, left_out }), ..RunOptions::default() };
     simulate(plan, &Stage::kafka(), options)
 }
 
-fn struck(strike: &Fault) -> Step {
-    Step::new(strike.event, strike.fired_at_us, "fault", &strike.what)
+fn fired(firing: &Fault) -> Step {
+    Step::new(firing.event, firing.fired_at_us, "fault", &firing.what)
 }

@@ -3,30 +3,30 @@
 use reports::model::{Effect, WhatIf};
 use scenarios::Parsed;
 
-use super::{Inquiry, Tally, continuation, settings};
+use super::{ExplainContext, Tally, continuation, settings};
 use crate::nemesis::LeftOut;
 use crate::plan::{FaultScope, Plan, PlannedTrigger};
 use crate::triage::{booted, read, substance, traced};
 
 /// For each fault that fired before the symptom, compares continuations from just before it with and without
 /// the fault.
-pub(super) fn faults(inquiry: &Inquiry<'_>) -> Option<Vec<WhatIf>> {
-    let plan = &inquiry.outcome.plan;
+pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<WhatIf>> {
+    let plan = &context.outcome.plan;
     let mut rows = Vec::new();
-    for strike in inquiry.strikes().iter().filter(|strike| strike.n == 1) {
-        let change = match strike.kind.as_str() {
-            "heal" | "restart" => format!("not before the end of the run: {}", strike.what),
-            _ => format!("without {}", strike.what),
+    for firing in context.firings().iter().filter(|firing| firing.n == 1) {
+        let change = match firing.kind.as_str() {
+            "heal" | "restart" => format!("not before the end of the run: {}", firing.what),
+            _ => format!("without {}", firing.what),
         };
-        (inquiry.effort.progress)(&change);
+        (context.effort.progress)(&change);
         let index = plan
             .faults
             .iter()
-            .position(|fault| fault.id == strike.id)
+            .position(|fault| fault.id == firing.id)
             .expect("every fired fault is in the plan");
-        let with = inquiry.continued(plan, strike.event - 1, LeftOut::Nothing)?.failed;
-        let without = with_the_same_faults(inquiry, plan.clone(), strike.event - 1, LeftOut::Fault(index))?;
-        rows.push(WhatIf { event: Some(strike.event), ..row(inquiry, change, with, without) });
+        let with = context.continued(plan, firing.event - 1, LeftOut::Nothing)?.failed;
+        let without = with_the_same_faults(context, plan.clone(), firing.event - 1, LeftOut::Fault(index))?;
+        rows.push(WhatIf { event: Some(firing.event), ..row(context, change, with, without) });
     }
     Some(rows)
 }
@@ -34,22 +34,22 @@ pub(super) fn faults(inquiry: &Inquiry<'_>) -> Option<Vec<WhatIf>> {
 /// Tries each config change. A config applies from the start, so its runs are continued from when the clients
 /// start, like the baseline runs, of which `as_it_is` failed. Nothing is tried if too few failed to
 /// distinguish a fix from chance.
-pub(super) fn settings(inquiry: &Inquiry<'_>, parsed: &Parsed, as_it_is: u32) -> Option<Vec<WhatIf>> {
-    let plan = &inquiry.outcome.plan;
+pub(super) fn settings(context: &ExplainContext<'_>, parsed: &Parsed, as_it_is: u32) -> Option<Vec<WhatIf>> {
+    let plan = &context.outcome.plan;
     let mut rows = Vec::new();
-    if Effect::of(0, as_it_is, inquiry.effort.runs) == Effect::Unknown {
+    if Effect::of(0, as_it_is, context.effort.runs) == Effect::Unknown {
         return Some(rows);
     }
-    for setting in settings::others(&parsed.scenario, plan, inquiry.symptom.check) {
+    for setting in settings::others(&parsed.scenario, plan, context.symptom.check) {
         let mut draft = substance(parsed);
         setting.values.iter().for_each(|(path, value)| draft.set(path, value));
         // A config that Kafka would reject is not a remedy.
         let Some((_, changed)) = read(&draft, plan.seed) else { continue };
-        (inquiry.effort.progress)(&setting.words);
+        (context.effort.progress)(&setting.words);
         let after = booted(&traced(&changed));
-        let tally = with_the_same_faults(inquiry, changed, after, LeftOut::Nothing)?;
+        let tally = with_the_same_faults(context, changed, after, LeftOut::Nothing)?;
         let set = setting.values.iter().map(|(path, value)| format!("{path}={value}")).collect();
-        rows.push(WhatIf { set, ..row(inquiry, setting.words, as_it_is, tally) });
+        rows.push(WhatIf { set, ..row(context, setting.words, as_it_is, tally) });
     }
     Some(rows)
 }
@@ -57,29 +57,29 @@ pub(super) fn settings(inquiry: &Inquiry<'_>, parsed: &Parsed, as_it_is: u32) ->
 /// Runs continuations in which a fault whose trigger no longer occurs fires at its original time. Otherwise a
 /// change could look like a fix merely because it stalls the fault sequence.
 fn with_the_same_faults(
-    inquiry: &Inquiry<'_>,
+    context: &ExplainContext<'_>,
     mut plan: Plan,
     after: u64,
     left_out: LeftOut,
 ) -> Option<Tally> {
-    let mut struck = continuation(&plan, after, left_out, 0).tally.faults;
-    for strike in inquiry.strikes() {
-        let is_missing = !struck.iter().any(|one| one.id == strike.id);
+    let mut fired = continuation(&plan, after, left_out, 0).tally.faults;
+    for firing in context.firings() {
+        let is_missing = !fired.iter().any(|one| one.id == firing.id);
         let Some(fault) =
-            plan.faults.iter_mut().find(|one| is_missing && !one.is_chaos && one.id == strike.id)
+            plan.faults.iter_mut().find(|one| is_missing && !one.is_chaos && one.id == firing.id)
         else {
             continue;
         };
-        (fault.scope, fault.trigger) = (FaultScope::Run, PlannedTrigger::At { at_us: strike.fired_at_us });
-        struck = continuation(&plan, after, left_out, 0).tally.faults;
+        (fault.scope, fault.trigger) = (FaultScope::Run, PlannedTrigger::At { at_us: firing.fired_at_us });
+        fired = continuation(&plan, after, left_out, 0).tally.faults;
     }
-    inquiry.continued(&plan, after, left_out)
+    context.continued(&plan, after, left_out)
 }
 
-fn row(inquiry: &Inquiry<'_>, change: String, otherwise: u32, mut tally: Tally) -> WhatIf {
+fn row(context: &ExplainContext<'_>, change: String, otherwise: u32, mut tally: Tally) -> WhatIf {
     // The inconclusive runs might all have failed.
     let [best, worst] = [tally.failed, tally.failed + tally.void]
-        .map(|failed| Effect::of(failed, otherwise, inquiry.effort.runs));
+        .map(|failed| Effect::of(failed, otherwise, context.effort.runs));
     if tally.void > 0 {
         tally.instead.insert(format!("in {} a fault never fired, or time ran out", tally.void));
     }

@@ -40,8 +40,8 @@ impl Case {
     }
 
     /// Returns the faults that fired before the symptom, in order.
-    pub fn strikes(&self) -> impl Iterator<Item = &Fault> {
-        self.outcome.tally.faults.iter().filter(|strike| strike.event <= self.symptom.event())
+    pub fn firings(&self) -> impl Iterator<Item = &Fault> {
+        self.outcome.tally.faults.iter().filter(|firing| firing.event <= self.symptom.event())
     }
 
     /// Returns whether this smaller case still shows the same problem as `old`.
@@ -123,7 +123,7 @@ impl Aim {
         match self {
             Aim::Simpler => new.size() <= Size { faults, events: events + events / 10 },
             Aim::Shorter => new.size() <= Size { faults, events: events - events / 8 },
-            Aim::Sooner => new.strikes().count() < old.strikes().count(),
+            Aim::Sooner => new.firings().count() < old.firings().count(),
         }
     }
 }

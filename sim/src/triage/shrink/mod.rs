@@ -63,7 +63,7 @@ pub struct Shrinker {
 impl Shrinker {
     /// Creates a shrinker for a scenario, a run of it, and one of that run's symptoms.
     pub fn new(parsed: &Parsed, outcome: &Outcome, symptom: &Symptom) -> Shrinker {
-        let violated = outcome.judgement.findings.iter().filter(|finding| finding.is_violated());
+        let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_violated());
         let draft = substance(parsed);
         let (bare, plan) = read(&draft, outcome.plan.seed).expect("a scenario is valid without its labels");
         let best = Case { draft, parsed: bare, outcome: run(&plan), symptom: symptom.clone() };

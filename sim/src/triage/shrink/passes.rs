@@ -30,7 +30,7 @@ pub(super) const PASSES: &[Pass] = &[
     Pass::Most(faults),
     Pass::First(other_seed),
     Pass::First(links_of_chains),
-    Pass::First(single_strikes),
+    Pass::First(single_firings),
     Pass::Most(tables),
     Pass::First(fewer),
     Pass::First(begin_sooner),
@@ -51,7 +51,7 @@ fn end_sooner(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let written = parts(case, |part| part.path.starts_with("phase.") && part.path.ends_with(".name"));
     let path = written.iter().find(|part| part.value == name).map(|part| part.path.trim_end_matches(".name"));
     let (start, end) = (phase.start.0, phase.end.unwrap_or(case.outcome.at).0);
-    let last_fault = case.strikes().last().map_or(start, |strike| strike.fired_at_us);
+    let last_fault = case.firings().last().map_or(start, |firing| firing.fired_at_us);
     let ends = [last_fault, case.symptom.at().0, last_fault.midpoint(end)];
     let lengths = ends.map(|end| (end.saturating_sub(start) + 1).next_multiple_of(SECOND));
     let edit = |length| match path {
@@ -69,7 +69,7 @@ fn faults(case: &Case) -> Vec<Edit> {
 /// another seed the first few may suffice.
 fn other_seed(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let edits = OTHER_SEEDS.map(|seed| Edit::new(Aim::Sooner).on_seed(Seed(seed)));
-    (choice == 0 && case.strikes().count() > 3).then(|| edits.collect())
+    (choice == 0 && case.firings().count() > 3).then(|| edits.collect())
 }
 
 /// Removes a fault that others wait for with `after`, and makes those fire at their original times.
@@ -79,15 +79,15 @@ fn links_of_chains(case: &Case, n: usize) -> Option<Vec<Edit>> {
     let waiting = (0..faults.len())
         .filter(|n| case.draft.get(&format!("fault.{n}.after")).is_some_and(|after| after.value == id));
     let times: Vec<(usize, u64)> = waiting.filter_map(|n| Some((n, *times_of(case, n).first()?))).collect();
-    let edit = times.iter().fold(Edit::default(), |edit, (n, at)| strike_at(edit, *n, *at));
+    let edit = times.iter().fold(Edit::default(), |edit, (n, at)| fire_at(edit, *n, *at));
     Some(Vec::from_iter((!times.is_empty()).then(|| edit.remove(format!("fault.{n}")))))
 }
 
 /// Makes a repeating fault fire only once, or not after the symptom.
-fn single_strikes(case: &Case, n: usize) -> Option<Vec<Edit>> {
+fn single_firings(case: &Case, n: usize) -> Option<Vec<Edit>> {
     let Trigger::Every { .. } = case.parsed.scenario.faults.get(n)?.trigger else { return Some(Vec::new()) };
     let times = times_of(case, n);
-    let once = times.first().into_iter().chain(times.last()).map(|at| strike_at(Edit::default(), n, *at));
+    let once = times.first().into_iter().chain(times.last()).map(|at| fire_at(Edit::default(), n, *at));
     Some(once.chain([Edit::new(Aim::Shorter).set(format!("fault.{n}.count"), times.len())]).collect())
 }
 
@@ -167,12 +167,12 @@ fn events_for_times(case: &Case, n: usize) -> Option<Vec<Edit>> {
     let id = &case.parsed.scenario.faults.get(n)?.id;
     let at = case.draft.get(&format!("fault.{n}.at")).and_then(|at| at.duration());
     let is_odd = at.is_some_and(|at| at.0 % SECOND != 0);
-    let Some(strike) = case.strikes().find(|strike| is_odd && strike.id == *id) else {
+    let Some(firing) = case.firings().find(|firing| is_odd && firing.id == *id) else {
         return Some(Vec::new());
     };
-    let points = pin::points_before(TURNING_POINTS, strike, &traced(case.plan()));
+    let points = pin::points_before(TURNING_POINTS, firing, &traced(case.plan()));
     let near =
-        points.iter().rev().filter(|(at, point)| at + SECOND >= strike.fired_at_us && point.nth <= MOST_NTH);
+        points.iter().rev().filter(|(at, point)| at + SECOND >= firing.fired_at_us && point.nth <= MOST_NTH);
     let edit = |point| Edit::default().remove(format!("fault.{n}.at")).set(format!("fault.{n}.on"), point);
     Some(near.take(2).map(|(_, point)| edit(point)).collect())
 }
@@ -184,13 +184,12 @@ fn parts(case: &Case, is_meant: impl Fn(&Part) -> bool) -> Vec<Part> {
     let settle = all.iter().find(|part| head(part) == "phase" && part.value == "\"settle\"");
     let settle = settle.map(|name| name.path.trim_end_matches(".name"));
     let is_late = case.symptom.is_of(CheckKind::Liveness);
-    let is_judged_otherwise = case.parsed.scenario.checks.checks.contains_key(case.symptom.check)
+    let has_other_level = case.parsed.scenario.checks.checks.contains_key(case.symptom.check)
         || case.plan().checks.values().any(|level| *level != Level::Error);
     let is_bound =
         |part: &Part| part.path == "time_limit" || settle.is_some_and(|settle| part.path.starts_with(settle));
-    let stays = |part: &Part| {
-        (head(part) == "checks" && (is_late || is_judged_otherwise)) || (is_late && is_bound(part))
-    };
+    let stays =
+        |part: &Part| (head(part) == "checks" && (is_late || has_other_level)) || (is_late && is_bound(part));
     all.iter().rev().filter(|part| is_meant(part) && !stays(part)).cloned().collect()
 }
 
@@ -208,12 +207,12 @@ fn is_in_list(part: &Part) -> bool {
 
 /// Returns the times, in microseconds, at which the n-th fault fired before the symptom.
 fn times_of(case: &Case, n: usize) -> Vec<u64> {
-    let strikes = case.strikes().filter(|strike| strike.id == case.plan().faults[n].id);
-    strikes.map(|strike| strike.fired_at_us).collect()
+    let firings = case.firings().filter(|firing| firing.id == case.plan().faults[n].id);
+    firings.map(|firing| firing.fired_at_us).collect()
 }
 
 /// Replaces the trigger of the n-th fault with this fixed time.
-fn strike_at(edit: Edit, n: usize, at_us: u64) -> Edit {
+fn fire_at(edit: Edit, n: usize, at_us: u64) -> Edit {
     let keys = ["phase", "every", "jitter", "count", "when", "once", "within", "after", "on"];
     keys.iter()
         .fold(edit, |edit, key| edit.remove(format!("fault.{n}.{key}")))

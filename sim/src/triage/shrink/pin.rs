@@ -1,7 +1,7 @@
 //! Writes sampled values and random faults into the scenario. The run stays the same, and each value can then
 //! be changed independently.
 
-use reports::model::Fault as Strike;
+use reports::model::Fault as Firing;
 use scenarios::model::{CrashMode, Halves, LinkScope, Links, PartitionShape, Point, Target, Verb};
 use serde::Serialize;
 
@@ -92,18 +92,18 @@ pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     case.draft.get("chaos").filter(|_| choice == 0)?;
     let outcome = traced(case.plan());
     let written = |is_exact: bool| {
-        let tables = case.strikes().filter_map(|strike| {
-            let fault = case.plan().faults.iter().find(|fault| fault.is_chaos && fault.id == strike.id)?;
-            let (at, lasts) = (strike.fired_at_us, fault.hold_us?);
+        let tables = case.firings().filter_map(|firing| {
+            let fault = case.plan().faults.iter().find(|fault| fault.is_chaos && fault.id == firing.id)?;
+            let (at, lasts) = (firing.fired_at_us, fault.hold_us?);
             let (trigger, lasts) = match &fault.trigger {
                 PlannedTrigger::On { point, .. } if is_exact => {
-                    let (_, point) = points_before(&[&point.point], strike, &outcome).pop()?;
+                    let (_, point) = points_before(&[&point.point], firing, &outcome).pop()?;
                     (format!("on = {point}"), lasts)
                 }
                 PlannedTrigger::On { .. } => (format!("at = {}", time(at + 1)), lasts - 1),
                 _ => (format!("at = {}", time(at)), lasts),
             };
-            Some(format!("{{ {trigger}, {}, for = {} }}", verb(case, fault, strike)?, time(lasts)))
+            Some(format!("{{ {trigger}, {}, for = {} }}", verb(case, fault, firing)?, time(lasts)))
         });
         tables.fold(Edit::default().remove("chaos").remove("swarm"), |edit, table| edit.push("fault", table))
     };
@@ -112,10 +112,10 @@ pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
 
 /// Returns each occurrence of these injection points before a fault fired: its time in microseconds, and the
 /// `on` trigger that matches it.
-pub(super) fn points_before(names: &[&str], strike: &Strike, outcome: &Outcome) -> Vec<(u64, Point)> {
+pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &Outcome) -> Vec<(u64, Point)> {
     let (mut view, begin) = (ClusterView::new(&outcome.plan), booted(outcome));
     let mut points: Vec<(u64, Point)> = Vec::new();
-    for event in outcome.trace.iter().flatten().take_while(|event| event.event < strike.event) {
+    for event in outcome.trace.iter().flatten().take_while(|event| event.event < firing.event) {
         view.observe(event.host, &event.fact);
         if let (Fact::Node(fact), Some(host), true) = (&event.fact, event.host, event.event > begin)
             && let Some(point) = point_of(names, host, fact, &outcome.plan, &view)
@@ -129,10 +129,10 @@ pub(super) fn points_before(names: &[&str], strike: &Strike, outcome: &Outcome) 
 
 /// Returns the action of a random fault in scenario file syntax. Returns `None` for fault types that
 /// `[chaos]` does not have.
-fn verb(case: &Case, fault: &PlannedFault, strike: &Strike) -> Option<String> {
+fn verb(case: &Case, fault: &PlannedFault, firing: &Firing) -> Option<String> {
     let plan = case.plan();
-    let struck = plan.hosts().filter(|(_, host)| strike.targets.contains(&host.name));
-    let whom = names(plan, &struck.map(|(id, _)| id).collect::<Vec<_>>());
+    let fired = plan.hosts().filter(|(_, host)| firing.targets.contains(&host.name));
+    let whom = names(plan, &fired.map(|(id, _)| id).collect::<Vec<_>>());
     let value = match &fault.verb {
         Verb::Crash { mode: CrashMode::Process, .. }
         | Verb::Pause { .. }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Excuse;
+use super::DifferenceCause;
 use crate::query::{Aggregate, Grouping, Windows};
 use crate::value::{Key, Millis, Record, Value, Window};
 
@@ -23,7 +23,7 @@ pub(super) struct Groups<'a> {
     reopened: BTreeSet<Key>,
     /// The late records of sliding and session windows by key, whose effect only the processors know. Each
     /// has its timestamp and whether it is already counted as late.
-    stragglers: BTreeMap<Value, Vec<(Millis, bool)>>,
+    late_records: BTreeMap<Value, Vec<(Millis, bool)>>,
 }
 
 /// An input row with the stream time at its arrival, both over the whole partition and since the task last
@@ -37,8 +37,8 @@ struct Arrival {
 
 impl<'a> Groups<'a> {
     pub fn new(grouping: &'a Grouping) -> Self {
-        let (rows, timestamps, open, reopened, stragglers) = Default::default();
-        Groups { grouping, rows, timestamps, late: 0, open, reopened, stragglers }
+        let (rows, timestamps, open, reopened, late_records) = Default::default();
+        Groups { grouping, rows, timestamps, late: 0, open, reopened, late_records }
     }
 
     /// Adds the records of one partition. Each item tells whether a task started reading there, and holds the
@@ -97,7 +97,7 @@ impl<'a> Groups<'a> {
             inside.for_each(|one| self.put(key, window, one, last_time));
         }
         let late = arrivals.iter().filter(|one| one.at + self.grouping.grace <= one.time);
-        self.stragglers.entry(key.value.clone()).or_default().extend(late.map(|one| (one.at, false)));
+        self.late_records.entry(key.value.clone()).or_default().extend(late.map(|one| (one.at, false)));
     }
 
     fn put(&mut self, key: &Key, window: Window, arrival: &Arrival, last_time: Millis) {
@@ -136,24 +136,26 @@ impl<'a> Groups<'a> {
 
     /// Returns the known cause of a difference in this group, if there is one. Late records that cause it are
     /// added to the late count.
-    pub fn excuse(&mut self, key: &Key) -> Option<Excuse> {
+    pub fn cause(&mut self, key: &Key) -> Option<DifferenceCause> {
         let (start, end) = key.window?;
         let reach = match self.grouping.windows? {
-            Windows::Hopping { .. } => return self.reopened.contains(key).then_some(Excuse::Reopened),
+            Windows::Hopping { .. } => {
+                return self.reopened.contains(key).then_some(DifferenceCause::Reopened);
+            }
             Windows::Sliding { size } => size + 1,
             Windows::Session { gap } => gap,
         };
-        let mut excuse = None;
+        let mut cause = None;
         for (_, is_counted) in self
-            .stragglers
+            .late_records
             .get_mut(&key.value)?
             .iter_mut()
             .filter(|(at, _)| (start - reach..=end + reach).contains(at))
         {
             self.late += i64::from(!std::mem::replace(is_counted, true));
-            excuse = Some(Excuse::Late);
+            cause = Some(DifferenceCause::Late);
         }
-        excuse
+        cause
     }
 }
 

@@ -38,7 +38,7 @@ pub type Logs = [Vec<Vec<Entry>>];
 /// A known cause for which Kafka Streams may differ from the reference result although each record is
 /// processed exactly once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Excuse {
+pub enum DifferenceCause {
     /// Records arrived after the grace period.
     Late,
     /// A newly started task accepted a record for a closed window (KAFKA-9368).
@@ -59,7 +59,7 @@ pub struct Difference {
     pub surplus: i64,
     /// Whether the input is an unwindowed stream, so that reprocessing records can only add contributions.
     pub only_grows: bool,
-    pub excuse: Option<Excuse>,
+    pub cause: Option<DifferenceCause>,
     /// The key of the affected row or record, if the difference concerns one.
     pub key: Option<Value>,
     /// The timestamps of the input, changelog and output records involved. `None` if the result also depends
@@ -80,7 +80,7 @@ pub struct Comparison {
 /// Compares a relation's topic with the reference result of the queries that write it. All input must have
 /// been processed.
 pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison {
-    let mut judge = Judge { topology, logs, found: Comparison::default() };
+    let mut comparer = Comparer { topology, logs, found: Comparison::default() };
     let (script, mut events) = (&topology.script, Vec::new());
     let (mut scattered, mut keeps_keys) = (BTreeSet::new(), true);
     for (query, aggregation) in
@@ -90,28 +90,29 @@ pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison 
         keeps_keys &= query.new_key.is_none()
             && query.join.as_ref().is_none_or(|join| join.on.iter().all(Option::is_none));
         match aggregation {
-            Some(aggregation) => judge.aggregation(query, *aggregation),
+            Some(aggregation) => comparer.aggregation(query, *aggregation),
             None => events
-                .extend(rows::of(script, query, logs).map(|one| one.map(|row| judge.result(query, row)))),
+                .extend(rows::of(script, query, logs).map(|one| one.map(|row| comparer.result(query, row)))),
         }
         if aggregation.is_none() && script.relations[relation].is_table {
-            judge.table(query, table(events.drain(..).flat_map(|one| one.options)), |_| RowFacts::default());
+            comparer
+                .table(query, table(events.drain(..).flat_map(|one| one.options)), |_| RowDetails::default());
         }
     }
     if !script.relations[relation].is_table {
-        judge.stream(relation, events);
+        comparer.stream(relation, events);
     }
     let is_affected = |key: &Option<Value>| {
         key.as_ref().filter(|_| keeps_keys).map_or(!scattered.is_empty(), |key| scattered.contains(key))
     };
-    for difference in judge.found.differences.iter_mut().filter(|one| is_affected(&one.key)) {
-        difference.excuse.get_or_insert(Excuse::Scattered);
+    for difference in comparer.found.differences.iter_mut().filter(|one| is_affected(&one.key)) {
+        difference.cause.get_or_insert(DifferenceCause::Scattered);
     }
     let has_join = script.queries.iter().any(|query| query.into == relation && query.join.is_some());
     if has_join || script.relations[relation].schema.timestamp.is_some() {
-        judge.found.differences.iter_mut().for_each(|difference| difference.timestamps = None);
+        comparer.found.differences.iter_mut().for_each(|difference| difference.timestamps = None);
     }
-    judge.found
+    comparer.found
 }
 
 fn records(log: &[Vec<Entry>]) -> impl Iterator<Item = Record> {
@@ -155,13 +156,13 @@ impl Tally {
 
     fn difference(&self, topic: TopicId, at: Millis, subject: impl FnOnce() -> String) -> Option<Difference> {
         let (found, due) = (self.found, self.found.clamp(self.should, self.may));
-        let excuse = (self.must..self.should).contains(&found).then_some(Excuse::Late);
+        let cause = (self.must..self.should).contains(&found).then_some(DifferenceCause::Late);
         let what = (found != due).then(|| format!("{}: found {found}, expected {due}", subject()))?;
         Some(Difference {
             topic,
             surplus: found - due,
             only_grows: true,
-            excuse,
+            cause,
             key: None,
             timestamps: Some([at].into()),
             what,
@@ -171,19 +172,19 @@ impl Tally {
 
 /// An aggregation's details about a mismatched row: the fields of [`Difference`] with the same names.
 #[derive(Default)]
-struct RowFacts {
+struct RowDetails {
     surplus: i64,
-    excuse: Option<Excuse>,
+    cause: Option<DifferenceCause>,
     timestamps: Option<BTreeSet<Millis>>,
 }
 
-struct Judge<'a> {
+struct Comparer<'a> {
     topology: &'a Topology,
     logs: &'a Logs,
     found: Comparison,
 }
 
-impl Judge<'_> {
+impl Comparer<'_> {
     /// Applies the query's `SELECT` to a row and returns the record as a consumer of the output topic would
     /// decode it.
     fn result(&self, query: &Query, row: Record) -> Option<Record> {
@@ -259,16 +260,18 @@ impl Judge<'_> {
         self.table(query, expected, |key| {
             let counted = stored.get(key).and_then(|row| row.field(0).int()).unwrap_or(0);
             let surplus = counted - groups.rows.get(key).map_or(0, Vec::len) as i64;
-            RowFacts { surplus, excuse: groups.excuse(key), timestamps: timestamps.remove(key) }
+            RowDetails { surplus, cause: groups.cause(key), timestamps: timestamps.remove(key) }
         });
         if groups.late > 0 {
-            let (what, excuse) =
-                (format!("{} records arrived after the grace period", groups.late), Some(Excuse::Late));
+            let (what, cause) = (
+                format!("{} records arrived after the grace period", groups.late),
+                Some(DifferenceCause::Late),
+            );
             self.found.differences.push(Difference {
                 topic: query.into,
                 surplus: -groups.late,
                 only_grows: false,
-                excuse,
+                cause,
                 key: None,
                 timestamps: None,
                 what,
@@ -281,7 +284,7 @@ impl Judge<'_> {
         &mut self,
         query: &Query,
         expected: BTreeMap<Key, Value>,
-        mut explain: impl FnMut(&Key) -> RowFacts,
+        mut explain: impl FnMut(&Key) -> RowDetails,
     ) {
         let (relations, found) = (&self.topology.script.relations, table(self.written(query.into)));
         let (reads_table, schema) = (relations[query.from].is_table, &relations[query.into].schema);
@@ -293,18 +296,18 @@ impl Judge<'_> {
             if due == has {
                 continue;
             }
-            let RowFacts { surplus, excuse, timestamps } = explain(key);
-            let excuse =
-                excuse.or((is_foreign && (due.is_null() || surplus > 0)).then_some(Excuse::Overtaken));
+            let RowDetails { surplus, cause, timestamps } = explain(key);
+            let cause = cause
+                .or((is_foreign && (due.is_null() || surplus > 0)).then_some(DifferenceCause::Overtaken));
             let what = format!("row {key} is {}, expected {}", schema.object(has), schema.object(due));
             let only_grows = !reads_table && !schema.is_windowed;
             // Late records are reported once as a count, not for each row that lacks them.
-            if excuse != Some(Excuse::Late) {
+            if cause != Some(DifferenceCause::Late) {
                 self.found.differences.push(Difference {
                     topic: query.into,
                     surplus,
                     only_grows,
-                    excuse,
+                    cause,
                     key: Some(key.value.clone()),
                     timestamps: timestamps.filter(|_| only_grows),
                     what,

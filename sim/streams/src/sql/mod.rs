@@ -21,7 +21,7 @@ use crate::query::{Relation, Script};
 
 /// A compile error in a SQL script.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Mistake {
+pub struct SqlError {
     /// The byte range of the error in the script.
     pub span: std::ops::Range<usize>,
     /// The error message, in lower case and without a full stop.
@@ -35,7 +35,7 @@ pub struct Mistake {
 /// # Errors
 ///
 /// Returns all errors in source order. A statement that cannot be parsed contributes only its first error.
-pub fn compile(text: &str, implied: &[Relation]) -> Result<Script, Vec<Mistake>> {
+pub fn compile(text: &str, implied: &[Relation]) -> Result<Script, Vec<SqlError>> {
     let mut compiler =
         Compiler { text, implied, script: Script::default(), mistakes: Vec::new(), broken: Vec::new() };
     for statement in syntax::parse(text) {
@@ -60,14 +60,14 @@ struct Compiler<'a> {
     text: &'a str,
     implied: &'a [Relation],
     script: Script,
-    mistakes: Vec<Mistake>,
+    mistakes: Vec<SqlError>,
     /// The relations whose definitions failed to compile. Using them causes no further error.
     broken: Vec<String>,
 }
 
 impl Compiler<'_> {
     fn mistake(&mut self, span: Span, message: impl Into<String>, help: impl Into<String>) {
-        self.mistakes.push(Mistake { span: self.bytes(span), message: message.into(), help: help.into() });
+        self.mistakes.push(SqlError { span: self.bytes(span), message: message.into(), help: help.into() });
     }
 
     fn bytes(&self, span: Span) -> std::ops::Range<usize> {

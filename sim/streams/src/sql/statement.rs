@@ -25,7 +25,7 @@ impl Compiler<'_> {
             },
             Statement::Insert(name, select) => self.insert(name, select),
             Statement::Select((select, span)) => self.ask(select, *span),
-            Statement::AsItIs => {}
+            Statement::NoOp => {}
         }
     }
 

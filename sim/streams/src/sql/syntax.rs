@@ -43,7 +43,7 @@ pub(super) enum Statement {
     Insert(Ident, Select),
     Select(At<Select>),
     /// A statement with no effect, because it sets what is already the case.
-    AsItIs,
+    NoOp,
 }
 
 /// `CREATE STREAM name ... WITH (...)`.
@@ -92,14 +92,14 @@ pub(super) struct JoinClause {
 }
 
 /// A syntax error in a statement.
-pub(super) struct Refusal {
+pub(super) struct SyntaxError {
     pub span: Span,
     pub message: String,
     /// The name of the relation that the statement would have created.
     pub name: Option<String>,
 }
 
-type Parsed<T> = Result<T, Refusal>;
+type Parsed<T> = Result<T, SyntaxError>;
 
 /// Returns the default grace period for a window of this size: 24 hours minus the size (as before KIP-633).
 pub(super) fn default_grace(size: Millis) -> Millis {
@@ -112,7 +112,7 @@ pub(super) fn parse(text: &str) -> Vec<Parsed<Statement>> {
         Ok(tokens) => tokens,
         Err(error) => {
             let span = Span::new(error.location, error.location);
-            return vec![Err(Refusal { span, message: error.message.to_lowercase(), name: None })];
+            return vec![Err(SyntaxError { span, message: error.message.to_lowercase(), name: None })];
         }
     };
     tokens.retain(|one| !matches!(one.token, Token::Whitespace(_)));
@@ -143,7 +143,7 @@ impl Reader {
         } else if self.sees("SELECT") {
             Statement::Select(self.placed(Self::select)?)
         } else if self.eat("SET 'auto.offset.reset' = 'earliest'") {
-            Statement::AsItIs
+            Statement::NoOp
         } else if self.sees("SET") {
             return Err(
                 self.refuse("SET is not supported: put settings in the `config` of a [[stream]]".to_owned())
@@ -340,7 +340,7 @@ impl Reader {
                 .replace("Expected:", "expected")
                 .replace(": EOF", " the end")
                 .replace("found:", "found");
-            Refusal { span, ..self.refuse(words) }
+            SyntaxError { span, ..self.refuse(words) }
         })
     }
 
@@ -410,7 +410,7 @@ impl Reader {
         if next.token == Token::EOF { self.last } else { next.span }
     }
 
-    fn refuse(&self, message: String) -> Refusal {
-        Refusal { span: self.here(), message, name: self.name.clone() }
+    fn refuse(&self, message: String) -> SyntaxError {
+        SyntaxError { span: self.here(), message, name: self.name.clone() }
     }
 }

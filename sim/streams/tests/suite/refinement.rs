@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use streams::plain::{Difference, Entry, Excuse, compare};
+use streams::plain::{Difference, DifferenceCause, Entry, compare};
 use streams::task::Task;
 use streams::topology::Topology;
 use streams::value::{Record, Value};
@@ -41,23 +41,23 @@ fn topology(query: &str) -> Topology {
     crate::topology(&format!("{SOURCES} SELECT {query}"))
 }
 
-fn draw(dice: &mut ChaCha8Rng, timestamp: i64) -> Record {
+fn draw(rng: &mut ChaCha8Rng, timestamp: i64) -> Record {
     let [key, group] = [(); 2].map(|()| {
-        ["x", "y", "z"].repeat(3).get(dice.gen_range(0..10)).map_or(Value::Null, |one| (*one).into())
+        ["x", "y", "z"].repeat(3).get(rng.gen_range(0..10)).map_or(Value::Null, |one| (*one).into())
     });
-    let row = Value::row([group, Value::Int(dice.gen_range(0..9))]);
-    Record::new(key, if dice.gen_ratio(1, 10) { Value::Null } else { row }, timestamp)
+    let row = Value::row([group, Value::Int(rng.gen_range(0..9))]);
+    Record::new(key, if rng.gen_ratio(1, 10) { Value::Null } else { row }, timestamp)
 }
 
 /// Returns all topics after processing 300 records, each up to `disorder` seconds out of order. The task is
 /// occasionally restored from its changelogs.
 fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
-    let (dice, cache_bytes) = (&mut ChaCha8Rng::seed_from_u64(seed), seed % 3 * 500);
+    let (rng, cache_bytes) = (&mut ChaCha8Rng::seed_from_u64(seed), seed % 3 * 500);
     let mut logs: Logs = vec![vec![Vec::new()]; topology.topics.len()];
     let (mut task, mut begun) = (Task::new(cache_bytes), BTreeSet::new());
     for n in 1..=300 {
-        let timestamp = (n / 3 + dice.gen_range(0..=disorder)) * 1_000 + dice.gen_range(0..2);
-        let mut waiting = VecDeque::from([(dice.gen_range(0..RESULT), draw(dice, timestamp))]);
+        let timestamp = (n / 3 + rng.gen_range(0..=disorder)) * 1_000 + rng.gen_range(0..2);
+        let mut waiting = VecDeque::from([(rng.gen_range(0..RESULT), draw(rng, timestamp))]);
         while let Some((topic, record)) = waiting.pop_front() {
             let codec = &topology.topics[topic].codec;
             let record = codec.decode(&codec.encode(&record)).unwrap();
@@ -96,13 +96,12 @@ fn results_agree_within_grace_and_every_difference_beyond_it_has_a_cause() {
         for seed in 0..18 {
             assert_eq!(differences(&topology, &run(&topology, seed, 4)), [], "{query}, seed {seed}");
             for difference in differences(&topology, &run(&topology, seed, 20)) {
-                excuses.push(
-                    difference.excuse.unwrap_or_else(|| panic!("{query}, seed {seed}: {difference:?}")),
-                );
+                excuses
+                    .push(difference.cause.unwrap_or_else(|| panic!("{query}, seed {seed}: {difference:?}")));
             }
         }
     }
-    assert!(excuses.contains(&Excuse::Late) && excuses.contains(&Excuse::Reopened));
+    assert!(excuses.contains(&DifferenceCause::Late) && excuses.contains(&DifferenceCause::Reopened));
 }
 
 #[test]
@@ -112,7 +111,7 @@ fn missing_results_and_results_of_other_input_are_detected() {
         let mut logs = run(&topology, 1, 4);
         for wrong in [vec![], run(&topology, 2, 4).remove(RESULT)] {
             logs[RESULT] = wrong;
-            assert!(differences(&topology, &logs).iter().any(|one| one.excuse.is_none()), "{query}");
+            assert!(differences(&topology, &logs).iter().any(|one| one.cause.is_none()), "{query}");
         }
     }
 }
@@ -124,5 +123,5 @@ fn an_extra_contribution_is_counted() {
     let counted =
         logs[0][0].iter().position(|one| !one.record.key.value.is_null() && !one.record.value.is_null());
     logs[0][0].remove(counted.unwrap());
-    assert!(matches!(differences(&topology, &logs)[..], [Difference { surplus: 1, excuse: None, .. }]));
+    assert!(matches!(differences(&topology, &logs)[..], [Difference { surplus: 1, cause: None, .. }]));
 }

@@ -45,11 +45,11 @@ struct Topic {
 }
 
 /// A member's new target assignment. It borrows the previous target if that is unchanged.
-pub type Share<'a> = Cow<'a, Assignment>;
+pub type MemberTarget<'a> = Cow<'a, Assignment>;
 
 /// Computes the target assignment of each member, in the order of `members`. An unknown assignor name selects
 /// `uniform`.
-pub fn assign<'a>(assignor: &str, members: &[Candidate<'a>]) -> Vec<Share<'a>> {
+pub fn assign<'a>(assignor: &str, members: &[Candidate<'a>]) -> Vec<MemberTarget<'a>> {
     match assignor {
         "range" => range::assign(members).into_iter().map(Cow::Owned).collect(),
         _ => uniform::assign(members),

@@ -12,13 +12,13 @@ fn id(topic: usize) -> TopicId {
 /// Each member's subscription as a bit mask of topics, and each topic's partition count.
 type Group = (Vec<u8>, Vec<i32>);
 
-fn ask(assignor: &str, (wishes, topics): &Group, before: &[Assignment]) -> Vec<Assignment> {
+fn ask(assignor: &str, (subscriptions, topics): &Group, before: &[Assignment]) -> Vec<Assignment> {
     let nothing = Assignment::new();
     let wanted = |bits: &u8| {
         let is_wanted = |(topic, _): &(usize, &i32)| bits & (1 << topic) != 0;
         topics.iter().enumerate().filter(is_wanted).map(|(topic, count)| (id(topic), *count)).collect()
     };
-    let wanted: Vec<VecMap<TopicId, i32>> = wishes.iter().map(wanted).collect();
+    let wanted: Vec<VecMap<TopicId, i32>> = subscriptions.iter().map(wanted).collect();
     let candidate = |(index, topics)| Candidate {
         topics,
         target: before.get(index).unwrap_or(&nothing),
@@ -32,28 +32,28 @@ fn ask(assignor: &str, (wishes, topics): &Group, before: &[Assignment]) -> Vec<A
 
 /// Checks G-2: each partition of a subscribed topic is assigned to exactly one member, which subscribes to
 /// it.
-fn check_legal((wishes, topics): &Group, shares: &[Assignment]) -> Result<(), TestCaseError> {
-    prop_assert_eq!(shares.len(), wishes.len());
+fn check_legal((subscriptions, topics): &Group, shares: &[Assignment]) -> Result<(), TestCaseError> {
+    prop_assert_eq!(shares.len(), subscriptions.len());
     for (topic, count) in topics.iter().enumerate() {
-        let is_wanted = wishes.iter().any(|bits| bits & (1 << topic) != 0);
+        let is_wanted = subscriptions.iter().any(|bits| bits & (1 << topic) != 0);
         for partition in 0..*count {
             let owners = (0..shares.len()).filter(|member| shares[*member].contains(&(id(topic), partition)));
             let owners: Vec<usize> = owners.collect();
             prop_assert_eq!(owners.len(), usize::from(is_wanted));
-            prop_assert!(owners.iter().all(|member| wishes[*member] & (1 << topic) != 0));
+            prop_assert!(owners.iter().all(|member| subscriptions[*member] & (1 << topic) != 0));
         }
     }
     let all: usize = shares.iter().map(Assignment::len).sum();
-    let there = |topic: &usize| wishes.iter().any(|bits| bits & (1 << topic) != 0);
+    let there = |topic: &usize| subscriptions.iter().any(|bits| bits & (1 << topic) != 0);
     let wanted: i32 = (0..topics.len()).filter(there).map(|topic| topics[topic]).sum();
     prop_assert_eq!(all, wanted as usize, "no partition is assigned that does not exist");
     Ok(())
 }
 
 /// Checks that no member could take a subscribed partition from a member with at least two more partitions.
-fn check_uniform((wishes, topics): &Group, shares: &[Assignment]) -> Result<(), TestCaseError> {
+fn check_uniform((subscriptions, topics): &Group, shares: &[Assignment]) -> Result<(), TestCaseError> {
     for (rich, poor) in (0..shares.len()).flat_map(|a| (0..shares.len()).map(move |b| (a, b))) {
-        for topic in (0..topics.len()).filter(|topic| wishes[poor] & (1 << topic) != 0) {
+        for topic in (0..topics.len()).filter(|topic| subscriptions[poor] & (1 << topic) != 0) {
             let has_some = of_topic(&shares[rich], id(topic)).next().is_some();
             prop_assert!(!has_some || shares[rich].len() <= shares[poor].len() + 1);
         }
@@ -62,9 +62,9 @@ fn check_uniform((wishes, topics): &Group, shares: &[Assignment]) -> Result<(), 
 }
 
 /// Checks that the subscribers of each topic differ by at most one in their number of its partitions.
-fn check_range((wishes, topics): &Group, shares: &[Assignment]) -> Result<(), TestCaseError> {
+fn check_range((subscriptions, topics): &Group, shares: &[Assignment]) -> Result<(), TestCaseError> {
     for topic in 0..topics.len() {
-        let subscribers = (0..shares.len()).filter(|member| wishes[*member] & (1 << topic) != 0);
+        let subscribers = (0..shares.len()).filter(|member| subscriptions[*member] & (1 << topic) != 0);
         let counts: Vec<usize> =
             subscribers.map(|member| of_topic(&shares[member], id(topic)).count()).collect();
         let (least, most) = (counts.iter().min(), counts.iter().max());

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 
-use super::{Candidate, Share, Topic, of_topic, topics};
+use super::{Candidate, MemberTarget, Topic, of_topic, topics};
 use crate::collections::sort_by_key;
 use crate::replica::PartitionKey;
 
@@ -14,8 +14,8 @@ use crate::replica::PartitionKey;
 ///
 /// Differs from Kafka: members and topics are visited in id order, not in hash table order. With different
 /// subscriptions the assignment is equally balanced but not identical to Kafka's.
-pub fn assign<'a>(members: &[Candidate<'a>]) -> Vec<Share<'a>> {
-    let mut shares = Shares::kept(members);
+pub fn assign<'a>(members: &[Candidate<'a>]) -> Vec<MemberTarget<'a>> {
+    let mut shares = AssignmentBuilder::kept(members);
     let mut topics = topics(members);
     if !topics.is_empty() && topics.iter().all(|topic| topic.subscribers.len() == members.len()) {
         shares.fill_quotas(&topics);
@@ -30,13 +30,13 @@ pub fn assign<'a>(members: &[Candidate<'a>]) -> Vec<Share<'a>> {
 
 /// The assignments under construction. Unchanged ones are borrowed, since in a large group most members keep
 /// theirs.
-struct Shares<'a> {
-    of: Vec<Share<'a>>,
+struct AssignmentBuilder<'a> {
+    of: Vec<MemberTarget<'a>>,
     /// The number of partitions of each member.
     sizes: Vec<usize>,
 }
 
-impl<'a> Shares<'a> {
+impl<'a> AssignmentBuilder<'a> {
     /// Starts from each member's previous target, without the partitions that are gone or no longer
     /// subscribed.
     fn kept(members: &[Candidate<'a>]) -> Self {
@@ -49,8 +49,8 @@ impl<'a> Shares<'a> {
                 false => Cow::Owned(member.target.iter().filter(|one| is_there(one)).copied().collect()),
             }
         };
-        let of: Vec<Share<'a>> = members.iter().map(kept).collect();
-        Shares { sizes: of.iter().map(|share| share.len()).collect(), of }
+        let of: Vec<MemberTarget<'a>> = members.iter().map(kept).collect();
+        AssignmentBuilder { sizes: of.iter().map(|share| share.len()).collect(), of }
     }
 
     fn give(&mut self, member: usize, partition: PartitionKey) {
@@ -64,7 +64,7 @@ impl<'a> Shares<'a> {
     }
 
     /// Returns the member of `members` that has the fewest partitions.
-    fn poorest(&self, members: &[usize]) -> usize {
+    fn least_loaded(&self, members: &[usize]) -> usize {
         members.iter().copied().min_by_key(|member| self.sizes[*member]).unwrap_or_default()
     }
 
@@ -105,7 +105,7 @@ impl<'a> Shares<'a> {
     /// Gives each unassigned partition of a topic to the subscriber with the fewest partitions.
     fn hand_out(&mut self, topic: &Topic) {
         for partition in self.free(topic) {
-            self.give(self.poorest(&topic.subscribers), partition);
+            self.give(self.least_loaded(&topic.subscribers), partition);
         }
     }
 
@@ -120,23 +120,26 @@ impl<'a> Shares<'a> {
         let mut owners: Vec<(usize, usize)> = topic.subscribers.iter().map(count).collect();
         let mut has_moved = false;
         loop {
-            let poorest = self.poorest(&topic.subscribers);
+            let least_loaded = self.least_loaded(&topic.subscribers);
             let owned = owners.iter_mut().filter(|(_, count)| *count > 0);
-            let Some((richest, count)) =
+            let Some((most_loaded, count)) =
                 owned.max_by_key(|(member, _)| (self.sizes[*member], Reverse(*member)))
             else {
                 return has_moved;
             };
-            if self.sizes[*richest] <= self.sizes[poorest] + 1 {
+            if self.sizes[*most_loaded] <= self.sizes[least_loaded] + 1 {
                 return has_moved;
             }
-            let Some(partition) = of_topic(&self.of[*richest], topic.id).next_back() else {
+            let Some(partition) = of_topic(&self.of[*most_loaded], topic.id).next_back() else {
                 return has_moved;
             };
             *count -= 1;
-            self.take(*richest, &(topic.id, partition));
-            self.give(poorest, (topic.id, partition));
-            owners.iter_mut().filter(|(member, _)| *member == poorest).for_each(|(_, count)| *count += 1);
+            self.take(*most_loaded, &(topic.id, partition));
+            self.give(least_loaded, (topic.id, partition));
+            owners
+                .iter_mut()
+                .filter(|(member, _)| *member == least_loaded)
+                .for_each(|(_, count)| *count += 1);
             has_moved = true;
         }
     }

@@ -12,7 +12,7 @@ use reports::model::CauseKind::CommittedSuffixLost;
 use super::{assert_explained, assert_violated};
 use crate::fixture::*;
 use crate::group::fixture::{GROUP, group_config};
-use crate::{Finding, JudgeConfig};
+use crate::{CheckerConfig, Finding};
 
 /// A trace with a coordinator: broker 0 leads the only partition of an internal topic until broker 1 is elected uncleanly.
 struct Coordinator {
@@ -27,7 +27,7 @@ struct Coordinator {
 }
 
 impl Coordinator {
-    fn new(config: JudgeConfig, topic: &str) -> Coordinator {
+    fn new(config: CheckerConfig, topic: &str) -> Coordinator {
         let log = LogId { partition: TopicPartition::new(topic, 0), topic_id: TopicId::from_u128(78) };
         let trace = TraceBuilder::started(config.with_unclean_elections());
         let mut coordinator = Coordinator { trace, log, leader: 0, ends: [0; 2], is_isolated: false };

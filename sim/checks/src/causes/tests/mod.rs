@@ -1,4 +1,4 @@
-//! Hand-written traces that test the scopes of causes through the [`crate::Judge`].
+//! Hand-written traces that test the scopes of causes through the [`crate::Checker`].
 //!
 //! | file | tests |
 //! |---|---|

@@ -16,7 +16,7 @@ use self::Case::{After, Inside, Outside};
 use super::{assert_explained, assert_violated, under_replicated};
 use crate::fixture::*;
 use crate::group::fixture::{GROUP, group_config};
-use crate::{Contents, EndOfRun, Finding, JudgeConfig, ProducerFacts, StreamFacts};
+use crate::{CheckerConfig, Contents, EndOfRun, Finding, ProducerSpec, StreamFacts};
 
 /// Where the anomaly of a trace is, relative to the taint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,7 +80,7 @@ cases! {
 }
 
 /// Returns a trace in which `batches` batches of two records are committed and acknowledged.
-fn acked(config: JudgeConfig, batches: i64) -> TraceBuilder {
+fn acked(config: CheckerConfig, batches: i64) -> TraceBuilder {
     let mut trace = TraceBuilder::started(config);
     (0..batches).for_each(|n| ack_batch(&mut trace, 2 * n));
     trace
@@ -110,7 +110,7 @@ fn committed_suffix_lost(case: Case) -> Finding {
 /// The taint lasts for the whole run. `Outside`: a producer with `acks=all` loses a record. `After`: a consumer skips a record.
 fn weak_ack(case: Case) -> Finding {
     let mut config = config();
-    config.producers.push(ProducerFacts { number: 2, ..config.producers[0].clone() });
+    config.producers.push(ProducerSpec { number: 2, ..config.producers[0].clone() });
     let mut trace = TraceBuilder::started(config.with_producer(|one| one.acks = Acks::Leader));
     trace.write(0, &[], batch(0, 3, 0, 1));
     match case {
@@ -325,8 +325,10 @@ fn query_semantics(case: Case) -> Finding {
         CREATE STREAM copies AS SELECT amount FROM orders;";
     let topology = Topology::new(GROUP, streams::sql::compile(SQL, &[]).expect("the script is valid"));
     let facts = StreamFacts { topology, is_exactly_once: true, probing_interval: Duration::from_secs(60) };
-    let mut trace =
-        TraceBuilder::started(JudgeConfig { streams: [(GROUP.to_owned(), facts)].into(), ..group_config() });
+    let mut trace = TraceBuilder::started(CheckerConfig {
+        streams: [(GROUP.to_owned(), facts)].into(),
+        ..group_config()
+    });
     trace.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1).positioned(0);
     if case != After {
         trace.poll(0, values(0..1)).saved(1);

@@ -9,7 +9,7 @@ use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::{ErrorCode, Response};
 
-use super::step::{Progress, Whom};
+use super::step::{Destination, Progress};
 use super::task::{AdminStep, AdminTask};
 use super::topics::NewTopic;
 use crate::client::backoff::Backoff;
@@ -137,16 +137,16 @@ impl Operator {
         let Some(request) = step.request(&self.declared, self.timeout_ms) else {
             return self.end(Some((ErrorCode::InvalidRequest, None)), now, out);
         };
-        let node = match step.whom() {
-            Whom::Anybody => self.cluster.any_ready_but(self.avoided, now, out),
-            Whom::Broker(node) if self.cluster.metadata().nodes().contains(&node) => {
+        let node = match step.destination() {
+            Destination::AnyBroker => self.cluster.any_ready_but(self.avoided, now, out),
+            Destination::Broker(node) if self.cluster.metadata().nodes().contains(&node) => {
                 self.cluster.ready(node, now, out).then_some(node)
             }
-            Whom::Broker(_) => {
+            Destination::Broker(_) => {
                 self.cluster.request_update();
                 None
             }
-            Whom::Leader(partition) => {
+            Destination::Leader(partition) => {
                 self.cluster.want(&partition.topic);
                 let metadata = self.cluster.metadata();
                 let leader = metadata.leader(&partition).map(|(node, _)| node);

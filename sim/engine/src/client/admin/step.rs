@@ -41,9 +41,9 @@ const UNSAFE_DOWNGRADE: i8 = 3;
 
 /// The node that a step's request must go to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Whom {
+pub(super) enum Destination {
     /// Any broker, which forwards it to the active controller (KIP-590).
-    Anybody,
+    AnyBroker,
     /// The leader of a partition.
     Leader(TopicPartition),
     /// One specific broker.
@@ -65,7 +65,7 @@ pub(super) enum Progress {
 
 /// Returns whether an error is transient for any admin request: the wrong node received it, or no node can
 /// serve it at present.
-fn passes(error: ErrorCode) -> bool {
+fn is_transient(error: ErrorCode) -> bool {
     use ErrorCode::*;
     matches!(
         error,
@@ -89,14 +89,14 @@ macro_rules! said {
 
 /// Combines the errors of a response into the step's progress. `is_done` selects errors that mean that
 /// nothing is left to do.
-fn judge<'a>(
+fn progress_of<'a>(
     answers: impl IntoIterator<Item = (i16, Option<&'a StrBytes>)>,
     is_done: impl Fn(ErrorCode) -> bool,
 ) -> Progress {
     let mut progress = Progress::Done;
     for (error, words) in answers.into_iter().filter(|(code, _)| *code != NO_ERROR) {
         match ErrorCode::try_from_code(error) {
-            Some(error) if passes(error) => progress = Progress::Again,
+            Some(error) if is_transient(error) => progress = Progress::Again,
             Some(error) if !is_done(error) => {
                 return Progress::Refused(error, words.map(StrBytes::to_string));
             }
@@ -124,13 +124,13 @@ fn ids(replicas: &[i32]) -> Vec<BrokerId> {
 
 impl AdminStep {
     /// Returns the node that this step's request must go to.
-    pub(super) fn whom(&self) -> Whom {
+    pub(super) fn destination(&self) -> Destination {
         match self {
             AdminStep::DeleteRecords { topic, partition, .. } => {
-                Whom::Leader(TopicPartition::new(topic.as_str(), *partition))
+                Destination::Leader(TopicPartition::new(topic.as_str(), *partition))
             }
-            AdminStep::MoveLog { broker, .. } => Whom::Broker(NodeId(*broker)),
-            _ => Whom::Anybody,
+            AdminStep::MoveLog { broker, .. } => Destination::Broker(NodeId(*broker)),
+            _ => Destination::AnyBroker,
         }
     }
 
@@ -263,50 +263,51 @@ impl AdminStep {
         match (self, response) {
             (AdminStep::CreateTopic { .. }, Response::CreateTopics(answer)) => {
                 let topics = answer.topics.iter().map(|topic| said!(topic));
-                until_brokers_return(judge(topics, done_before(TopicAlreadyExists)))
+                until_brokers_return(progress_of(topics, done_before(TopicAlreadyExists)))
             }
-            (AdminStep::DeleteTopic { .. }, Response::DeleteTopics(answer)) => {
-                judge(answer.responses.iter().map(|topic| said!(topic)), done_before(UnknownTopicOrPartition))
-            }
+            (AdminStep::DeleteTopic { .. }, Response::DeleteTopics(answer)) => progress_of(
+                answer.responses.iter().map(|topic| said!(topic)),
+                done_before(UnknownTopicOrPartition),
+            ),
             (AdminStep::Elect { is_needed, .. }, Response::ElectLeaders(answer)) => {
                 elected(answer, *is_needed && !is_repeated)
             }
             (AdminStep::Reassign { .. }, Response::AlterPartitionReassignments(answer)) => {
                 let partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
-                judge([said!(answer)].into_iter().chain(partitions.map(|one| said!(one))), |_| false)
+                progress_of([said!(answer)].into_iter().chain(partitions.map(|one| said!(one))), |_| false)
             }
             (AdminStep::Alter { .. }, Response::IncrementalAlterConfigs(answer)) => {
-                judge(answer.responses.iter().map(|resource| said!(resource)), |_| false)
+                progress_of(answer.responses.iter().map(|resource| said!(resource)), |_| false)
             }
             (AdminStep::UpdateFeature { .. }, Response::UpdateFeatures(answer)) => {
                 let features = answer.results.iter().map(|feature| said!(feature));
-                judge([said!(answer)].into_iter().chain(features), |_| false)
+                progress_of([said!(answer)].into_iter().chain(features), |_| false)
             }
             (AdminStep::Limit { .. }, Response::AlterClientQuotas(answer)) => {
-                judge(answer.entries.iter().map(|entity| said!(entity)), |_| false)
+                progress_of(answer.entries.iter().map(|entity| said!(entity)), |_| false)
             }
             (AdminStep::AddPartitions { .. }, Response::CreatePartitions(answer)) => {
                 let topics = answer.results.iter().map(|topic| said!(topic));
-                until_brokers_return(judge(topics, done_before(InvalidPartitions)))
+                until_brokers_return(progress_of(topics, done_before(InvalidPartitions)))
             }
             (AdminStep::DeleteRecords { .. }, Response::DeleteRecords(answer)) => {
                 let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
-                judge(partitions.map(|partition| (partition.error_code, None)), |_| false)
+                progress_of(partitions.map(|partition| (partition.error_code, None)), |_| false)
             }
             (AdminStep::MoveLog { .. }, Response::AlterReplicaLogDirs(answer)) => {
                 let partitions = answer.results.iter().flat_map(|topic| &topic.partitions);
-                judge(partitions.map(|partition| (partition.error_code, None)), |error| {
+                progress_of(partitions.map(|partition| (partition.error_code, None)), |error| {
                     error == ReplicaNotAvailable
                 })
             }
             (AdminStep::Unregister { .. }, Response::UnregisterBroker(answer)) => {
-                judge([said!(answer)], done_before(BrokerIdNotRegistered))
+                progress_of([said!(answer)], done_before(BrokerIdNotRegistered))
             }
             (AdminStep::AddVoter { .. }, Response::AddRaftVoter(answer)) => {
-                judge([said!(answer)], done_before(DuplicateVoter))
+                progress_of([said!(answer)], done_before(DuplicateVoter))
             }
             (AdminStep::RemoveVoter { .. }, Response::RemoveRaftVoter(answer)) => {
-                judge([said!(answer)], done_before(VoterNotFound))
+                progress_of([said!(answer)], done_before(VoterNotFound))
             }
             (AdminStep::AwaitReplicas { partitions, replicas, .. }, Response::Metadata(answer)) => {
                 have_replicas(answer, partitions, replicas)
@@ -324,7 +325,7 @@ fn elected(answer: &ElectLeadersResponse, is_needed: bool) -> Progress {
     let is_in_vain =
         partitions().next().is_some() && partitions().all(|one| one.error_code == not_needed.code());
     let answers = [(answer.error_code, None)].into_iter().chain(partitions().map(|one| said!(one)));
-    judge(answers, |error| error == not_needed && !(is_in_vain && is_needed))
+    progress_of(answers, |error| error == not_needed && !(is_in_vain && is_needed))
 }
 
 /// Checks the progress of a reassignment, during which the replicas being removed are listed after the target

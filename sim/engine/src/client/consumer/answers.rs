@@ -113,7 +113,7 @@ impl Consumer {
                         // The leader has no epoch as old as the position's.
                         self.reset(one.partition);
                     } else if answer.end_offset < position.offset {
-                        self.cut(one, answer.leader_epoch, answer.end_offset, out);
+                        self.handle_truncation(one, answer.leader_epoch, answer.end_offset, out);
                     } else {
                         position.leader = Some(one.leader);
                         position.stage = Stage::Fetch;
@@ -132,18 +132,18 @@ impl Consumer {
         now: Instant,
         out: &mut Outputs,
     ) {
-        let Some(conversation) = self.conversations.get_mut(&node) else { return };
-        conversation.is_fetching = false;
+        let Some(fetch_state) = self.fetch_states.get_mut(&node) else { return };
+        fetch_state.is_fetching = false;
         // A failed fetch needs no backoff of its own: the connection has one.
         let Ok(Response::Fetch(response)) = result else {
-            conversation.session.failed();
-            let asked: Vec<i32> = conversation.asked.keys().copied().collect();
+            fetch_state.session.failed();
+            let asked: Vec<i32> = fetch_state.asked.keys().copied().collect();
             for number in asked {
                 self.leave_preferred(number);
             }
             return;
         };
-        if !conversation.session.answered(&response) {
+        if !fetch_state.session.answered(&response) {
             // The session is lost, so the next fetch is a full one.
             return;
         }
@@ -152,12 +152,12 @@ impl Consumer {
         for topic in &response.responses {
             for data in &topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
-                let Some(conversation) = self.conversations.get_mut(&node) else { continue };
-                let Some(about) = conversation.take_answered(&key) else { continue };
+                let Some(fetch_state) = self.fetch_states.get_mut(&node) else { continue };
+                let Some(about) = fetch_state.take_answered(&key) else { continue };
                 if data.error_code == NO_ERROR {
                     let is_committed = self.config.is_read_committed;
                     let end = if is_committed { data.last_stable_offset } else { data.high_watermark };
-                    conversation.ends.insert(about.partition, end);
+                    fetch_state.ends.insert(about.partition, end);
                 }
                 self.changed.insert(about.partition);
                 if Some(topic.topic_id) != topic_id || !self.is_current(&about) {
@@ -176,7 +176,7 @@ impl Consumer {
                 }
             }
         }
-        self.hear_silence(node, out);
+        self.handle_omitted(node, out);
         redirected.into_iter().for_each(|number| self.look_at_leader(number));
     }
 
@@ -191,12 +191,12 @@ impl Consumer {
     }
 
     /// Handles requested partitions that the Fetch response omits: their end offsets are unchanged.
-    fn hear_silence(&mut self, node: NodeId, out: &mut Outputs) {
-        let Some(conversation) = self.conversations.get_mut(&node) else { return };
-        for number in std::mem::take(&mut conversation.unanswered) {
-            let Some(conversation) = self.conversations.get(&node) else { return };
-            let end = conversation.ends.get(&number).copied();
-            if conversation.asked.get(&number).is_some_and(|(_, about)| self.is_current(about)) {
+    fn handle_omitted(&mut self, node: NodeId, out: &mut Outputs) {
+        let Some(fetch_state) = self.fetch_states.get_mut(&node) else { return };
+        for number in std::mem::take(&mut fetch_state.unanswered) {
+            let Some(fetch_state) = self.fetch_states.get(&node) else { return };
+            let end = fetch_state.ends.get(&number).copied();
+            if fetch_state.asked.get(&number).is_some_and(|(_, about)| self.is_current(about)) {
                 // The position may be newer than the last reported end offset.
                 let position = self.positions.get_mut(&number);
                 position.into_iter().for_each(|position| position.end = end.unwrap_or(position.end));
@@ -235,7 +235,12 @@ impl Consumer {
 
     fn on_data(&mut self, one: &About, data: &PartitionData, now: Instant, out: &mut Outputs) {
         if data.diverging_epoch.end_offset >= 0 {
-            return self.cut(one, data.diverging_epoch.epoch, data.diverging_epoch.end_offset, out);
+            return self.handle_truncation(
+                one,
+                data.diverging_epoch.epoch,
+                data.diverging_epoch.end_offset,
+                out,
+            );
         }
         let preferred = NodeId(data.preferred_read_replica.0);
         let until = now + self.config.metadata_max_age;
@@ -277,7 +282,7 @@ impl Consumer {
 
     /// Handles log truncation below the position (KIP-320) by moving the position back to the divergence
     /// offset.
-    fn cut(&mut self, one: &About, epoch: LeaderEpoch, end: Offset, out: &mut Outputs) {
+    fn handle_truncation(&mut self, one: &About, epoch: LeaderEpoch, end: Offset, out: &mut Outputs) {
         let Some(position) = self.positions.get_mut(&one.partition) else { return };
         let is_moved = end < position.offset;
         position.move_to(end.min(position.offset), epoch, Some(one.leader));

@@ -17,7 +17,7 @@ use broker::wire::messages::{
     BrokerId, ListOffsetsRequest, MetadataResponse, OffsetForLeaderEpochRequest, TopicName,
 };
 
-use super::fetches::Conversation;
+use super::fetches::NodeFetchState;
 use super::position::{Leader, Position, Stage};
 use crate::client::backoff::Backoff;
 use crate::client::cluster::{Cluster, ClusterSettings};
@@ -66,7 +66,7 @@ pub struct Consumer {
     /// Whether records are delivered only on poll instead of on arrival.
     pub(super) is_polled: bool,
     /// The fetch state for each node.
-    pub(super) conversations: VecMap<NodeId, Conversation>,
+    pub(super) fetch_states: VecMap<NodeId, NodeFetchState>,
     pub(super) retry: Backoff,
     pub(super) rng: ChaCha8Rng,
     pub(super) damaged: u64,
@@ -102,7 +102,7 @@ impl Consumer {
             retries: VecSet::new(),
             fetched: VecDeque::new(),
             is_polled: false,
-            conversations: VecMap::new(),
+            fetch_states: VecMap::new(),
             retry,
             rng: Seed(seed).stream("consumer/retry"),
             damaged: 0,

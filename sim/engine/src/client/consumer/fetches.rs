@@ -15,7 +15,7 @@ use crate::host::Outputs;
 
 /// The fetch session and related state for one node.
 #[derive(Debug, Default)]
-pub(super) struct Conversation {
+pub(super) struct NodeFetchState {
     pub session: SessionHandler,
     /// Whether a fetch is in flight; there is at most one.
     pub is_fetching: bool,
@@ -29,7 +29,7 @@ pub(super) struct Conversation {
     changed: VecSet<i32>,
 }
 
-impl Conversation {
+impl NodeFetchState {
     /// Sets a partition's entry for the next fetch; `None` removes the partition.
     fn ask(&mut self, number: i32, asked: Option<(TopicId, About, FetchPartition)>) {
         let topic_id = asked.as_ref().map(|(topic_id, ..)| *topic_id);
@@ -73,21 +73,21 @@ impl Consumer {
     pub(super) fn fetch_from(&mut self, number: i32, node: Option<NodeId>) {
         let Some(position) = self.positions.get_mut(&number) else { return };
         let before = std::mem::replace(&mut position.fetched_from, node);
-        if let Some(before) = before.and_then(|before| self.conversations.get_mut(&before)) {
+        if let Some(before) = before.and_then(|before| self.fetch_states.get_mut(&before)) {
             before.changed.insert(number);
         }
         if let Some(node) = node {
-            self.conversations.entry(node).or_default().changed.insert(number);
+            self.fetch_states.entry(node).or_default().changed.insert(number);
         }
     }
 
     /// Sends every fetch that can be sent.
     pub(super) fn ask_records(&mut self, now: Instant, out: &mut Outputs) {
-        let is_free = |(node, known): (&NodeId, &Conversation)| (!known.is_fetching).then_some(*node);
-        for node in self.conversations.iter().filter_map(is_free).collect::<Vec<_>>() {
+        let is_free = |(node, known): (&NodeId, &NodeFetchState)| (!known.is_fetching).then_some(*node);
+        for node in self.fetch_states.iter().filter_map(is_free).collect::<Vec<_>>() {
             self.take_changed(node);
-            let Some(conversation) = self.conversations.get_mut(&node) else { continue };
-            if conversation.session.is_idle() || !self.cluster.ready(node, now, out) {
+            let Some(fetch_state) = self.fetch_states.get_mut(&node) else { continue };
+            if fetch_state.session.is_idle() || !self.cluster.ready(node, now, out) {
                 continue;
             }
             let request = FetchRequest::default()
@@ -96,20 +96,20 @@ impl Consumer {
                 .with_max_bytes(self.config.fetch_max_bytes as i32)
                 .with_isolation_level(i8::from(self.config.is_read_committed))
                 .with_rack_id(StrBytes::from_string(self.config.client_rack.clone()));
-            conversation.is_fetching = true;
-            let request = conversation.session.complete(request);
+            fetch_state.is_fetching = true;
+            let request = fetch_state.session.complete(request);
             self.cluster.ask(node, request, Ask::Fetch, now, out);
         }
     }
 
     /// Applies pending partition changes to a node's fetch session.
     fn take_changed(&mut self, node: NodeId) {
-        let Some(conversation) = self.conversations.get_mut(&node) else { return };
-        let changed = std::mem::take(&mut conversation.changed);
+        let Some(fetch_state) = self.fetch_states.get_mut(&node) else { return };
+        let changed = std::mem::take(&mut fetch_state.changed);
         for number in changed {
             let asked = self.entry(number, node);
-            if let Some(conversation) = self.conversations.get_mut(&node) {
-                conversation.ask(number, asked);
+            if let Some(fetch_state) = self.fetch_states.get_mut(&node) {
+                fetch_state.ask(number, asked);
             }
         }
     }

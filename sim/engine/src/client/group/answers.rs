@@ -8,7 +8,7 @@ use broker::wire::messages::{JoinGroupResponse, SyncGroupResponse};
 use broker::wire::{ErrorCode, NO_ERROR, Response};
 
 use super::Assignor;
-use super::assignor::Shares;
+use super::assignor::MemberAssignments;
 use super::coordinator::{Ask, Coordinator};
 use super::membership::{Membership, Stage};
 use super::subscription::{Share, assigned, assignment, subscriber};
@@ -127,8 +127,8 @@ impl Membership {
         }
         let assignor = protocol.as_deref().and_then(Assignor::find);
         let shares = match assignor.filter(|_| leads && !response.skip_assignment) {
-            Some(assignor) => self.share_out(assignor, response, coordinator),
-            None => Shares::new(),
+            Some(assignor) => self.compute_assignment(assignor, response, coordinator),
+            None => MemberAssignments::new(),
         };
         let shares = shares.into_iter().map(|(id, share)| (id, assignment(&share))).collect();
         self.sync(shares, protocol, coordinator, now, out);
@@ -137,12 +137,12 @@ impl Membership {
     /// Computes the assignment of all members, as the group leader.
     ///
     /// Differs from Kafka: the leader assigns only the topics that it subscribes to itself.
-    fn share_out(
+    fn compute_assignment(
         &self,
         assignor: Assignor,
         response: &JoinGroupResponse,
         coordinator: &Coordinator,
-    ) -> Shares {
+    ) -> MemberAssignments {
         let members: Vec<_> = response.members.iter().map(|member| subscriber(assignor, member)).collect();
         let believes = self.member.defects.has(Defect::OldClaimsBelieved);
         assignor.assign(&members, &coordinator.partition_counts(), believes)

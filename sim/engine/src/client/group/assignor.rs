@@ -23,7 +23,7 @@ pub enum Assignor {
 }
 
 /// The assignment of each member, by `member.id`.
-pub type Shares = VecMap<Arc<str>, VecSet<TopicPartition>>;
+pub type MemberAssignments = VecMap<Arc<str>, VecSet<TopicPartition>>;
 
 impl Assignor {
     /// Every assignor.
@@ -63,11 +63,11 @@ impl Assignor {
         members: &[Subscriber],
         partitions: &VecMap<Arc<str>, i32>,
         believes: bool,
-    ) -> Shares {
+    ) -> MemberAssignments {
         let mut members = members.to_vec();
         sort_by(&mut members, |one, other| (&one.order, &one.id).cmp(&(&other.order, &other.id)));
         let shares = match self {
-            Assignor::Range | Assignor::RoundRobin => self.assign_anew(&members, partitions),
+            Assignor::Range | Assignor::RoundRobin => self.assign_stateless(&members, partitions),
             Assignor::Sticky => sticky::assign(&Claims::of(&members, believes), partitions),
             Assignor::CooperativeSticky => {
                 let claims = Claims::of(&members, believes);
@@ -81,7 +81,7 @@ impl Assignor {
     }
 
     /// Assigns without regard to current ownership. The result is in member order.
-    fn assign_anew(
+    fn assign_stateless(
         self,
         members: &[Subscriber],
         partitions: &VecMap<Arc<str>, i32>,
@@ -206,7 +206,7 @@ mod tests {
     }
 
     /// Returns the group after every member has applied its assignment.
-    fn after(members: &[Subscriber], shares: &Shares) -> Vec<Subscriber> {
+    fn after(members: &[Subscriber], shares: &MemberAssignments) -> Vec<Subscriber> {
         let with = |member: &Subscriber| {
             let claim = Share { generation: 9, partitions: shares[&member.id].clone() };
             Subscriber { claim, ..member.clone() }

@@ -149,13 +149,13 @@ impl GroupConsumer {
         }
         let is_member = self.membership.stage == Stage::Stable;
         if is_member && self.busy_until().is_some_and(|until| until <= now) {
-            self.membership.give_place(&mut self.coordinator, now, out);
+            self.membership.leave_and_reset(&mut self.coordinator, now, out);
         }
         let needs = self.readers.values_mut().map(Consumer::take_need);
         if needs.filter(|is_needed| *is_needed).count() > 0 {
             self.coordinator.request_update();
         }
-        self.coordinator.pump(self.membership.patience(), now, out);
+        self.coordinator.pump(self.membership.response_timeout(), now, out);
         if !self.coordinator.is_known() {
             self.membership.lost_coordinator();
         }
@@ -322,7 +322,7 @@ impl GroupConsumer {
         // A member that has just been evicted has nothing left to commit.
         let is_lost = std::mem::take(&mut self.membership.is_lost);
         if !has_left && (is_lost || self.is_last_commit_over(CLOSE_TIMEOUT, now)) {
-            self.give_up(is_lost, out);
+            self.revoke_all(is_lost, out);
             self.membership.leave(&mut self.coordinator, now, out);
         }
     }
@@ -330,7 +330,7 @@ impl GroupConsumer {
     /// Handles lost partitions, new assignments and rejoining (`ConsumerCoordinator.poll`).
     fn follow_group(&mut self, now: Instant, out: &mut Outputs) {
         if std::mem::take(&mut self.membership.is_lost) {
-            self.give_up(true, out);
+            self.revoke_all(true, out);
         }
         if self.membership.is_given && self.may_take_over(now) {
             (self.membership.is_given, self.last_commit_until) = (false, None);
@@ -341,7 +341,7 @@ impl GroupConsumer {
             && self.is_last_commit_over(self.config.max_poll_interval, now)
         {
             if !self.is_cooperative() {
-                self.give_up(false, out);
+                self.revoke_all(false, out);
             }
             self.last_commit_until = None;
             self.membership.join(&self.owned, &mut self.coordinator, now, out);
@@ -385,7 +385,7 @@ impl GroupConsumer {
     }
 
     /// Revokes all owned partitions.
-    fn give_up(&mut self, is_lost: bool, out: &mut Outputs) {
+    fn revoke_all(&mut self, is_lost: bool, out: &mut Outputs) {
         let is_saved = !self.offsets.is_committing();
         for one in std::mem::take(&mut self.owned) {
             self.stop(&one);
@@ -450,6 +450,9 @@ impl GroupConsumer {
         ];
         let own = own.into_iter().flatten().filter(|at| *at > self.now).min();
         let readers = self.readers.values().map(Consumer::next_deadline).fold(None, earliest);
-        earliest(earliest(own, readers), self.coordinator.next_deadline(self.membership.patience(), self.now))
+        earliest(
+            earliest(own, readers),
+            self.coordinator.next_deadline(self.membership.response_timeout(), self.now),
+        )
     }
 }

@@ -130,10 +130,11 @@ impl Coordinator {
     }
 
     /// Discovers the coordinator if it is unknown, and refreshes metadata. The coordinator is forgotten if it
-    /// is unreachable or has not responded for longer than `patience`.
-    pub fn pump(&mut self, patience: Option<Duration>, now: Instant, out: &mut Outputs) {
+    /// is unreachable or has not responded for longer than `response_timeout`.
+    pub fn pump(&mut self, response_timeout: Option<Duration>, now: Instant, out: &mut Outputs) {
         if let Some(node) = self.node {
-            let is_silent = patience.is_some_and(|patience| now - self.heard_at >= patience);
+            let is_silent =
+                response_timeout.is_some_and(|response_timeout| now - self.heard_at >= response_timeout);
             if is_silent || self.cluster.is_unavailable(node, now) {
                 self.node = None;
                 self.heard_at = now;
@@ -168,18 +169,18 @@ impl Coordinator {
         self.retry_at <= now && self.node.is_some_and(|node| self.cluster.ready(node, now, out))
     }
 
-    /// Sends a request to the coordinator, which must be ready. `patience` overrides the request timeout.
+    /// Sends a request to the coordinator, which must be ready. `response_timeout` overrides the request timeout.
     pub fn ask(
         &mut self,
         request: impl Into<Request>,
         ask: Ask,
-        patience: Option<Duration>,
+        response_timeout: Option<Duration>,
         now: Instant,
         out: &mut Outputs,
     ) {
         let Some(node) = self.node else { return };
-        match patience {
-            Some(patience) => self.cluster.ask_within(patience, node, request, ask, now, out),
+        match response_timeout {
+            Some(response_timeout) => self.cluster.ask_within(response_timeout, node, request, ask, now, out),
             None => self.cluster.ask(node, request, ask, now, out),
         }
     }
@@ -240,9 +241,9 @@ impl Coordinator {
         self.cluster.metadata().version()
     }
 
-    /// Returns when `Input::TimerDue` is next needed; `patience` is as for [`Coordinator::pump`].
-    pub fn next_deadline(&self, patience: Option<Duration>, now: Instant) -> Option<Instant> {
-        let silence = patience.map(|patience| self.heard_at + patience);
+    /// Returns when `Input::TimerDue` is next needed; `response_timeout` is as for [`Coordinator::pump`].
+    pub fn next_deadline(&self, response_timeout: Option<Duration>, now: Instant) -> Option<Instant> {
+        let silence = response_timeout.map(|response_timeout| self.heard_at + response_timeout);
         let own = earliest(Some(self.retry_at).filter(|at| *at > now), silence.filter(|at| *at > now));
         earliest(own, self.cluster.next_deadline())
     }

@@ -18,7 +18,7 @@ use crate::host::Outputs;
 
 /// A member's subscription or assignment, as exchanged with the group leader.
 #[derive(Debug, Clone)]
-pub struct Letter {
+pub struct MemberPayload {
     /// `member.id`.
     pub member: Arc<str>,
     /// The partitions that the member owns or is assigned.
@@ -29,7 +29,7 @@ pub struct Letter {
 /// The input from which the group leader computes an assignment.
 #[derive(Debug)]
 pub struct Round {
-    pub members: Vec<Letter>,
+    pub members: Vec<MemberPayload>,
     /// The partition counts of the subscribed topics.
     pub partition_counts: VecMap<Arc<str>, i32>,
     attempt: u64,
@@ -61,7 +61,7 @@ impl Membership {
             let told: ConsumerProtocolSubscription =
                 decode_versioned(member.metadata.clone()).unwrap_or_default();
             let known = subscriber(Assignor::CooperativeSticky, member);
-            Letter {
+            MemberPayload {
                 member: known.id,
                 partitions: known.claim.partitions,
                 user_data: told.user_data.unwrap_or_default(),
@@ -99,7 +99,7 @@ impl GroupConsumer {
     }
 
     /// Sends the assignments in SyncGroup, unless the round is obsolete.
-    pub fn decide(&mut self, round: &Round, shares: Vec<Letter>, now: Instant, out: &mut Outputs) {
+    pub fn decide(&mut self, round: &Round, shares: Vec<MemberPayload>, now: Instant, out: &mut Outputs) {
         if round.attempt != self.membership.attempt || self.membership.stage != Stage::Syncing {
             return;
         }
@@ -121,13 +121,13 @@ impl GroupConsumer {
 
     /// Returns the assignment that the next poll will apply. Until then the member can commit its current
     /// partitions (`onPartitionsRevoked`).
-    pub fn next_share(&self) -> Option<Letter> {
+    pub fn next_share(&self) -> Option<MemberPayload> {
         let Membership { custom: Some(custom), is_given: true, member_id, last, .. } = &self.membership
         else {
             return None;
         };
         let told: ConsumerProtocolAssignment = decode_versioned(custom.given.clone()).unwrap_or_default();
-        Some(Letter {
+        Some(MemberPayload {
             member: member_id.clone(),
             partitions: last.partitions.clone(),
             user_data: told.user_data.unwrap_or_default(),
@@ -157,7 +157,7 @@ impl GroupConsumer {
 
     /// Leaves without a commit; the next poll joins as a new member (`unsubscribe`, `subscribe`).
     pub fn resubscribe(&mut self, now: Instant, out: &mut Outputs) {
-        self.membership.give_place(&mut self.coordinator, now, out);
+        self.membership.leave_and_reset(&mut self.coordinator, now, out);
     }
 
     /// Returns whether the metadata contains all subscribed topics.

@@ -103,7 +103,7 @@ impl Membership {
     }
 
     /// Returns how long the coordinator may go without responding before it is rediscovered.
-    pub fn patience(&self) -> Option<Duration> {
+    pub fn response_timeout(&self) -> Option<Duration> {
         self.is_in_generation().then_some(self.config.session_timeout)
     }
 
@@ -182,8 +182,8 @@ impl Membership {
         self.must_join = false;
         self.is_given = false;
         self.attempt += 1;
-        let patience = Some(self.config.max_poll_interval + JOIN_LAPSE);
-        coordinator.ask(request, Ask::Join { attempt: self.attempt }, patience, now, out);
+        let response_timeout = Some(self.config.max_poll_interval + JOIN_LAPSE);
+        coordinator.ask(request, Ask::Join { attempt: self.attempt }, response_timeout, now, out);
     }
 
     /// Sends SyncGroup; the group leader includes the assignments of all members.
@@ -222,14 +222,14 @@ impl Membership {
 
     /// Leaves the group permanently.
     pub fn leave(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
-        let is_told = self.say_goodbye("the consumer is being closed", coordinator, now, out);
+        let is_told = self.send_leave("the consumer is being closed", coordinator, now, out);
         self.stage = if is_told { Stage::Leaving } else { Stage::Gone };
     }
 
     /// Leaves the group so that others take over the partitions, e.g. when `max.poll.interval.ms` is
     /// exceeded. The member may rejoin.
-    pub fn give_place(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
-        self.say_goodbye("consumer poll timeout has expired", coordinator, now, out);
+    pub fn leave_and_reset(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
+        self.send_leave("consumer poll timeout has expired", coordinator, now, out);
         self.is_lost = true;
         self.stage = Stage::Outside;
     }
@@ -237,7 +237,7 @@ impl Membership {
     /// Sends a leave request and returns whether it did. A static member sends none and stays in the group
     /// until its session expires (KIP-345). If the coordinator is not ready, nothing is sent and the session
     /// expires.
-    fn say_goodbye(
+    fn send_leave(
         &mut self,
         reason: &str,
         coordinator: &mut Coordinator,
@@ -245,7 +245,7 @@ impl Membership {
         out: &mut Outputs,
     ) -> bool {
         if self.remote.is_some() {
-            let is_told = self.remote_goodbye(coordinator, now, out);
+            let is_told = self.remote_leave(coordinator, now, out);
             self.forget();
             return is_told;
         }

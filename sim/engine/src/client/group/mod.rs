@@ -47,6 +47,6 @@ mod tests;
 
 pub use assignor::Assignor;
 pub use consumer::{GroupConsumer, GroupMember};
-pub(super) use custom::{Letter, Round};
+pub(super) use custom::{MemberPayload, Round};
 pub use metadata::GroupMetadata;
 pub(super) use tasks::TaskShare;

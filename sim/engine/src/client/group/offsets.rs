@@ -31,7 +31,7 @@ pub(super) struct Offsets {
     /// The offsets that are waiting to be committed.
     wanted: VecMap<TopicPartition, Place>,
     /// The offsets of the commit in flight.
-    under_way: Option<VecMap<TopicPartition, Place>>,
+    in_flight: Option<VecMap<TopicPartition, Place>>,
     /// Partitions whose committed offset must be fetched before they can be read.
     unknown: VecSet<TopicPartition>,
     is_asking: bool,
@@ -41,8 +41,8 @@ impl Offsets {
     /// Queues these offsets for commit, except those that are already committed or in flight.
     pub fn commit(&mut self, places: impl IntoIterator<Item = (TopicPartition, Place)>) {
         let is_new = |(partition, (offset, _)): &(TopicPartition, Place)| {
-            let under_way = self.under_way.as_ref().and_then(|places| places.get(partition));
-            under_way.map(|place| place.0).or(self.saved.get(partition).copied()) != Some(*offset)
+            let in_flight = self.in_flight.as_ref().and_then(|places| places.get(partition));
+            in_flight.map(|place| place.0).or(self.saved.get(partition).copied()) != Some(*offset)
         };
         let new: Vec<_> = places.into_iter().filter(is_new).collect();
         self.wanted.extend(new);
@@ -50,7 +50,7 @@ impl Offsets {
 
     /// Returns whether a commit is queued or in flight.
     pub fn is_committing(&self) -> bool {
-        self.under_way.is_some() || !self.wanted.is_empty()
+        self.in_flight.is_some() || !self.wanted.is_empty()
     }
 
     /// Queues a newly assigned partition for an OffsetFetch.
@@ -79,11 +79,11 @@ impl Offsets {
         if member.stage != Stage::Stable {
             return;
         }
-        if self.under_way.is_none() && !self.wanted.is_empty() && to.ready(now, out) {
+        if self.in_flight.is_none() && !self.wanted.is_empty() && to.ready(now, out) {
             let wanted = std::mem::take(&mut self.wanted);
             let ask = Ask::Commit { attempt: member.attempt };
             to.ask(commit_request(member, &wanted), ask, None, now, out);
-            self.under_way = Some(wanted);
+            self.in_flight = Some(wanted);
         }
         if !self.is_asking && !self.unknown.is_empty() && to.ready(now, out) {
             self.is_asking = true;
@@ -112,12 +112,12 @@ impl Offsets {
         });
         let answers: VecMap<(&str, i32), i16> = answers.collect();
         let (mut saved, mut first) = (Vec::new(), NO_ERROR);
-        for (partition, place) in self.under_way.take().into_iter().flatten() {
+        for (partition, place) in self.in_flight.take().into_iter().flatten() {
             match answers.get(&(&*partition.topic, partition.partition)).copied() {
                 Some(NO_ERROR) => saved.push((partition, place.0)),
                 error => {
                     first = if first == NO_ERROR { error.unwrap_or(NO_ERROR) } else { first };
-                    if error.is_none_or(may_pass) && owned.contains(&partition) {
+                    if error.is_none_or(is_retriable_commit_error) && owned.contains(&partition) {
                         self.wanted.entry(partition).or_insert(place);
                     }
                 }
@@ -175,7 +175,7 @@ impl Offsets {
 ///
 /// Differs from Kafka: an unknown topic is treated as deleted, so the member does not retry until the
 /// rebalance completes without it.
-fn may_pass(error: i16) -> bool {
+fn is_retriable_commit_error(error: i16) -> bool {
     use ErrorCode::*;
     // The coordinator has advanced the member epoch; the next heartbeat returns the new one (KIP-848).
     let passes = [

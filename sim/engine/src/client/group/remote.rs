@@ -61,9 +61,9 @@ pub(super) struct Remote {
     /// state, e.g. after a lost response.
     told: Option<u64>,
     /// The number of the assignment that the heartbeat in flight reports.
-    under_way: Option<u64>,
+    in_flight: Option<u64>,
     /// The coordinator that received the state, identified by its discovery count.
-    told_whom: u64,
+    told_coordinator: u64,
     /// Set if the member is assigned stream tasks instead of partitions.
     pub tasks: Option<TaskSide>,
 }
@@ -80,8 +80,8 @@ impl Remote {
             owned: Partitions::new(),
             share: 0,
             told: None,
-            under_way: None,
-            told_whom: 0,
+            in_flight: None,
+            told_coordinator: 0,
             tasks: None,
         }
     }
@@ -155,13 +155,13 @@ impl Membership {
         self.look_for_share(&mut remote, coordinator);
         let is_joining = self.stage == Stage::Joining;
         let is_due = is_joining || (self.stage == Stage::Stable && self.heartbeat_at <= now);
-        if is_due && remote.under_way.is_none() && coordinator.ready(now, out) {
-            if remote.told_whom != coordinator.found_so_far() {
-                (remote.told, remote.told_whom) = (None, coordinator.found_so_far());
+        if is_due && remote.in_flight.is_none() && coordinator.ready(now, out) {
+            if remote.told_coordinator != coordinator.found_so_far() {
+                (remote.told, remote.told_coordinator) = (None, coordinator.found_so_far());
             }
             let epoch = if is_joining { JOIN } else { self.generation };
             let request = self.remote_request(&remote, epoch);
-            remote.under_way = Some(remote.share);
+            remote.in_flight = Some(remote.share);
             self.heartbeat_at = now + remote.interval;
             coordinator.ask(request, Ask::RemoteHeartbeat { attempt: self.attempt }, None, now, out);
         }
@@ -207,7 +207,7 @@ impl Membership {
         now: Instant,
     ) {
         let Some(remote) = &mut self.remote else { return };
-        let told = remote.under_way.take();
+        let told = remote.in_flight.take();
         let (error_code, epoch, interval_ms) = match &result {
             Ok(Response::ConsumerGroupHeartbeat(one)) => {
                 (one.error_code, one.member_epoch, one.heartbeat_interval_ms)
@@ -257,7 +257,7 @@ impl Membership {
 
     /// Sends a leave heartbeat, a temporary one for a static member (KIP-848). Returns whether it could be
     /// sent.
-    pub(super) fn remote_goodbye(
+    pub(super) fn remote_leave(
         &self,
         coordinator: &mut Coordinator,
         now: Instant,

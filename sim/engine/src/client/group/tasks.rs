@@ -7,7 +7,8 @@ use std::sync::Arc;
 use broker::collections::VecSet;
 use broker::ids::TopicPartition;
 use broker::wire::streams::{
-    Share, Status, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, TaskOffset, Tasks, Topology,
+    Status, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, TaskAssignment, TaskOffset, Tasks,
+    Topology,
 };
 
 use super::GroupConsumer;
@@ -18,7 +19,7 @@ use super::coordinator::Coordinator;
 const MISSES_MAX: u32 = 3;
 
 /// A member's task assignment, or the error that ends its application.
-pub type TaskShare = Result<Share, Arc<str>>;
+pub type TaskShare = Result<TaskAssignment, Arc<str>>;
 
 /// The tasks of one member.
 #[derive(Debug)]
@@ -29,7 +30,7 @@ pub(super) struct TaskSide {
     offsets: Vec<TaskOffset>,
     /// The target assignment, until it is applied.
     wanted: Option<TaskShare>,
-    owned: Share,
+    owned: TaskAssignment,
     /// Number of consecutive responses that reported a missing source topic.
     misses: u32,
     /// Whether the coordinator reported that the assignment is delayed.
@@ -44,7 +45,7 @@ impl TaskSide {
                 (Some(self.topology.clone()), Some(self.process.clone()));
         }
         if is_news {
-            let Share { active, standby } = self.owned.clone();
+            let TaskAssignment { active, standby } = self.owned.clone();
             (request.active_tasks, request.standby_tasks) = (Some(active), Some(standby));
             (request.warmup_tasks, request.task_offsets) = (Some(Tasks::new()), Some(self.offsets.clone()));
         }
@@ -59,7 +60,7 @@ impl TaskSide {
         let fatal =
             status(Status::INCORRECTLY_PARTITIONED_TOPICS).or(missing.filter(|_| self.misses >= MISSES_MAX));
         let share = response.active_tasks.clone().zip(response.standby_tasks.clone());
-        let share = share.map(|(active, standby)| Ok(Share { active, standby }));
+        let share = share.map(|(active, standby)| Ok(TaskAssignment { active, standby }));
         let Some(told) = fatal.map(|status| Err(status.detail.clone())).or(share) else { return false };
         self.wanted = Some(told);
         true
@@ -87,7 +88,7 @@ impl TaskSide {
 
     /// Clears the owned and the target tasks.
     pub fn forget(&mut self) {
-        (self.wanted, self.owned) = (None, Share::default());
+        (self.wanted, self.owned) = (None, TaskAssignment::default());
     }
 }
 
@@ -95,7 +96,7 @@ impl GroupConsumer {
     /// Lets the coordinator assign the tasks of this topology. The config must have `group.protocol=streams`.
     pub fn with_tasks(mut self, topology: Topology, process: &str) -> Self {
         if let Some(remote) = &mut self.membership.remote {
-            let (process, offsets, owned) = (process.into(), Vec::new(), Share::default());
+            let (process, offsets, owned) = (process.into(), Vec::new(), TaskAssignment::default());
             let side =
                 TaskSide { topology, process, offsets, wanted: None, owned, misses: 0, is_delayed: false };
             remote.tasks = Some(side);

@@ -81,7 +81,7 @@ pub(super) struct ProducerBatch {
     /// Whether the batch resulted from a split; it then accepts no more records.
     is_part: bool,
     /// The number of ids available before the next batch's id.
-    room: BatchId,
+    id_span: BatchId,
 }
 
 impl ProducerBatch {
@@ -102,7 +102,7 @@ impl ProducerBatch {
             is_on_wire: false,
             is_uncertain: false,
             is_part: false,
-            room: STEP,
+            id_span: STEP,
         }
     }
 
@@ -162,10 +162,10 @@ impl ProducerBatch {
             part.push(record);
             parts.push(part);
         }
-        let room = self.room / parts.len().max(1) as u64;
+        let id_span = self.id_span / parts.len().max(1) as u64;
         let mut sent = 0;
         for (part, place) in parts.iter_mut().zip(0..) {
-            (part.id, part.room, part.is_part) = (self.id + place * room, room, true);
+            (part.id, part.id_span, part.is_part) = (self.id + place * id_span, id_span, true);
             (part.memory, part.is_uncertain) = (part.size_bytes as u64, self.is_uncertain);
             part.identity = self
                 .identity

@@ -157,7 +157,7 @@ impl Producer {
             (true, false) if error.is_retriable() => Some(format!("retries={}", self.config.retries)),
             (true, _) => None,
         };
-        self.give_up(id, error, setting, has_retries, out);
+        self.fail_batch_with(id, error, setting, has_retries, out);
     }
 
     fn time_limit(&self) -> String {
@@ -212,7 +212,7 @@ impl Producer {
         });
     }
 
-    fn give_up(
+    fn fail_batch_with(
         &mut self,
         id: BatchId,
         error: ErrorCode,
@@ -223,8 +223,8 @@ impl Producer {
         let Some(batch) = self.accumulator.remove(id) else { return };
         if let Some(transactions) = &mut self.transactions {
             transactions.fail_batch();
-            transactions.misfit =
-                transactions.misfit.or(Some(error).filter(|one| asks_for_other_settings(*one)));
+            transactions.config_error =
+                transactions.config_error.or(Some(error).filter(|one| asks_for_other_settings(*one)));
         }
         if let Some(sequences) = &mut self.sequences {
             // If the retries ran out, the sequence may or may not have been used, so it must not be reused.

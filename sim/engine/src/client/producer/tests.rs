@@ -439,9 +439,9 @@ fn kip_951_a_hint_without_a_newer_epoch_keeps_the_backoff() {
 
 #[test]
 fn kip_951_metadata_with_a_new_leader_ends_the_backoff() {
-    let patience = [("linger.ms", "0"), ("retry.backoff.ms", "5000"), ("retry.backoff.max.ms", "5000")];
+    let long_backoff = [("linger.ms", "0"), ("retry.backoff.ms", "5000"), ("retry.backoff.max.ms", "5000")];
     for (leader, epoch, is_retried) in [(3, 2, true), (1, 1, false)] {
-        let mut cluster = fake(&patience);
+        let mut cluster = fake(&long_backoff);
         cluster.pass_ms(10_000);
         send(&mut cluster, 1);
         let first = cluster.next();

@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 use broker::time::{Duration, Instant};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use streams::assignor::{Assignor, Progress, RUNNING, Share, TaskId};
+use streams::assignor::{Assignor, InstanceTasks, Progress, RUNNING, TaskId};
 
 use super::Application;
 use super::ends::Ends;
-use crate::client::group::{Letter, Round};
+use crate::client::group::{MemberPayload, Round};
 
 /// How long the leader waits for changelog end offsets (`default.api.timeout.ms`).
-const PATIENCE: Duration = Duration::from_secs(60);
+const END_OFFSETS_TIMEOUT: Duration = Duration::from_secs(60);
 /// The substitute for an unknown end offset: so large that tasks stay where they are
 /// (`FallbackPriorTaskAssignor`).
 const FAR: i64 = RUNNING / 2;
@@ -42,34 +42,39 @@ pub(super) fn seal(told: &impl Serialize) -> Bytes {
 }
 
 /// Decodes user data; malformed data yields the default.
-pub(super) fn open<T: Default + for<'a> Deserialize<'a>>(letter: &Letter) -> T {
-    serde_json::from_slice(&letter.user_data).unwrap_or_default()
+pub(super) fn open<T: Default + for<'a> Deserialize<'a>>(payload: &MemberPayload) -> T {
+    serde_json::from_slice(&payload.user_data).unwrap_or_default()
 }
 
 /// An assignment that the leader is still computing.
-pub(super) struct Deliberation {
+pub(super) struct PendingAssignment {
     pub round: Round,
     pub until: Instant,
 }
 
-impl Deliberation {
-    pub fn begin(mut round: Round, application: &Application, ends: &mut Ends, now: Instant) -> Deliberation {
+impl PendingAssignment {
+    pub fn begin(
+        mut round: Round,
+        application: &Application,
+        ends: &mut Ends,
+        now: Instant,
+    ) -> PendingAssignment {
         let changelogs =
             application.tasks(&application.partitions).flat_map(|task| application.changelogs(task));
         changelogs.for_each(|(_, changelog)| ends.look_up(changelog));
         round.members.sort_by_cached_key(|member| open::<Subscription>(member).instance);
-        Deliberation { round, until: now + PATIENCE }
+        PendingAssignment { round, until: now + END_OFFSETS_TIMEOUT }
     }
 
     /// Returns the assignments of all members; `None` while a changelog end offset is still awaited.
-    pub fn decide(&self, application: &Application, ends: &Ends, now: Instant) -> Option<Vec<Letter>> {
+    pub fn decide(&self, application: &Application, ends: &Ends, now: Instant) -> Option<Vec<MemberPayload>> {
         let (members, config) = (&self.round.members, &application.config);
         let partitions = match self.partitions(application) {
             Ok(partitions) => partitions,
             Err(error) => {
                 let refusal = Assignment { error: Some(error), ..Assignment::default() };
                 return Some(
-                    members.iter().map(|member| letter(member, &refusal, application, &[])).collect(),
+                    members.iter().map(|member| payload(member, &refusal, application, &[])).collect(),
                 );
             }
         };
@@ -86,15 +91,22 @@ impl Deliberation {
         let (shares, is_warming) =
             Assignor { standbys, warmups, acceptable_lag: config.acceptable_recovery_lag }
                 .assign(&tasks, &progress);
-        let letters = members.iter().zip(shares).map(|(member, Share { mut active, mut standby })| {
-            // The current owner must revoke the task first, and then rejoins (KIP-429).
-            let others = members
-                .iter()
-                .filter(|other| other.member != member.member)
-                .flat_map(|other| &other.partitions);
-            standby.extend(others.filter_map(|partition| active.take(&application.task_of(partition)?.0)));
-            letter(member, &Assignment { active, standby, is_warming, error: None }, application, &partitions)
-        });
+        let letters =
+            members.iter().zip(shares).map(|(member, InstanceTasks { mut active, mut standby })| {
+                // The current owner must revoke the task first, and then rejoins (KIP-429).
+                let others = members
+                    .iter()
+                    .filter(|other| other.member != member.member)
+                    .flat_map(|other| &other.partitions);
+                standby
+                    .extend(others.filter_map(|partition| active.take(&application.task_of(partition)?.0)));
+                payload(
+                    member,
+                    &Assignment { active, standby, is_warming, error: None },
+                    application,
+                    &partitions,
+                )
+            });
         Some(letters.collect())
     }
 
@@ -112,9 +124,14 @@ impl Deliberation {
     }
 }
 
-fn letter(to: &Letter, assignment: &Assignment, application: &Application, counts: &[u32]) -> Letter {
+fn payload(
+    to: &MemberPayload,
+    assignment: &Assignment,
+    application: &Application,
+    counts: &[u32],
+) -> MemberPayload {
     let sources = assignment.active.iter().flat_map(|task| application.sources(*task));
     let partitions =
         sources.filter(|(topic, one)| (one.partition as u32) < counts[*topic]).map(|(_, one)| one);
-    Letter { member: to.member.clone(), partitions: partitions.collect(), user_data: seal(assignment) }
+    MemberPayload { member: to.member.clone(), partitions: partitions.collect(), user_data: seal(assignment) }
 }

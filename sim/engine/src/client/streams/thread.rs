@@ -10,7 +10,7 @@ use broker::io::{Disk, Effect, Input};
 use broker::time::{Instant, earliest};
 
 use super::Application;
-use super::assignment::{Assignment, Deliberation, Subscription, open, seal};
+use super::assignment::{Assignment, PendingAssignment, Subscription, open, seal};
 use super::changelogs::Changelogs;
 use super::collector::Collector;
 use super::inputs::contents;
@@ -40,7 +40,7 @@ pub struct StreamThread {
     collector: Collector,
     tasks: Tasks,
     stage: Stage,
-    deliberation: Option<Deliberation>,
+    pending_assignment: Option<PendingAssignment>,
     commit_at: Instant,
     probe_at: Option<Instant>,
     /// The reason for shutting down, once there is one.
@@ -70,7 +70,7 @@ impl StreamThread {
             collector: Collector::new(&application, &name, number, seed, now),
             tasks: Tasks::new(application.clone(), Changelogs::new(&application, &name, seed), disk),
             stage: Stage::Starting,
-            deliberation: None,
+            pending_assignment: None,
             commit_at: now,
             probe_at: None,
             end: None,
@@ -115,7 +115,7 @@ impl StreamThread {
         }
         self.collector.waiting.clear();
         let producer = &mut self.collector.producer;
-        self.end = producer.misfit().or(self.end.take());
+        self.end = producer.config_error().or(self.end.take());
         match producer.transaction() {
             Some(TransactionStage::Fenced) => producer.start_over(self.now, out),
             _ => producer.abort(self.now, out),
@@ -204,7 +204,7 @@ impl StreamThread {
 
     /// Returns the assignment that the next poll will apply, and its source partitions.
     fn next_share(&self) -> Option<(Assignment, VecSet<TopicPartition>)> {
-        let of_leader = self.consumer.next_share().map(|letter| (open(&letter), letter.partitions));
+        let of_leader = self.consumer.next_share().map(|payload| (open(&payload), payload.partitions));
         of_leader
             .or_else(|| self.consumer.next_tasks().map(|(share, read)| (protocol::assignment(share), read)))
     }
@@ -224,13 +224,13 @@ impl StreamThread {
     fn lead(&mut self, out: &mut Outputs) {
         let (now, ends) = (self.now, &mut self.tasks.changelogs.ends);
         if let Some(round) = self.consumer.take_round() {
-            self.deliberation = Some(Deliberation::begin(round, &self.application, ends, now));
+            self.pending_assignment = Some(PendingAssignment::begin(round, &self.application, ends, now));
         }
-        if let Some(deliberation) = &self.deliberation
-            && let Some(shares) = deliberation.decide(&self.application, ends, now)
+        if let Some(pending_assignment) = &self.pending_assignment
+            && let Some(shares) = pending_assignment.decide(&self.application, ends, now)
         {
-            self.consumer.decide(&deliberation.round, shares, now, out);
-            self.deliberation = None;
+            self.consumer.decide(&pending_assignment.round, shares, now, out);
+            self.pending_assignment = None;
         }
     }
 
@@ -313,7 +313,7 @@ impl Machine for StreamThread {
 
     fn next_deadline(&self) -> Option<Instant> {
         let commit = self.tasks.uncommitted().next().map(|_| self.commit_at);
-        let own = [commit, self.probe_at, self.deliberation.as_ref().map(|one| one.until)];
+        let own = [commit, self.probe_at, self.pending_assignment.as_ref().map(|one| one.until)];
         let own = own.into_iter().flatten().filter(|at| *at > self.now).min();
         let clients = [
             self.consumer.next_deadline(),

@@ -4,28 +4,28 @@ use super::*;
 
 #[test]
 fn random_faults_respect_the_limits() {
-    let strike = |id: &str, target| {
-        let mut strike = fault(id, at(10), crash(target));
-        strike.is_chaos = true;
-        strike
+    let injection = |id: &str, target| {
+        let mut injection = fault(id, at(10), crash(target));
+        injection.is_chaos = true;
+        injection
     };
-    let (one, two) = (strike("c-1", Target::Broker(0)), strike("c-2", Target::Broker(1)));
-    let mut story = Story::new(vec![one, two]);
-    story.wait(11);
-    assert_eq!(story.fired().len(), 1, "max_down is one of three");
-    assert_eq!(story.director.skipped(), 1);
-    assert_eq!(story.director.unfired(&story.view), [], "a skipped fault is not reported as unfired");
+    let (one, two) = (injection("c-1", Target::Broker(0)), injection("c-2", Target::Broker(1)));
+    let mut fixture = Fixture::new(vec![one, two]);
+    fixture.wait(11);
+    assert_eq!(fixture.fired().len(), 1, "max_down is one of three");
+    assert_eq!(fixture.director.skipped(), 1);
+    assert_eq!(fixture.director.unfired(&fixture.view), [], "a skipped fault is not reported as unfired");
 }
 
 #[test]
 fn an_isolated_node_counts_as_down_for_random_faults() {
     let shape = PartitionShape::Isolate { isolate: Target::Broker(2), from: None };
-    let mut strike = fault("c-1", at(11), crash(Target::Broker(0)));
-    strike.is_chaos = true;
+    let mut injection = fault("c-1", at(11), crash(Target::Broker(0)));
+    injection.is_chaos = true;
     let cut = Verb::Partition { shape, one_way: None, links: Links::All, bind: None };
-    let mut story = Story::new(vec![fault("cut", at(10), cut), strike]);
-    story.wait(12);
-    assert_eq!(story.fired().len(), 1);
+    let mut fixture = Fixture::new(vec![fault("cut", at(10), cut), injection]);
+    fixture.wait(12);
+    assert_eq!(fixture.fired().len(), 1);
 }
 
 #[test]
@@ -34,26 +34,26 @@ fn a_random_crash_spares_the_second_while_the_first_may_have_lost_something() {
         let verb = Verb::Crash { target: Target::Broker(broker), mode, bind: None };
         PlannedFault { is_chaos: true, ..fault(id, at(seconds), verb) }
     };
-    let strikes = |first, second| {
+    let fault_counts = |first, second| {
         let faults = vec![crash("one", 1, first, 10), crash("two", 2, second, 12)];
-        let mut story = Story::planned(faults, |plan| {
+        let mut fixture = Fixture::planned(faults, |plan| {
             plan.limits.keep_quorum = false;
             plan.limits.max_down = 3;
         });
-        story.lead(0, 0, &[0, 1, 2]);
-        story.wait(11);
+        fixture.lead(0, 0, &[0, 1, 2]);
+        fixture.wait(11);
         let mode = match first {
             CrashMode::Process => crate::trace::CrashMode::Process,
             _ => crate::trace::CrashMode::Power,
         };
         let stopped = WorldFact::Stopped { kind: StopKind::Crash(mode) };
-        story.tell(Some(HostId(1)), Fact::World(stopped));
-        story.wait(2);
-        (story.fired().len(), story.director.skipped())
+        fixture.tell(Some(HostId(1)), Fact::World(stopped));
+        fixture.wait(2);
+        (fixture.fired().len(), fixture.director.skipped())
     };
-    assert_eq!(strikes(CrashMode::Process, CrashMode::Process), (2, 0), "no data was lost");
-    assert_eq!(strikes(CrashMode::Power, CrashMode::Process), (1, 1), "min.insync.replicas is 2");
-    assert_eq!(strikes(CrashMode::Process, CrashMode::Power), (1, 1), "whichever comes first");
+    assert_eq!(fault_counts(CrashMode::Process, CrashMode::Process), (2, 0), "no data was lost");
+    assert_eq!(fault_counts(CrashMode::Power, CrashMode::Process), (1, 1), "min.insync.replicas is 2");
+    assert_eq!(fault_counts(CrashMode::Process, CrashMode::Power), (1, 1), "whichever comes first");
 }
 
 #[test]
@@ -67,99 +67,99 @@ fn with_elr_random_crashes_overlap_while_a_complete_replica_survives() {
         crash("too", 2, CrashMode::Process, 12),
         crash("last", 0, CrashMode::Process, 14),
     ];
-    let mut story = Story::planned(faults, |plan| {
+    let mut fixture = Fixture::planned(faults, |plan| {
         plan.limits.keep_quorum = false;
         plan.limits.max_down = 3;
     });
     let name = broker::metadata::ELIGIBLE_LEADER_REPLICAS.to_owned();
     let fact = MetadataFact::FeatureChanged { name, level: 1 };
-    story.offset += 1;
-    let offset = story.offset;
-    story.tell(Some(HostId(0)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
+    fixture.offset += 1;
+    let offset = fixture.offset;
+    fixture.tell(Some(HostId(0)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
     for (seconds, host, mode) in
         [(11, 1, CrashMode::Power), (2, 2, CrashMode::Process), (2, 0, CrashMode::Process)]
     {
-        story.wait(seconds);
-        if story.world.states[host as usize] == HostState::Down {
+        fixture.wait(seconds);
+        if fixture.world.states[host as usize] == HostState::Down {
             let stopped = WorldFact::Stopped { kind: StopKind::Crash(mode) };
-            story.tell(Some(HostId(host)), Fact::World(stopped));
+            fixture.tell(Some(HostId(host)), Fact::World(stopped));
         }
     }
-    let fired: Vec<&str> = story.fired().iter().map(|(id, _)| *id).collect();
-    assert_eq!((fired, story.director.skipped()), (vec!["loses", "too"], 1));
+    let fired: Vec<&str> = fixture.fired().iter().map(|(id, _)| *id).collect();
+    assert_eq!((fired, fixture.director.skipped()), (vec!["loses", "too"], 1));
 }
 
 #[test]
 fn a_random_wipe_is_skipped_if_it_could_lose_data() {
     let wipe = |target| Verb::Crash { target, mode: CrashMode::Wipe, bind: None };
-    let strikes = |keep_quorum: bool, isr: &[i32]| {
+    let fault_counts = |keep_quorum: bool, isr: &[i32]| {
         let mut random = fault("wipe", at(10), wipe(Target::Broker(1)));
         random.is_chaos = true;
-        let mut story = Story::planned(vec![random], |plan| plan.limits.keep_quorum = keep_quorum);
-        story.lead(0, 0, isr);
-        story.lead(1, 0, isr);
-        story.wait(11);
-        (story.fired().len(), story.director.skipped())
+        let mut fixture = Fixture::planned(vec![random], |plan| plan.limits.keep_quorum = keep_quorum);
+        fixture.lead(0, 0, isr);
+        fixture.lead(1, 0, isr);
+        fixture.wait(11);
+        (fixture.fired().len(), fixture.director.skipped())
     };
-    assert_eq!(strikes(false, &[0, 1, 2]), (1, 0));
+    assert_eq!(fault_counts(false, &[0, 1, 2]), (1, 0));
     assert_eq!(
-        strikes(false, &[0, 1]),
+        fault_counts(false, &[0, 1]),
         (0, 1),
         "another replica is behind already, and min.insync.replicas is 2"
     );
-    assert_eq!(strikes(false, &[1]), (0, 1), "the last one in sync");
-    assert_eq!(strikes(true, &[0, 1, 2]), (0, 1), "it is a voter too");
+    assert_eq!(fault_counts(false, &[1]), (0, 1), "the last one in sync");
+    assert_eq!(fault_counts(true, &[0, 1, 2]), (0, 1), "it is a voter too");
 }
 
 #[test]
 fn phases_follow_each_other_and_settle_heals_everything() {
-    let mut story = Story::new(vec![fault("kill", at(10), crash(Target::Broker(0)))]);
-    assert_eq!(story.phases(), ["start", "run"], "full ISRs from the start");
-    story.wait(121);
-    assert_eq!(story.phases(), ["start", "run", "settle"]);
-    assert_eq!(story.world.states[0], HostState::Up);
-    assert_eq!(story.world.told, [HostId(4), HostId(5)], "producers stop");
-    assert!(!story.world.is_ended);
-    story.take_over();
-    story.has_controller();
-    story.wait(5);
-    assert!(story.world.is_ended && story.director.is_settled());
-    assert!(story.director.phases().iter().all(|phase| phase.is_met && phase.end.is_some()));
+    let mut fixture = Fixture::new(vec![fault("kill", at(10), crash(Target::Broker(0)))]);
+    assert_eq!(fixture.phases(), ["start", "run"], "full ISRs from the start");
+    fixture.wait(121);
+    assert_eq!(fixture.phases(), ["start", "run", "settle"]);
+    assert_eq!(fixture.world.states[0], HostState::Up);
+    assert_eq!(fixture.world.told, [HostId(4), HostId(5)], "producers stop");
+    assert!(!fixture.world.is_ended);
+    fixture.take_over();
+    fixture.has_controller();
+    fixture.wait(5);
+    assert!(fixture.world.is_ended && fixture.director.is_settled());
+    assert!(fixture.director.phases().iter().all(|phase| phase.is_met && phase.end.is_some()));
 }
 
 #[test]
 fn a_cluster_settles_only_when_every_broker_is_registered_since_its_boot() {
-    let mut story = Story::new(Vec::new());
-    let registers = |story: &mut Story, broker_epoch| {
+    let mut fixture = Fixture::new(Vec::new());
+    let registers = |fixture: &mut Fixture, broker_epoch| {
         let broker = NodeId(0);
         for fact in
             [MetadataFact::BrokerRegistered { broker, broker_epoch }, MetadataFact::BrokerUnfenced { broker }]
         {
-            story.offset += 1;
-            let offset = story.offset;
-            story.tell(Some(HostId(0)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
+            fixture.offset += 1;
+            let offset = fixture.offset;
+            fixture.tell(Some(HostId(0)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
         }
     };
-    registers(&mut story, 1);
-    story.take_over();
-    story.wait(120);
+    registers(&mut fixture, 1);
+    fixture.take_over();
+    fixture.wait(120);
     let kind = StopKind::Crash(CrashMode::Power);
-    story.tell(Some(HostId(0)), Fact::World(WorldFact::Stopped { kind }));
-    story.tell(Some(HostId(0)), Fact::World(WorldFact::Started { incarnation: 1 }));
-    story.wait(10);
-    assert_eq!(story.phases().last(), Some(&"settle"));
-    assert!(!story.world.is_ended, "the metadata describes its previous incarnation");
-    assert!(story.view.unsettled().iter().any(|line| line.contains("not registered")));
-    registers(&mut story, 2);
-    story.has_controller();
-    story.wait(1);
-    assert!(story.world.is_ended && story.director.is_settled());
+    fixture.tell(Some(HostId(0)), Fact::World(WorldFact::Stopped { kind }));
+    fixture.tell(Some(HostId(0)), Fact::World(WorldFact::Started { incarnation: 1 }));
+    fixture.wait(10);
+    assert_eq!(fixture.phases().last(), Some(&"settle"));
+    assert!(!fixture.world.is_ended, "the metadata describes its previous incarnation");
+    assert!(fixture.view.unsettled().iter().any(|line| line.contains("not registered")));
+    registers(&mut fixture, 2);
+    fixture.has_controller();
+    fixture.wait(1);
+    assert!(fixture.world.is_ended && fixture.director.is_settled());
 }
 
 #[test]
 fn a_cluster_settles_only_when_every_transaction_is_complete() {
-    let mut story = Story::new(Vec::new());
-    let stands_at = |story: &mut Story, state| {
+    let mut fixture = Fixture::new(Vec::new());
+    let stands_at = |fixture: &mut Fixture, state| {
         let fact = Observation::TransactionChanged {
             transactional_id: "copy".into(),
             producer_id: 1,
@@ -168,17 +168,17 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
             coordinator_epoch: 0,
             partitions: Vec::new(),
         };
-        story.tell(Some(HostId(0)), Fact::Node(fact));
+        fixture.tell(Some(HostId(0)), Fact::Node(fact));
     };
-    story.take_over();
-    stands_at(&mut story, TransactionState::PrepareCommit);
-    story.wait(130);
-    assert!(!story.world.is_ended, "its partitions do not know yet");
-    assert_eq!(story.view.unsettled(), ["transaction copy is not complete"]);
-    stands_at(&mut story, TransactionState::CompleteCommit);
-    story.has_controller();
-    story.wait(1);
-    assert!(story.world.is_ended && story.director.is_settled());
+    fixture.take_over();
+    stands_at(&mut fixture, TransactionState::PrepareCommit);
+    fixture.wait(130);
+    assert!(!fixture.world.is_ended, "its partitions do not know yet");
+    assert_eq!(fixture.view.unsettled(), ["transaction copy is not complete"]);
+    stands_at(&mut fixture, TransactionState::CompleteCommit);
+    fixture.has_controller();
+    fixture.wait(1);
+    assert!(fixture.world.is_ended && fixture.director.is_settled());
 }
 
 #[test]
@@ -198,12 +198,12 @@ fn reads_of_a_former_member_do_not_count_for_settling() {
         stream: None,
         config,
     };
-    let mut story = Story::planned(Vec::new(), |plan| plan.members = vec![planned]);
+    let mut fixture = Fixture::planned(Vec::new(), |plan| plan.members = vec![planned]);
     let (log, leader) = (log(0), None);
     let grows = Observation::HighWatermark { log, from: 0, to: 5, log_start: 0, log_end: 5, leader };
-    story.tell(Some(HostId(0)), Fact::Node(grows));
-    let unread = |story: &Story| {
-        let lines = story.view.unsettled();
+    fixture.tell(Some(HostId(0)), Fact::Node(grows));
+    let unread = |fixture: &Fixture| {
+        let lines = fixture.view.unsettled();
         lines.into_iter().filter(|line| line.starts_with("group billing: orders/0")).count()
     };
     let (group, partition): (std::sync::Arc<str>, _) = ("billing".into(), TopicPartition::new("orders", 0));
@@ -212,37 +212,37 @@ fn reads_of_a_former_member_do_not_count_for_settling() {
         HistoryEvent::GroupAssigned { group: group.clone(), generation: 1, partitions },
         HistoryEvent::CaughtUp { partition, offset: 5 },
     ] {
-        assert_eq!(unread(&story), 1);
-        story.tell(Some(member), Fact::Client(fact));
+        assert_eq!(unread(&fixture), 1);
+        fixture.tell(Some(member), Fact::Client(fact));
     }
-    assert_eq!(unread(&story), 0);
+    assert_eq!(unread(&fixture), 0);
     let put_out = HistoryEvent::GroupRevoked { group, is_lost: true, is_saved: true };
-    story.tell(Some(member), Fact::Client(put_out));
-    assert_eq!(unread(&story), 1);
+    fixture.tell(Some(member), Fact::Client(put_out));
+    assert_eq!(unread(&fixture), 1);
 }
 
 /// A log with five committed records, and the consumer that wants them.
-fn five_records_to_read() -> (Story, HostId, LogId) {
+fn five_records_to_read() -> (Fixture, HostId, LogId) {
     let mut reader = HostId(0);
-    let mut story = Story::planned(Vec::new(), |plan| reader = plan.consumers[0].host);
+    let mut fixture = Fixture::planned(Vec::new(), |plan| reader = plan.consumers[0].host);
     let (log, leader) = (log(0), None);
     let grows =
         Observation::HighWatermark { log: log.clone(), from: 0, to: 5, log_start: 0, log_end: 5, leader };
-    story.tell(Some(HostId(0)), Fact::Node(grows));
-    (story, reader, log)
+    fixture.tell(Some(HostId(0)), Fact::Node(grows));
+    (fixture, reader, log)
 }
 
 #[test]
 fn reads_of_a_deleted_topic_do_not_count_for_settling() {
-    let (mut story, reader, log) = five_records_to_read();
+    let (mut fixture, reader, log) = five_records_to_read();
     for (topic_id, unread) in [(TopicId::from_u128(6), 1), (log.topic_id, 0)] {
         for fact in [
             HistoryEvent::TopicFound { topic: "orders".to_owned(), topic_id },
             HistoryEvent::CaughtUp { partition: log.partition.clone(), offset: 5 },
         ] {
-            story.tell(Some(reader), Fact::Client(fact));
+            fixture.tell(Some(reader), Fact::Client(fact));
         }
-        let lines = story.view.unsettled();
+        let lines = fixture.view.unsettled();
         assert_eq!(lines.iter().filter(|line| line.contains("orders/0 is read up to")).count(), unread);
     }
 }
@@ -251,31 +251,32 @@ fn reads_of_a_deleted_topic_do_not_count_for_settling() {
 /// any-820011273.
 #[test]
 fn a_position_beyond_the_log_end_does_not_count_as_read() {
-    let (mut story, reader, log) = five_records_to_read();
+    let (mut fixture, reader, log) = five_records_to_read();
     for (offset, unread) in [(7, 1), (5, 0), (4, 1)] {
         let caught_up = HistoryEvent::CaughtUp { partition: log.partition.clone(), offset };
-        story.tell(Some(reader), Fact::Client(caught_up));
-        let lines = story.view.unsettled();
+        fixture.tell(Some(reader), Fact::Client(caught_up));
+        let lines = fixture.view.unsettled();
         assert_eq!(lines.iter().filter(|line| line.contains("orders/0 is read up to")).count(), unread);
     }
 }
 
 #[test]
 fn a_cluster_that_does_not_settle_ends_unsettled() {
-    let mut story = Story::new(Vec::new());
-    story.wait(121);
-    story.tell(Some(HostId(0)), Fact::World(WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Power) }));
-    story.wait(70);
-    assert!(story.world.is_ended && !story.director.is_settled());
+    let mut fixture = Fixture::new(Vec::new());
+    fixture.wait(121);
+    fixture
+        .tell(Some(HostId(0)), Fact::World(WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Power) }));
+    fixture.wait(70);
+    assert!(fixture.world.is_ended && !fixture.director.is_settled());
 }
 
 #[test]
 fn metadata_is_lost_only_with_a_leader_of_the_newest_epoch() {
     let log = LogId::metadata;
-    let mut story = Story::new(vec![]);
+    let mut fixture = Fixture::new(vec![]);
     let committed =
         Observation::HighWatermark { log: log(), from: 0, to: 5, log_start: 0, log_end: 5, leader: None };
-    story.tell(Some(HostId(0)), Fact::Node(committed));
+    fixture.tell(Some(HostId(0)), Fact::Node(committed));
     for (host, epoch, role, wanted) in [
         (0, 3, QuorumRole::Follower, false),
         (1, 2, QuorumRole::Leader, false),
@@ -283,7 +284,7 @@ fn metadata_is_lost_only_with_a_leader_of_the_newest_epoch() {
         (1, 5, QuorumRole::Leader, true),
     ] {
         let changed = Observation::QuorumRoleChanged { epoch, role, leader: None };
-        story.tell(Some(HostId(host)), Fact::Node(changed));
-        assert_eq!(story.view.is_lost(), wanted, "{epoch}");
+        fixture.tell(Some(HostId(host)), Fact::Node(changed));
+        assert_eq!(fixture.view.is_lost(), wanted, "{epoch}");
     }
 }

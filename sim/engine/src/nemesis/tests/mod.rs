@@ -76,7 +76,7 @@ fn compare(left: Measure, op: Compare, right: Operand) -> Condition {
 
 /// A director, a view and a fake world. Events of the director and the world are applied to the view as in a
 /// run.
-struct Story {
+struct Fixture {
     director: Director,
     view: ClusterView,
     world: FakeControl,
@@ -84,23 +84,23 @@ struct Story {
     offset: i64,
 }
 
-impl Story {
-    fn new(faults: Vec<PlannedFault>) -> Story {
-        Story::with(faults, false)
+impl Fixture {
+    fn new(faults: Vec<PlannedFault>) -> Fixture {
+        Fixture::with(faults, false)
     }
 
-    fn with(faults: Vec<PlannedFault>, is_inert: bool) -> Story {
-        Story::of(faults, is_inert, None, |_| {})
+    fn with(faults: Vec<PlannedFault>, is_inert: bool) -> Fixture {
+        Fixture::of(faults, is_inert, None, |_| {})
     }
 
     /// Creates a fixture with one machine in standby.
-    fn with_standby(faults: Vec<PlannedFault>, standby: HostId) -> Story {
-        Story::of(faults, false, Some(standby), |_| {})
+    fn with_standby(faults: Vec<PlannedFault>, standby: HostId) -> Fixture {
+        Fixture::of(faults, false, Some(standby), |_| {})
     }
 
     /// Creates a fixture with a modified plan.
-    fn planned(faults: Vec<PlannedFault>, change: impl FnOnce(&mut Plan)) -> Story {
-        Story::of(faults, false, None, change)
+    fn planned(faults: Vec<PlannedFault>, change: impl FnOnce(&mut Plan)) -> Fixture {
+        Fixture::of(faults, false, None, change)
     }
 
     fn of(
@@ -108,7 +108,7 @@ impl Story {
         is_inert: bool,
         standby: Option<HostId>,
         change: impl FnOnce(&mut Plan),
-    ) -> Story {
+    ) -> Fixture {
         let mut plan = Plan::draw_scenario(&scenario(), "", Seed(1)).unwrap();
         if faults.iter().any(|fault| matches!(fault.verb, Verb::Operate { .. })) {
             let kind = HostKind::Client { name: "operator".into() };
@@ -120,7 +120,7 @@ impl Story {
         plan.faults = faults;
         plan.standby = standby.into_iter().collect();
         change(&mut plan);
-        let mut story = Story {
+        let mut fixture = Fixture {
             director: Director::new(&plan, is_inert),
             view: ClusterView::new(&plan),
             world: FakeControl::new(plan.hosts.len()),
@@ -128,14 +128,14 @@ impl Story {
             offset: 0,
         };
         for (host, _) in plan.hosts().filter(|(host, _)| Some(*host) != standby) {
-            story.tell(Some(host), Fact::World(WorldFact::Started { incarnation: 0 }));
+            fixture.tell(Some(host), Fact::World(WorldFact::Started { incarnation: 0 }));
         }
         if let Some(standby) = standby {
-            story.world.states[standby.0 as usize] = HostState::Down;
+            fixture.world.states[standby.0 as usize] = HostState::Down;
         }
-        story.lead(0, 0, &[0, 1, 2]);
-        story.lead(1, 1, &[0, 1, 2]);
-        story
+        fixture.lead(0, 0, &[0, 1, 2]);
+        fixture.lead(1, 1, &[0, 1, 2]);
+        fixture
     }
 
     fn tell(&mut self, host: Option<HostId>, fact: Fact) {

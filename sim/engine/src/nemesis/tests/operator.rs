@@ -16,10 +16,10 @@ fn after(id: &str) -> PlannedTrigger {
     PlannedTrigger::After { fault: id.to_owned(), condition: None, within_us: None }
 }
 
-fn report(story: &mut Story, fault: &str, refused: Option<&str>) {
+fn report(fixture: &mut Fixture, fault: &str, refused: Option<&str>) {
     let refused = refused.map(str::to_owned);
     let event = HistoryEvent::Operated { fault: fault.to_owned(), n: 1, refused, words: None };
-    story.tell(Some(HostId(0)), Fact::Client(event));
+    fixture.tell(Some(HostId(0)), Fact::Client(event));
 }
 
 #[test]
@@ -27,11 +27,11 @@ fn operator_tasks_have_resolved_roles_and_complete_their_fault() {
     let to = Target::Random { count: 1, of: Box::new(Target::Follower(orders(0))) };
     let verb = operate(Operation::MoveLeader { partition: orders(0), to });
     let next = Verb::Pause { target: Target::Broker(1), bind: None };
-    let mut story = Story::new(vec![fault("move", at(10), verb), fault("next", after("move"), next)]);
-    story.wait(20);
-    assert_eq!(story.fired(), [("move", &[HostId(0)][..])], "the old leader's machine");
-    let [AdminTask { fault, n: 1, steps }] = &story.world.tasks[..] else {
-        panic!("{:?}", story.world.tasks)
+    let mut fixture = Fixture::new(vec![fault("move", at(10), verb), fault("next", after("move"), next)]);
+    fixture.wait(20);
+    assert_eq!(fixture.fired(), [("move", &[HostId(0)][..])], "the old leader's machine");
+    let [AdminTask { fault, n: 1, steps }] = &fixture.world.tasks[..] else {
+        panic!("{:?}", fixture.world.tasks)
     };
     assert_eq!(fault, "move");
     let [AdminStep::Reassign { replicas, .. }, AdminStep::AwaitReplicas { .. }, AdminStep::Elect { .. }] =
@@ -40,18 +40,18 @@ fn operator_tasks_have_resolved_roles_and_complete_their_fault() {
         panic!("{steps:?}")
     };
     assert!(replicas == &[1, 0, 2] || replicas == &[2, 0, 1], "{replicas:?}");
-    report(&mut story, "move", None);
-    assert_eq!(story.fired().len(), 2, "what comes after it waits for the cluster's answer");
-    assert_eq!(story.director.unfired(&story.view), []);
+    report(&mut fixture, "move", None);
+    assert_eq!(fixture.fired().len(), 2, "what comes after it waits for the cluster's answer");
+    assert_eq!(fixture.director.unfired(&fixture.view), []);
 }
 
 #[test]
 fn a_broker_that_holds_no_replica_takes_the_place_of_the_preferred_leader() {
     let verb = operate(Operation::MoveLeader { partition: orders(0), to: Target::Broker(0) });
-    let mut story = Story::new(vec![fault("move", at(10), verb)]);
-    story.lead(0, 0, &[0, 1, 2]);
-    story.wait(11);
-    let steps = &story.world.tasks[0].steps;
+    let mut fixture = Fixture::new(vec![fault("move", at(10), verb)]);
+    fixture.lead(0, 0, &[0, 1, 2]);
+    fixture.wait(11);
+    let steps = &fixture.world.tasks[0].steps;
     assert!(matches!(steps[..], [AdminStep::Elect { is_needed: false, .. }]), "it is preferred: {steps:?}");
 }
 
@@ -64,13 +64,13 @@ fn a_refusal_leaves_the_fault_without_effect_unless_it_was_expected() {
         fault("other", at(10), elect(Some("ELECTION_NOT_NEEDED"))),
         fault("slow", at(10), elect(None)),
     ];
-    let mut story = Story::new(faults);
-    story.wait(11);
-    report(&mut story, "plain", Some("ELECTION_NOT_NEEDED"));
-    report(&mut story, "expected", Some("ELECTION_NOT_NEEDED"));
-    report(&mut story, "accepted", None);
-    report(&mut story, "other", Some("NOT_CONTROLLER"));
-    let unfired = story.director.unfired(&story.view);
+    let mut fixture = Fixture::new(faults);
+    fixture.wait(11);
+    report(&mut fixture, "plain", Some("ELECTION_NOT_NEEDED"));
+    report(&mut fixture, "expected", Some("ELECTION_NOT_NEEDED"));
+    report(&mut fixture, "accepted", None);
+    report(&mut fixture, "other", Some("NOT_CONTROLLER"));
+    let unfired = fixture.director.unfired(&fixture.view);
     let said: Vec<(&str, UnfiredReason)> = unfired.iter().map(|one| (one.id.as_str(), one.reason)).collect();
     let refused = UnfiredReason::Refused;
     let wanted =
@@ -82,37 +82,37 @@ fn a_refusal_leaves_the_fault_without_effect_unless_it_was_expected() {
 #[test]
 fn a_run_does_not_settle_while_an_operator_task_is_pending() {
     let again = operate(Operation::RecreateTopic { topic: "orders".into() });
-    let mut story = Story::new(vec![fault("again", at(110), again)]);
-    story.take_over();
-    story.wait(150);
-    assert!(!story.world.is_ended);
-    report(&mut story, "again", None);
-    story.has_controller();
-    story.wait(1);
-    assert!(story.world.is_ended && story.director.is_settled());
+    let mut fixture = Fixture::new(vec![fault("again", at(110), again)]);
+    fixture.take_over();
+    fixture.wait(150);
+    assert!(!fixture.world.is_ended);
+    report(&mut fixture, "again", None);
+    fixture.has_controller();
+    fixture.wait(1);
+    assert!(fixture.world.is_ended && fixture.director.is_settled());
 }
 
 #[test]
 fn a_standby_broker_stays_down_until_a_fault_starts_it() {
     let back = Verb::Restart { target: Target::Broker(2) };
     for (faults, state) in [(vec![], HostState::Down), (vec![fault("grow", at(10), back)], HostState::Up)] {
-        let mut story = Story::with_standby(faults, HostId(2));
-        story.wait(125);
-        assert_eq!(story.world.state(HostId(2)), state);
-        story.view.look_at_hosts(&story.world);
+        let mut fixture = Fixture::with_standby(faults, HostId(2));
+        fixture.wait(125);
+        assert_eq!(fixture.world.state(HostId(2)), state);
+        fixture.view.look_at_hosts(&fixture.world);
         let is_new = if state == HostState::Up { NodeState::Fenced } else { NodeState::Down };
-        assert_eq!(story.view.state(HostId(2)), is_new, "in the very event of its start");
-        story.tell(Some(HostId(2)), Fact::World(WorldFact::Started { incarnation: 0 }));
-        assert_eq!(story.view.state(HostId(2)), NodeState::Fenced);
+        assert_eq!(fixture.view.state(HostId(2)), is_new, "in the very event of its start");
+        fixture.tell(Some(HostId(2)), Fact::World(WorldFact::Started { incarnation: 0 }));
+        assert_eq!(fixture.view.state(HostId(2)), NodeState::Fenced);
     }
 }
 
 /// Returns the steps of one operation and the affected hosts; `None` if it has no target.
 fn order(operation: Operation) -> Option<(Vec<AdminStep>, Vec<HostId>)> {
-    let mut story = Story::new(vec![fault("order", at(10), operate(operation))]);
-    story.wait(20);
-    let targets = story.fired().first().map(|(_, targets)| targets.to_vec())?;
-    Some((story.world.tasks.first()?.steps.clone(), targets))
+    let mut fixture = Fixture::new(vec![fault("order", at(10), operate(operation))]);
+    fixture.wait(20);
+    let targets = fixture.fired().first().map(|(_, targets)| targets.to_vec())?;
+    Some((fixture.world.tasks.first()?.steps.clone(), targets))
 }
 
 #[test]
@@ -126,12 +126,12 @@ fn records_are_deleted_from_each_matching_partition() {
 
 #[test]
 fn a_rejection_is_reported_with_the_error_message() {
-    let mut story = Story::new(vec![fault("plain", at(10), elect(None))]);
-    story.wait(11);
+    let mut fixture = Fixture::new(vec![fault("plain", at(10), elect(None))]);
+    fixture.wait(11);
     let (refused, words) = (Some("INVALID_REQUEST".to_owned()), Some("Not that one.".to_owned()));
     let event = HistoryEvent::Operated { fault: "plain".to_owned(), n: 1, refused, words };
-    story.tell(Some(HostId(0)), Fact::Client(event));
-    let unfired = story.director.unfired(&story.view);
+    fixture.tell(Some(HostId(0)), Fact::Client(event));
+    let unfired = fixture.director.unfired(&fixture.view);
     assert_eq!(unfired[0].detail, "the cluster rejected the operation: INVALID_REQUEST (Not that one.)");
 }
 
@@ -158,13 +158,13 @@ fn node_operations_use_node_ids() {
 #[test]
 fn an_unregistered_broker_is_restarted_after_the_operator_has_the_response() {
     let verb = operate(Operation::Unregister { target: Target::Broker(1) });
-    let mut story = Story::new(vec![fault("gone", at(119), verb)]);
-    story.wait(121);
-    assert_eq!(story.phases().last(), Some(&"settle"));
-    story.tell(Some(HostId(1)), Fact::Node(Observation::BrokerReplaced));
-    assert_eq!(story.world.crashed, []);
-    report(&mut story, "gone", None);
-    assert_eq!(story.world.crashed.first(), Some(&HostId(1)));
+    let mut fixture = Fixture::new(vec![fault("gone", at(119), verb)]);
+    fixture.wait(121);
+    assert_eq!(fixture.phases().last(), Some(&"settle"));
+    fixture.tell(Some(HostId(1)), Fact::Node(Observation::BrokerReplaced));
+    assert_eq!(fixture.world.crashed, []);
+    report(&mut fixture, "gone", None);
+    assert_eq!(fixture.world.crashed.first(), Some(&HostId(1)));
     let is_back = WorldFact::FaultHealed { id: "gone".to_owned(), n: 1 };
-    assert!(story.facts.contains(&is_back), "the time axis says why it is back");
+    assert!(fixture.facts.contains(&is_back), "the time axis says why it is back");
 }

@@ -4,39 +4,39 @@ use super::*;
 
 #[test]
 fn roles_are_resolved_when_the_fault_fires_and_pinned() {
-    let mut story = Story::new(vec![
+    let mut fixture = Fixture::new(vec![
         fault("kill", at(10), crash(Target::Leader(orders(0)))),
         fault("back", at(20), Verb::Restart { target: Target::Bound("victim".into()) }),
     ]);
-    story.lead(0, 2, &[0, 1, 2]);
-    story.wait(11);
-    story.lead(0, 1, &[0, 1]);
-    assert_eq!(story.world.states[2], HostState::Down);
-    story.wait(10);
-    assert_eq!(story.fired(), [("kill", &[HostId(2)][..]), ("back", &[HostId(2)][..])]);
-    assert_eq!(story.world.states[2], HostState::Up);
-    assert_eq!(story.director.unfired(&story.view), []);
+    fixture.lead(0, 2, &[0, 1, 2]);
+    fixture.wait(11);
+    fixture.lead(0, 1, &[0, 1]);
+    assert_eq!(fixture.world.states[2], HostState::Down);
+    fixture.wait(10);
+    assert_eq!(fixture.fired(), [("kill", &[HostId(2)][..]), ("back", &[HostId(2)][..])]);
+    assert_eq!(fixture.world.states[2], HostState::Up);
+    assert_eq!(fixture.director.unfired(&fixture.view), []);
 }
 
 #[test]
 fn faults_without_target_or_effect_are_reported() {
-    let mut story = Story::new(vec![
+    let mut fixture = Fixture::new(vec![
         fault("headless", at(10), crash(Target::ActiveController)),
         fault("idle", at(10), Verb::Restart { target: Target::Broker(0) }),
     ]);
-    story.wait(20);
+    fixture.wait(20);
     let reasons: Vec<_> =
-        story.director.unfired(&story.view).into_iter().map(|unfired| unfired.reason).collect();
+        fixture.director.unfired(&fixture.view).into_iter().map(|unfired| unfired.reason).collect();
     assert_eq!(reasons, [UnfiredReason::NoTarget, UnfiredReason::NoEffect]);
 }
 
 #[test]
 fn set_and_random_targets_resolve_to_the_right_hosts() {
     let plan = Plan::draw_scenario(&scenario(), "", Seed(1)).unwrap();
-    let story = Story::new(Vec::new());
+    let fixture = Fixture::new(Vec::new());
     let who = |target: Target| {
-        let mut dice = Seed(1).stream("test");
-        resolve(&target, &plan, &story.view, &Bindings::new(), &mut dice)
+        let mut rng = Seed(1).stream("test");
+        resolve(&target, &plan, &fixture.view, &Bindings::new(), &mut rng)
     };
     let hosts = |ids: &[u32]| ids.iter().map(|id| HostId(*id)).collect::<Vec<_>>();
     let boxed = Box::new;
@@ -60,13 +60,13 @@ fn set_and_random_targets_resolve_to_the_right_hosts() {
 #[test]
 fn conditions_read_the_committed_state() {
     let plan = Plan::draw_scenario(&scenario(), "", Seed(1)).unwrap();
-    let mut story = Story::new(Vec::new());
-    story.lead(0, 0, &[0, 2]);
-    story.lead(1, -1, &[1]);
+    let mut fixture = Fixture::new(Vec::new());
+    fixture.lead(0, 0, &[0, 2]);
+    fixture.lead(1, -1, &[1]);
     let now = Instant(5 * SECOND);
     let is = |condition: Condition| {
-        let (view, bindings) = (&story.view, &Bindings::new());
-        Eyes { plan: &plan, view, bindings, events: &[], now }.holds(&condition)
+        let (view, bindings) = (&fixture.view, &Bindings::new());
+        ConditionContext { plan: &plan, view, bindings, events: &[], now }.holds(&condition)
     };
     use Compare::*;
     assert!(is(compare(Measure::IsrSize(orders(0)), Equal, Operand::Int(2))));
@@ -87,9 +87,9 @@ fn conditions_read_the_committed_state() {
 
 #[test]
 fn a_stale_controller_does_not_turn_the_view_back() {
-    let mut story = Story::new(Vec::new());
-    story.lead(0, 2, &[2]);
-    let stale = story.offset - 1;
+    let mut fixture = Fixture::new(Vec::new());
+    fixture.lead(0, 2, &[2]);
+    let stale = fixture.offset - 1;
     let log = LogId { partition: TopicPartition::new("orders", 0), topic_id: TopicId::from_u128(7) };
     let state = PartitionFact {
         leader: Some(NodeId(1)),
@@ -105,37 +105,37 @@ fn a_stale_controller_does_not_turn_the_view_back() {
         is_recovering: false,
     };
     let fact = MetadataFact::PartitionChanged { log, election: Election::Clean, state };
-    story.tell(Some(HostId(1)), Fact::Node(Observation::MetadataCommitted { offset: stale, fact }));
-    assert_eq!(story.view.partition(&TopicPartition::new("orders", 0)).unwrap().leader, Some(NodeId(2)));
+    fixture.tell(Some(HostId(1)), Fact::Node(Observation::MetadataCommitted { offset: stale, fact }));
+    assert_eq!(fixture.view.partition(&TopicPartition::new("orders", 0)).unwrap().leader, Some(NodeId(2)));
 }
 
 /// Node 0 learns that the record at this offset names these voters, and then how far the metadata log is committed.
-fn voters_named(story: &mut Story, offset: i64, voters: &[i32], committed: i64) {
+fn voters_named(fixture: &mut Fixture, offset: i64, voters: &[i32], committed: i64) {
     let voters = voters.iter().map(|id| NodeId(*id)).collect();
-    story.tell(Some(HostId(0)), Fact::Node(Observation::VotersChanged { offset, voters }));
+    fixture.tell(Some(HostId(0)), Fact::Node(Observation::VotersChanged { offset, voters }));
     let (log, to) = (LogId::metadata(), committed);
     let moved = Observation::HighWatermark { log, from: 0, to, log_start: 0, log_end: to, leader: None };
-    story.tell(Some(HostId(0)), Fact::Node(moved));
+    fixture.tell(Some(HostId(0)), Fact::Node(moved));
 }
 
 #[test]
 fn voters_count_once_they_are_committed() {
     let two_left = compare(Measure::Voters, Compare::Equal, Operand::Set(vec![0, 2]));
-    let mut story = Story::new(vec![fault("gone", when(two_left), crash(Target::Broker(0)))]);
-    voters_named(&mut story, 40, &[0, 2], 40);
-    assert_eq!(story.fired(), [], "the record at 40 is not below 40");
-    voters_named(&mut story, 40, &[0, 2], 41);
-    assert_eq!(story.fired().len(), 1);
-    assert_eq!(story.view.voters(), [NodeId(0), NodeId(2)]);
+    let mut fixture = Fixture::new(vec![fault("gone", when(two_left), crash(Target::Broker(0)))]);
+    voters_named(&mut fixture, 40, &[0, 2], 40);
+    assert_eq!(fixture.fired(), [], "the record at 40 is not below 40");
+    voters_named(&mut fixture, 40, &[0, 2], 41);
+    assert_eq!(fixture.fired().len(), 1);
+    assert_eq!(fixture.view.voters(), [NodeId(0), NodeId(2)]);
 }
 
 #[test]
 fn eligible_leader_replicas_are_read_from_the_registration() {
-    let nobody = compare(Measure::Elr(orders(0)), Compare::Equal, Operand::Set(Vec::new()));
-    let mut story = Story::new(vec![fault("none", when(nobody), crash(Target::Broker(0)))]);
-    story.wait(1);
+    let no_elr = compare(Measure::Elr(orders(0)), Compare::Equal, Operand::Set(Vec::new()));
+    let mut fixture = Fixture::new(vec![fault("none", when(no_elr), crash(Target::Broker(0)))]);
+    fixture.wait(1);
     assert_eq!(
-        story.fired().len(),
+        fixture.fired().len(),
         1,
         "Kafka says nothing of eligible replicas while the ISR is large enough"
     );

@@ -5,14 +5,14 @@ use super::*;
 #[test]
 fn when_fires_once_and_in_the_same_event() {
     let shrunk = compare(Measure::IsrSize(orders(0)), Compare::Less, Operand::Int(3));
-    let mut story = Story::new(vec![fault("kill", when(shrunk), crash(Target::Leader(orders(0))))]);
-    story.wait(5);
-    assert_eq!(story.fired(), []);
-    story.lead(0, 1, &[1, 2]);
-    assert_eq!(story.fired(), [("kill", &[HostId(1)][..])]);
-    story.lead(0, 2, &[0, 1, 2]);
-    story.lead(0, 2, &[2]);
-    assert_eq!(story.fired().len(), 1);
+    let mut fixture = Fixture::new(vec![fault("kill", when(shrunk), crash(Target::Leader(orders(0))))]);
+    fixture.wait(5);
+    assert_eq!(fixture.fired(), []);
+    fixture.lead(0, 1, &[1, 2]);
+    assert_eq!(fixture.fired(), [("kill", &[HostId(1)][..])]);
+    fixture.lead(0, 2, &[0, 1, 2]);
+    fixture.lead(0, 2, &[2]);
+    assert_eq!(fixture.fired().len(), 1);
 }
 
 #[test]
@@ -22,7 +22,7 @@ fn kip_98_the_last_stable_offset_lies_where_the_first_open_transaction_begins() 
         op: Compare::Less,
         right: Operand::Measure(Measure::HighWatermark(orders(0), None)),
     };
-    let mut story = Story::new(vec![fault("kill", when(is_open), crash(Target::Broker(1)))]);
+    let mut fixture = Fixture::new(vec![fault("kill", when(is_open), crash(Target::Broker(1)))]);
     let undecided = |offset| Observation::FirstUndecided { log: log(0), offset };
     let moves = |from, to| Observation::HighWatermark {
         log: log(0),
@@ -33,22 +33,22 @@ fn kip_98_the_last_stable_offset_lies_where_the_first_open_transaction_begins() 
         leader: None,
     };
     for fact in [moves(0, 4), undecided(Some(4)), undecided(None), moves(4, 6), undecided(Some(6))] {
-        story.tell(Some(HostId(0)), Fact::Node(fact));
-        assert_eq!(story.fired(), [], "nothing of a transaction is below the high watermark");
+        fixture.tell(Some(HostId(0)), Fact::Node(fact));
+        assert_eq!(fixture.fired(), [], "nothing of a transaction is below the high watermark");
     }
-    story.tell(Some(HostId(0)), Fact::Node(moves(6, 7)));
-    assert_eq!(story.fired(), [("kill", &[HostId(1)][..])]);
+    fixture.tell(Some(HostId(0)), Fact::Node(moves(6, 7)));
+    assert_eq!(fixture.fired(), [("kill", &[HostId(1)][..])]);
 }
 
 #[test]
 fn a_condition_that_comes_too_late_leaves_the_fault_unfired() {
     let shrunk = compare(Measure::IsrSize(orders(0)), Compare::Less, Operand::Int(3));
     let trigger = PlannedTrigger::When { condition: shrunk, once: true, within_us: Some(10 * SECOND) };
-    let mut story = Story::new(vec![fault("kill", trigger, crash(Target::Broker(0)))]);
-    story.wait(11);
-    story.lead(0, 1, &[1]);
-    assert_eq!(story.fired(), []);
-    let unfired = story.director.unfired(&story.view);
+    let mut fixture = Fixture::new(vec![fault("kill", trigger, crash(Target::Broker(0)))]);
+    fixture.wait(11);
+    fixture.lead(0, 1, &[1]);
+    assert_eq!(fixture.fired(), []);
+    let unfired = fixture.director.unfired(&fixture.view);
     assert_eq!(unfired[0].reason, UnfiredReason::ConditionUnmet);
     assert_eq!(unfired[0].detail, "the trigger never fired: when isr_size(orders/0) < 3");
 }
@@ -59,16 +59,16 @@ fn after_waits_for_the_hold_to_be_over_and_then_for_its_condition() {
     first.hold_us = Some(5 * SECOND);
     let acked = compare(Measure::AckedSince("first".into()), Compare::GreaterOrEqual, Operand::Int(50));
     let trigger = PlannedTrigger::After { fault: "first".into(), condition: Some(acked), within_us: None };
-    let mut story = Story::new(vec![fault("second", trigger, crash(Target::Broker(1))), first]);
-    story.ack(1_000);
-    story.wait(12);
-    story.ack(60);
-    assert_eq!(story.fired().len(), 1, "the first one still holds");
-    assert_eq!(story.world.states[0], HostState::Down);
-    story.wait(4);
-    assert_eq!(story.world.states[0], HostState::Up, "restarted by itself");
-    assert_eq!(story.fired().len(), 2);
-    assert!(story.facts.contains(&WorldFact::FaultHealed { id: "first".into(), n: 1 }));
+    let mut fixture = Fixture::new(vec![fault("second", trigger, crash(Target::Broker(1))), first]);
+    fixture.ack(1_000);
+    fixture.wait(12);
+    fixture.ack(60);
+    assert_eq!(fixture.fired().len(), 1, "the first one still holds");
+    assert_eq!(fixture.world.states[0], HostState::Down);
+    fixture.wait(4);
+    assert_eq!(fixture.world.states[0], HostState::Up, "restarted by itself");
+    assert_eq!(fixture.fired().len(), 2);
+    assert!(fixture.facts.contains(&WorldFact::FaultHealed { id: "first".into(), n: 1 }));
 }
 
 #[test]
@@ -80,11 +80,11 @@ fn a_leader_that_was_just_killed_does_not_run_in_the_same_event() {
     );
     let after = PlannedTrigger::After { fault: "first".into(), condition: Some(runs), within_us: None };
     let leader = || crash(Target::Leader(orders(0)));
-    let mut story = Story::new(vec![fault("first", at(10), leader()), fault("second", after, leader())]);
-    story.wait(11);
-    assert_eq!(story.fired(), [("first", &[HostId(0)][..])]);
-    story.lead(0, 1, &[1, 2]);
-    assert_eq!(story.fired()[1], ("second", &[HostId(1)][..]));
+    let mut fixture = Fixture::new(vec![fault("first", at(10), leader()), fault("second", after, leader())]);
+    fixture.wait(11);
+    assert_eq!(fixture.fired(), [("first", &[HostId(0)][..])]);
+    fixture.lead(0, 1, &[1, 2]);
+    assert_eq!(fixture.fired()[1], ("second", &[HostId(1)][..]));
 }
 
 #[test]
@@ -92,14 +92,14 @@ fn every_fires_each_period_up_to_its_count() {
     let trigger = PlannedTrigger::Every { every_us: 10 * SECOND, jitter_us: SECOND, count: Some(3) };
     let mut pause = fault("doze", trigger, Verb::Pause { target: Target::Broker(0), bind: None });
     pause.hold_us = Some(2 * SECOND);
-    let mut story = Story::new(vec![pause]);
-    story.wait(9);
-    assert_eq!(story.fired().len(), 0);
-    story.wait(3);
-    assert_eq!(story.fired().len(), 1);
-    story.wait(70);
-    assert_eq!(story.fired().len(), 3);
-    assert_eq!(story.world.states[0], HostState::Up);
+    let mut fixture = Fixture::new(vec![pause]);
+    fixture.wait(9);
+    assert_eq!(fixture.fired().len(), 0);
+    fixture.wait(3);
+    assert_eq!(fixture.fired().len(), 1);
+    fixture.wait(70);
+    assert_eq!(fixture.fired().len(), 3);
+    assert_eq!(fixture.world.states[0], HostState::Up);
 }
 
 fn proposes(host: u32, partition: i32, from: &[i32], to: &[i32]) -> (Option<HostId>, Fact) {
@@ -118,22 +118,22 @@ fn a_fault_fires_at_the_awaited_event() {
         nth: 2,
     };
     let on = PlannedTrigger::On { point, after: None, from_us: None, within_us: None };
-    let mut story = Story::new(vec![fault("kill", on, crash(Target::Leader(orders(0))))]);
-    story.wait(1);
+    let mut fixture = Fixture::new(vec![fault("kill", on, crash(Target::Leader(orders(0))))]);
+    fixture.wait(1);
     let shrink = proposes(0, 0, &[0, 1, 2], &[0, 1]);
-    story.tell(shrink.0, shrink.1.clone());
+    fixture.tell(shrink.0, shrink.1.clone());
     for other in [
         proposes(1, 0, &[0, 1, 2], &[0, 1]),
         proposes(0, 1, &[0, 1, 2], &[0, 1]),
         proposes(0, 0, &[0, 1], &[0, 1, 2]),
     ] {
-        story.tell(other.0, other.1);
-        assert_eq!(story.fired(), [], "another node, another partition, another point");
+        fixture.tell(other.0, other.1);
+        assert_eq!(fixture.fired(), [], "another node, another partition, another point");
     }
-    story.tell(shrink.0, shrink.1.clone());
-    assert_eq!(story.fired(), [("kill", &[HostId(0)][..])]);
-    story.tell(shrink.0, shrink.1);
-    assert_eq!(story.fired().len(), 1, "once");
+    fixture.tell(shrink.0, shrink.1.clone());
+    assert_eq!(fixture.fired(), [("kill", &[HostId(0)][..])]);
+    fixture.tell(shrink.0, shrink.1);
+    assert_eq!(fixture.fired().len(), 1, "once");
 }
 
 #[test]
@@ -148,22 +148,22 @@ fn an_event_condition_holds_only_during_the_event() {
         right: Operand::Int(3),
     };
     let when = |condition, once| PlannedTrigger::When { condition, once, within_us: None };
-    let mut story = Story::new(vec![
+    let mut fixture = Fixture::new(vec![
         fault("both", when(Condition::And(vec![event(), shrunk]), true), crash(Target::Broker(1))),
         fault("each", when(event(), false), Verb::Pause { target: Target::Broker(2), bind: None }),
         fault("on", at(3), Verb::Heal { heal: Heal::All }),
     ]);
     let (host, fact) = proposes(0, 1, &[0, 1, 2], &[0, 1]);
-    story.wait(1);
-    story.tell(host, proposes(0, 0, &[0, 1, 2], &[0, 1]).1);
-    assert_eq!(story.fired(), [], "another partition");
-    story.tell(host, fact.clone());
-    assert_eq!(story.fired(), [("each", &[HostId(2)][..])]);
-    story.lead(0, 0, &[0, 1]);
-    story.wait(4);
-    assert_eq!(story.fired().len(), 2, "the event is over when the ISR is smaller");
-    story.tell(host, fact);
-    let fired: Vec<&str> = story.fired().iter().map(|(id, _)| *id).collect();
+    fixture.wait(1);
+    fixture.tell(host, proposes(0, 0, &[0, 1, 2], &[0, 1]).1);
+    assert_eq!(fixture.fired(), [], "another partition");
+    fixture.tell(host, fact.clone());
+    assert_eq!(fixture.fired(), [("each", &[HostId(2)][..])]);
+    fixture.lead(0, 0, &[0, 1]);
+    fixture.wait(4);
+    assert_eq!(fixture.fired().len(), 2, "the event is over when the ISR is smaller");
+    fixture.tell(host, fact);
+    let fired: Vec<&str> = fixture.fired().iter().map(|(id, _)| *id).collect();
     assert_eq!(fired, ["each", "on", "both", "each"]);
 }
 
@@ -171,47 +171,47 @@ fn an_event_condition_holds_only_during_the_event() {
 fn an_injection_point_before_the_start_time_is_ignored() {
     let point = Point { point: "isr.proposed".into(), node: None, partition: None, nth: 1 };
     let on = PlannedTrigger::On { point, after: None, from_us: Some(5_000_000), within_us: None };
-    let mut story = Story::new(vec![fault("kill", on, crash(Target::Broker(1)))]);
+    let mut fixture = Fixture::new(vec![fault("kill", on, crash(Target::Broker(1)))]);
     let (host, fact) = proposes(0, 0, &[0, 1, 2], &[0, 1]);
-    story.wait(4);
-    story.tell(host, fact.clone());
-    assert_eq!(story.fired(), []);
-    story.wait(2);
-    assert_eq!(story.fired(), [], "its time alone is not enough");
-    story.tell(host, fact);
-    assert_eq!(story.fired(), [("kill", &[HostId(1)][..])]);
+    fixture.wait(4);
+    fixture.tell(host, fact.clone());
+    assert_eq!(fixture.fired(), []);
+    fixture.wait(2);
+    assert_eq!(fixture.fired(), [], "its time alone is not enough");
+    fixture.tell(host, fact);
+    assert_eq!(fixture.fired(), [("kill", &[HostId(1)][..])]);
 }
 
 /// A controller has committed that broker 1 is fenced.
-fn fenced(story: &mut Story, host: u32, offset: i64) {
+fn fenced(fixture: &mut Fixture, host: u32, offset: i64) {
     let fact = MetadataFact::BrokerFenced { broker: NodeId(1) };
-    story.tell(Some(HostId(host)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
+    fixture.tell(Some(HostId(host)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
 }
 
 #[test]
 fn a_controller_replaying_its_log_triggers_no_fault() {
     let point = Point { point: "broker.fenced".into(), node: None, partition: None, nth: 2 };
     let on = PlannedTrigger::On { point, after: None, from_us: None, within_us: None };
-    let mut story = Story::new(vec![fault("second", on, crash(Target::Broker(2)))]);
-    fenced(&mut story, 0, 50);
-    fenced(&mut story, 0, 50);
-    assert_eq!(story.fired(), [], "it is the same record");
-    fenced(&mut story, 0, 51);
-    assert_eq!(story.fired()[0].0, "second");
+    let mut fixture = Fixture::new(vec![fault("second", on, crash(Target::Broker(2)))]);
+    fenced(&mut fixture, 0, 50);
+    fenced(&mut fixture, 0, 50);
+    assert_eq!(fixture.fired(), [], "it is the same record");
+    fenced(&mut fixture, 0, 51);
+    assert_eq!(fixture.fired()[0].0, "second");
 }
 
 #[test]
 fn a_committed_record_counts_once_and_only_after_what_the_fault_waits_for() {
     let point = Point { point: "broker.fenced".into(), node: None, partition: None, nth: 1 };
     let on = PlannedTrigger::On { point, after: Some("first".into()), from_us: None, within_us: None };
-    let mut story = Story::new(vec![
+    let mut fixture = Fixture::new(vec![
         fault("first", at(10), crash(Target::Broker(1))),
         fault("second", on, crash(Target::Broker(2))),
     ]);
-    story.wait(5);
-    fenced(&mut story, 0, 50);
-    story.wait(6);
-    assert_eq!(story.fired().len(), 1, "before the first fault it did not count");
-    fenced(&mut story, 0, 51);
-    assert_eq!(story.fired()[1].0, "second");
+    fixture.wait(5);
+    fenced(&mut fixture, 0, 50);
+    fixture.wait(6);
+    assert_eq!(fixture.fired().len(), 1, "before the first fault it did not count");
+    fenced(&mut fixture, 0, 51);
+    assert_eq!(fixture.fired()[1].0, "second");
 }

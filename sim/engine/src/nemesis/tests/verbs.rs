@@ -4,11 +4,11 @@ use super::*;
 
 #[test]
 fn inert_faults_do_nothing_and_say_so() {
-    let mut story = Story::with(vec![fault("kill", at(10), crash(Target::Broker(0)))], true);
-    story.wait(20);
-    assert_eq!(story.fired(), []);
-    assert_eq!(story.world.state(HostId(0)), HostState::Up);
-    assert_eq!(story.director.unfired(&story.view)[0].reason, UnfiredReason::NoEffect);
+    let mut fixture = Fixture::with(vec![fault("kill", at(10), crash(Target::Broker(0)))], true);
+    fixture.wait(20);
+    assert_eq!(fixture.fired(), []);
+    assert_eq!(fixture.world.state(HostId(0)), HostState::Up);
+    assert_eq!(fixture.director.unfired(&fixture.view)[0].reason, UnfiredReason::NoEffect);
 }
 
 fn partition(shape: PartitionShape) -> Verb {
@@ -21,37 +21,37 @@ fn a_cut_has_directions_and_heals_alone() {
         let shape = PartitionShape::Isolate { isolate: Target::Broker(0), from: Some(Target::Brokers) };
         fault(id, at(10), Verb::Partition { shape, one_way, links, bind: None })
     };
-    let mut story = Story::new(vec![
+    let mut fixture = Fixture::new(vec![
         isolate("in", Some(Direction::Inbound), Links::Replication),
         isolate("both", None, Links::All),
-        fault("mend", at(20), Verb::Heal { heal: Heal::Faults(vec!["both".into()]) }),
+        fault("undo", at(20), Verb::Heal { heal: Heal::Faults(vec!["both".into()]) }),
     ]);
-    story.wait(11);
-    assert_eq!(story.world.cuts.len(), 3);
-    assert_eq!(story.world.cuts[0].1.from, [HostId(1), HostId(2)]);
-    assert_eq!(story.world.cuts[0].1.to, [HostId(0)]);
-    story.wait(10);
-    assert_eq!(story.world.cuts.len(), 1);
-    assert_eq!(story.world.cuts[0].1.classes, [crate::world::TrafficClass::Replication]);
+    fixture.wait(11);
+    assert_eq!(fixture.world.cuts.len(), 3);
+    assert_eq!(fixture.world.cuts[0].1.from, [HostId(1), HostId(2)]);
+    assert_eq!(fixture.world.cuts[0].1.to, [HostId(0)]);
+    fixture.wait(10);
+    assert_eq!(fixture.world.cuts.len(), 1);
+    assert_eq!(fixture.world.cuts[0].1.classes, [crate::world::TrafficClass::Replication]);
 }
 
 #[test]
 fn brokers_can_be_cut_from_each_other() {
     let shape = PartitionShape::Isolate { isolate: Target::Brokers, from: Some(Target::Brokers) };
     let verb = Verb::Partition { shape, one_way: None, links: Links::Replication, bind: None };
-    let mut story = Story::new(vec![fault("cut", at(10), verb)]);
-    story.wait(11);
-    assert_eq!(story.world.cuts.len(), 1);
-    assert_eq!(story.world.cuts[0].1.from, story.world.cuts[0].1.to);
+    let mut fixture = Fixture::new(vec![fault("cut", at(10), verb)]);
+    fixture.wait(11);
+    assert_eq!(fixture.world.cuts.len(), 1);
+    assert_eq!(fixture.world.cuts[0].1.from, fixture.world.cuts[0].1.to);
 }
 
 #[test]
 fn groups_bridges_and_rings_cut_what_they_say() {
     let cuts = |shape: PartitionShape| {
-        let mut story = Story::new(vec![fault("cut", at(1), partition(shape))]);
-        story.wait(2);
-        let pairs = story.world.cuts.iter().map(|(_, cut)| (cut.from.clone(), cut.to.clone()));
-        (pairs.collect::<Vec<_>>(), story.director.unfired(&story.view).len())
+        let mut fixture = Fixture::new(vec![fault("cut", at(1), partition(shape))]);
+        fixture.wait(2);
+        let pairs = fixture.world.cuts.iter().map(|(_, cut)| (cut.from.clone(), cut.to.clone()));
+        (pairs.collect::<Vec<_>>(), fixture.director.unfired(&fixture.view).len())
     };
     let one = |id| vec![HostId(id)];
     let groups = vec![Target::Broker(0), Target::Broker(1), Target::Broker(2)];
@@ -60,8 +60,8 @@ fn groups_bridges_and_rings_cut_what_they_say() {
     let (pairs, _) = cuts(PartitionShape::Bridge { bridge: Target::Broker(1) });
     assert!(pairs.contains(&(one(0), one(2))) && pairs.contains(&(one(2), one(0))), "{pairs:?}");
     assert!(pairs.iter().all(|(from, to)| !from.contains(&HostId(1)) && !to.contains(&HostId(1))));
-    let everybody = Target::Union(Box::new(Target::Brokers), Box::new(Target::Clients));
-    let (pairs, _) = cuts(PartitionShape::Ring { ring: everybody });
+    let all_hosts = Target::Union(Box::new(Target::Brokers), Box::new(Target::Clients));
+    let (pairs, _) = cuts(PartitionShape::Ring { ring: all_hosts });
     assert!(!pairs.contains(&(one(0), one(1))) && pairs.contains(&(one(0), one(2))), "{pairs:?}");
     assert_eq!(
         cuts(PartitionShape::Ring { ring: Target::Brokers }),
@@ -74,13 +74,13 @@ fn groups_bridges_and_rings_cut_what_they_say() {
 fn resets_name_both_ends() {
     let node = LinkScope::Node { target: Target::Broker(0) };
     let between = LinkScope::Between { one: Target::Broker(1), other: Target::Broker(2) };
-    let mut story = Story::new(vec![
+    let mut fixture = Fixture::new(vec![
         fault("reset", at(1), Verb::Reset { scope: node }),
         fault("half", at(2), Verb::HalfOpen { scope: between }),
     ]);
-    story.wait(3);
-    assert_eq!(story.world.resets[1], (vec![HostId(1)], vec![HostId(2)], false));
-    let (from, to, is_told) = &story.world.resets[0];
+    fixture.wait(3);
+    assert_eq!(fixture.world.resets[1], (vec![HostId(1)], vec![HostId(2)], false));
+    let (from, to, is_told) = &fixture.world.resets[0];
     assert!(*is_told && *from == vec![HostId(0)] && !to.contains(&HostId(0)) && to.len() > 2);
 }
 
@@ -95,12 +95,12 @@ fn a_hold_fires_only_if_it_intercepts_a_message_and_ends_after_its_duration() {
     stall.hold_us = Some(5 * SECOND);
     let caught = compare(Measure::Caught("stall".into()), Compare::GreaterOrEqual, Operand::Int(1));
     let kill = fault("kill", when(caught), crash(Target::Bound("held".into())));
-    let mut story = Story::new(vec![stall, kill]);
-    story.wait(11);
-    let rule = story.world.intercepts[0].1.clone();
+    let mut fixture = Fixture::new(vec![stall, kill]);
+    fixture.wait(11);
+    let rule = fixture.world.intercepts[0].1.clone();
     assert_eq!((rule.api_key, rule.is_response, rule.nth), (56, true, Some(2)));
     assert_eq!((rule.from, rule.to), (Some(vec![HostId(0)]), None));
-    let unfired = story.director.unfired(&story.view);
+    let unfired = fixture.director.unfired(&fixture.view);
     assert_eq!(unfired[0].reason, UnfiredReason::NoEffect);
     let fact = WorldFact::MessageHeld {
         fault: "stall".into(),
@@ -108,11 +108,11 @@ fn a_hold_fires_only_if_it_intercepts_a_message_and_ends_after_its_duration() {
         from: HostId(0),
         to: HostId(1),
     };
-    story.tell(Some(HostId(1)), Fact::World(fact));
-    assert_eq!(story.fired()[1], ("kill", &[HostId(0)][..]), "at the very event");
-    assert_eq!(story.director.unfired(&story.view), []);
-    story.wait(5);
-    assert!(story.world.intercepts.is_empty());
+    fixture.tell(Some(HostId(1)), Fact::World(fact));
+    assert_eq!(fixture.fired()[1], ("kill", &[HostId(0)][..]), "at the very event");
+    assert_eq!(fixture.director.unfired(&fixture.view), []);
+    fixture.wait(5);
+    assert!(fixture.world.intercepts.is_empty());
 }
 
 #[test]
@@ -121,35 +121,35 @@ fn fence_and_lag_aim_at_brokers_only_and_count_as_isolation() {
     let fence = |target| Verb::Fence { target, bind: None };
     let mut second = fault("second", at(12), fence(Target::Broker(2)));
     second.is_chaos = true;
-    let mut story = Story::new(vec![
+    let mut fixture = Fixture::new(vec![
         fault("client", at(9), fence(Target::Clients)),
         fault("lag", at(10), lag),
         fault("fence", at(11), fence(Target::Broker(1))),
         second,
     ]);
-    story.wait(13);
-    let rules: Vec<_> = story.world.intercepts.iter().map(|(_, rule)| rule.clone()).collect();
+    fixture.wait(13);
+    let rules: Vec<_> = fixture.world.intercepts.iter().map(|(_, rule)| rule.clone()).collect();
     assert_eq!(rules.len(), 2, "the third broker may not be lost as well");
     assert_eq!((rules[0].api_key, rules[0].to.clone()), (1, Some(vec![HostId(1)])));
     assert_eq!((rules[1].api_key, rules[1].from.clone()), (63, Some(vec![HostId(1)])));
-    assert_eq!(story.director.unfired(&story.view)[0].reason, UnfiredReason::NoTarget);
-    assert_eq!(story.director.skipped(), 1);
+    assert_eq!(fixture.director.unfired(&fixture.view)[0].reason, UnfiredReason::NoTarget);
+    assert_eq!(fixture.director.skipped(), 1);
 }
 
 #[test]
 fn a_machine_that_shuts_down_boots_again_when_its_time_is_over_and_it_is_down() {
     let mut leave = fault("leave", at(10), Verb::Shutdown { target: Target::Broker(0), bind: None });
     leave.hold_us = Some(5 * SECOND);
-    let mut story = Story::new(vec![leave]);
-    story.wait(11);
-    assert_eq!((story.world.told.clone(), story.world.states[0]), (vec![HostId(0)], HostState::Up));
-    story.wait(5);
-    assert_eq!(story.world.states[0], HostState::Up, "it takes its time");
-    story.world.states[0] = HostState::Down;
+    let mut fixture = Fixture::new(vec![leave]);
+    fixture.wait(11);
+    assert_eq!((fixture.world.told.clone(), fixture.world.states[0]), (vec![HostId(0)], HostState::Up));
+    fixture.wait(5);
+    assert_eq!(fixture.world.states[0], HostState::Up, "it takes its time");
+    fixture.world.states[0] = HostState::Down;
     let reason = "shut down".to_owned();
-    story.tell(Some(HostId(0)), Fact::World(WorldFact::Stopped { kind: StopKind::Halt { reason } }));
-    assert_eq!(story.world.states[0], HostState::Up, "as soon as it is down");
-    assert_eq!(story.director.unfired(&story.view), []);
+    fixture.tell(Some(HostId(0)), Fact::World(WorldFact::Stopped { kind: StopKind::Halt { reason } }));
+    assert_eq!(fixture.world.states[0], HostState::Up, "as soon as it is down");
+    assert_eq!(fixture.director.unfired(&fixture.view), []);
 }
 
 fn rolling(mode: RollingMode) -> Verb {
@@ -158,51 +158,52 @@ fn rolling(mode: RollingMode) -> Verb {
 }
 
 /// Commits a broker's registration and fencing state.
-fn is_known(story: &mut Story, broker: i32, is_fenced: bool) {
-    story.offset += 1;
-    let (offset, broker) = (story.offset, NodeId(broker));
+fn is_known(fixture: &mut Fixture, broker: i32, is_fenced: bool) {
+    fixture.offset += 1;
+    let (offset, broker) = (fixture.offset, NodeId(broker));
     let fact = match is_fenced {
         true => MetadataFact::BrokerRegistered { broker, broker_epoch: offset },
         false => MetadataFact::BrokerUnfenced { broker },
     };
-    story.tell(Some(HostId(0)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
+    fixture.tell(Some(HostId(0)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
 }
 
 #[test]
 fn a_rolling_restart_waits_for_each_broker_to_be_back_in_service() {
     let roll = fault("roll", at(10), rolling(RollingMode::Process));
     let after = PlannedTrigger::After { fault: "roll".into(), condition: None, within_us: None };
-    let mut story = Story::new(vec![roll, fault("after", after, crash(Target::Broker(0)))]);
+    let mut fixture = Fixture::new(vec![roll, fault("after", after, crash(Target::Broker(0)))]);
     for broker in 0..3 {
-        is_known(&mut story, broker, true);
-        is_known(&mut story, broker, false);
+        is_known(&mut fixture, broker, true);
+        is_known(&mut fixture, broker, false);
     }
-    story.wait(10);
+    fixture.wait(10);
     for broker in 0..3_usize {
-        let down = |story: &Story| story.world.states.iter().position(|state| *state == HostState::Down);
-        assert_eq!(down(&story), Some(broker), "one at a time");
-        story.wait(1);
-        assert_eq!(down(&story), None);
+        let down =
+            |fixture: &Fixture| fixture.world.states.iter().position(|state| *state == HostState::Down);
+        assert_eq!(down(&fixture), Some(broker), "one at a time");
+        fixture.wait(1);
+        assert_eq!(down(&fixture), None);
         let host = Some(HostId(broker as u32));
-        story.tell(host, Fact::World(WorldFact::Started { incarnation: 1 }));
-        story.wait(20);
-        assert_eq!(down(&story), None, "no other broker stops before this one is back");
-        is_known(&mut story, broker as i32, true);
-        is_known(&mut story, broker as i32, false);
-        story.wait(4);
-        assert_eq!(story.fired().len(), 1);
-        story.wait(1);
+        fixture.tell(host, Fact::World(WorldFact::Started { incarnation: 1 }));
+        fixture.wait(20);
+        assert_eq!(down(&fixture), None, "no other broker stops before this one is back");
+        is_known(&mut fixture, broker as i32, true);
+        is_known(&mut fixture, broker as i32, false);
+        fixture.wait(4);
+        assert_eq!(fixture.fired().len(), 1);
+        fixture.wait(1);
     }
-    assert_eq!(story.fired()[1].0, "after", "it completes with the last one");
+    assert_eq!(fixture.fired()[1].0, "after", "it completes with the last one");
 }
 
 #[test]
 fn healing_cancels_a_rolling_restart_and_leaves_no_broker_down() {
     let heal = Verb::Heal { heal: Heal::Faults(vec!["roll".into()]) };
-    let mut story =
-        Story::new(vec![fault("roll", at(10), rolling(RollingMode::Power)), fault("stop", at(11), heal)]);
-    story.wait(60);
-    assert_eq!(story.fired().len(), 2);
-    assert!(story.world.states.iter().all(|state| *state == HostState::Up));
-    assert_eq!(story.director.unfired(&story.view), []);
+    let mut fixture =
+        Fixture::new(vec![fault("roll", at(10), rolling(RollingMode::Power)), fault("stop", at(11), heal)]);
+    fixture.wait(60);
+    assert_eq!(fixture.fired().len(), 2);
+    assert!(fixture.world.states.iter().all(|state| *state == HostState::Up));
+    assert_eq!(fixture.director.unfired(&fixture.view), []);
 }

@@ -24,7 +24,8 @@ impl ClusterView {
 
     /// Returns the partitions of a topic that exist or that the plan expects.
     pub fn partitions_of(&self, topic: &str) -> Vec<TopicPartition> {
-        let all = self.wanted.keys().chain(&self.given_up).filter(|partition| *partition.topic == *topic);
+        let all =
+            self.wanted.keys().chain(&self.no_eligible_leader).filter(|partition| *partition.topic == *topic);
         let mut all: Vec<TopicPartition> = all.cloned().collect();
         broker::collections::sort(&mut all);
         all
@@ -42,8 +43,8 @@ impl ClusterView {
 
     /// Returns the brokers that crashed and are not yet back in the ISR of all their partitions; `true` if
     /// they may have lost data.
-    pub fn shaken(&self) -> &VecMap<NodeId, bool> {
-        &self.shaken
+    pub fn recovering(&self) -> &VecMap<NodeId, bool> {
+        &self.recovering
     }
 
     /// Returns whether eligible leader replicas are enabled (KIP-966).
@@ -79,8 +80,8 @@ impl ClusterView {
     }
 
     /// Returns whether a partition has no eligible leader, so that operations on it cannot complete.
-    pub fn has_abandoned(&self) -> bool {
-        !self.given_up.is_empty()
+    pub fn has_partition_without_eligible_leader(&self) -> bool {
+        !self.no_eligible_leader.is_empty()
     }
 
     fn replica_at(&self, partition: &TopicPartition, host: HostId) -> Option<Replica> {
@@ -134,9 +135,9 @@ impl ClusterView {
 
     /// Returns the running brokers that know that their registration is invalid or have a failed log
     /// directory. Both last until a restart.
-    pub fn outcasts(&self) -> impl Iterator<Item = HostId> {
+    pub fn brokers_to_restart(&self) -> impl Iterator<Item = HostId> {
         let hosts = self.cluster.nodes().map(|(_, host)| host);
-        hosts.filter(|host| self.cluster.is_outcast(*host) && self.cluster.state(*host) == HostState::Up)
+        hosts.filter(|host| self.cluster.needs_restart(*host) && self.cluster.state(*host) == HostState::Up)
     }
 
     /// Returns whether committed metadata was lost, which makes the cluster unrecoverable.
@@ -145,7 +146,7 @@ impl ClusterView {
     }
 
     /// Returns whether any broker is requesting controlled shutdown.
-    pub fn is_anybody_leaving(&self) -> bool {
+    pub fn has_broker_shutting_down(&self) -> bool {
         !self.leaving.is_empty()
     }
 

@@ -88,7 +88,7 @@ impl ClusterView {
         };
         let is_committed = |partition: &TopicPartition, _| {
             let led = self.led(partition).filter(|replica| replica.log_end == replica.high_watermark);
-            led.is_some_and(|leader| !self.has_yet_to_cut(partition, leader.log_end))
+            led.is_some_and(|leader| !self.has_pending_truncation(partition, leader.log_end))
         };
         let all_read = || {
             let last = self.late.reader.get().min(self.readers.len());
@@ -106,7 +106,7 @@ impl ClusterView {
             })
         };
         let parts: [&dyn Fn() -> bool; 5] = [
-            &|| self.under_way(blocked).next().is_none(),
+            &|| self.busy_clients(blocked).next().is_none(),
             &|| self.incomplete(blocked).next().is_none(),
             &|| all_ready(&self.late.committed, &self.wanted, is_committed),
             &all_read,
@@ -120,7 +120,7 @@ impl ClusterView {
 
     /// Returns whether an ISR member's log extends beyond the leader's log `end`, so that it must still
     /// truncate.
-    fn has_yet_to_cut(&self, partition: &TopicPartition, end: Offset) -> bool {
+    fn has_pending_truncation(&self, partition: &TopicPartition, end: Offset) -> bool {
         let isr = self.partition(partition).into_iter().flat_map(|state| &state.isr);
         isr.filter_map(|node| self.host_of(*node)).any(|host| self.log_end(partition, Some(host)) > Some(end))
     }
@@ -158,7 +158,7 @@ impl ClusterView {
     }
 
     /// Returns the clients that have records or a transaction in flight and are not blocked.
-    fn under_way(&self, blocked: &Blocked) -> impl Iterator<Item = HostId> {
+    fn busy_clients(&self, blocked: &Blocked) -> impl Iterator<Item = HostId> {
         let busy =
             self.in_flight.iter().filter(|(host, records)| **records > 0 && !blocked.clients.contains(host));
         busy.map(|(host, _)| *host)
@@ -166,7 +166,7 @@ impl ClusterView {
 
     /// Returns whether a client waits for the outcome of a record, and not for its quota.
     pub(in crate::nemesis) fn is_delivering(&self, host: HostId) -> bool {
-        self.under_way(&self.blocked[1]).any(|busy| busy == host)
+        self.busy_clients(&self.blocked[1]).any(|busy| busy == host)
     }
 
     /// Returns the transactions that will complete and have not yet.
@@ -203,13 +203,13 @@ impl ClusterView {
                         ends.0, ends.1
                     ));
                 }
-                Some(_) if ends.1.is_some_and(|end| self.has_yet_to_cut(partition, end)) => {
+                Some(_) if ends.1.is_some_and(|end| self.has_pending_truncation(partition, end)) => {
                     lines.push(format!("a follower of {partition} has a longer log than its leader"));
                 }
                 Some(_) => {}
             }
         }
-        for host in self.under_way(blocked) {
+        for host in self.busy_clients(blocked) {
             lines.push(format!("{} still has writes in flight", self.name(host)));
         }
         lines.extend(self.incomplete(blocked).map(|id| format!("transaction {id} is not complete")));

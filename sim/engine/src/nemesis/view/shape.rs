@@ -21,7 +21,7 @@ impl ClusterView {
             (self.cluster.is_fenced(node), self.cluster.is_returning(node)).hash(hasher);
         }
         self.leaving.hash(hasher);
-        self.shaken.hash(hasher);
+        self.recovering.hash(hasher);
         self.cluster.controller().hash(hasher);
         self.voters.1.hash(hasher);
         for (name, partition) in &self.partitions {

@@ -105,7 +105,7 @@ impl BackendFiles {
     }
 
     /// Replaces the backend's contents with these files, after a simulated power loss or disk replacement.
-    pub(super) fn start_anew(
+    pub(super) fn reset_files(
         &mut self,
         files: impl Iterator<Item = (String, Bytes)>,
     ) -> Result<(), DiskError> {

@@ -31,22 +31,22 @@ pub(super) fn damage(
     disk: &mut MemoryDisk,
     only: Option<LogDir>,
     mode: DiskMode,
-    dice: &mut ChaCha8Rng,
+    rng: &mut ChaCha8Rng,
 ) -> Option<WorldFact> {
     let logs = find_logs(disk)
         .into_iter()
         .filter(|(log, home)| !log.is_metadata() && only.is_none_or(|only| only == home.log_dir));
     let places: Vec<Place> = logs.flat_map(|(log, home)| places(disk, &log, home.log_dir)).collect();
-    let (place, other) = (places.choose(dice)?, places.choose(dice)?);
+    let (place, other) = (places.choose(rng)?, places.choose(rng)?);
     let mut file = BytesMut::from(disk.files().find(|(path, _)| *path == place.path)?.1);
     let bytes = &mut file[place.position..][CHECKED_FROM..place.batch.bytes.len()];
-    let at = dice.gen_range(0..=bytes.iter().rposition(|byte| *byte != 0)?);
+    let at = rng.gen_range(0..=bytes.iter().rposition(|byte| *byte != 0)?);
     match mode {
         DiskMode::Torn => bytes[at..].fill(0),
         DiskMode::Misdirected => {
             bytes.iter_mut().zip(&other.batch.bytes).for_each(|(own, alien)| *own = *alien)
         }
-        _ => bytes[at] ^= 1 << dice.gen_range(0..8),
+        _ => bytes[at] ^= 1 << rng.gen_range(0..8),
     }
     disk.hold(place.path.clone(), file.freeze());
     let (log, batch) = (place.log.clone(), place.batch.header.fact());

@@ -15,7 +15,7 @@ use super::backend::{BackendFiles, DiskBackend, Kept};
 use crate::seed::{ChaCha8Rng, Seed};
 use crate::trace::WorldFact;
 use crate::world::latency::Sampler;
-use crate::world::{CutId, DiskTrouble};
+use crate::world::{CutId, DiskImpairment};
 
 /// One machine's disk: a [`MemoryDisk`] with sync latency and injectable faults.
 pub(crate) struct SimDisk {
@@ -29,7 +29,7 @@ pub(crate) struct SimDisk {
     /// The backend to which all changes are mirrored.
     backend: Option<BackendFiles>,
     /// The active faults, each with the log directory that it is limited to, if any.
-    troubles: VecMap<CutId, (Option<LogDir>, DiskTrouble)>,
+    impairments: VecMap<CutId, (Option<LogDir>, DiskImpairment)>,
 }
 
 impl SimDisk {
@@ -42,7 +42,7 @@ impl SimDisk {
             loss_rng: seed.stream(&format!("disk/{host}/power-loss")),
             requested: VecDeque::new(),
             backend: None,
-            troubles: VecMap::new(),
+            impairments: VecMap::new(),
         }
     }
 
@@ -71,26 +71,26 @@ impl SimDisk {
     }
 
     /// Injects a lasting fault.
-    pub(crate) fn trouble(&mut self, id: CutId, dir: Option<LogDir>, mut trouble: DiskTrouble) {
-        if let DiskTrouble::Full { bytes } = &mut trouble {
+    pub(crate) fn impairment(&mut self, id: CutId, dir: Option<LogDir>, mut impairment: DiskImpairment) {
+        if let DiskImpairment::Full { bytes } = &mut impairment {
             bytes.get_or_insert(self.used(dir));
         }
-        self.troubles.insert(id, (dir, trouble));
+        self.impairments.insert(id, (dir, impairment));
     }
 
     /// Heals a fault; returns `false` if it does not apply to this disk. A disk that ignored syncs writes its
     /// data back.
-    pub(crate) fn mend(&mut self, id: CutId) -> bool {
-        let trouble = self.troubles.remove(&id);
-        if matches!(trouble, Some((_, DiskTrouble::Lying))) {
+    pub(crate) fn heal_fault(&mut self, id: CutId) -> bool {
+        let impairment = self.impairments.remove(&id);
+        if matches!(impairment, Some((_, DiskImpairment::Lying))) {
             self.memory.write_back();
         }
-        trouble.is_some()
+        impairment.is_some()
     }
 
     /// Returns the lost-sync events that a power loss would cause now.
     pub(crate) fn lies(&self) -> Vec<WorldFact> {
-        let lying = self.troubles.values().filter(|(_, trouble)| *trouble == DiskTrouble::Lying);
+        let lying = self.impairments.values().filter(|(_, impairment)| *impairment == DiskImpairment::Lying);
         lying
             .map(|(dir, _)| {
                 dir.map_or(WorldFact::SyncsLost, |dir| WorldFact::SyncsLostOf { logs: self.logs_in(dir) })
@@ -121,26 +121,26 @@ impl SimDisk {
         self.memory.used(|path| dir.is_none_or(|dir| dir == LogDir::of(path)))
     }
 
-    fn troubles_of(&self, dir: LogDir) -> impl Iterator<Item = (Option<LogDir>, DiskTrouble)> {
-        self.troubles.values().copied().filter(move |(only, _)| only.is_none_or(|only| only == dir))
+    fn impairments_of(&self, dir: LogDir) -> impl Iterator<Item = (Option<LogDir>, DiskImpairment)> {
+        self.impairments.values().copied().filter(move |(only, _)| only.is_none_or(|only| only == dir))
     }
 
-    fn is(&self, dir: LogDir, trouble: DiskTrouble) -> bool {
-        self.troubles_of(dir).any(|(_, own)| own == trouble)
+    fn is(&self, dir: LogDir, impairment: DiskImpairment) -> bool {
+        self.impairments_of(dir).any(|(_, own)| own == impairment)
     }
 
     /// Returns a file's log directory. The lookup is slow, so it is done only if a fault is limited to one
     /// directory.
     fn dir_of(&self, file: FileId) -> LogDir {
-        let matters = self.troubles.values().any(|(only, _)| only.is_some());
+        let matters = self.impairments.values().any(|(only, _)| only.is_some());
         matters.then(|| self.memory.path_of(file)).flatten().map_or(LogDir::FIRST, LogDir::of)
     }
 
     /// Checks whether the active faults allow writing this many bytes to a log directory.
     fn admit(&self, dir: LogDir, more: usize) -> Result<(), DiskError> {
-        self.troubles_of(dir).try_for_each(|(only, trouble)| match trouble {
-            DiskTrouble::Failing => Err(DiskError::Io("the disk".to_owned())),
-            DiskTrouble::Full { bytes } if Some(self.used(only) + more as u64) > bytes => {
+        self.impairments_of(dir).try_for_each(|(only, impairment)| match impairment {
+            DiskImpairment::Failing => Err(DiskError::Io("the disk".to_owned())),
+            DiskImpairment::Full { bytes } if Some(self.used(only) + more as u64) > bytes => {
                 Err(DiskError::Full)
             }
             _ => Ok(()),
@@ -151,13 +151,13 @@ impl SimDisk {
     fn tell_loss(&mut self) {
         if let Some(backend) = &mut self.backend {
             // If this fails the next write fails too, which the node notices.
-            let _ = backend.start_anew(self.memory.files());
+            let _ = backend.reset_files(self.memory.files());
         }
     }
 
     /// Takes the oldest unscheduled sync that is not stalled, with its latency in microseconds.
     pub(crate) fn take_requested(&mut self) -> Option<(SyncToken, u64)> {
-        let first = self.requested.iter().position(|(.., dir)| !self.is(*dir, DiskTrouble::Stalled))?;
+        let first = self.requested.iter().position(|(.., dir)| !self.is(*dir, DiskImpairment::Stalled))?;
         self.requested.remove(first).map(|(token, latency, _)| (token, latency))
     }
 
@@ -210,12 +210,12 @@ impl SimDisk {
     ) -> SyncToken {
         let write = self.write.sample(&mut self.latency_rng);
         let latency = write.saturating_add(self.fsync.sample(&mut self.latency_rng));
-        let latency = self.troubles_of(dir).fold(latency, |latency, (_, trouble)| match trouble {
-            DiskTrouble::Slow { delay_us } => latency.saturating_add(delay_us),
+        let latency = self.impairments_of(dir).fold(latency, |latency, (_, impairment)| match impairment {
+            DiskImpairment::Slow { delay_us } => latency.saturating_add(delay_us),
             _ => latency,
         });
         // While a fault is active it determines when the sync completes, and the backend's result is ignored.
-        let kept = if self.troubles.is_empty() { token } else { SyncToken(u64::MAX) };
+        let kept = if self.impairments.is_empty() { token } else { SyncToken(u64::MAX) };
         match self.backend.as_mut().map(|backend| keep(backend, kept)) {
             Some(Ok(())) if kept == token => return token,
             Some(Err(error)) => self.memory.fail_sync(token, error),
@@ -297,7 +297,7 @@ impl Disk for SimDisk {
 
     fn sync(&mut self, file: FileId) -> SyncToken {
         let dir = self.dir_of(file);
-        let is_lie = self.is(dir, DiskTrouble::Lying)
+        let is_lie = self.is(dir, DiskImpairment::Lying)
             && self.memory.path_of(file).is_some_and(|path| !path.starts_with(METADATA_TOPIC));
         let token = if is_lie { self.memory.feign_sync() } else { self.memory.sync(file) };
         self.asked(token, dir, |backend, token| backend.sync(file, token))

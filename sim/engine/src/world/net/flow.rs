@@ -4,8 +4,8 @@
 use broker::io::{ConnectionId, Input};
 
 use super::connection::{EndState, Segment};
-use super::sim_net::{Around, RTO_MIN_US, SimNet};
-use crate::world::agenda::{Event, NetEvent};
+use super::sim_net::{NetContext, RTO_MIN_US, SimNet};
+use crate::world::event_queue::{Event, NetEvent};
 
 /// The sender closes the connection when nothing was delivered for this long. Source: ours (`tcp_retries2`
 /// gives about 15 minutes; a run is shorter, and Kafka's `request.timeout.ms` of 30 s acts long before
@@ -14,7 +14,7 @@ const GIVE_UP_US: u64 = 60_000_000;
 
 impl SimNet {
     /// Transmits the queued segments, up to the first loss.
-    pub(super) fn transmit(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {
+    pub(super) fn transmit(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) {
         let connection = &self.connections[slot as usize];
         if !connection.flows[from].held_by.is_empty() {
             return;
@@ -25,38 +25,38 @@ impl SimNet {
         {
             let flow = &self.connections[slot as usize].flows[from];
             let bytes = flow.fifo[flow.in_flight].bytes();
-            match self.links.carry(around.now, (source, target, class), bytes) {
-                Some(latency) => self.launch(around, slot, from, latency),
-                None => return self.retry_later(around, slot, from),
+            match self.links.carry(ctx.now, (source, target, class), bytes) {
+                Some(latency) => self.launch(ctx, slot, from, latency),
+                None => return self.retry_later(ctx, slot, from),
             }
         }
     }
 
     /// Transmits the first queued segment with this latency.
-    pub(super) fn launch(&mut self, around: &mut Around<'_>, slot: u32, from: usize, latency: u64) {
-        let tenant = self.tenant(slot);
+    pub(super) fn launch(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize, latency: u64) {
+        let handle = self.handle(slot);
         let flow = &mut self.connections[slot as usize].flows[from];
-        flow.last_arrival = flow.last_arrival.max(around.now + latency);
+        flow.last_arrival = flow.last_arrival.max(ctx.now + latency);
         flow.in_flight += 1;
         let event = NetEvent::Arrive { from: from as u8, window: flow.window };
-        around.agenda.schedule(flow.last_arrival, Event::Net(tenant, event));
+        ctx.event_queue.schedule(flow.last_arrival, Event::Net(handle, event));
     }
 
     /// Handles the arrival of the oldest in-flight segment.
-    pub(super) fn arrive(&mut self, around: &mut Around<'_>, slot: u32, from: usize, window: u32) {
+    pub(super) fn arrive(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize, window: u32) {
         let connection = &mut self.connections[slot as usize];
         let (source, target, class) = connection.route(from);
         let flow = &mut connection.flows[from];
         if flow.window != window || flow.in_flight == 0 {
             return;
         }
-        if self.links.is_cut(source, target, class) || !around.hosts[target as usize].is_powered {
-            return self.lose_window(around, slot, from);
+        if self.links.is_cut(source, target, class) || !ctx.hosts[target as usize].is_powered {
+            return self.lose_window(ctx, slot, from);
         }
         if connection.ends[1 - from].state == EndState::Closed {
-            return self.arrive_at_nobody(around, slot, from);
+            return self.arrive_at_closed_end(ctx, slot, from);
         }
-        if self.is_intercepted(around, slot, from) {
+        if self.is_intercepted(ctx, slot, from) {
             return;
         }
         let connection = &mut self.connections[slot as usize];
@@ -72,15 +72,15 @@ impl SimNet {
                     connection.unanswered.answered(&frame);
                 }
                 *self.received[target as usize].entry(source).or_default() += frame.len() as u64;
-                around.hosts[target as usize].give(Input::FrameReceived { connection: id, frame });
+                ctx.hosts[target as usize].give(Input::FrameReceived { connection: id, frame });
             }
-            Some(Segment::Open) => self.accept(around, slot),
-            Some(Segment::Fin | Segment::Rst) => self.end_closed(around, slot, 1 - from),
+            Some(Segment::Open) => self.accept(ctx, slot),
+            Some(Segment::Fin | Segment::Rst) => self.end_closed(ctx, slot, 1 - from),
             None => {}
         }
     }
 
-    fn accept(&mut self, around: &mut Around<'_>, slot: u32) {
+    fn accept(&mut self, ctx: &mut NetContext<'_>, slot: u32) {
         let connection = &mut self.connections[slot as usize];
         let Some(listener) = connection.listener else { return };
         let host = connection.ends[1].host;
@@ -89,12 +89,12 @@ impl SimNet {
         connection.ends[1].id = id;
         connection.ends[1].state = EndState::Open;
         self.remember_port(host, id, slot);
-        around.hosts[host as usize].give(Input::ConnectionAccepted { connection: id, listener });
+        ctx.hosts[host as usize].give(Input::ConnectionAccepted { connection: id, listener });
     }
 
     /// Handles a segment that reaches a running machine whose end of the connection is closed.
-    fn arrive_at_nobody(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {
-        let tenant = self.tenant(slot);
+    fn arrive_at_closed_end(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) {
+        let handle = self.handle(slot);
         let connection = &mut self.connections[slot as usize];
         let (source, target, class) = connection.route(from);
         let is_goodbye = !connection.flows[1 - from].fifo.is_empty();
@@ -108,53 +108,51 @@ impl SimNet {
         } else if let Some(latency) = self.links.transmit(target, source, class) {
             flow.window += 1;
             flow.in_flight = 0;
-            let at = connection.flows[1 - from].last_arrival.max(around.now + latency);
-            around.agenda.schedule(at, Event::Net(tenant, NetEvent::Reset { at: from as u8 }));
+            let at = connection.flows[1 - from].last_arrival.max(ctx.now + latency);
+            ctx.event_queue.schedule(at, Event::Net(handle, NetEvent::Reset { at: from as u8 }));
         } else {
-            self.lose_window(around, slot, from);
+            self.lose_window(ctx, slot, from);
         }
     }
 
     /// Handles the arrival of a reset (RST).
-    pub(super) fn reset(&mut self, around: &mut Around<'_>, slot: u32, at: usize) {
+    pub(super) fn reset(&mut self, ctx: &mut NetContext<'_>, slot: u32, at: usize) {
         let (to, from, class) = self.connections[slot as usize].route(at);
         if self.links.is_cut(from, to, class) {
-            return self.lose_window(around, slot, at);
+            return self.lose_window(ctx, slot, at);
         }
-        self.end_closed(around, slot, at);
+        self.end_closed(ctx, slot, at);
     }
 
     /// Discards all in-flight segments, since those after a lost one have to wait for it anyway.
-    fn lose_window(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {
+    fn lose_window(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) {
         let flow = &mut self.connections[slot as usize].flows[from];
         flow.window += 1;
         flow.in_flight = 0;
         if flow.is_abandoned {
             flow.fifo.clear();
         } else {
-            self.retry_later(around, slot, from);
+            self.retry_later(ctx, slot, from);
         }
     }
 
-    fn retry_later(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {
-        let tenant = self.tenant(slot);
+    fn retry_later(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) {
+        let handle = self.handle(slot);
         let flow = &mut self.connections[slot as usize].flows[from];
-        flow.blocked_since.get_or_insert(around.now);
+        flow.blocked_since.get_or_insert(ctx.now);
         if flow.will_retry {
             return;
         }
         flow.will_retry = true;
-        around.agenda.schedule(
-            around.now + flow.rto_us,
-            Event::Net(tenant, NetEvent::Retransmit { from: from as u8 }),
-        );
+        ctx.event_queue
+            .schedule(ctx.now + flow.rto_us, Event::Net(handle, NetEvent::Retransmit { from: from as u8 }));
         flow.rto_us = (flow.rto_us * 2).min(self.timing.rto_max_us);
     }
 
-    pub(super) fn retransmit(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {
+    pub(super) fn retransmit(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) {
         let flow = &mut self.connections[slot as usize].flows[from];
         flow.will_retry = false;
-        let gave_up = flow.blocked_since.is_some_and(|since| around.now >= since + GIVE_UP_US);
+        let gave_up = flow.blocked_since.is_some_and(|since| ctx.now >= since + GIVE_UP_US);
         if flow.is_abandoned || flow.in_flight == flow.fifo.len() {
             return;
         }
@@ -163,8 +161,8 @@ impl SimNet {
             flow.in_flight = 0;
             flow.fifo.clear();
             flow.is_abandoned = true;
-            return self.end_closed(around, slot, from);
+            return self.end_closed(ctx, slot, from);
         }
-        self.transmit(around, slot, from);
+        self.transmit(ctx, slot, from);
     }
 }

@@ -7,10 +7,10 @@
 use std::collections::VecDeque;
 
 use super::connection::{Connection, Phase, Segment};
-use super::sim_net::{Around, SimNet};
+use super::sim_net::{NetContext, SimNet};
 use crate::plan::HostId;
 use crate::trace::{Fact, WorldFact};
-use crate::world::control::{CutId, Fate, Intercept, Passing};
+use crate::world::control::{CutId, InFlightMessage, Intercept, InterceptAction};
 use broker::collections::{VecMap, sort};
 
 /// The requests of one connection without a response, oldest first. Needed because a response does not carry
@@ -70,7 +70,7 @@ struct Rule {
 
 impl Rule {
     /// Counts a message and returns whether the rule intercepts it.
-    fn catches(&mut self, message: &Passing) -> bool {
+    fn catches(&mut self, message: &InFlightMessage) -> bool {
         let is_one = |list: &Option<Vec<HostId>>, host| list.as_ref().is_none_or(|list| list.contains(&host));
         let is_match = self.what.api_key == message.api_key
             && self.what.is_response == message.is_response
@@ -87,11 +87,11 @@ impl Rule {
 
 impl Connection {
     /// Identifies the Kafka message in a segment from this end, if there is one.
-    fn message(&self, from: usize, segment: &Segment) -> Option<Passing> {
+    fn message(&self, from: usize, segment: &Segment) -> Option<InFlightMessage> {
         let Segment::Frame { frame, .. } = segment else { return None };
         let ((source, target, class), is_response) = (self.route(from), from == 1);
         let api_key = if is_response { self.unanswered.api_of(frame)? } else { request_head(frame)?.0 };
-        Some(Passing { from: HostId(source), to: HostId(target), class, api_key, is_response })
+        Some(InFlightMessage { from: HostId(source), to: HostId(target), class, api_key, is_response })
     }
 }
 
@@ -111,7 +111,7 @@ enum Ruling {
 
 impl SimNet {
     /// Returns all messages in flight, sorted.
-    pub(crate) fn passing(&self) -> Vec<Passing> {
+    pub(crate) fn passing(&self) -> Vec<InFlightMessage> {
         let mut all = Vec::new();
         for connection in self.connections.iter().filter(|one| one.phase != Phase::Free) {
             for (from, flow) in connection.flows.iter().enumerate() {
@@ -130,7 +130,7 @@ impl SimNet {
     }
 
     /// Removes a rule and releases the messages that it held. Returns `false` if there is no such rule.
-    pub(crate) fn heal_intercept(&mut self, around: &mut Around<'_>, id: CutId) -> bool {
+    pub(crate) fn heal_intercept(&mut self, ctx: &mut NetContext<'_>, id: CutId) -> bool {
         if self.intercepts.rules.remove(&id).is_none() {
             return false;
         }
@@ -140,7 +140,7 @@ impl SimNet {
                 let was_held = !flow.held_by.is_empty();
                 flow.held_by.retain(|holder| *holder != id);
                 if was_held && flow.held_by.is_empty() {
-                    self.let_go(around, slot, from);
+                    self.release_held(ctx, slot, from);
                 }
             }
         }
@@ -148,16 +148,16 @@ impl SimNet {
     }
 
     /// Releases held segments. If the sender is gone, lost ones are not retransmitted.
-    fn let_go(&mut self, around: &mut Around<'_>, slot: u32, from: usize) {
+    fn release_held(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) {
         let flow = &mut self.connections[slot as usize].flows[from];
         flow.held_len = 0;
         if !flow.is_abandoned {
-            return self.transmit(around, slot, from);
+            return self.transmit(ctx, slot, from);
         }
         let (source, target, class) = self.connections[slot as usize].route(from);
         for _ in 0..self.connections[slot as usize].flows[from].fifo.len() {
             match self.links.transmit(source, target, class) {
-                Some(latency) => self.launch(around, slot, from, latency),
+                Some(latency) => self.launch(ctx, slot, from, latency),
                 None => {
                     let flow = &mut self.connections[slot as usize].flows[from];
                     flow.fifo.truncate(flow.in_flight);
@@ -168,11 +168,11 @@ impl SimNet {
     }
 
     /// Applies the rules to the oldest in-flight frame as it arrives. Returns whether it was intercepted.
-    pub(super) fn is_intercepted(&mut self, around: &mut Around<'_>, slot: u32, from: usize) -> bool {
+    pub(super) fn is_intercepted(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) -> bool {
         if self.intercepts.rules.is_empty() {
             return false;
         }
-        match self.rule(around, slot, from) {
+        match self.rule(ctx, slot, from) {
             Ruling::Pass => return false,
             Ruling::Hold(holders) => {
                 let flow = &mut self.connections[slot as usize].flows[from];
@@ -182,7 +182,7 @@ impl SimNet {
                 flow.window += 1;
                 flow.in_flight = 0;
             }
-            Ruling::Reset => self.reset_both(around, slot, 1 - from),
+            Ruling::Reset => self.reset_both(ctx, slot, 1 - from),
             Ruling::Swallow => {
                 let flow = &mut self.connections[slot as usize].flows[from];
                 flow.fifo.pop_front();
@@ -192,7 +192,7 @@ impl SimNet {
         true
     }
 
-    fn rule(&mut self, around: &mut Around<'_>, slot: u32, from: usize) -> Ruling {
+    fn rule(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) -> Ruling {
         let connection = &mut self.connections[slot as usize];
         let message = connection.flows[from].fifo.front().and_then(|first| connection.message(from, first));
         let (Some(message), Some(Segment::Frame { ruled, .. })) =
@@ -200,7 +200,7 @@ impl SimNet {
         else {
             return Ruling::Pass;
         };
-        let Passing { from, to, .. } = message;
+        let InFlightMessage { from, to, .. } = message;
         let mut holders = Vec::new();
         for (id, rule) in self.intercepts.rules.range_mut(CutId(*ruled + 1)..) {
             if !rule.catches(&message) {
@@ -208,14 +208,16 @@ impl SimNet {
             }
             let (fault, message) = (rule.what.fault.to_string(), rule.what.message.to_string());
             let fact = match rule.what.fate {
-                Fate::Held => WorldFact::MessageHeld { fault, message, from, to },
-                Fate::Reset | Fate::Swallowed => WorldFact::MessageDropped { fault, message, from, to },
+                InterceptAction::Held => WorldFact::MessageHeld { fault, message, from, to },
+                InterceptAction::Reset | InterceptAction::Swallowed => {
+                    WorldFact::MessageDropped { fault, message, from, to }
+                }
             };
-            around.facts.push((Some(to), Fact::World(fact)));
+            ctx.facts.push((Some(to), Fact::World(fact)));
             match rule.what.fate {
-                Fate::Held => holders.push(*id),
-                Fate::Reset => return Ruling::Reset,
-                Fate::Swallowed => return Ruling::Swallow,
+                InterceptAction::Held => holders.push(*id),
+                InterceptAction::Reset => return Ruling::Reset,
+                InterceptAction::Swallowed => return Ruling::Swallow,
             }
         }
         *ruled = self.links.last_id();

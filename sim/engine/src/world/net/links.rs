@@ -6,8 +6,8 @@ use broker::collections::VecMap;
 use rand::RngCore;
 
 use crate::seed::{ChaCha8Rng, Seed};
-use crate::world::agenda::Agenda;
 use crate::world::control::{Cut, CutId, LinkEffect, TrafficClass};
+use crate::world::event_queue::EventQueue;
 use crate::world::latency::Sampler;
 use crate::world::spec::NetSpec;
 
@@ -104,7 +104,7 @@ impl Links {
                 .get_or_insert_with(|| Box::new(seed.stream(&format!("net/delay/{from}-{to}"))));
             latency = link.delays.iter().fold(latency, |sum, delay| sum.saturating_add(delay.sample(rng)));
         }
-        Some(latency.min(Agenda::NEVER))
+        Some(latency.min(EventQueue::NEVER))
     }
 
     /// Like `transmit`, adding the time to send this many bytes after earlier transmissions on a
@@ -120,8 +120,8 @@ impl Links {
         let Some(bps) = link.bandwidth_bps else { return Some(latency) };
         let takes = (u128::from(bytes) * 8 * u128::from(MILLION)).div_ceil(u128::from(bps.max(1)));
         link.busy_until =
-            link.busy_until.max(now).saturating_add(u64::try_from(takes).unwrap_or(Agenda::NEVER));
-        Some((link.busy_until - now).saturating_add(latency).min(Agenda::NEVER))
+            link.busy_until.max(now).saturating_add(u64::try_from(takes).unwrap_or(EventQueue::NEVER));
+        Some((link.busy_until - now).saturating_add(latency).min(EventQueue::NEVER))
     }
 
     /// Returns whether this traffic class is partitioned in this direction.

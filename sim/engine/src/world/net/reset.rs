@@ -1,15 +1,15 @@
 //! Connection resets between running machines.
 
 use super::connection::{EndState, Phase};
-use super::sim_net::{Around, SimNet};
+use super::sim_net::{NetContext, SimNet};
 use crate::plan::HostId;
-use crate::world::agenda::{Event, NetEvent};
+use crate::world::event_queue::{Event, NetEvent};
 
 impl SimNet {
     /// Ends the open connections between machines of `from` and of `to`. Returns how many there were.
     pub(crate) fn reset_between(
         &mut self,
-        around: &mut Around<'_>,
+        ctx: &mut NetContext<'_>,
         from: &[HostId],
         to: &[HostId],
         is_told: bool,
@@ -27,10 +27,10 @@ impl SimNet {
             let Some(end) = end else { continue };
             count += 1;
             if is_told {
-                self.reset_both(around, slot, end);
+                self.reset_both(ctx, slot, end);
             } else {
                 self.forget_segments(slot);
-                self.end_closed(around, slot, end);
+                self.end_closed(ctx, slot, end);
             }
         }
         count
@@ -49,14 +49,14 @@ impl SimNet {
 
     /// Resets a connection: the end `first` notices now, the other after one trip. Segments in flight are
     /// lost.
-    pub(super) fn reset_both(&mut self, around: &mut Around<'_>, slot: u32, first: usize) {
-        let tenant = self.tenant(slot);
+    pub(super) fn reset_both(&mut self, ctx: &mut NetContext<'_>, slot: u32, first: usize) {
+        let handle = self.handle(slot);
         self.forget_segments(slot);
         let (source, target, class) = self.connections[slot as usize].route(first);
-        self.end_closed(around, slot, first);
+        self.end_closed(ctx, slot, first);
         if let Some(latency) = self.links.transmit(source, target, class) {
             let event = NetEvent::Reset { at: 1 - first as u8 };
-            around.agenda.schedule(around.now + latency, Event::Net(tenant, event));
+            ctx.event_queue.schedule(ctx.now + latency, Event::Net(handle, event));
         }
     }
 }

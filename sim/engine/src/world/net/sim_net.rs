@@ -12,16 +12,16 @@ use super::links::Links;
 use crate::plan::HostId;
 use crate::trace::Fact;
 use crate::world::Timing;
-use crate::world::agenda::{Agenda, NetEvent, Tenant};
+use crate::world::event_queue::{ConnectionHandle, EventQueue, NetEvent};
 use crate::world::host_slot::HostSlot;
 
 /// The first retransmission timeout. Source: Linux TCP_RTO_MIN.
 pub(super) const RTO_MIN_US: u64 = 200_000;
 
 /// The parts of the world that the network needs to process an event.
-pub(crate) struct Around<'a> {
+pub(crate) struct NetContext<'a> {
     pub(crate) now: u64,
-    pub(crate) agenda: &'a mut Agenda,
+    pub(crate) event_queue: &'a mut EventQueue,
     pub(crate) hosts: &'a mut [HostSlot],
     /// The events to report to the observer.
     pub(crate) facts: &'a mut Vec<(Option<HostId>, Fact)>,
@@ -103,7 +103,7 @@ impl SimNet {
 
     /// Sends a frame from a machine. Does nothing if the connection is closed; the machine has been or will
     /// be notified of that.
-    pub(crate) fn send(&mut self, around: &mut Around<'_>, host: u32, id: ConnectionId, frame: Bytes) {
+    pub(crate) fn send(&mut self, ctx: &mut NetContext<'_>, host: u32, id: ConnectionId, frame: Bytes) {
         let Some(slot) = self.find(host, id) else { return };
         let connection = &mut self.connections[slot as usize];
         let from = usize::from(!id.is_outgoing());
@@ -114,19 +114,19 @@ impl SimNet {
         let is_blocked = flow.in_flight < flow.fifo.len();
         flow.fifo.push_back(Segment::Frame { frame, ruled: 0 });
         if !is_blocked && connection.phase == Phase::Established {
-            self.transmit(around, slot, from);
+            self.transmit(ctx, slot, from);
         }
     }
 
     /// Closes a machine's connection. The peer is notified after all data sent before.
-    pub(crate) fn close(&mut self, around: &mut Around<'_>, host: u32, id: ConnectionId) {
+    pub(crate) fn close(&mut self, ctx: &mut NetContext<'_>, host: u32, id: ConnectionId) {
         let Some(slot) = self.find(host, id) else { return };
         self.forget_port(host, id);
-        self.end_orderly(around, slot, usize::from(!id.is_outgoing()));
+        self.end_orderly(ctx, slot, usize::from(!id.is_outgoing()));
     }
 
     /// Handles the connections of a process or machine that has stopped.
-    pub(crate) fn host_stopped(&mut self, around: &mut Around<'_>, host: u32, leaving: Leaving) {
+    pub(crate) fn host_stopped(&mut self, ctx: &mut NetContext<'_>, host: u32, leaving: Leaving) {
         self.ports[host as usize].clear();
         for slot in 0..self.connections.len() as u32 {
             for end in 0..2 {
@@ -138,37 +138,37 @@ impl SimNet {
                     Phase::Free => {}
                     Phase::Connecting if end == 0 => self.release(slot),
                     Phase::Connecting => {}
-                    Phase::Established => self.end_stopped(around, slot, end, leaving),
+                    Phase::Established => self.end_stopped(ctx, slot, end, leaving),
                 }
             }
         }
     }
 
     /// Handles a scheduled network event.
-    pub(crate) fn on(&mut self, around: &mut Around<'_>, tenant: Tenant, event: NetEvent) {
-        let connection = &self.connections[tenant.slot as usize];
-        if connection.generation != tenant.generation {
+    pub(crate) fn on(&mut self, ctx: &mut NetContext<'_>, handle: ConnectionHandle, event: NetEvent) {
+        let connection = &self.connections[handle.slot as usize];
+        if connection.generation != handle.generation {
             return;
         }
-        let slot = tenant.slot;
+        let slot = handle.slot;
         match (connection.phase, event) {
             (Phase::Established, NetEvent::Arrive { from, window }) => {
-                self.arrive(around, slot, usize::from(from), window)
+                self.arrive(ctx, slot, usize::from(from), window)
             }
             (Phase::Established, NetEvent::Retransmit { from }) => {
-                self.retransmit(around, slot, usize::from(from))
+                self.retransmit(ctx, slot, usize::from(from))
             }
-            (Phase::Established, NetEvent::Reset { at }) => self.reset(around, slot, usize::from(at)),
-            (Phase::Connecting, NetEvent::Syn) => self.syn(around, slot),
-            (Phase::Connecting, NetEvent::SynRetry) => self.send_syn(around, slot),
-            (Phase::Connecting, NetEvent::SynAck { incarnation }) => self.syn_ack(around, slot, incarnation),
-            (Phase::Connecting, NetEvent::Refused) => self.refused(around, slot),
-            (Phase::Connecting, NetEvent::ConnectTimeout) => self.give_up_connecting(around, slot),
+            (Phase::Established, NetEvent::Reset { at }) => self.reset(ctx, slot, usize::from(at)),
+            (Phase::Connecting, NetEvent::Syn) => self.syn(ctx, slot),
+            (Phase::Connecting, NetEvent::SynRetry) => self.send_syn(ctx, slot),
+            (Phase::Connecting, NetEvent::SynAck { incarnation }) => self.syn_ack(ctx, slot, incarnation),
+            (Phase::Connecting, NetEvent::Refused) => self.refused(ctx, slot),
+            (Phase::Connecting, NetEvent::ConnectTimeout) => self.give_up_connecting(ctx, slot),
             _ => {}
         }
     }
 
-    fn end_orderly(&mut self, around: &mut Around<'_>, slot: u32, end: usize) {
+    fn end_orderly(&mut self, ctx: &mut NetContext<'_>, slot: u32, end: usize) {
         let connection = &mut self.connections[slot as usize];
         if connection.phase == Phase::Connecting {
             self.release(slot);
@@ -183,15 +183,15 @@ impl SimNet {
         let is_blocked = flow.in_flight < flow.fifo.len();
         flow.fifo.push_back(Segment::Fin);
         if !is_blocked {
-            self.transmit(around, slot, end);
+            self.transmit(ctx, slot, end);
         }
     }
 
-    fn end_stopped(&mut self, around: &mut Around<'_>, slot: u32, end: usize, leaving: Leaving) {
+    fn end_stopped(&mut self, ctx: &mut NetContext<'_>, slot: u32, end: usize, leaving: Leaving) {
         let connection = &mut self.connections[slot as usize];
         let state = connection.ends[end].state;
         if leaving == Leaving::Exit && state == EndState::Open {
-            return self.end_orderly(around, slot, end);
+            return self.end_orderly(ctx, slot, end);
         }
         if leaving != Leaving::PowerLoss && state == EndState::Closed {
             return; // the kernel is still running and completes the close
@@ -210,19 +210,19 @@ impl SimNet {
             && let Some(latency) = self.links.transmit(from, to, class)
         {
             self.connections[slot as usize].flows[end].fifo.push_back(Segment::Rst);
-            self.launch(around, slot, end, latency);
+            self.launch(ctx, slot, end, latency);
         }
     }
 
     /// Tells an end's machine that the connection is closed, and frees it if the other end is closed too.
-    pub(super) fn end_closed(&mut self, around: &mut Around<'_>, slot: u32, end: usize) {
+    pub(super) fn end_closed(&mut self, ctx: &mut NetContext<'_>, slot: u32, end: usize) {
         let connection = &mut self.connections[slot as usize];
         let (host, id, state) =
             (connection.ends[end].host, connection.ends[end].id, connection.ends[end].state);
         connection.ends[end].state = EndState::Closed;
         if state == EndState::Open {
             self.forget_port(host, id);
-            around.hosts[host as usize].give(Input::ConnectionClosed { connection: id });
+            ctx.hosts[host as usize].give(Input::ConnectionClosed { connection: id });
         }
         if self.connections[slot as usize].is_over() {
             self.release(slot);
@@ -230,15 +230,15 @@ impl SimNet {
     }
 
     /// Takes a free slot for a new connection.
-    pub(super) fn lease(&mut self, make: impl FnOnce(u32) -> Connection) -> Tenant {
+    pub(super) fn lease(&mut self, make: impl FnOnce(u32) -> Connection) -> ConnectionHandle {
         let slot = self.free.pop().unwrap_or(self.connections.len() as u32);
         if (slot as usize) < self.connections.len() {
             let generation = self.connections[slot as usize].generation + 1;
             self.connections[slot as usize] = make(generation);
-            Tenant { slot, generation }
+            ConnectionHandle { slot, generation }
         } else {
             self.connections.push(make(0));
-            Tenant { slot, generation: 0 }
+            ConnectionHandle { slot, generation: 0 }
         }
     }
 
@@ -252,8 +252,8 @@ impl SimNet {
         self.free.push(slot);
     }
 
-    pub(super) fn tenant(&self, slot: u32) -> Tenant {
-        Tenant { slot, generation: self.connections[slot as usize].generation }
+    pub(super) fn handle(&self, slot: u32) -> ConnectionHandle {
+        ConnectionHandle { slot, generation: self.connections[slot as usize].generation }
     }
 
     pub(super) fn find(&self, host: u32, id: ConnectionId) -> Option<u32> {

@@ -48,7 +48,9 @@ impl Producer {
         now: Instant,
         out: &mut Outputs,
     ) {
-        let Some(transactions) = self.transactions.as_mut().filter(|own| own.life == asked.life) else {
+        let Some(transactions) =
+            self.transactions.as_mut().filter(|own| own.incarnation == asked.incarnation)
+        else {
             return;
         };
         transactions.is_asking = false;

@@ -15,7 +15,7 @@
 //! offsets times out after `max.block.ms`.
 
 mod answers;
-mod door;
+mod api;
 mod requests;
 mod state;
 #[cfg(test)]

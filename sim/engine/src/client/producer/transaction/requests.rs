@@ -58,7 +58,7 @@ impl Producer {
         let timeout_ms = i32::try_from(self.config.transaction_timeout.as_millis()).unwrap_or(i32::MAX);
         let request = transactions.request(step, identity.unwrap_or((-1, -1)), timeout_ms);
         transactions.is_asking = true;
-        let asked = Asked { step, life: transactions.life };
+        let asked = Asked { step, incarnation: transactions.incarnation };
         self.cluster.ask(node, request, Ask::Transaction(asked), now, out);
     }
 }

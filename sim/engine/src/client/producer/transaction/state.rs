@@ -76,11 +76,11 @@ pub(super) enum Step {
     },
 }
 
-/// The tag of a request in flight. Responses for an earlier incarnation (`life`) of the producer are ignored.
+/// The tag of a request in flight. Responses for an earlier incarnation (`incarnation`) of the producer are ignored.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::client::producer) struct Asked {
     pub(super) step: Step,
-    pub(super) life: u32,
+    pub(super) incarnation: u32,
 }
 
 /// The transactions of one producer.
@@ -104,9 +104,9 @@ pub(in crate::client::producer) struct Transactions {
     /// Whether a partition has a sequence gap, so that the next transaction needs a new epoch (KIP-360).
     pub(super) needs_epoch: bool,
     /// The error of a batch that will be rejected until a config changes.
-    pub misfit: Option<ErrorCode>,
+    pub config_error: Option<ErrorCode>,
     pub(super) is_asking: bool,
-    pub(super) life: u32,
+    pub(super) incarnation: u32,
     pub(super) failures: u32,
     pub(super) not_before: Instant,
 }
@@ -125,9 +125,9 @@ impl Transactions {
             is_begun: false,
             is_commit_asked: false,
             needs_epoch: false,
-            misfit: None,
+            config_error: None,
             is_asking: false,
-            life: 0,
+            incarnation: 0,
             failures: 0,
             not_before: Instant::ZERO,
         }
@@ -139,8 +139,8 @@ impl Transactions {
     }
 
     /// Returns the initial state of a new producer with the same transactional id.
-    pub(super) fn reborn(&self) -> Self {
-        Transactions { life: self.life + 1, ..Transactions::new(&self.own.key, self.version) }
+    pub(super) fn restarted(&self) -> Self {
+        Transactions { incarnation: self.incarnation + 1, ..Transactions::new(&self.own.key, self.version) }
     }
 
     /// Returns whether partition leaders add partitions to the transaction (KIP-890).

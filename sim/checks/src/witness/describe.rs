@@ -7,11 +7,11 @@ use engine::plan::Plan;
 
 /// A formatter for steps, which uses the machine names of one plan.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Words<'a> {
+pub(super) struct StepFormatter<'a> {
     pub plan: &'a Plan,
 }
 
-impl Words<'_> {
+impl StepFormatter<'_> {
     fn record(&self, value: Value) -> String {
         record_name(self.plan, value)
     }

@@ -20,7 +20,7 @@ pub(super) fn replace_configs(view: View<'_>, request: &AlterConfigsRequest) -> 
         .with_resources(resources)
         .with_validate_only(request.validate_only);
     let Decision { records, response } = alter_configs(view, &changes);
-    Decision { records, response: in_old_words(response) }
+    Decision { records, response: to_legacy_response(response) }
 }
 
 /// Returns the incremental changes that set the given configs and delete the resource's other configs.
@@ -42,7 +42,7 @@ fn changes(view: View<'_>, whole: &Whole) -> AlterConfigsResource {
         .with_configs(whole.configs.iter().map(set).chain(others.map(delete)).collect())
 }
 
-fn in_old_words(response: Response) -> Response {
+fn to_legacy_response(response: Response) -> Response {
     let Response::IncrementalAlterConfigs(answer) = response else { return response };
     let responses = answer.responses.into_iter().map(|resource| {
         AlterConfigsResourceResponse::default()

@@ -17,11 +17,11 @@ use crate::remote::{Remote, name_of};
 
 const PERIOD: Duration = Duration::from_millis(200);
 /// The request timeout. It is short so that a paused broker does not block polling of the others.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A recent snapshot of the cluster's metadata. Nodes have their real ids.
 #[derive(Debug, Clone, Default)]
-pub struct Sight {
+pub struct ClusterSnapshot {
     /// The partitions' metadata, keyed by their names in the plan.
     pub partitions: VecMap<TopicPartition, MetadataResponsePartition>,
     /// The topic ids, keyed by the topics' names in the cluster.
@@ -30,7 +30,7 @@ pub struct Sight {
     pub roles: Vec<(Target, Option<i32>)>,
 }
 
-impl Sight {
+impl ClusterSnapshot {
     /// Returns whether every partition has a leader and a full ISR.
     pub fn is_whole(&self, plan: &Plan) -> bool {
         let is_whole = |one: &MetadataResponsePartition| {
@@ -64,24 +64,24 @@ impl Sight {
 
 /// Starts a thread that sends metadata snapshots until the returned handle is dropped.
 pub fn watch(site: &Site, arrivals: Sender<Arrival>) -> Sender<()> {
-    let mut sight = Sight::default();
+    let mut snapshot = ClusterSnapshot::default();
     for target in site.plan.faults.iter().flat_map(|fault| fault.verb.targets()) {
         target.walk(&mut |role| {
             if matches!(
                 role,
                 Target::ActiveController | Target::Coordinator(_) | Target::TransactionCoordinator(_)
             ) {
-                sight.roles.push((role.clone(), None));
+                snapshot.roles.push((role.clone(), None));
             }
         });
     }
     let topics: Vec<String> = site.plan.topics.iter().map(|topic| site.real(&topic.name)).collect();
-    let (mut remote, prefix, (handle, dropped)) = (site.remote(PATIENCE), site.prefix.clone(), channel());
+    let (mut remote, prefix, (handle, dropped)) = (site.remote(TIMEOUT), site.prefix.clone(), channel());
     std::thread::spawn(move || {
         while dropped.recv_timeout(PERIOD) == Err(RecvTimeoutError::Timeout) {
-            sight.renew(&mut remote, &topics, &prefix);
+            snapshot.renew(&mut remote, &topics, &prefix);
             remote.turn();
-            let _ = arrivals.send(Arrival::Sight(sight.clone()));
+            let _ = arrivals.send(Arrival::ClusterSnapshot(snapshot.clone()));
         }
     });
     handle

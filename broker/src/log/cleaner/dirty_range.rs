@@ -36,7 +36,7 @@ impl Default for CompactionSettings {
 
 /// The dirty offset range that a cleaning pass would process (`LogToClean`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Dirt {
+pub struct DirtyRange {
     /// The first dirty offset.
     pub from: Offset,
     /// The first uncleanable offset, which is the base offset of a segment.
@@ -65,7 +65,7 @@ impl PartitionLog {
 
     /// Returns the range to clean now, or `None` if the cleanup policy, dirty ratio and compaction lags do
     /// not call for cleaning.
-    pub fn dirt(&self, now: Instant) -> Option<Dirt> {
+    pub fn dirty_range(&self, now: Instant) -> Option<DirtyRange> {
         if !self.settings.cleanup_policy.compacts {
             return None;
         }
@@ -91,6 +91,6 @@ impl PartitionLog {
         let ratio_ppm = dirty_bytes.saturating_mul(MILLION).div_ceil(all_bytes.max(1));
         let is_overdue =
             dirty.iter().filter_map(Segment::first_timestamp).any(|first| age(first) > rules.max_lag_ms);
-        (is_overdue || ratio_ppm > rules.min_dirty_ppm).then_some(Dirt { from, to, ratio_ppm })
+        (is_overdue || ratio_ppm > rules.min_dirty_ppm).then_some(DirtyRange { from, to, ratio_ppm })
     }
 }

@@ -9,11 +9,11 @@ use engine::trace::{Fact, TraceEvent};
 use super::anomaly::{Anomaly, AnomalyKind, Subject};
 use super::causes::Causes;
 use super::measure::Meter;
-use super::model::Told;
+use super::model::EventView;
 use super::tolerated::Tolerated;
 use super::{
-    CHECKS, CheckResult, CheckRow, Coverage, EndOfRun, Finding, Findings, Interest, JudgeConfig, Level,
-    Measurements, Model, Step, TopicGone,
+    CHECKS, CheckResult, CheckRow, CheckerConfig, Coverage, EndOfRun, Finding, Findings, Interest, Level,
+    Measurements, Model, Step, TopicDeletion,
 };
 
 /// The check that reports a quorum which never formed.
@@ -26,7 +26,7 @@ const TICK_INTERVAL: Duration = Duration::from_secs(1);
 /// after it.
 pub trait Check: Send {
     /// Creates the check in its initial state.
-    fn new(_config: &JudgeConfig) -> Self
+    fn new(_config: &CheckerConfig) -> Self
     where
         Self: Sized + Default,
     {
@@ -43,9 +43,16 @@ pub trait Check: Send {
     fn tick(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
     /// Handles a client event that refers to a deleted topic rather than to the re-created topic of the same
     /// name.
-    fn told_of_old(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
+    fn observe_deleted_topic(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
     /// Handles the deletion of a topic, after which responses about its records no longer need to hold.
-    fn topic_gone(&mut self, _gone: &TopicGone, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
+    fn topic_gone(
+        &mut self,
+        _gone: &TopicDeletion,
+        _event: &TraceEvent,
+        _model: &Model,
+        _found: &mut Findings,
+    ) {
+    }
     /// Called when more of a log has been summarised. The check may compress its state for the records below
     /// [`Summary::end`](crate::model::Summary::end) into ranges.
     fn summarise(&mut self, _log: usize, _model: &Model) {}
@@ -53,14 +60,14 @@ pub trait Check: Send {
     fn finish(&mut self, _end: &EndOfRun, _model: &Model, _found: &mut Findings) {}
 }
 
-struct Checker {
+struct ActiveCheck {
     row: &'static CheckRow,
     check: Box<dyn Check>,
     found: Findings,
     tolerated: Tolerated,
 }
 
-impl Checker {
+impl ActiveCheck {
     /// Classifies the anomalies that the check has just reported as explained or as violations.
     #[inline(always)]
     fn decide(&mut self, event: &TraceEvent, model: &Model, causes: &Causes) {
@@ -72,7 +79,7 @@ impl Checker {
 
 /// The results of checking one run.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Judgement {
+pub struct CheckResults {
     /// One finding per check, in the order of [`CHECKS`].
     pub findings: Vec<Finding>,
     /// Counters of the situations that the run reached.
@@ -84,9 +91,9 @@ pub struct Judgement {
 }
 
 /// The checker for one run. Pass it every event in order, then finish it.
-pub struct Judge {
+pub struct Checker {
     model: Model,
-    checkers: Vec<Checker>,
+    checkers: Vec<ActiveCheck>,
     /// The indexes of the checks that subscribe to each event kind, by the kind's number.
     wanting: Vec<Vec<usize>>,
     causes: Causes,
@@ -96,11 +103,11 @@ pub struct Judge {
     lost_metadata: Option<u64>,
 }
 
-impl Judge {
+impl Checker {
     /// Creates a checker for one run.
-    pub fn new(config: JudgeConfig) -> Judge {
+    pub fn new(config: CheckerConfig) -> Checker {
         let is_on = |row: &&CheckRow| config.level(row.name) != Level::Off;
-        let checker = |row: &'static CheckRow| Checker {
+        let checker = |row: &'static CheckRow| ActiveCheck {
             row,
             check: (row.new)(&config),
             found: Findings::default(),
@@ -114,7 +121,7 @@ impl Judge {
         }
         let (coverage, meter) = (Coverage::default(), Meter::default());
         let (causes, model) = (Causes::new(&config), Model::new(config));
-        Judge {
+        Checker {
             model,
             checkers,
             wanting,
@@ -128,7 +135,7 @@ impl Judge {
 
     /// Replaces the configuration once further operator faults are known. The rest of the configuration must
     /// be unchanged.
-    pub fn reconfigure(&mut self, config: JudgeConfig) {
+    pub fn reconfigure(&mut self, config: CheckerConfig) {
         self.model.reconfigure(config);
     }
 
@@ -156,12 +163,12 @@ impl Judge {
             return;
         }
         match self.model.told(event) {
-            Told::AsIs => self.put(event, &step),
-            Told::Instead(event) => self.put(&event, &step),
-            Told::OfOld => {
+            EventView::AsIs => self.put(event, &step),
+            EventView::Instead(event) => self.put(&event, &step),
+            EventView::DeletedTopic => {
                 for index in &self.wanting[Interest::number(&event.fact)] {
-                    let Checker { check, found, .. } = &mut self.checkers[*index];
-                    check.told_of_old(event, &self.model, found);
+                    let ActiveCheck { check, found, .. } = &mut self.checkers[*index];
+                    check.observe_deleted_topic(event, &self.model, found);
                 }
             }
         }
@@ -237,13 +244,13 @@ impl Judge {
     }
 
     /// Runs the end-of-run checks and returns all results.
-    pub fn finish(mut self, end: &EndOfRun) -> Judgement {
+    pub fn finish(mut self, end: &EndOfRun) -> CheckResults {
         self.finish_checks(end);
         let mut checkers = std::mem::take(&mut self.checkers).into_iter().peekable();
         let findings = CHECKS.iter().map(|row| {
             finding(row, checkers.next_if(|checker| checker.row.name == row.name), self.model.config())
         });
-        Judgement {
+        CheckResults {
             findings: findings.collect(),
             coverage: self.coverage,
             measurements: self.meter.finish(end, &self.model),
@@ -252,7 +259,7 @@ impl Judge {
     }
 }
 
-fn finding(row: &CheckRow, checker: Option<Checker>, config: &JudgeConfig) -> Finding {
+fn finding(row: &CheckRow, checker: Option<ActiveCheck>, config: &CheckerConfig) -> Finding {
     let is_on = checker.is_some() && (row.applies)(config);
     let (found, tolerated) = checker.map(|checker| (checker.found, checker.tolerated)).unwrap_or_default();
     let permitted = tolerated.permitted.iter().map(|loss| loss.records).sum();

@@ -25,14 +25,14 @@ pub struct Run {
 
 /// The runs assigned to one invocation: a whole suite or one shard.
 #[derive(Debug, Clone)]
-pub struct Roster {
+pub struct ShardAssignment {
     /// The header that identifies the suite and the shard.
     pub head: Head,
     /// The assigned runs, longest first, so that workers finish at about the same time.
     pub runs: Vec<Run>,
 }
 
-impl Roster {
+impl ShardAssignment {
     /// Computes the assignment for these scenarios and seeds. `build` is the result of [`build`], and
     /// `options` is a text form of all other options that affect a result.
     pub fn new(
@@ -40,7 +40,7 @@ impl Roster {
         (build, options): (&str, &str),
         part: Option<Shard>,
         times: &Times,
-    ) -> Roster {
+    ) -> ShardAssignment {
         let mut all = Vec::new();
         for (origin, seeds) in scenarios {
             let scenario = &origin.parsed.scenario;
@@ -64,7 +64,7 @@ impl Roster {
         let mut keys: Vec<String> = all.iter().map(|run| run.key.clone()).collect();
         keys.sort_unstable();
         let head = Head { tool: tool(), build: build.to_owned(), inputs, plan_digest, shard: part, keys };
-        Roster { head, runs: all }
+        ShardAssignment { head, runs: all }
     }
 }
 

@@ -4,15 +4,15 @@ use broker::ids::NodeId;
 use scenarios::model::Verb;
 
 use super::held::{Held, Undo};
-use super::rolling::Course;
+use super::rolling::RollingParams;
 use super::target::{Bindings, resolve};
 use super::{ClusterView, cluster, hardware, heal, message, network, process};
 use crate::plan::{HostId, Plan};
 use crate::seed::ChaCha8Rng;
-use crate::world::{Control, Fate};
+use crate::world::{Control, InterceptAction};
 
 /// The context for injecting a fault.
-pub(super) struct Strike<'a> {
+pub(super) struct Injection<'a> {
     /// The fault's id.
     pub fault: &'a str,
     /// The number of this firing among those with an effect, starting at 1.
@@ -23,7 +23,7 @@ pub(super) struct Strike<'a> {
     pub bindings: &'a Bindings,
     pub held: &'a mut Held,
     pub control: &'a mut dyn Control,
-    pub dice: &'a mut ChaCha8Rng,
+    pub rng: &'a mut ChaCha8Rng,
     /// Whether this is a random fault, which must respect the plan's limits.
     pub is_chaos: bool,
 }
@@ -51,7 +51,7 @@ impl LeftOut {
 
 /// The outcome of injecting a fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Struck {
+pub(super) enum InjectionOutcome {
     /// No host matched the target.
     NoTarget,
     /// The fault changed nothing.
@@ -59,15 +59,15 @@ pub(super) enum Struck {
     /// A random fault was skipped because it would have exceeded the limits.
     Skipped,
     /// The fault fired.
-    Did { targets: Vec<HostId>, what: String, undo: Vec<Undo>, isolated: Vec<HostId> },
+    Applied { targets: Vec<HostId>, what: String, undo: Vec<Undo>, isolated: Vec<HostId> },
     /// The fault started a rolling restart.
-    Began { targets: Vec<HostId>, what: String, course: Course },
+    Began { targets: Vec<HostId>, what: String, params: RollingParams },
 }
 
-impl Strike<'_> {
+impl Injection<'_> {
     /// Resolves a target to the hosts that match it now.
     pub fn resolve(&mut self, target: &scenarios::model::Target) -> Vec<HostId> {
-        resolve(target, self.plan, self.view, self.bindings, self.dice)
+        resolve(target, self.plan, self.view, self.bindings, self.rng)
     }
 
     /// Returns the hosts' names, separated by commas.
@@ -128,14 +128,14 @@ impl Strike<'_> {
     /// replica is elected. Without them the last ISR member leads whatever it has lost, so fewer than
     /// `min.insync.replicas` may be affected (KIP-966, docs/internals/rules.md).
     pub fn may_crash(&self, victims: &[HostId], is_lossy: bool) -> bool {
-        let shaken = self.view.shaken();
-        if !self.is_chaos || !(is_lossy || shaken.values().any(|has_lost| *has_lost)) {
+        let recovering = self.view.recovering();
+        if !self.is_chaos || !(is_lossy || recovering.values().any(|has_lost| *has_lost)) {
             return true;
         }
         let nodes: Vec<NodeId> = victims.iter().filter_map(|host| self.view.node_of(*host)).collect();
         self.view.partitions().filter(|state| state.replicas.iter().any(|id| nodes.contains(id))).all(
             |state| {
-                let is_away = |id: &&NodeId| nodes.contains(id) || shaken.contains_key(id);
+                let is_away = |id: &&NodeId| nodes.contains(id) || recovering.contains_key(id);
                 if self.view.has_eligible_replicas() {
                     return state.isr.iter().chain(&state.elr).any(|id| !is_away(&id));
                 }
@@ -146,7 +146,7 @@ impl Strike<'_> {
     }
 
     /// Injects the fault.
-    pub fn carry_out(&mut self) -> Struck {
+    pub fn carry_out(&mut self) -> InjectionOutcome {
         let verb = self.verb;
         match verb {
             Verb::Crash { target, mode, .. } => process::crash(self, target, *mode),
@@ -162,8 +162,8 @@ impl Strike<'_> {
             }
             Verb::Reset { scope } => network::reset(self, scope, true),
             Verb::HalfOpen { scope } => network::reset(self, scope, false),
-            Verb::Hold { what, .. } => message::catch(self, what, Fate::Held, "held"),
-            Verb::Drop { what, .. } => message::catch(self, what, Fate::Reset, "cut off"),
+            Verb::Hold { what, .. } => message::catch(self, what, InterceptAction::Held, "held"),
+            Verb::Drop { what, .. } => message::catch(self, what, InterceptAction::Reset, "cut off"),
             Verb::MetadataLag { target, .. } => message::metadata_lag(self, target),
             Verb::Fence { target, .. } => message::fence(self, target),
             Verb::Disk(fault) => hardware::disk(self, fault),

@@ -5,7 +5,7 @@ use broker::time::Duration;
 use scenarios::model::{Micros, PartitionIndex, Target, Verb};
 
 use super::aim::{applications, brokers, may_forget, name, requests};
-use super::ground::{Ground, GroundError, Own};
+use super::base::{BaseScenario, BaseScenarioError, Own};
 use crate::plan::{HostId, Plan};
 use crate::seed::Seed;
 
@@ -15,7 +15,7 @@ const VICTIMS: usize = 5;
 
 /// A fault type, with one fault for each possible target.
 #[derive(Debug, Clone)]
-pub(super) struct Trouble {
+pub(super) struct FaultType {
     pub name: String,
     /// Each fault and its duration, in scenario file syntax. Empty if the fault refers to another fault's
     /// target.
@@ -38,20 +38,24 @@ pub(super) enum Leaders {
     MoveLater,
 }
 
-impl Trouble {
+impl FaultType {
     /// Returns the standard fault types that apply to this cluster, followed by the scenario file's own
     /// faults that those do not cover.
-    pub fn all(ground: &Ground, seed: Seed, outage: Duration) -> Result<Vec<Trouble>, GroundError> {
-        let own_plan = ground.own_plan(seed)?;
+    pub fn all(
+        base: &BaseScenario,
+        seed: Seed,
+        outage: Duration,
+    ) -> Result<Vec<FaultType>, BaseScenarioError> {
+        let own_plan = base.own_plan(seed)?;
         let own_verbs: Vec<&str> = own_plan.faults.iter().map(|fault| fault.verb.word()).collect();
-        let mut all = Trouble::usual(&ground.plan(seed, &[], None)?, outage, &own_verbs);
-        for own @ Own { fault, verb } in ground.own_faults().filter(|own| is_unusual(&own.fault.verb)) {
+        let mut all = FaultType::usual(&base.plan(seed, &[], None)?, outage, &own_verbs);
+        for own @ Own { fault, verb } in base.own_faults().filter(|own| is_unusual(&own.fault.verb)) {
             let planned = own_plan.faults.iter().find(|planned| planned.id == fault.id);
             let length = planned.and_then(|planned| planned.hold_us);
             let lasts = length.map(|us| format!("\nfor = \"{}\"", Micros(us))).unwrap_or_default();
-            let moves = Vec::from_iter(ground.bears(&own).then(|| format!("{verb}{lasts}")));
+            let moves = Vec::from_iter(base.bears(&own).then(|| format!("{verb}{lasts}")));
             if moves.is_empty() || all.iter().all(|known| known.moves != moves) {
-                all.push(Trouble {
+                all.push(FaultType {
                     name: format!("the file's {} ({})", fault.verb.word(), fault.id),
                     moves,
                     leaders: Leaders::Move,
@@ -70,7 +74,7 @@ impl Trouble {
 
     /// Returns the standard fault types. The rarer ones are included only if the scenario file has a fault of
     /// that type.
-    fn usual(plan: &Plan, outage: Duration, own_verbs: &[&str]) -> Vec<Trouble> {
+    fn usual(plan: &Plan, outage: Duration, own_verbs: &[&str]) -> Vec<FaultType> {
         use Leaders::*;
         let has = |verb| own_verbs.contains(&verb);
         let some = |hosts: Vec<HostId>| hosts.into_iter().take(VICTIMS).collect::<Vec<_>>();
@@ -85,7 +89,7 @@ impl Trouble {
         };
         let all = "crash = { target = \"brokers + controllers\", mode = \"power\" }\nfor = \"1s\"".to_owned();
         let (crash, pause) = ("crash = \"{}\"", "pause = \"{}\"");
-        let troubles = [
+        let certified_faults = [
             (true, "any 1 crash", Move, each(&machines, crash)),
             (
                 true,
@@ -120,15 +124,16 @@ impl Trouble {
                 each(&servers, "metadata_lag = \"{}\""),
             ),
         ];
-        let possible = troubles.into_iter().filter(|(is_asked, _, _, moves)| *is_asked && !moves.is_empty());
-        let trouble = |(_, name, leaders, moves): (_, &str, _, _)| Trouble {
+        let possible =
+            certified_faults.into_iter().filter(|(is_asked, _, _, moves)| *is_asked && !moves.is_empty());
+        let fault_type = |(_, name, leaders, moves): (_, &str, _, _)| FaultType {
             name: name.to_owned(),
             moves,
             leaders,
             length: outage,
             own: None,
         };
-        possible.map(trouble).collect()
+        possible.map(fault_type).collect()
     }
 }
 

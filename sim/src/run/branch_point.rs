@@ -5,7 +5,7 @@ use crate::seed::Seed;
 
 /// A branch point: the event at which a run diverges from its plan, and how it continues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Detour {
+pub struct BranchPoint {
     /// The run is unchanged until the end of the step that contains this event.
     pub after: u64,
     /// The new seed for the network, the disks and programs that boot later. Running programs and faults keep

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Dirt;
+use super::DirtyRange;
 use super::rewrite::with_records;
 use crate::collections::{VecMap, VecSet};
 use crate::defects::{Defect, DefectSet};
@@ -12,10 +12,10 @@ use crate::log::{Batch, BatchError, BatchHeader, PartitionLog, ProducerStates, R
 use crate::time::Instant;
 
 /// The record filter of one cleaning pass. It sees the batches twice, in order: to [build the offset
-/// map](Sieve::learn) and to [filter](Sieve::sift) them.
+/// map](RecordFilter::learn) and to [filter](RecordFilter::sift) them.
 #[derive(Debug)]
-pub(super) struct Sieve {
-    dirt: Dirt,
+pub(super) struct RecordFilter {
+    dirty_range: DirtyRange,
     high_watermark: Offset,
     now_ms: i64,
     /// The delete horizon that this pass assigns to tombstones and markers.
@@ -34,8 +34,8 @@ pub(super) struct Sieve {
     defects: DefectSet,
 }
 
-impl Sieve {
-    pub fn new(log: &PartitionLog, dirt: Dirt, now: Instant) -> Sieve {
+impl RecordFilter {
+    pub fn new(log: &PartitionLog, dirty_range: DirtyRange, now: Instant) -> RecordFilter {
         let mut committed_producers = ProducerStates::default();
         let headers = log.segments.iter().flat_map(|segment| &segment.index).map(|entry| &entry.header);
         headers
@@ -43,9 +43,9 @@ impl Sieve {
                 header.last_offset() < log.high_watermark && log.producers.get(header.producer_id).is_some()
             })
             .for_each(|header| committed_producers.note(header, None));
-        let aborted = log.transactions.aborted(0, dirt.to).into_iter();
-        Sieve {
-            dirt,
+        let aborted = log.transactions.aborted(0, dirty_range.to).into_iter();
+        RecordFilter {
+            dirty_range,
             high_watermark: log.high_watermark,
             now_ms: log.settings.date_ms(now),
             horizon_ms: log.settings.date_ms(now).saturating_add(log.settings.compaction.delete_retention_ms),
@@ -62,14 +62,14 @@ impl Sieve {
     /// Adds the keys of a dirty batch to the offset map. Fails if the batch cannot be decoded.
     pub fn learn(&mut self, batch: &Batch) -> Result<(), BatchError> {
         let header = &batch.header;
-        if header.last_offset() < self.dirt.from || !self.has_keys(header) || self.is_aborted(header) {
+        if header.last_offset() < self.dirty_range.from || !self.has_keys(header) || self.is_aborted(header) {
             return Ok(());
         }
         for record in Unpacked::of(batch)?.records() {
             let Record { key: Some(key), offset, .. } = record? else { continue };
             match self.latest.get_mut(key) {
                 Some(latest) => *latest = offset,
-                None if offset < self.dirt.from => {}
+                None if offset < self.dirty_range.from => {}
                 None => _ = self.latest.insert(key.to_vec(), offset),
             }
         }

@@ -18,13 +18,13 @@ use crate::plan::{
     PlannedTransform, deploy,
 };
 use crate::workload::{
-    self, ConsumeLoad, Gauge, OperatorDesk, ProduceLoad, Setup, StreamLoad, SubscribeLoad, TransformLoad,
+    self, ConsumeLoad, Gauge, OperatorProgram, ProduceLoad, Setup, StreamLoad, SubscribeLoad, TransformLoad,
 };
 use crate::world::Program;
 
 /// A program factory: creates the program for each host of a plan. The standard one creates Kafka nodes and
 /// clients; tests may supply another.
-pub trait Cast: Send + Sync {
+pub trait ProgramFactory: Send + Sync {
     /// Creates the program that runs on this host.
     ///
     /// # Errors
@@ -36,9 +36,9 @@ pub trait Cast: Send + Sync {
 /// The standard program factory: Kafka nodes, producers, consumers, the client that creates the topics, and
 /// the operator's admin client.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct KafkaCast;
+pub struct KafkaPrograms;
 
-impl Cast for KafkaCast {
+impl ProgramFactory for KafkaPrograms {
     fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, String> {
         if host == plan.setup {
             return Ok(Box::new(setup(plan)));
@@ -85,13 +85,13 @@ fn setup(plan: &Plan) -> Setup {
 /// The request timeout of the operator's admin client, after which it tries another broker. Source: ours. It
 /// is far below Kafka's 30 s, so that a scripted scenario does not stall when the contacted broker is the
 /// partitioned one.
-const OPERATOR_PATIENCE: Duration = Duration::from_secs(3);
+const OPERATOR_TIMEOUT: Duration = Duration::from_secs(3);
 
-fn operator(plan: &Plan, host: HostId) -> OperatorDesk {
-    OperatorDesk {
+fn operator(plan: &Plan, host: HostId) -> OperatorProgram {
+    OperatorProgram {
         name: plan.host_name(host).to_owned(),
         bootstrap: bootstrap(plan),
-        config: AdminConfig { request_timeout: OPERATOR_PATIENCE, ..AdminConfig::default() },
+        config: AdminConfig { request_timeout: OPERATOR_TIMEOUT, ..AdminConfig::default() },
         topics: plan.topics.iter().map(new_topic).collect(),
     }
 }

@@ -30,8 +30,8 @@ impl Producer {
 
     /// Returns the name of the error, if records were rejected for a configuration problem that retries
     /// cannot fix. The application should exit with it (KIP-1050).
-    pub fn misfit(&self) -> Option<String> {
-        self.transactions.as_ref()?.misfit.map(error_name)
+    pub fn config_error(&self) -> Option<String> {
+        self.transactions.as_ref()?.config_error.map(error_name)
     }
 
     /// Begins a transaction (`beginTransaction`), if it is [`TransactionStage::Ready`].
@@ -88,7 +88,7 @@ impl Producer {
     ///
     /// Differs from Kafka: the connections are kept, whereas a new `KafkaProducer` opens new ones.
     pub fn start_over(&mut self, now: Instant, out: &mut Outputs) {
-        self.transactions = self.transactions.as_ref().map(Transactions::reborn);
+        self.transactions = self.transactions.as_ref().map(Transactions::restarted);
         self.sequences = Some(Sequences::default());
         self.drop_batches(true, "KafkaException", out);
         self.pump(now, out);

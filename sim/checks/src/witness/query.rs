@@ -8,7 +8,7 @@ use crate::{PermittedLoss, Violation};
 
 /// A finding to explain.
 #[derive(Debug, Clone)]
-pub struct Question<'a> {
+pub struct ExplainQuery<'a> {
     /// The name of the check that reported the finding. It determines which kinds of events the explanation
     /// includes.
     pub check: &'a str,
@@ -26,10 +26,10 @@ pub struct Question<'a> {
     pub summary: &'a str,
 }
 
-impl<'a> Question<'a> {
+impl<'a> ExplainQuery<'a> {
     /// Creates the query that explains a violation.
-    pub fn of_violation(check: &'a str, violation: &'a Violation) -> Question<'a> {
-        Question {
+    pub fn of_violation(check: &'a str, violation: &'a Violation) -> ExplainQuery<'a> {
+        ExplainQuery {
             check,
             partition: violation.partition.as_ref(),
             offsets: violation.offsets,
@@ -41,8 +41,8 @@ impl<'a> Question<'a> {
     }
 
     /// Creates the query that explains a permitted loss.
-    pub fn of_loss(check: &'a str, loss: &'a PermittedLoss) -> Question<'a> {
-        Question {
+    pub fn of_loss(check: &'a str, loss: &'a PermittedLoss) -> ExplainQuery<'a> {
+        ExplainQuery {
             check,
             partition: Some(&loss.partition),
             offsets: Some(loss.offsets),

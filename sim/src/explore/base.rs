@@ -40,7 +40,7 @@ admin = { update_feature = { name = "group.version", level = 1 } }
 
 /// The reason a scenario cannot serve as the base of a search.
 #[derive(Debug, thiserror::Error)]
-pub enum GroundError {
+pub enum BaseScenarioError {
     /// The scenario is invalid without its faults.
     #[error("{0}")]
     Scenario(Report),
@@ -59,7 +59,7 @@ pub(super) struct Own<'a> {
 
 /// A base scenario: a cluster and its clients, without faults.
 #[derive(Debug, Clone)]
-pub(super) struct Ground {
+pub(super) struct BaseScenario {
     name: String,
     text: String,
     scenario: Scenario,
@@ -70,28 +70,29 @@ pub(super) struct Ground {
     verbs: Vec<String>,
 }
 
-impl Ground {
+impl BaseScenario {
     /// Derives the base scenario from a parsed scenario.
-    pub fn of(parsed: &Parsed) -> Result<Ground, GroundError> {
+    pub fn of(parsed: &Parsed) -> Result<BaseScenario, BaseScenarioError> {
         let is_wanted = |key: &str| key != "variant" && !SCRIPT.contains(&key);
         let name = parsed.scenario.name.clone();
         let text = parsed.to_toml(is_wanted);
         let (own, verbs) = (parsed.clone(), parsed.verbs());
-        let ground = Ground { name, text, scenario: own.scenario.clone(), digest: String::new(), own, verbs };
-        let bare = ground.parse(&ground.file("ground", "", ANY))?;
-        Ok(Ground { scenario: bare.scenario, digest: bare.source_digest, ..ground })
+        let base =
+            BaseScenario { name, text, scenario: own.scenario.clone(), digest: String::new(), own, verbs };
+        let bare = base.parse(&base.file("ground", "", ANY))?;
+        Ok(BaseScenario { scenario: bare.scenario, digest: bare.source_digest, ..base })
     }
 
     /// Returns this base scenario with an admin client added.
-    pub fn with_operator(&self) -> Result<Ground, GroundError> {
-        let mut ground = self.clone();
-        ground.scenario.faults = self.parse(&self.file("operator", OPERATOR, ANY))?.scenario.faults;
-        Ok(ground)
+    pub fn with_operator(&self) -> Result<BaseScenario, BaseScenarioError> {
+        let mut base = self.clone();
+        base.scenario.faults = self.parse(&self.file("operator", OPERATOR, ANY))?.scenario.faults;
+        Ok(base)
     }
 
     /// Parses a scenario file that was generated from this base scenario.
-    pub fn parse(&self, text: &str) -> Result<Parsed, GroundError> {
-        LANGUAGE.parse(&format!("{}.toml", self.name), text).map_err(GroundError::Scenario)
+    pub fn parse(&self, text: &str) -> Result<Parsed, BaseScenarioError> {
+        LANGUAGE.parse(&format!("{}.toml", self.name), text).map_err(BaseScenarioError::Scenario)
     }
 
     /// Returns the plan of the original scenario, with its faults.

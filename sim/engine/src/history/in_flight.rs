@@ -9,12 +9,12 @@ use super::Value;
 /// The send time of each of one producer's records in flight. It is a queue, because values increase and
 /// mostly complete in order, so the cost per record does not depend on how many are in flight.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct UnderWay {
+pub struct InFlightRecords {
     /// Send times, sorted by value; `None` once the record has completed. The first entry is always pending.
     sent: VecDeque<(Value, Option<Instant>)>,
 }
 
-impl UnderWay {
+impl InFlightRecords {
     /// Adds a record that was sent at this time.
     pub fn insert(&mut self, value: Value, at: Instant) {
         let rises = self.sent.back().is_none_or(|(last, _)| *last < value);
@@ -60,17 +60,17 @@ mod tests {
 
     #[test]
     fn every_record_ends_once_in_whatever_order() {
-        let mut under_way = UnderWay::default();
+        let mut in_flight = InFlightRecords::default();
         for n in [1, 2, 5, 4, 9] {
-            under_way.insert(Value(n), Instant(10 * n));
+            in_flight.insert(Value(n), Instant(10 * n));
         }
-        assert_eq!(under_way.remove(Value(3)), None);
-        assert_eq!(under_way.oldest(), Some(Instant(10)));
+        assert_eq!(in_flight.remove(Value(3)), None);
+        assert_eq!(in_flight.oldest(), Some(Instant(10)));
         for (n, left) in [(2, 4), (5, 3), (1, 2), (9, 1), (4, 0)] {
-            assert_eq!(under_way.remove(Value(n)), Some(Instant(10 * n)));
-            assert_eq!((under_way.remove(Value(n)), under_way.len()), (None, left));
+            assert_eq!(in_flight.remove(Value(n)), Some(Instant(10 * n)));
+            assert_eq!((in_flight.remove(Value(n)), in_flight.len()), (None, left));
         }
-        assert_eq!(under_way, UnderWay::default(), "nothing is kept of what has ended");
-        assert_eq!(under_way.oldest(), None);
+        assert_eq!(in_flight, InFlightRecords::default(), "nothing is kept of what has ended");
+        assert_eq!(in_flight.oldest(), None);
     }
 }

@@ -9,13 +9,13 @@ use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{Bound, ConfigMap, Operation, PartitionIndex, Verb};
 
-use super::cast::transaction_version;
-use super::judging::{Ending, Judging};
+use super::checking::{Ending, RunChecker};
+use super::factory::transaction_version;
 use super::pace;
 use super::producers::producers;
 use crate::check::{
-    ClockFault, ConsumerFacts, EndOfRun, GroupFacts, Judge, JudgeConfig, Judgement, PlannedSettings,
-    RecordsDeletion, StreamFacts, TopicFacts,
+    CheckResults, Checker, CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, PlannedSettings,
+    RecordsDeletion, StreamFacts, TopicSpec,
 };
 use crate::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
 use crate::plan::{Plan, PlannedTopic, clock_errors, clock_errors_of, deploy, usual_range};
@@ -23,31 +23,31 @@ use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 use crate::workload::{obstacle, quorum_obstacle, reader_obstacle};
 
-/// [`JudgeConfig::recent_records`]. It bounds the checker's memory at a few megabytes for each busy partition.
+/// [`CheckerConfig::recent_records`]. It bounds the checker's memory at a few megabytes for each busy partition.
 const RECENT_RECORDS: i64 = 10_000;
 
 /// The standard checker of a run, which evaluates every check.
-pub struct KafkaJudge {
-    judge: Option<Judge>,
+pub struct KafkaChecker {
+    checker: Option<Checker>,
     /// A hook that changes the configuration derived from a plan.
-    adjust: fn(JudgeConfig) -> JudgeConfig,
+    adjust: fn(CheckerConfig) -> CheckerConfig,
     last_event: u64,
 }
 
-impl KafkaJudge {
+impl KafkaChecker {
     /// Creates a checker for one run of this plan.
-    pub fn new(plan: &Plan) -> KafkaJudge {
-        KafkaJudge::adjusted(plan, |config| config)
+    pub fn new(plan: &Plan) -> KafkaChecker {
+        KafkaChecker::adjusted(plan, |config| config)
     }
 
     /// Creates a checker whose configuration is derived from the plan and then changed by `adjust`.
-    pub fn adjusted(plan: &Plan, adjust: fn(JudgeConfig) -> JudgeConfig) -> KafkaJudge {
-        KafkaJudge { judge: Some(Judge::new(adjust(judge_config(plan)))), adjust, last_event: 0 }
+    pub fn adjusted(plan: &Plan, adjust: fn(CheckerConfig) -> CheckerConfig) -> KafkaChecker {
+        KafkaChecker { checker: Some(Checker::new(adjust(checker_config(plan)))), adjust, last_event: 0 }
     }
 
     /// Creates a checker for a run with external clients.
-    pub fn of_open(plan: &Plan) -> KafkaJudge {
-        KafkaJudge::adjusted(plan, |config| JudgeConfig {
+    pub fn of_open(plan: &Plan) -> KafkaChecker {
+        KafkaChecker::adjusted(plan, |config| CheckerConfig {
             is_open: true,
             has_compaction: true,
             recent_records: None,
@@ -55,42 +55,42 @@ impl KafkaJudge {
         })
     }
 
-    /// Like [`KafkaJudge::new`], but boxed for [`super::Stage`].
-    pub fn boxed(plan: &Plan) -> Box<dyn Judging> {
-        Box::new(KafkaJudge::new(plan))
+    /// Like [`KafkaChecker::new`], but boxed for [`super::Stage`].
+    pub fn boxed(plan: &Plan) -> Box<dyn RunChecker> {
+        Box::new(KafkaChecker::new(plan))
     }
 }
 
-impl Judging for KafkaJudge {
+impl RunChecker for KafkaChecker {
     fn observe(&mut self, event: &TraceEvent) {
         self.last_event = event.event;
-        if let Some(judge) = &mut self.judge {
-            judge.observe(event);
+        if let Some(checker) = &mut self.checker {
+            checker.observe(event);
         }
     }
 
     fn follow(&mut self, plan: &Plan) {
-        if let Some(judge) = &mut self.judge {
-            judge.reconfigure((self.adjust)(judge_config(plan)));
+        if let Some(checker) = &mut self.checker {
+            checker.reconfigure((self.adjust)(checker_config(plan)));
         }
     }
 
     fn has_violation(&self) -> bool {
-        self.judge.as_ref().is_some_and(Judge::has_violation)
+        self.checker.as_ref().is_some_and(Checker::has_violation)
     }
 
     fn blocked(&self) -> [Blocked; 2] {
-        self.judge.as_ref().map(Judge::blocked).unwrap_or_default()
+        self.checker.as_ref().map(Checker::blocked).unwrap_or_default()
     }
 
-    fn finish(&mut self, ending: &Ending) -> Judgement {
-        let Some(judge) = self.judge.take() else { return Judgement::default() };
-        judge.finish(&EndOfRun {
+    fn finish(&mut self, ending: &Ending) -> CheckResults {
+        let Some(checker) = self.checker.take() else { return CheckResults::default() };
+        checker.finish(&EndOfRun {
             event: self.last_event,
             at: ending.at,
             settle_started: ending.settle_started,
             settled: ending.is_settled,
-            is_excused: ending.is_excused,
+            is_unsettled_by_cause: ending.is_unsettled_by_cause,
             is_drained: ending.is_drained,
             reason: ending.reason.clone(),
             logs: ending.logs.clone(),
@@ -100,10 +100,10 @@ impl Judging for KafkaJudge {
 }
 
 /// Derives the checker's configuration from a plan.
-fn judge_config(plan: &Plan) -> JudgeConfig {
+fn checker_config(plan: &Plan) -> CheckerConfig {
     let consumers = plan.consumers.iter().map(|consumer| {
         let config = ConsumerConfig::from_map(&consumer.config).unwrap_or_default();
-        ConsumerFacts {
+        ConsumerSpec {
             is_verifier: consumer.is_verifier,
             host: consumer.host,
             topic: consumer.topic.clone(),
@@ -115,7 +115,7 @@ fn judge_config(plan: &Plan) -> JudgeConfig {
     });
     let decides = plan.first_controller();
     let clocks = clock_errors(plan);
-    JudgeConfig {
+    CheckerConfig {
         hosts: plan.hosts.iter().map(|host| host.kind.clone()).collect(),
         names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
         levels: plan.checks.clone(),
@@ -165,9 +165,9 @@ fn has_compaction(plan: &Plan) -> bool {
         || plan.faults.iter().any(|fault| is_altered(&fault.verb))
 }
 
-fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
+fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
     let broker = plan.first_broker();
-    let mut groups: BTreeMap<String, GroupFacts> = BTreeMap::new();
+    let mut groups: BTreeMap<String, GroupSpec> = BTreeMap::new();
     for member in &plan.members {
         let group = groups.entry(member.group.clone()).or_default();
         group.add_member(member.host, &member.topics);
@@ -186,7 +186,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupFacts> {
             && member.pattern.is_none()
             && assignor.is_some_and(|name| name == "uniform");
         group.keeps_producer_epoch = transaction_version(plan, member) < 2;
-        group.commits_by_itself = config.enable_auto_commit;
+        group.auto_commits = config.enable_auto_commit;
         group.commit_interval =
             if config.enable_auto_commit { config.auto_commit_interval } else { Duration::ZERO };
         group.skips = config.skips();
@@ -278,9 +278,9 @@ fn deleted_records(operation: &Operation) -> Option<RecordsDeletion> {
 }
 
 /// Returns a topic's effective settings: its own configs over the defaults of the first controller.
-pub(crate) fn topic_facts(plan: &Plan, topic: &PlannedTopic) -> TopicFacts {
+pub(crate) fn topic_facts(plan: &Plan, topic: &PlannedTopic) -> TopicSpec {
     let config = TopicConfig::over(&plan.first_controller(), &topic.config).unwrap_or_default();
-    TopicFacts {
+    TopicSpec {
         unclean_elections: config.unclean_leader_election,
         min_isr: config.min_insync_replicas,
         replication_factor: topic.replication_factor,
@@ -332,8 +332,8 @@ mod tests {
     fn a_served_cluster_still_expects_external_clients_after_a_plan_update() {
         let text = include_str!("../../../scenarios/failover/leader-crash.toml");
         let plan = Plan::draw(&LANGUAGE.parse("plan.toml", text).unwrap(), Seed(1)).unwrap();
-        let mut judge = KafkaJudge::of_open(&plan);
-        judge.follow(&plan);
-        assert!(judge.judge.unwrap().model().config().is_open);
+        let mut checker = KafkaChecker::of_open(&plan);
+        checker.follow(&plan);
+        assert!(checker.checker.unwrap().model().config().is_open);
     }
 }

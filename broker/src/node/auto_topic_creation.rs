@@ -20,13 +20,13 @@ const LAST_CALL: u64 = (1 << 63) - 1;
 /// Sends CreateTopics requests to the controller. Responses are ignored: success shows in the metadata, and a
 /// later request for a missing topic triggers another attempt.
 #[derive(Debug, Default)]
-pub struct TopicMaker {
+pub struct AutoTopicCreator {
     calls: u64,
     /// The topics being created, keyed by call id.
     in_flight: VecMap<u64, Vec<TopicName>>,
 }
 
-impl TopicMaker {
+impl AutoTopicCreator {
     /// Returns whether `id` is one of this module's call ids.
     pub fn owns(id: u64) -> bool {
         (FIRST_CALL..=LAST_CALL).contains(&id)
@@ -45,7 +45,7 @@ impl TopicMaker {
         if !(request.allow_auto_topic_creation && config.auto_create_topics) {
             return;
         }
-        let names = super::api::names_asked(request);
+        let names = super::api::requested_names(request);
         let missing: Vec<TopicName> =
             names.filter(|name| image.topic_by_name(name).is_none()).cloned().collect();
         if !missing.is_empty() {

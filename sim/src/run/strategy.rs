@@ -8,12 +8,12 @@ use crate::trace::Fact;
 use crate::world::Control;
 
 /// A search strategy: decides during a run how the run continues.
-pub trait Guide: Send {
+pub trait SearchStrategy: Send {
     /// Observes one event. The cluster view has already been updated with it.
-    fn observe(&mut self, moment: &Moment<'_>, host: Option<HostId>, fact: &Fact);
+    fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, fact: &Fact);
     /// Called after each event, before any fault fires. If it returns a plan update, the run continues as if
     /// it had followed the new plan from the start.
-    fn steer(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course>;
+    fn steer(&mut self, run_state: &RunState<'_>, world: &dyn Control) -> Option<PlanUpdate>;
     /// Returns the time at which the strategy must be called even if no event occurs.
     fn wake(&self) -> Option<Instant>;
     /// Returns whether the run should stop immediately.
@@ -24,7 +24,7 @@ pub trait Guide: Send {
 
 /// The current state of a run, as a search strategy sees it.
 #[derive(Clone, Copy)]
-pub struct Moment<'a> {
+pub struct RunState<'a> {
     /// The simulated time.
     pub now: Instant,
     /// The plan that the run currently follows.
@@ -35,7 +35,7 @@ pub struct Moment<'a> {
 
 /// An update to the plan of a run in progress.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Course {
+pub struct PlanUpdate {
     /// The new plan: the previous one with faults appended, and possibly other ends for the remaining phases.
     pub plan: Plan,
     /// The index in the plan of a fault whose injection point has just been reached. It fires at this event.

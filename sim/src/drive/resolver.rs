@@ -8,7 +8,7 @@ use rand::seq::IteratorRandom;
 use scenarios::model::{Condition, Measure, Operand, PartitionIndex, PartitionRef, Target};
 
 use super::Site;
-use super::sight::Sight;
+use super::snapshot::ClusterSnapshot;
 use crate::plan::HostId;
 use crate::seed::ChaCha8Rng;
 
@@ -30,25 +30,25 @@ pub struct Memory {
 }
 
 /// The observable state against which targets and conditions are evaluated.
-pub struct Eyes<'a> {
+pub struct Resolver<'a> {
     pub site: &'a Site,
-    pub sight: &'a Sight,
+    pub snapshot: &'a ClusterSnapshot,
     /// The number of acknowledged records, by topic.
     pub acked: &'a VecMap<String, i64>,
     pub now_us: u64,
 }
 
-impl Eyes<'_> {
+impl Resolver<'_> {
     /// Returns the nodes and clients that a target currently matches.
-    pub fn resolve(&self, target: &Target, memory: &Memory, dice: &mut ChaCha8Rng) -> VecSet<Victim> {
+    pub fn resolve(&self, target: &Target, memory: &Memory, rng: &mut ChaCha8Rng) -> VecSet<Victim> {
         let Site { plan, brokers, voters, .. } = self.site;
-        let mut inner = |target: &Target| self.resolve(target, memory, dice);
+        let mut inner = |target: &Target| self.resolve(target, memory, rng);
         let nodes: Vec<i32> = match target {
             Target::Union(a, b) => return &inner(a) | &inner(b),
             Target::Minus(a, b) => return &inner(a) - &inner(b),
             Target::Intersection(a, b) => return &inner(a) & &inner(b),
             Target::Random { count, of } => {
-                return inner(of).into_iter().choose_multiple(dice, *count as usize).into_iter().collect();
+                return inner(of).into_iter().choose_multiple(rng, *count as usize).into_iter().collect();
             }
             Target::Bound(name) => return memory.bindings.get(name).cloned().unwrap_or_default(),
             Target::Client(_) | Target::Clients | Target::Members(_) => {
@@ -63,7 +63,7 @@ impl Eyes<'_> {
             Target::Controllers => voters.iter().copied().collect(),
             Target::Controller(k) => voters.iter().copied().skip(*k as usize).take(1).collect(),
             Target::ActiveController | Target::Coordinator(_) | Target::TransactionCoordinator(_) => self
-                .sight
+                .snapshot
                 .roles
                 .iter()
                 .filter(|(role, _)| role == target)
@@ -89,7 +89,7 @@ impl Eyes<'_> {
             Condition::And(parts) => parts.iter().all(|part| self.holds(part, memory)),
             Condition::Or(parts) => parts.iter().any(|part| self.holds(part, memory)),
             Condition::Not(inner) => !self.holds(inner, memory),
-            Condition::AllIsrFull => self.sight.is_whole(&self.site.plan),
+            Condition::AllIsrFull => self.snapshot.is_whole(&self.site.plan),
             Condition::Event(_) | Condition::Drained => false,
             Condition::Compare { left, op, right } => {
                 let (left, right) = (self.read(left, memory), self.read(right, memory));
@@ -141,7 +141,7 @@ impl Eyes<'_> {
         let is_meant = |number: i32| {
             [PartitionIndex::All, PartitionIndex::One(number as u32)].contains(&meant.partition)
         };
-        self.sight
+        self.snapshot
             .partitions
             .iter()
             .filter(move |(one, _)| *one.topic == *meant.topic && is_meant(one.partition))

@@ -12,7 +12,7 @@ use crate::wire::{self, Response};
 
 /// The last Metadata request and its encoded response.
 #[derive(Debug)]
-struct Told {
+struct CachedResponse {
     request: MetadataRequest,
     api_version: i16,
     /// The applied offset of the image from which the response was built.
@@ -22,11 +22,11 @@ struct Told {
 
 /// Handles Metadata requests and caches the last response.
 #[derive(Debug, Default)]
-pub(super) struct MetadataAnswers {
-    last: Option<Told>,
+pub(super) struct MetadataResponseCache {
+    last: Option<CachedResponse>,
 }
 
-impl MetadataAnswers {
+impl MetadataResponseCache {
     /// Responds to a Metadata request, reusing the cached response if the request and the image are
     /// unchanged.
     pub fn answer(
@@ -38,18 +38,18 @@ impl MetadataAnswers {
         out: &mut Outbox,
     ) {
         let (api_version, applied_offset) = (to.api_version, image.applied_offset);
-        let is_same = |told: &&Told| {
-            (told.api_version, told.applied_offset) == (api_version, applied_offset)
-                && told.request == request
+        let is_same = |cached: &&CachedResponse| {
+            (cached.api_version, cached.applied_offset) == (api_version, applied_offset)
+                && cached.request == request
         };
-        if let Some(told) = self.last.as_ref().filter(is_same) {
-            return out.list.push(Outgoing::ReplyWritten { to, body: told.body.clone() });
+        if let Some(cached) = self.last.as_ref().filter(is_same) {
+            return out.list.push(Outgoing::ReplyWritten { to, body: cached.body.clone() });
         }
         let response: Response = api::metadata(&request, api_version, cluster_id, image).into();
         match wire::encode_body(&response, api_version) {
             Ok(body) => {
                 out.list.push(Outgoing::ReplyWritten { to, body: body.clone() });
-                self.last = Some(Told { request, api_version, applied_offset, body });
+                self.last = Some(CachedResponse { request, api_version, applied_offset, body });
             }
             Err(_) => out.reply(to, response),
         }
@@ -65,7 +65,7 @@ mod tests {
     use crate::wire::ApiKey;
 
     /// Returns the encoded response to a request for all topics.
-    fn ask(answers: &mut MetadataAnswers, api_version: i16, image: &MetadataImage) -> Bytes {
+    fn ask(answers: &mut MetadataResponseCache, api_version: i16, image: &MetadataImage) -> Bytes {
         let to = reply_to(ApiKey::Metadata, api_version, Listener::Client);
         let mut out = Outbox::default();
         answers.answer(to, MetadataRequest::default().with_topics(None), "cluster", image, &mut out);
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn the_cached_response_is_reused_until_it_is_stale() {
-        let (mut answers, mut image) = (MetadataAnswers::default(), MetadataImage::default());
+        let (mut answers, mut image) = (MetadataResponseCache::default(), MetadataImage::default());
         let first = ask(&mut answers, 12, &image);
         assert_eq!(first.as_ptr(), ask(&mut answers, 12, &image).as_ptr(), "the same bytes");
         ask(&mut answers, 9, &image);

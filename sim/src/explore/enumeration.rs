@@ -15,12 +15,12 @@ use super::script::Script;
 use super::tree::Chooser;
 use crate::nemesis::POINTS;
 use crate::plan::HostId;
-use crate::run::{Course, Guide, Moment};
+use crate::run::{PlanUpdate, RunState, SearchStrategy};
 use crate::trace::Fact;
 use crate::world::Control;
 
 /// The enumeration ends when the cluster has reached no new state for this long. Source: ours.
-const CALM: Duration = Duration::from_secs(1);
+const QUIET_PERIOD: Duration = Duration::from_secs(1);
 /// How long a run continues before its faults are healed, once it has been told to end. Source: ours.
 const AFTERMATH: Duration = Duration::from_secs(1);
 /// The interval of the simulated times at which runs are compared, in microseconds. A run is compared at the
@@ -36,14 +36,14 @@ pub enum Merging {
     /// No deduplication: every injection point is tried.
     Nothing,
     /// An injection point is tried only if its state is new.
-    Moments,
-    /// As `Moments`, and a run also stops if an earlier run was in exactly the same state at the same time.
+    InjectionPoints,
+    /// As `InjectionPoints`, and a run also stops if an earlier run was in exactly the same state at the same time.
     Runs,
 }
 
 /// Statistics on the injection points of an enumeration.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Moments {
+pub struct InjectionPoints {
     /// The number of distinct injection points. The fault was injected at each.
     pub tried: u64,
     /// The number of injection points before the first move that were skipped because their state had been
@@ -57,7 +57,7 @@ pub struct Moments {
 
 /// The search strategy that injects one fault at every injection point, and optionally a second at every
 /// point after it.
-pub(super) struct Census {
+pub(super) struct Enumeration {
     /// The first fault. One of `second`, if there are any, follows within `between`.
     pub first: String,
     pub second: Vec<String>,
@@ -71,7 +71,7 @@ pub(super) struct Census {
     pub budget_us: Option<u64>,
     pub chooser: Chooser,
     pub script: Script,
-    pub moments: Arc<Mutex<Moments>>,
+    pub points: Arc<Mutex<InjectionPoints>>,
     pub state: State,
 }
 
@@ -94,9 +94,9 @@ pub(super) struct State {
     is_cut: bool,
 }
 
-impl Census {
-    fn count(&self, count: impl FnOnce(&mut Moments)) {
-        count(&mut self.moments.lock().unwrap_or_else(PoisonError::into_inner));
+impl Enumeration {
+    fn count(&self, count: impl FnOnce(&mut InjectionPoints)) {
+        count(&mut self.points.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
     /// Returns the possible next moves; empty once all moves have been made.
@@ -112,17 +112,17 @@ impl Census {
     fn is_past(&self, now: Instant) -> bool {
         let (since, news) = (self.state.since, self.state.news);
         match self.script.len() {
-            0 => now >= news.max(since) + CALM || now >= since + self.window,
+            0 => now >= news.max(since) + QUIET_PERIOD || now >= since + self.window,
             _ => now >= since + self.between,
         }
     }
 
-    fn end(&mut self, now: Instant) -> Option<Course> {
+    fn end(&mut self, now: Instant) -> Option<PlanUpdate> {
         self.state.is_over = true;
         self.script.end(now, AFTERMATH)
     }
 
-    fn cut(&mut self) -> Option<Course> {
+    fn cut(&mut self) -> Option<PlanUpdate> {
         (self.state.is_over, self.state.is_cut) = (true, true);
         self.script.cut();
         None
@@ -132,13 +132,13 @@ impl Census {
     /// any further state that must match.
     fn is_new(
         &self,
-        moment: &Moment<'_>,
+        run_state: &RunState<'_>,
         world: &dyn Control,
         more: impl FnOnce(&mut DefaultHasher),
     ) -> bool {
         let mut hasher = DefaultHasher::new();
         hasher.write_usize(self.script.len());
-        moment.view.shape(&mut hasher);
+        run_state.view.shape(&mut hasher);
         // Hash the sender, receiver and kind of the messages in flight, but not their number.
         let mut passing = world.passing();
         passing.dedup();
@@ -148,29 +148,30 @@ impl Census {
     }
 
     /// Continues the run after its last move until the outcome is visible.
-    fn see_through(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course> {
-        let now = moment.now;
+    fn see_through(&mut self, run_state: &RunState<'_>, world: &dyn Control) -> Option<PlanUpdate> {
+        let now = run_state.now;
         if let Some(meeting) = self.state.meeting.take_if(|meeting| now >= *meeting) {
             let exactly = |hasher: &mut DefaultHasher| {
                 (meeting, self.state.way).hash(hasher);
-                moment.view.progress(hasher);
+                run_state.view.progress(hasher);
             };
-            if !self.is_new(moment, world, exactly) {
+            if !self.is_new(run_state, world, exactly) {
                 return self.cut();
             }
         }
         // End once the target is back and writes have resumed since the fault, or after three times the
         // outage.
-        let has_recovered =
-            || moment.view.acked_since(&self.script.last()) > 0 || now >= self.state.since + self.absence * 3;
+        let has_recovered = || {
+            run_state.view.acked_since(&self.script.last()) > 0 || now >= self.state.since + self.absence * 3
+        };
         (now >= self.state.since + self.absence && has_recovered()).then(|| self.end(now))?
     }
 
     /// Branches the run for each possible move at this injection point. The branch without a move comes last.
-    fn branch(&mut self, point: Point, now: Instant, is_new: bool) -> Option<Course> {
+    fn branch(&mut self, point: Point, now: Instant, is_new: bool) -> Option<PlanUpdate> {
         let moves = self.moves();
         let way = self.chooser.choose(moves.len() as u32 + 1);
-        self.count(|moments| moments.tried += 1);
+        self.count(|points| points.tried += 1);
         let Some(what) = moves.get(way as usize).cloned() else {
             if is_new {
                 self.state.news = now;
@@ -180,40 +181,40 @@ impl Census {
         let meeting = Instant((now + ARRIVAL).as_micros().next_multiple_of(MEETINGS_US));
         (self.state.since, self.state.way) = (now, way);
         self.state.meeting = (self.merging == Merging::Runs).then_some(meeting);
-        self.script.strike(Trigger::On { point, after: None, within: None }, &what, now, None)
+        self.script.inject(Trigger::On { point, after: None, within: None }, &what, now, None)
     }
 }
 
-impl Guide for Census {
-    fn observe(&mut self, moment: &Moment<'_>, host: Option<HostId>, fact: &Fact) {
-        if self.script.begins(moment, fact) {
-            (self.state.since, self.state.news) = (moment.now, moment.now);
+impl SearchStrategy for Enumeration {
+    fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, fact: &Fact) {
+        if self.script.begins(run_state, fact) {
+            (self.state.since, self.state.news) = (run_state.now, run_state.now);
         }
         if !self.state.is_over && !self.moves().is_empty() {
-            let reached = self.script.reached(&ALL_POINTS, moment, host, fact);
+            let reached = self.script.reached(&ALL_POINTS, run_state, host, fact);
             self.state.reached = self.state.reached.take().or(reached);
         }
     }
 
-    fn steer(&mut self, moment: &Moment<'_>, world: &dyn Control) -> Option<Course> {
+    fn steer(&mut self, run_state: &RunState<'_>, world: &dyn Control) -> Option<PlanUpdate> {
         if self.state.is_over {
             return None;
         }
         if self.moves().is_empty() {
-            return self.see_through(moment, world);
+            return self.see_through(run_state, world);
         }
-        let (point, now) = (self.state.reached.take()?, moment.now);
+        let (point, now) = (self.state.reached.take()?, run_state.now);
         let is_late = self.budget_us.is_some_and(|budget| self.chooser.cpu_us() >= budget);
         if is_late || self.is_past(now) {
-            let is_cut = is_late || (self.script.len() == 0 && now < self.state.news + CALM);
+            let is_cut = is_late || (self.script.len() == 0 && now < self.state.news + QUIET_PERIOD);
             let span_us = now.saturating_since(self.state.since).as_micros() as u64;
-            self.count(|moments| *moments = Moments { is_cut, span_us, ..*moments });
+            self.count(|points| *points = InjectionPoints { is_cut, span_us, ..*points });
             // The effect of the first move alone is covered by a separate query.
             return if self.script.len() == 0 { self.end(now) } else { self.cut() };
         }
-        let is_new = self.is_new(moment, world, |_| ());
-        if self.merging >= Merging::Moments && !is_new {
-            self.count(|moments| moments.merged += 1);
+        let is_new = self.is_new(run_state, world, |_| ());
+        if self.merging >= Merging::InjectionPoints && !is_new {
+            self.count(|points| points.merged += 1);
             return None;
         }
         self.branch(point, now, is_new)

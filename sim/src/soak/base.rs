@@ -1,10 +1,10 @@
 //! Generates the base of a random scenario: its cluster, topics and clients.
 
 use super::Kind;
-use super::dice::Dice;
+use super::rng::SimRng;
 
 /// A generated base scenario: its TOML text, and the properties that the fault generators need.
-pub(super) struct Ground {
+pub(super) struct BaseScenario {
     pub kind: Kind,
     /// The number of brokers, excluding standby brokers, which are numbered after them.
     pub brokers: u32,
@@ -74,23 +74,23 @@ const LATENCIES: [&str; 5] = [
     "{ dist = \"exp\", mean = \"30ms\" }",
 ];
 
-impl Ground {
-    pub fn draw(kind: Kind, dice: &mut Dice) -> Ground {
-        let brokers = if kind == Kind::Safe { dice.between(3, 5) } else { dice.between(1, 5) };
-        let is_isolated = dice.one_in(2);
-        let controllers = dice.number(if is_isolated || brokers >= 3 { &[1, 3] } else { &[1] });
-        let pace = &PACES[dice.place(PACES.len())];
-        let mut storage = dice.aside();
-        let mut ground = Ground {
+impl BaseScenario {
+    pub fn draw(kind: Kind, rng: &mut SimRng) -> BaseScenario {
+        let brokers = if kind == Kind::Safe { rng.between(3, 5) } else { rng.between(1, 5) };
+        let is_isolated = rng.one_in(2);
+        let controllers = rng.number(if is_isolated || brokers >= 3 { &[1, 3] } else { &[1] });
+        let pace = &PACES[rng.place(PACES.len())];
+        let mut storage = rng.aside();
+        let mut base = BaseScenario {
             kind,
             brokers,
-            standby: u32::from(dice.one_in(5)),
+            standby: u32::from(rng.one_in(5)),
             controllers,
-            observers: u32::from(dice.one_in(5)),
+            observers: u32::from(rng.one_in(5)),
             is_isolated,
-            has_racks: dice.one_in(4),
-            has_elr: !dice.one_in(4),
-            resends: dice.one_in(8),
+            has_racks: rng.one_in(4),
+            has_elr: !rng.one_in(4),
+            resends: rng.one_in(8),
             is_compacted: storage.one_in(5),
             has_log_dirs: storage.one_in(4),
             retention: storage.one_in(6).then(|| storage.pick(&RETENTIONS)),
@@ -104,22 +104,22 @@ impl Ground {
             clients: Vec::new(),
             text: String::new(),
         };
-        ground.cluster(pace, dice);
-        ground.topics(dice);
-        ground.producers(dice);
-        ground.readers(dice);
-        ground
+        base.cluster(pace, rng);
+        base.topics(rng);
+        base.producers(rng);
+        base.readers(rng);
+        base
     }
 
     fn is_safe(&self) -> bool {
         self.kind == Kind::Safe
     }
 
-    fn cluster(&mut self, pace: &Pace, dice: &mut Dice) {
+    fn cluster(&mut self, pace: &Pace, rng: &mut SimRng) {
         let mode = if self.is_isolated { "isolated" } else { "combined" };
         let racks = if self.has_racks { self.racks() } else { String::new() };
         let elr = u32::from(self.has_elr);
-        let latency = dice.pick(&LATENCIES);
+        let latency = rng.pick(&LATENCIES);
         let (brokers, controllers) = (self.brokers, self.controllers);
         let (standby, observers) = (self.standby, self.observers);
         self.text += &format!(
@@ -130,25 +130,22 @@ impl Ground {
         let internal = self.brokers.min(3);
         let min_isr = if self.is_safe() { 2 } else { 1 };
         let mut both = vec![format!("min.insync.replicas = {min_isr}")];
-        if !self.is_safe() && dice.one_in(4) {
+        if !self.is_safe() && rng.one_in(4) {
             both.push("unclean.leader.election.enable = true".to_owned());
         }
         let controller = [
             format!("broker.session.timeout.ms = {}", pace.session),
-            format!(
-                "metadata.log.max.record.bytes.between.snapshots = {}",
-                dice.number(&[2_000, 20_971_520])
-            ),
-            format!("controller.quorum.fetch.timeout.ms = {}", dice.number(&[1_000, 2_000])),
+            format!("metadata.log.max.record.bytes.between.snapshots = {}", rng.number(&[2_000, 20_971_520])),
+            format!("controller.quorum.fetch.timeout.ms = {}", rng.number(&[1_000, 2_000])),
         ];
         let broker = [
             format!("broker.heartbeat.interval.ms = {}", pace.heartbeat),
             format!("replica.lag.time.max.ms = {}", pace.lag),
             format!("replica.fetch.wait.max.ms = {}", pace.fetch_wait),
             format!("replica.fetch.backoff.ms = {}", pace.fetch_backoff),
-            format!("offsets.topic.num.partitions = {}", dice.between(1, 3)),
+            format!("offsets.topic.num.partitions = {}", rng.between(1, 3)),
             format!("offsets.topic.replication.factor = {internal}"),
-            format!("transaction.state.log.num.partitions = {}", dice.between(1, 2)),
+            format!("transaction.state.log.num.partitions = {}", rng.between(1, 2)),
             format!("transaction.state.log.replication.factor = {internal}"),
             format!("transaction.state.log.min.isr = {min_isr}"),
             "transaction.abort.timed.out.transaction.cleanup.interval.ms = 2000".to_owned(),
@@ -189,17 +186,17 @@ impl Ground {
         format!("racks = {{ a = {:?}, b = {:?} }}\n", ids(0), ids(1))
     }
 
-    fn topics(&mut self, dice: &mut Dice) {
-        let has_copies = dice.one_in(3);
+    fn topics(&mut self, rng: &mut SimRng) {
+        let has_copies = rng.one_in(3);
         for name in ["orders", "copies"].into_iter().take(1 + usize::from(has_copies)) {
-            let replicas = if self.is_safe() { 3 } else { dice.between(1, self.brokers.min(4)) };
-            let min_isr = if self.is_safe() { 2 } else { dice.between(1, replicas) };
-            let partitions = dice.number(&[1, 1, 2, 5]);
+            let replicas = if self.is_safe() { 3 } else { rng.between(1, self.brokers.min(4)) };
+            let min_isr = if self.is_safe() { 2 } else { rng.between(1, replicas) };
+            let partitions = rng.number(&[1, 1, 2, 5]);
             let mut config = vec![format!("min.insync.replicas = {min_isr}")];
-            if !self.is_safe() && dice.one_in(5) {
+            if !self.is_safe() && rng.one_in(5) {
                 config.push("unclean.leader.election.enable = true".to_owned());
             }
-            if dice.one_in(6) {
+            if rng.one_in(6) {
                 config.push("flush.messages = 1".to_owned());
             }
             if self.is_compacted && name == "orders" {
@@ -209,7 +206,7 @@ impl Ground {
             config.extend(self.retention.map(|retention| format!("{retention}, segment.ms = 1000")));
             // Kafka requires at least 1 MB (KIP-1030). Here a segment only has to hold a batch of the usual
             // size.
-            if dice.one_in(6) {
+            if rng.one_in(6) {
                 config.push("segment.bytes = 20000".to_owned());
             }
             let config = config.join(", ");
@@ -221,17 +218,17 @@ impl Ground {
         }
     }
 
-    fn producers(&mut self, dice: &mut Dice) {
-        let count = dice.number(&[1, 1, 2]);
-        let rate = dice.number(&[5, 20, 50]);
-        let mut config = self.guarantees(dice);
-        config.push(format!("linger.ms = {}", dice.number(&[0, 5, 100])));
-        let request = dice.number(&[1_000, 3_000, 10_000]);
+    fn producers(&mut self, rng: &mut SimRng) {
+        let count = rng.number(&[1, 1, 2]);
+        let rate = rng.number(&[5, 20, 50]);
+        let mut config = self.guarantees(rng);
+        config.push(format!("linger.ms = {}", rng.number(&[0, 5, 100])));
+        let request = rng.number(&[1_000, 3_000, 10_000]);
         config.push(format!("request.timeout.ms = {request}"));
-        config.push(format!("delivery.timeout.ms = {}", dice.number(&[request + 1_000, 30_000, 60_000])));
+        config.push(format!("delivery.timeout.ms = {}", rng.number(&[request + 1_000, 30_000, 60_000])));
         let tombstones = if self.is_compacted { "tombstones = 0.1\n" } else { "" };
         let keys =
-            if dice.one_in(2) || self.is_compacted { "keys = { dist = \"uniform\", n = 20 }\n" } else { "" };
+            if rng.one_in(2) || self.is_compacted { "keys = { dist = \"uniform\", n = 20 }\n" } else { "" };
         let (config, resends) = (config.join(", "), self.resends);
         self.text += &format!(
             "[[producer]]\ntopic = \"orders\"\ncount = {count}\nrate = \"{rate}/s\"\n{keys}{tombstones}resends = {resends}\nconfig = {{ {config} }}\n\n"
@@ -240,47 +237,47 @@ impl Ground {
     }
 
     /// Samples the producer configs that determine its delivery guarantees.
-    fn guarantees(&self, dice: &mut Dice) -> Vec<String> {
-        let is_idempotent = self.is_safe() || dice.one_in(3);
-        let acks = if is_idempotent { "all" } else { dice.pick(&["0", "1", "all"]) };
-        let in_flight = dice.number(if is_idempotent { &[1, 5] } else { &[1, 5, 10] });
+    fn guarantees(&self, rng: &mut SimRng) -> Vec<String> {
+        let is_idempotent = self.is_safe() || rng.one_in(3);
+        let acks = if is_idempotent { "all" } else { rng.pick(&["0", "1", "all"]) };
+        let in_flight = rng.number(if is_idempotent { &[1, 5] } else { &[1, 5, 10] });
         let mut config = vec![
             format!("acks = \"{acks}\""),
             format!("enable.idempotence = {is_idempotent}"),
             format!("max.in.flight.requests.per.connection = {in_flight}"),
         ];
-        if !is_idempotent && dice.one_in(5) {
+        if !is_idempotent && rng.one_in(5) {
             config.push("retries = 0".to_owned());
         }
         config
     }
 
-    fn readers(&mut self, dice: &mut Dice) {
-        if dice.one_in(2) {
-            let level = dice.pick(&["read_committed", "read_uncommitted"]);
+    fn readers(&mut self, rng: &mut SimRng) {
+        if rng.one_in(2) {
+            let level = rng.pick(&["read_committed", "read_uncommitted"]);
             self.text += &format!(
                 "[[consumer]]\ntopic = \"orders\"\nconfig = {{ auto.offset.reset = \"earliest\", isolation.level = \"{level}\" }}\n\n"
             );
             self.clients.push("c-0".to_owned());
         }
         for id in ["billing", "audit"] {
-            if dice.one_in(3) {
-                self.group(id, dice);
+            if rng.one_in(3) {
+                self.group(id, rng);
             }
         }
-        if self.topics.len() > 1 && dice.one_in(2) {
-            self.transform(dice);
+        if self.topics.len() > 1 && rng.one_in(2) {
+            self.transform(rng);
         }
     }
 
-    fn group(&mut self, id: &'static str, dice: &mut Dice) {
-        let members = dice.between(1, 3);
+    fn group(&mut self, id: &'static str, rng: &mut SimRng) {
+        let members = rng.between(1, 3);
         let topics =
-            if self.topics.len() > 1 && dice.one_in(3) { "\"orders\", \"copies\"" } else { "\"orders\"" };
-        let reset = if self.is_safe() { "earliest" } else { dice.pick(&["earliest", "earliest", "latest"]) };
+            if self.topics.len() > 1 && rng.one_in(3) { "\"orders\", \"copies\"" } else { "\"orders\"" };
+        let reset = if self.is_safe() { "earliest" } else { rng.pick(&["earliest", "earliest", "latest"]) };
         let mut config = vec![
             format!("auto.offset.reset = \"{reset}\""),
-            format!("enable.auto.commit = {}", dice.one_in(2)),
+            format!("enable.auto.commit = {}", rng.one_in(2)),
             "auto.commit.interval.ms = 1000".to_owned(),
             "max.poll.interval.ms = 20000".to_owned(),
             "request.timeout.ms = 5000".to_owned(),
@@ -288,16 +285,16 @@ impl Ground {
         if self.is_safe() {
             config.push("isolation.level = \"read_committed\"".to_owned());
         }
-        let is_assigned_by_broker = dice.one_in(2);
+        let is_assigned_by_broker = rng.one_in(2);
         if is_assigned_by_broker {
             config.push("group.protocol = \"consumer\"".to_owned());
         } else {
-            let strategy = dice.pick(&["range", "roundrobin", "sticky", "cooperative-sticky"]);
+            let strategy = rng.pick(&["range", "roundrobin", "sticky", "cooperative-sticky"]);
             config.push(format!("partition.assignment.strategy = \"{strategy}\""));
             config.push("session.timeout.ms = 4000, heartbeat.interval.ms = 800".to_owned());
         }
-        let is_static = dice.one_in(5);
-        let work = dice.pick(&["0ms", "20ms", "300ms"]);
+        let is_static = rng.one_in(5);
+        let work = rng.pick(&["0ms", "20ms", "300ms"]);
         let config = config.join(", ");
         self.text += &format!(
             "[[group]]\nid = \"{id}\"\nmembers = {members}\ntopics = [{topics}]\nstatic = {is_static}\nprocessing = \"{work}\"\n\
@@ -309,18 +306,18 @@ impl Ground {
     }
 
     /// Adds a stream application that counts orders, and a producer of records that it can read.
-    pub fn stream(&mut self, dice: &mut Dice) {
-        let (instances, standbys, replicas) = (dice.between(1, 2), dice.between(0, 1), self.brokers.min(3));
-        let guarantee = if self.is_safe() || dice.one_in(2) { "exactly_once_v2" } else { "at_least_once" };
-        let (by, leaves) = (dice.pick(&["id", "shop"]), dice.one_in(2));
-        let protocol = match dice.one_in(2) {
+    pub fn stream(&mut self, rng: &mut SimRng) {
+        let (instances, standbys, replicas) = (rng.between(1, 2), rng.between(0, 1), self.brokers.min(3));
+        let guarantee = if self.is_safe() || rng.one_in(2) { "exactly_once_v2" } else { "at_least_once" };
+        let (by, leaves) = (rng.pick(&["id", "shop"]), rng.one_in(2));
+        let protocol = match rng.one_in(2) {
             true => "group.protocol = \"streams\"".to_owned(),
             false => format!(
                 "num.standby.replicas = {standbys}, session.timeout.ms = 3000, heartbeat.interval.ms = 500"
             ),
         };
         // A table of orders has tombstones in its changelog, which tasks must restore.
-        let is_table = self.is_compacted && dice.one_in(2);
+        let is_table = self.is_compacted && rng.one_in(2);
         let (source, by, tombstones) = match is_table {
             true => ("TABLE orders (id STRING PRIMARY KEY, shop STRING)", "shop", "tombstones = 0.2\n"),
             false => ("STREAM orders (id STRING KEY, shop STRING)", by, ""),
@@ -339,8 +336,8 @@ impl Ground {
         self.clients.extend((0..instances).map(|n| format!("tally-{n}")));
     }
 
-    fn transform(&mut self, dice: &mut Dice) {
-        let members = dice.between(1, 2);
+    fn transform(&mut self, rng: &mut SimRng) {
+        let members = rng.between(1, 2);
         self.text += &format!(
             "[[transform]]\nname = \"copy\"\nmembers = {members}\nfrom = \"orders\"\nto = \"copies\"\nprocessing = \"20ms\"\n\
              config = {{ auto.offset.reset = \"earliest\", session.timeout.ms = 3000, heartbeat.interval.ms = 500, \

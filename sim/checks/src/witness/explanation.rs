@@ -8,17 +8,17 @@ use engine::history::{HistoryEvent, StreamEvent};
 use engine::plan::{HostId, Plan};
 use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
 
-use super::faults::{Strike, strikes};
+use super::describe::{StepFormatter, record_name};
+use super::faults::{Firing, firings};
 use super::kind::Kind;
-use super::question::Question;
+use super::query::ExplainQuery;
 use super::state::{PartitionState, log_of};
 use super::window::{self, Window, acks};
-use super::words::{Words, record_name};
 use crate::{CHECKS, EvidenceStep, StepFacts};
 
 /// The few events that explain a finding.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Story {
+pub struct Explanation {
     /// The steps, oldest first. The last one is the finding itself.
     pub steps: Vec<EvidenceStep>,
     /// Some of the records concerned, as `producer#number`.
@@ -32,13 +32,13 @@ const RECORDS: usize = 5;
 
 /// Selects the events that explain a finding. `trace` must extend to the finding. Returns `None` if the check
 /// supplies its own complete explanation.
-pub fn explain(plan: &Plan, trace: &[TraceEvent], question: &Question<'_>) -> Option<Story> {
-    let mut picked = evidence(plan, trace, question)?;
+pub fn explain(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> Option<Explanation> {
+    let mut picked = evidence(plan, trace, query)?;
     // The finding replaces any other step for the same event.
-    picked.retain(|(kind, step)| *kind == Kind::Finding || step.event != question.event);
+    picked.retain(|(kind, step)| *kind == Kind::Finding || step.event != query.event);
     leave_out(&mut picked);
     let steps = picked.into_iter().map(|(_, step)| step).collect();
-    Some(Story { steps, records: records(plan, up_to(trace, question), question) })
+    Some(Explanation { steps, records: records(plan, up_to(trace, query), query) })
 }
 
 /// Returns every candidate step of the explanation with its kind, oldest first. Returns `None` in the same
@@ -46,21 +46,21 @@ pub fn explain(plan: &Plan, trace: &[TraceEvent], question: &Question<'_>) -> Op
 pub fn evidence(
     plan: &Plan,
     trace: &[TraceEvent],
-    question: &Question<'_>,
+    query: &ExplainQuery<'_>,
 ) -> Option<Vec<(Kind, EvidenceStep)>> {
-    let row = CHECKS.iter().find(|row| row.name == question.check)?;
-    let recipe = Some(row.evidence).filter(|recipe| !recipe.is_empty())?;
-    let trace = up_to(trace, question);
-    let window = window::of(question, recipe, trace);
-    let mut selector = Selector::new(plan, trace, question, recipe, window);
+    let row = CHECKS.iter().find(|row| row.name == query.check)?;
+    let evidence_kinds = Some(row.evidence).filter(|evidence_kinds| !evidence_kinds.is_empty())?;
+    let trace = up_to(trace, query);
+    let window = window::of(query, evidence_kinds, trace);
+    let mut selector = Selector::new(plan, trace, query, evidence_kinds, window);
     selector.walk();
     selector.finding();
     sort_by_key(&mut selector.picked, |(_, step)| step.event);
     Some(selector.picked)
 }
 
-fn up_to<'a>(trace: &'a [TraceEvent], question: &Question<'_>) -> &'a [TraceEvent] {
-    &trace[..trace.partition_point(|event| event.event <= question.event)]
+fn up_to<'a>(trace: &'a [TraceEvent], query: &ExplainQuery<'_>) -> &'a [TraceEvent] {
+    &trace[..trace.partition_point(|event| event.event <= query.event)]
 }
 
 /// Drops the least important steps, earliest first, until at most [`STEPS`] remain.
@@ -72,8 +72,8 @@ fn leave_out(picked: &mut Vec<(Kind, EvidenceStep)>) {
 }
 
 /// Returns the names of the first affected records whose producers are known from the trace.
-fn records(plan: &Plan, trace: &[TraceEvent], question: &Question<'_>) -> Vec<String> {
-    let (Some(partition), Some((first, last))) = (question.partition, question.offsets) else {
+fn records(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> Vec<String> {
+    let (Some(partition), Some((first, last))) = (query.partition, query.offsets) else {
         return Vec::new();
     };
     let mut known: Vec<(Offset, String)> = Vec::new();
@@ -99,18 +99,18 @@ fn records(plan: &Plan, trace: &[TraceEvent], question: &Question<'_>) -> Vec<St
 }
 
 struct Selector<'a> {
-    words: Words<'a>,
+    describe: StepFormatter<'a>,
     plan: &'a Plan,
     trace: &'a [TraceEvent],
-    question: &'a Question<'a>,
-    recipe: &'static [Kind],
+    query: &'a ExplainQuery<'a>,
+    evidence_kinds: &'static [Kind],
     window: Window,
-    strikes: Vec<Strike<'a>>,
+    firings: Vec<Firing<'a>>,
     /// The relevant machines: those with a replica of the partition or, without a partition, the controllers
     /// or all machines.
     hosts: VecSet<HostId>,
     /// The machines that lead the partition within the window, and the one on which the finding was detected.
-    heroes: VecSet<HostId>,
+    key_hosts: VecSet<HostId>,
     /// The trace index of the last leader or ISR change.
     last_change: usize,
     state: PartitionState,
@@ -123,14 +123,14 @@ impl<'a> Selector<'a> {
     fn new(
         plan: &'a Plan,
         trace: &'a [TraceEvent],
-        question: &'a Question<'a>,
-        recipe: &'static [Kind],
+        query: &'a ExplainQuery<'a>,
+        evidence_kinds: &'static [Kind],
         window: Window,
     ) -> Selector<'a> {
         let mut hosts = VecSet::new();
-        let mut heroes: VecSet<HostId> = question.host.into_iter().collect();
+        let mut key_hosts: VecSet<HostId> = query.host.into_iter().collect();
         let mut last_change = 0;
-        if let Some(partition) = question.partition {
+        if let Some(partition) = query.partition {
             let mut state = PartitionState::default();
             for (at, event) in trace.iter().enumerate() {
                 if !state.observe(partition, event) {
@@ -140,25 +140,25 @@ impl<'a> Selector<'a> {
                 last_change = at;
                 hosts.extend(replicas.iter().filter_map(|node| plan.node(*node)));
                 if at >= window.start {
-                    heroes.extend(leader.and_then(|leader| plan.node(leader)));
+                    key_hosts.extend(leader.and_then(|leader| plan.node(leader)));
                 }
             }
         }
-        if hosts.is_empty() && recipe.contains(&Kind::Quorum) {
+        if hosts.is_empty() && evidence_kinds.contains(&Kind::Quorum) {
             hosts.extend(plan.controllers());
         } else if hosts.is_empty() {
             hosts.extend(plan.hosts().map(|(host, _)| host));
         }
         Selector {
-            words: Words { plan },
+            describe: StepFormatter { plan },
             plan,
             trace,
-            question,
-            recipe,
+            query,
+            evidence_kinds,
             window,
-            strikes: strikes(trace),
+            firings: firings(trace),
             hosts,
-            heroes,
+            key_hosts,
             last_change,
             state: PartitionState::default(),
             told: VecSet::new(),
@@ -167,7 +167,7 @@ impl<'a> Selector<'a> {
     }
 
     fn wants(&self, kind: Kind) -> bool {
-        self.recipe.contains(&kind)
+        self.evidence_kinds.contains(&kind)
     }
 
     fn pick(&mut self, kind: Kind, at: usize, what: String, facts: StepFacts, fault: Option<String>) {
@@ -181,7 +181,7 @@ impl<'a> Selector<'a> {
         let trace = self.trace;
         for (at, event) in trace.iter().enumerate() {
             let before = self.state.registration.clone();
-            let is_change = match self.question.partition {
+            let is_change = match self.query.partition {
                 Some(partition) => {
                     self.reopened(at, partition);
                     self.state.observe(partition, event)
@@ -211,7 +211,7 @@ impl<'a> Selector<'a> {
 
     fn changed(&mut self, at: usize, before: Option<&PartitionFact>) {
         let Fact::Node(Observation::MetadataCommitted { fact, .. }) = &self.trace[at].fact else { return };
-        let Some(what) = self.words.change(fact, before) else { return };
+        let Some(what) = self.describe.change(fact, before) else { return };
         let facts = self.state.registration.as_ref().map_or_else(StepFacts::default, |state| StepFacts {
             leader_epoch: Some(state.leader_epoch),
             partition_epoch: Some(state.partition_epoch),
@@ -224,17 +224,17 @@ impl<'a> Selector<'a> {
 
     fn world(&mut self, at: usize, fact: &WorldFact) {
         match fact {
-            WorldFact::FaultFired { what, id, n, .. } => self.struck(at, what, id, *n),
+            WorldFact::FaultFired { what, id, n, .. } => self.fault_fired(at, what, id, *n),
             WorldFact::FaultHealed { id, n } => self.healed(at, id, *n),
             WorldFact::Stopped { kind } if at >= self.window.start => self.stopped(at, kind),
             WorldFact::Started { incarnation } if at >= self.window.start && *incarnation > 0 => {
-                let is_hero = self.trace[at].host.is_some_and(|host| self.heroes.contains(&host));
-                if is_hero && self.wants(Kind::Return) && !self.is_told_by_fault(at) {
+                let is_key_host = self.trace[at].host.is_some_and(|host| self.key_hosts.contains(&host));
+                if is_key_host && self.wants(Kind::Return) && !self.coincides_with_fault(at) {
                     self.pick(Kind::Return, at, "restarts".to_owned(), StepFacts::default(), None);
                 }
             }
             WorldFact::DiskLost { bytes, .. }
-                if at >= self.window.start && self.wants(Kind::Lost) && self.is_about_us(at) =>
+                if at >= self.window.start && self.wants(Kind::Lost) && self.is_on_relevant_host(at) =>
             {
                 let what = format!("the disk loses {bytes} unsynced bytes");
                 self.pick(Kind::Lost, at, what, StepFacts::default(), None);
@@ -243,47 +243,44 @@ impl<'a> Selector<'a> {
         }
     }
 
-    fn struck(&mut self, at: usize, what: &str, id: &str, n: u32) {
+    fn fault_fired(&mut self, at: usize, what: &str, id: &str, n: u32) {
         if !self.wants(Kind::Fault) {
             return;
         }
-        let Some(strike) = self.strikes.iter().find(|strike| strike.at == at) else { return };
-        let is_there = at >= self.window.start || strike.is_in_effect(self.window.start);
+        let Some(firing) = self.firings.iter().find(|firing| firing.at == at) else { return };
+        let is_there = at >= self.window.start || firing.is_in_effect(self.window.start);
         // A heal or restart matters only if a leader or ISR change followed it.
-        let is_idle = strike.is_return() && at > self.last_change;
-        if !is_there || is_idle || !strike.touches(&self.hosts) {
+        let is_idle = firing.is_return() && at > self.last_change;
+        if !is_there || is_idle || !firing.touches(&self.hosts) {
             return;
         }
-        let (text, fault) = (self.words.fault(what, id, n), format!("{id}#{n}"));
+        let (text, fault) = (self.describe.fault(what, id, n), format!("{id}#{n}"));
         self.told.insert(at);
         self.pick(Kind::Fault, at, text, StepFacts::default(), Some(fault));
     }
 
     fn healed(&mut self, at: usize, id: &str, n: u32) {
         let ended =
-            self.strikes.iter().find(|strike| strike.end == Some(at) && strike.id == id && strike.n == n);
-        let Some(strike) = ended.filter(|strike| strike.has_telling_end()) else { return };
-        if !self.wants(Kind::Heal) || !self.told.contains(&strike.at) || self.is_told_by_fault(at) {
+            self.firings.iter().find(|firing| firing.end == Some(at) && firing.id == id && firing.n == n);
+        let Some(firing) = ended.filter(|firing| firing.has_reportable_end()) else { return };
+        if !self.wants(Kind::Heal) || !self.told.contains(&firing.at) || self.coincides_with_fault(at) {
             return;
         }
-        if at > self.last_change
-            && self.question.partition.is_some()
-            && self.question.check != "reads-monotonic"
-        {
+        if at > self.last_change && self.query.partition.is_some() && self.query.check != "reads-monotonic" {
             return;
         }
-        let text = self.words.healed(id, n);
+        let text = self.describe.healed(id, n);
         self.pick(Kind::Heal, at, text, StepFacts::default(), Some(format!("{id}#{n}")));
     }
 
     /// Returns whether a fault fired at the same time as this event, and so already accounts for it.
-    fn is_told_by_fault(&self, at: usize) -> bool {
+    fn coincides_with_fault(&self, at: usize) -> bool {
         let now = self.trace[at].at;
-        self.strikes.iter().any(|strike| self.trace[strike.at].at == now)
+        self.firings.iter().any(|firing| self.trace[firing.at].at == now)
     }
 
     /// Returns whether the event happened on a relevant machine.
-    fn is_about_us(&self, at: usize) -> bool {
+    fn is_on_relevant_host(&self, at: usize) -> bool {
         self.trace[at].host.is_some_and(|host| self.hosts.contains(&host))
     }
 
@@ -294,7 +291,7 @@ impl<'a> Selector<'a> {
             // The fault's own step covers this.
             StopKind::Crash(_) | StopKind::End => return,
         };
-        if self.is_about_us(at) && self.wants(Kind::Fault) {
+        if self.is_on_relevant_host(at) && self.wants(Kind::Fault) {
             self.pick(Kind::Fault, at, what, StepFacts::default(), None);
         }
     }
@@ -302,16 +299,16 @@ impl<'a> Selector<'a> {
     fn node(&mut self, at: usize, observation: &Observation) {
         let Some(host) = self.trace[at].host else { return };
         if self.window.others.contains(&at) {
-            if let Some((what, epoch)) = self.words.quorum(observation) {
+            if let Some((what, epoch)) = self.describe.quorum(observation) {
                 let facts = StepFacts { leader_epoch: Some(epoch), ..StepFacts::default() };
                 self.pick(Kind::Quorum, at, what, facts, None);
             }
             return;
         }
-        if self.question.partition.is_none() || log_of(observation) != self.question.partition {
+        if self.query.partition.is_none() || log_of(observation) != self.query.partition {
             return;
         }
-        let first = self.question.offsets.map(|(first, _)| first);
+        let first = self.query.offsets.map(|(first, _)| first);
         let facts = StepFacts { offset: first, ..self.state.facts(host) };
         let place = Some(at);
         if place == self.window.append || place == self.window.overwrite || place == self.window.commit {
@@ -323,11 +320,11 @@ impl<'a> Selector<'a> {
         }
         match observation {
             Observation::Truncated { from, to, reason, .. } if *reason != TruncationReason::Recovery => {
-                let reaches = self.question.offsets.is_none_or(|(_, last)| *to <= last)
+                let reaches = self.query.offsets.is_none_or(|(_, last)| *to <= last)
                     && first.is_none_or(|first| *from > first);
                 if reaches && self.wants(Kind::Cut) {
                     let facts = StepFacts { offset: Some(*to), ..facts };
-                    self.pick(Kind::Cut, at, self.words.cut(*from, *to, *reason), facts, None);
+                    self.pick(Kind::Cut, at, self.describe.cut(*from, *to, *reason), facts, None);
                 }
             }
             Observation::SegmentCleaned { from, to, records, .. } if self.wants(Kind::Cleaning) => {
@@ -343,13 +340,13 @@ impl<'a> Selector<'a> {
                 );
             }
             Observation::IsrProposed { from, to, .. } if self.wants(Kind::Proposal) => {
-                let what = self.words.proposal(from, to);
+                let what = self.describe.proposal(from, to);
                 self.pick(Kind::Proposal, at, what, StepFacts { offset: None, ..facts }, None);
             }
             Observation::BecameLeader { .. } | Observation::BecameFollower { .. }
                 if self.wants(Kind::Role) =>
             {
-                let what = self.words.role(observation);
+                let what = self.describe.role(observation);
                 self.pick(Kind::Role, at, what, StepFacts { offset: None, ..facts }, None);
             }
             _ => {}
@@ -357,7 +354,7 @@ impl<'a> Selector<'a> {
     }
 
     fn of_record(&mut self, at: usize, observation: &Observation, facts: StepFacts) {
-        let partition = self.question.partition;
+        let partition = self.query.partition;
         let kind = match Some(at) {
             place if place == self.window.append => Kind::Append,
             place if place == self.window.commit => Kind::Commit,
@@ -386,7 +383,7 @@ impl<'a> Selector<'a> {
             return;
         };
         let Observation::LogOpened { log, log_end, high_watermark, .. } = observation else { return };
-        let Some((first, last)) = self.question.offsets else { return };
+        let Some((first, last)) = self.query.offsets else { return };
         let had = self.state.replicas.get(host).map_or(0, |replica| replica.log_end);
         let is_lost = log.partition == *partition && had > first && *log_end <= last;
         if !is_lost || at < self.window.start || !self.wants(Kind::Lost) {
@@ -403,7 +400,7 @@ impl<'a> Selector<'a> {
 
     fn client(&mut self, at: usize, fact: &HistoryEvent) {
         if self.window.others.contains(&at) && self.wants(Kind::Read) {
-            let (what, offset) = self.words.read(fact);
+            let (what, offset) = self.describe.read(fact);
             let facts = StepFacts { offset, ..StepFacts::default() };
             self.pick(Kind::Read, at, what, facts, None);
             return;
@@ -411,7 +408,7 @@ impl<'a> Selector<'a> {
         if Some(at) != self.window.ack || !self.wants(Kind::Ack) {
             return;
         }
-        let (Some(partition), Some((offset, _))) = (self.question.partition, self.question.offsets) else {
+        let (Some(partition), Some((offset, _))) = (self.query.partition, self.query.offsets) else {
             return;
         };
         if !acks(&self.trace[at], partition, offset) {
@@ -421,13 +418,13 @@ impl<'a> Selector<'a> {
         let facts = leader.and_then(|leader| self.plan.node(leader)).map(|host| self.state.facts(host));
         let holders = self.state.replicas.iter().filter(|(_, replica)| replica.log_end > offset);
         let holders: Vec<&str> = holders.map(|(host, _)| self.plan.host_name(*host)).collect();
-        let what = self.words.ack(fact, offset, &holders);
+        let what = self.describe.ack(fact, offset, &holders);
         self.pick(Kind::Ack, at, what, StepFacts { offset: Some(offset), ..facts.unwrap_or_default() }, None);
     }
 
     /// Adds the last step, which is the finding itself.
     fn finding(&mut self) {
-        let Question { event, at, host, summary, offsets, .. } = self.question;
+        let ExplainQuery { event, at, host, summary, offsets, .. } = self.query;
         let (event, at, host): (u64, Instant, Option<HostId>) = (*event, *at, *host);
         let facts = host.map(|host| self.state.facts(host)).unwrap_or_default();
         let facts = StepFacts { offset: offsets.map(|(first, _)| first), ..facts };

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use broker::time::Instant;
 
-use crate::check::{HeldLogs, Judgement};
+use crate::check::{CheckResults, HeldLogs};
 use crate::plan::Plan;
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 
 /// A checker: observes a run's events and reports afterwards which checks held.
-pub trait Judging: Send {
+pub trait RunChecker: Send {
     /// Observes one event.
     fn observe(&mut self, event: &TraceEvent);
     /// Switches to an updated plan, which may contain more admin operations than the previous one.
@@ -26,7 +26,7 @@ pub trait Judging: Send {
     }
 
     /// Runs the end-of-run checks and returns the results.
-    fn finish(&mut self, ending: &Ending) -> Judgement;
+    fn finish(&mut self, ending: &Ending) -> CheckResults;
 }
 
 /// How the run ended, for the checks that run at the end.
@@ -35,7 +35,7 @@ pub struct Ending {
     /// Whether the cluster settled in time.
     pub is_settled: bool,
     /// Whether the cluster failed to settle for a permitted cause, or because the run ended early.
-    pub is_excused: bool,
+    pub is_unsettled_by_cause: bool,
     /// Whether every client that is not blocked had finished writing and reading.
     pub is_drained: bool,
     /// The start of the settle phase; `None` if the run never reached it, or ended while clients were still
@@ -53,11 +53,11 @@ pub struct Ending {
 
 /// A checker that checks nothing, so its runs are always inconclusive.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Unjudged;
+pub struct NoChecker;
 
-impl Judging for Unjudged {
+impl RunChecker for NoChecker {
     fn observe(&mut self, _event: &TraceEvent) {}
-    fn finish(&mut self, _ending: &Ending) -> Judgement {
-        Judgement::default()
+    fn finish(&mut self, _ending: &Ending) -> CheckResults {
+        CheckResults::default()
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BinaryHeap;
 
 /// A connection handle: its slot, and the generation of the connection in that slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Tenant {
+pub(crate) struct ConnectionHandle {
     pub(crate) slot: u32,
     pub(crate) generation: u32,
 }
@@ -34,7 +34,7 @@ pub(crate) enum NetEvent {
 /// A scheduled event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Event {
-    Net(Tenant, NetEvent),
+    Net(ConnectionHandle, NetEvent),
     /// The boot delay of this machine may have elapsed.
     Booted {
         host: u32,
@@ -83,7 +83,7 @@ impl Ord for Entry {
 
 /// Events by world time (microseconds), ties in order of scheduling.
 #[derive(Default)]
-pub(crate) struct Agenda {
+pub(crate) struct EventQueue {
     heap: BinaryHeap<Entry>,
     /// The time of the observer's alarm. It fires after all other events at that time, so the order does not
     /// depend on when it was set.
@@ -91,7 +91,7 @@ pub(crate) struct Agenda {
     sequence: u64,
 }
 
-impl Agenda {
+impl EventQueue {
     /// A time beyond the end of any run; events at or after it are never scheduled.
     pub(crate) const NEVER: u64 = 1 << 53;
 
@@ -127,7 +127,7 @@ impl Agenda {
     }
 
     pub(crate) fn clear(&mut self) {
-        *self = Agenda::default();
+        *self = EventQueue::default();
     }
 }
 
@@ -137,24 +137,24 @@ mod tests {
 
     #[test]
     fn earlier_first_and_ties_in_order_of_scheduling() {
-        let mut agenda = Agenda::default();
+        let mut event_queue = EventQueue::default();
         let deadline = |host| Event::Deadline { host, incarnation: 0 };
         for (at, host) in [(20, 0), (10, 1), (10, 2), (u64::MAX, 3)] {
-            agenda.schedule(at, deadline(host));
+            event_queue.schedule(at, deadline(host));
         }
-        assert_eq!(agenda.pop_due(9), None);
-        let order: Vec<_> = std::iter::from_fn(|| agenda.pop_due(1 << 60)).collect();
+        assert_eq!(event_queue.pop_due(9), None);
+        let order: Vec<_> = std::iter::from_fn(|| event_queue.pop_due(1 << 60)).collect();
         assert_eq!(order, [deadline(1), deadline(2), deadline(0)]);
     }
 
     #[test]
     fn only_the_last_alarm_counts_and_comes_after_what_happens_at_the_same_time() {
-        let mut agenda = Agenda::default();
+        let mut event_queue = EventQueue::default();
         let deadline = Event::Deadline { host: 0, incarnation: 0 };
-        agenda.set_alarm(5);
-        agenda.set_alarm(10);
-        agenda.schedule(10, deadline);
-        assert_eq!((agenda.next_at(), agenda.pop_due(9)), (Some(10), None));
-        assert_eq!([(); 3].map(|()| agenda.pop_due(10)), [Some(deadline), Some(Event::Alarm), None]);
+        event_queue.set_alarm(5);
+        event_queue.set_alarm(10);
+        event_queue.schedule(10, deadline);
+        assert_eq!((event_queue.next_at(), event_queue.pop_due(9)), (Some(10), None));
+        assert_eq!([(); 3].map(|()| event_queue.pop_due(10)), [Some(deadline), Some(Event::Alarm), None]);
     }
 }

@@ -4,19 +4,19 @@ use crate::plan::below;
 use crate::seed::{ChaCha8Rng, Seed};
 
 /// A named, seeded random number generator.
-pub struct Dice(ChaCha8Rng);
+pub struct SimRng(ChaCha8Rng);
 
-impl Dice {
+impl SimRng {
     /// Creates the generator for the stream of this seed with this name.
-    pub fn new(seed: Seed, name: &str) -> Dice {
-        Dice(seed.stream(name))
+    pub fn new(seed: Seed, name: &str) -> SimRng {
+        SimRng(seed.stream(name))
     }
 
     /// Returns an independent generator. Sampling from it does not advance this one.
-    pub fn aside(&self) -> Dice {
+    pub fn aside(&self) -> SimRng {
         let mut other = self.0.clone();
         other.set_stream(!self.0.get_stream());
-        Dice(other)
+        SimRng(other)
     }
 
     /// Samples a number uniformly from `low` to `high`, inclusive.
