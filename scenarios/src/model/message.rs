@@ -33,9 +33,9 @@ table! {
         /// The kind of message, such as "AlterPartition response" or "Fetch request".
         message: Message = message() as Message;
         /// Senders of the message.
-        from: Option<Target> = target() else None as Target, "anybody";
+        from: Option<Target> = target() else None as Target, "any host";
         /// Receivers of the message.
-        to: Option<Target> = target() else None as Target, "anybody";
+        to: Option<Target> = target() else None as Target, "any host";
         /// Only the n-th matching message after the fault fires, counted from 1.
         nth: Option<u32> = small_int(1, u32::MAX) as Int, "every one";
         also AS;

@@ -177,7 +177,7 @@ impl CandidatesComplete {
             return;
         }
         let is_in_sync = log.partition.as_ref().is_none_or(|state| state.isr.contains(&node));
-        let place = if is_in_sync { "isr" } else { "eligible leader replicas" };
+        let place = if is_in_sync { "ISR" } else { "eligible leader replicas" };
         let summary = format!(
             "broker {node} is in the committed {place} of {} but lacks the committed offsets {from}..{to}",
             log.id

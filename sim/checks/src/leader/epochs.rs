@@ -218,7 +218,7 @@ impl Check for OneLeader {
                 let committed = log.leaders.get(leader_epoch).copied();
                 let is_wrong = committed.is_none() || committed != model.node_of(host);
                 let wrong = is_wrong.then(|| {
-                    let leader = committed.map_or("nobody".to_owned(), |node| format!("broker {node}"));
+                    let leader = committed.map_or("none".to_owned(), |node| format!("broker {node}"));
                     format!(
                         "{name} became leader of {} in epoch {leader_epoch}, but the committed leader of that epoch is {leader}",
                         log.id

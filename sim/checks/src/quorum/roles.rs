@@ -178,7 +178,7 @@ impl Check for QuorumRolesLegal {
         let what = if !may_vote && !matches!(role, QuorumRole::Unattached | QuorumRole::Follower) {
             format!("is not a voter but becomes {role:?}")
         } else if !names_its_leader(&now, node) {
-            let leader = now.leader.map_or("nobody".to_owned(), |leader| leader.to_string());
+            let leader = now.leader.map_or("none".to_owned(), |leader| leader.to_string());
             format!("becomes {role:?} in epoch {epoch} with {leader} as leader")
         } else if !is_known(step.quorum_state_before.as_ref(), &now) {
             let before = step.quorum_state_before;

@@ -385,7 +385,7 @@ mod tests {
         assert_eq!(outcome(copying(), false), CheckResult::Held, "it may still come");
         let mut late = copying();
         late.consumers[0].begins_at_end = true;
-        assert_eq!(outcome(late, true), CheckResult::Held, "nobody has read all of them");
+        assert_eq!(outcome(late, true), CheckResult::Held, "no consumer has read all of them");
     }
 
     #[test]

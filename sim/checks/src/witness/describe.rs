@@ -74,7 +74,7 @@ impl StepFormatter<'_> {
                 format!("leads {} from offset {epoch_start}", log.partition)
             }
             Observation::BecameFollower { log, leader, .. } => {
-                let leader = leader.map_or("nobody".to_owned(), |leader| self.node(leader));
+                let leader = leader.map_or("no leader".to_owned(), |leader| self.node(leader));
                 format!("follows {leader} for {}", log.partition)
             }
             _ => String::new(),
@@ -115,7 +115,7 @@ impl StepFormatter<'_> {
             Acks::Leader => "1",
             Acks::All => "all",
         };
-        let holders = if holders.is_empty() { "nobody".to_owned() } else { holders.join(", ") };
+        let holders = if holders.is_empty() { "no replica".to_owned() } else { holders.join(", ") };
         format!("acked {record} at {partition}@{offset} (acks={acks}), held by {holders}")
     }
 

@@ -54,7 +54,7 @@ fn order(injection: &mut Injection<'_>, operation: &Operation) -> Option<Order> 
             let steps: Vec<AdminStep> =
                 about.iter().flat_map(|one| move_leader(injection, one, to)).collect();
             let (what, targets) =
-                (format!("leadership of {partition} to broker {to}"), leaders(injection, &about));
+                (format!("move leadership of {partition} to broker {to}"), leaders(injection, &about));
             (!steps.is_empty()).then_some(Order { what, steps, targets })
         }
         Operation::Reassign { partition, replicas } => {
@@ -66,7 +66,7 @@ fn order(injection: &mut Injection<'_>, operation: &Operation) -> Option<Order> 
             if replicas.is_empty() || about.is_empty() {
                 return None;
             }
-            let what = format!("{partition}: replicas become {replicas:?}");
+            let what = format!("reassign {partition} to replicas {replicas:?}");
             let steps = reassign(&about, &replicas);
             Some(Order { what, steps, targets: leaders(injection, &about) })
         }
@@ -78,7 +78,7 @@ fn order(injection: &mut Injection<'_>, operation: &Operation) -> Option<Order> 
                 AdminStep::DeleteTopic { topic: topic.clone() },
                 AdminStep::CreateTopic { topic: topic.clone() },
             ];
-            of_topic(topic, "delete and create again", steps)
+            of_topic(topic, "delete and re-create", steps)
         }
         Operation::Alter { whose, config } => {
             let (whose, of) = match whose {
@@ -109,7 +109,7 @@ fn order(injection: &mut Injection<'_>, operation: &Operation) -> Option<Order> 
         }
         Operation::AddPartitions { topic, count } => {
             let step = AdminStep::AddPartitions { topic: topic.clone(), count: *count as i32 };
-            let what = format!("topic {topic} is to have {count} partitions");
+            let what = format!("increase topic {topic} to {count} partitions");
             Some(Order { what, steps: vec![step], targets: Vec::new() })
         }
         Operation::DeleteRecords { partition, before } => {
@@ -121,8 +121,8 @@ fn order(injection: &mut Injection<'_>, operation: &Operation) -> Option<Order> 
             };
             let steps: Vec<AdminStep> = about.iter().map(below).collect();
             let what = match before {
-                ..0 => format!("delete what {partition} has below the high watermark"),
-                _ => format!("delete what {partition} has below {before}"),
+                ..0 => format!("delete records of {partition} below the high watermark"),
+                _ => format!("delete records of {partition} below offset {before}"),
             };
             (!steps.is_empty()).then(|| Order { what, steps, targets: leaders(injection, &about) })
         }

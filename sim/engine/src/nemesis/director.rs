@@ -437,7 +437,7 @@ impl Director {
         // A heal counts as fired even if there was nothing to heal: the cluster is healthy afterwards.
         let healed = match &fault.verb {
             Verb::Heal { heal } if !self.is_inert => Some(match self.break_off(heal, now, control) {
-                true => "a rolling restart broken off",
+                true => "rolling restart cancelled",
                 false => "nothing was left to heal",
             }),
             _ => None,

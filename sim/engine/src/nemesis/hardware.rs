@@ -64,13 +64,13 @@ fn impairment(fault: &DiskFault) -> (Option<DiskImpairment>, &'static str) {
         DiskMode::Slow => {
             (Some(DiskImpairment::Slow { delay_us: fault.delay.unwrap_or(DELAY).0 }), "slow disk of")
         }
-        DiskMode::Stall => (Some(DiskImpairment::Stalled), "syncs stall on"),
+        DiskMode::Stall => (Some(DiskImpairment::Stalled), "fsync stalls on"),
         DiskMode::Full if fault.bytes.is_some() => {
             (Some(DiskImpairment::Full { bytes: fault.bytes }), "small disk for")
         }
         DiskMode::Full => (Some(DiskImpairment::Full { bytes: None }), "full disk of"),
         DiskMode::Error => (Some(DiskImpairment::Failing), "failing disk of"),
-        DiskMode::Lost => (Some(DiskImpairment::Lying), "syncs do nothing on"),
+        DiskMode::Lost => (Some(DiskImpairment::Lying), "fsync is ignored on"),
         DiskMode::Torn => (None, "power loss and a torn write on"),
         DiskMode::Misdirected => (None, "power loss and a misdirected write on"),
         DiskMode::BitRot => (None, "power loss and bit rot on"),
@@ -99,8 +99,8 @@ pub(super) fn clock(injection: &mut Injection<'_>, fault: &ClockFault) -> Inject
     let jumps = fault.jump.map(|jump| format!("jumps {jump} ahead"));
     let back = fault.back.map(|back| format!("is set {back} back"));
     let runs = speed.map(|speed| match speed.0 {
-        0 => "stands still".to_owned(),
-        milli => format!("makes {} of a second", Micros(milli * 1_000)),
+        0 => "is frozen".to_owned(),
+        milli => format!("advances {} per second", Micros(milli * 1_000)),
     });
     let effects: Vec<String> = jumps.into_iter().chain(back).chain(runs).collect();
     let what = format!("clock of {} {}", injection.names(&targets), effects.join(" and "));

@@ -163,7 +163,7 @@ impl Injection<'_> {
             Verb::Reset { scope } => network::reset(self, scope, true),
             Verb::HalfOpen { scope } => network::reset(self, scope, false),
             Verb::Hold { what, .. } => message::catch(self, what, InterceptAction::Held, "held"),
-            Verb::Drop { what, .. } => message::catch(self, what, InterceptAction::Reset, "cut off"),
+            Verb::Drop { what, .. } => message::catch(self, what, InterceptAction::Reset, "dropped"),
             Verb::MetadataLag { target, .. } => message::metadata_lag(self, target),
             Verb::Fence { target, .. } => message::fence(self, target),
             Verb::Disk(fault) => hardware::disk(self, fault),

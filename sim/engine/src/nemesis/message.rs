@@ -21,7 +21,7 @@ pub(super) fn catch(
         return InjectionOutcome::NoTarget;
     }
     let names =
-        |hosts: &Option<Vec<HostId>>| hosts.as_ref().map_or("anybody".to_owned(), |h| injection.names(h));
+        |hosts: &Option<Vec<HostId>>| hosts.as_ref().map_or("any host".to_owned(), |h| injection.names(h));
     let which = what.nth.map_or(String::new(), |nth| format!(" no. {nth}"));
     let words = format!("{}{which} {word}: {} -> {}", what.message, names(&from), names(&to));
     let targets = from.clone().or_else(|| to.clone()).unwrap_or_default();
@@ -55,7 +55,7 @@ pub(super) fn metadata_lag(injection: &mut Injection<'_>, target: &Target) -> In
         nth: None,
         fate: InterceptAction::Held,
     };
-    catch_of_brokers(injection, target, "metadata held back from", rule)
+    catch_of_brokers(injection, target, "metadata withheld from", rule)
 }
 
 /// Drops these brokers' heartbeats. Their connections stay open, and other traffic is not delayed.
@@ -71,7 +71,7 @@ pub(super) fn fence(injection: &mut Injection<'_>, target: &Target) -> Injection
         nth: None,
         fate: InterceptAction::Swallowed,
     };
-    catch_of_brokers(injection, target, "heartbeats swallowed of", rule)
+    catch_of_brokers(injection, target, "heartbeats dropped from", rule)
 }
 
 fn catch_of_brokers(

@@ -191,7 +191,7 @@ fn cut_sides(
     let is_the_rest = one.len() + other.len() >= injection.plan.hosts.len() && one != other;
     let has_clients = other.iter().any(|host| injection.plan.node_id(*host).is_none());
     let other =
-        if is_the_rest && has_clients { "everybody else".to_owned() } else { injection.names(&other) };
+        if is_the_rest && has_clients { "all other hosts".to_owned() } else { injection.names(&other) };
     let what = format!("{word} links cut: {} {arrow} {other}", injection.names(&one));
     InjectionOutcome::Applied { targets: one, what, undo, isolated: cut_off }
 }
@@ -227,11 +227,11 @@ pub(super) fn degrade(
     let mut words = Vec::new();
     match &delay {
         Some(LatencyDist::Constant(us)) => words.push(format!("{} slower", scenarios::model::Micros(*us))),
-        Some(_) => words.push("slower by a draw".to_owned()),
+        Some(_) => words.push("slower by a random delay".to_owned()),
         None => {}
     }
     if loss.0 > 0 {
-        words.push(format!("{} in a million lost", loss.0));
+        words.push(format!("{} ppm packet loss", loss.0));
     }
     words.extend(bandwidth.map(|bps| format!("{bps} bit/s")));
     let mut effect = |from: &[HostId], to: &[HostId]| {
@@ -257,7 +257,7 @@ pub(super) fn reset(injection: &mut Injection<'_>, scope: &LinkScope, is_told: b
     if count == 0 {
         return InjectionOutcome::NoEffect;
     }
-    let word = if is_told { "reset" } else { "forgotten by the first end" };
+    let word = if is_told { "reset" } else { "half-open (dropped by the first host)" };
     let what =
         format!("{count} connections {word}: {} <-> {}", injection.names(&one), injection.names(&other));
     InjectionOutcome::Applied { targets: one, what, undo: Vec::new(), isolated: Vec::new() }
