@@ -31,10 +31,10 @@ fn every_shipped_file_parses_without_a_warning() {
 }
 
 #[test]
-fn the_readme_documents_every_fault_type_and_trigger() {
-    let readme = include_str!("../README.md");
+fn the_reference_documents_every_fault_type_and_trigger() {
+    let page = include_str!("../../docs/reference/scenario-format.md");
     for (name, _) in scenarios::names::verbs().chain(scenarios::names::triggers()) {
-        assert!(readme.contains(&format!("`{name} = ")), "{name} is not in README.md");
+        assert!(page.contains(&format!("`{name} = ")), "{name} is not in scenario-format.md");
     }
 }
 

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Keeps what `kafkasim soak` and `kafkasim explore` find, from one job to the next. STORE is a directory that your CI caches.
+# Keeps what `kafkasim explore` finds, from one job to the next. STORE is a directory that your CI caches.
 #
 #   corpus.sh restore STORE    brings the finds to kafkasim-out/corpus and runs each: exit code 1 while one is still red
 #   corpus.sh save STORE       adds this job's finds, each once
 #
-# A cache may be evicted: `kafkasim regress add FILE` keeps a find for good.
+# A cache may be evicted: `kafkasim shrink FILE --save NAME` keeps a find for good.
 set -euo pipefail
 shopt -s nullglob
 out=kafkasim-out
@@ -18,7 +18,7 @@ restore() {
     count=$((count + 1))
     case $answer in
       PASS* | EXPECTED* | PERMITTED*) ;;
-      INCONCLUSIVE*) printf '%s\n\n' "$answer" ;; # with other code its faults may find nothing to strike
+      INCONCLUSIVE*) printf '%s\n\n' "$answer" ;; # with other code its faults may find no target
       *) printf '%s\n\n' "$answer" && red=$((red + 1)) ;;
     esac
   done

@@ -23,11 +23,10 @@ pub(super) fn resolve(walk: &mut Walk<'_>, root: &mut Table) -> BTreeMap<String,
     params.entries.iter().map(|entry| (entry.key.clone(), entry.node.to_text())).collect()
 }
 
-/// Substitutes parameters in all top-level entries except `params`, `group` and `transform`, which keep their
-/// references.
+/// Substitutes parameters in all top-level entries except `params` itself.
 fn substitute_all(walk: &mut Walk<'_>, root: &mut Table, params: &Table) {
     for entry in &mut root.entries {
-        if !matches!(entry.key.as_str(), "params" | "group" | "transform") {
+        if entry.key != "params" {
             substitute(walk, &mut entry.node, params);
         }
     }

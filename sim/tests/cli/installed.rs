@@ -7,9 +7,22 @@ use tempfile::TempDir;
 
 use super::support::{Ended, TINY, directory, kafkasim, read, root};
 
-/// README commands that contain one of these take too long for every test run.
-const SLOW: [&str; 10] =
-    ["certify", "explain", "explore", "museum", "regress", "shrink", "soak", "sweep", "--seeds", "merge"];
+/// The pages whose commands run here. The other guides have tests of their own.
+const PAGES: [&str; 9] = [
+    "README.md",
+    "docs/getting-started.md",
+    "docs/concepts/determinism.md",
+    "docs/concepts/guarantees.md",
+    "docs/guides/debugging.md",
+    "docs/guides/scenarios.md",
+    "docs/guides/searching.md",
+    "docs/guides/serve.md",
+    "docs/internals/known-bugs.md",
+];
+
+/// Commands that contain one of these take too long for every test run.
+const SLOW: [&str; 8] =
+    ["certify", "explain", "explore", "museum", "--regressions", "shrink", "sweep", "--seeds"];
 
 /// A shell in an empty directory that can find only `kafkasim`.
 struct Shell {
@@ -35,7 +48,7 @@ impl Shell {
         self.command(line).output().unwrap().into()
     }
 
-    /// Runs a README command, then every `run` and `replay` command that it prints.
+    /// Runs a documented command, then every `run` and `replay` command that it prints.
     fn follow(&self, line: &str) {
         let code = line.split_once("exit code ").map_or(0, |(_, code)| code.parse().unwrap());
         let ended = self.run(&line.replace("--time 10m", "--time 5s"));
@@ -60,27 +73,36 @@ impl Shell {
     }
 }
 
-/// Runs the README's commands in order, except those of other programs, and returns their number.
-fn follow_readme(is_selected: impl Fn(&str) -> bool) -> usize {
-    let (readme, shell) = (read(&root(), "README.md"), Shell::new());
-    let is_ours = |line: &&str| line.starts_with("kafkasim ") || line.starts_with("printf ");
-    let lines = readme.lines().filter_map(|line| line.strip_prefix("$ ")).filter(is_ours);
-    let lines: Vec<&str> = lines.filter(|line| is_selected(line)).collect();
-    for line in &lines {
-        if line.starts_with("kafkasim serve") { shell.serve(line) } else { shell.follow(line) }
-    }
-    lines.len()
+/// Returns the `kafkasim` command of a console line, or of a row in the README's table of tasks.
+fn command_of<'a>(page: &str, line: &'a str) -> Option<&'a str> {
+    let in_table = || line.split('|').nth(2)?.trim().strip_prefix('`')?.strip_suffix('`');
+    let command = line.strip_prefix("$ ").or_else(|| in_table().filter(|_| page == "README.md"))?;
+    command.starts_with("kafkasim ").then_some(command)
+}
+
+/// Runs the selected commands of each page in order, in a new directory, and returns their number.
+fn follow_pages(is_selected: impl Fn(&str) -> bool) -> usize {
+    let follow = |page: &str| {
+        let (text, shell) = (read(&root(), page), Shell::new());
+        let lines: Vec<&str> =
+            text.lines().filter_map(|line| command_of(page, line)).filter(|line| is_selected(line)).collect();
+        for line in &lines {
+            if line.starts_with("kafkasim serve") { shell.serve(line) } else { shell.follow(line) }
+        }
+        lines.len()
+    };
+    PAGES.into_iter().map(follow).sum()
 }
 
 #[test]
-fn the_quick_commands_of_the_readme_work() {
-    assert!(follow_readme(|line| !SLOW.iter().any(|word| line.contains(word))) >= 15);
+fn the_quick_commands_of_the_documentation_work() {
+    assert!(follow_pages(|line| !SLOW.iter().any(|word| line.contains(word))) >= 25);
 }
 
 #[test]
 #[ignore = "a campaign"]
-fn every_command_of_the_readme_works() {
-    assert!(follow_readme(|_| true) >= 30);
+fn every_command_of_the_documentation_works() {
+    assert!(follow_pages(|_| true) >= 40);
 }
 
 #[test]

@@ -178,26 +178,26 @@ fn madsim_variables_are_ignored_with_a_warning() {
     );
 }
 
-/// Runs a scenario, asserts that the README shows its output, and returns the output.
-fn first_screen(scenario: &str) -> String {
+/// Runs a scenario, asserts that this page shows its output, and returns the output.
+fn first_screen(scenario: &str, page: &str) -> String {
     let out = directory(&[]);
     let out = out.path().display().to_string();
     let ended = kafkasim(&root(), &["run", scenario, "--out", &out]);
-    let readme = std::fs::read_to_string(root().join("README.md")).expect("there is a README");
+    let text = std::fs::read_to_string(root().join(page)).expect("the page exists");
     let shown = ended.out.replace(&out, "kafkasim-out");
-    assert!(readme.contains(&shown), "the README does not contain this output:\n{shown}");
+    assert!(text.contains(&shown), "{page} does not contain this output:\n{shown}");
     assert!(shown.lines().count() <= 24, "{shown}");
     shown
 }
 
 #[test]
 fn the_quickstart_prints_what_the_readme_shows() {
-    insta::assert_snapshot!(first_screen("scenarios/quickstart.toml"));
+    insta::assert_snapshot!(first_screen("scenarios/quickstart.toml", "README.md"));
 }
 
 #[test]
-fn the_replaced_disk_prints_what_the_readme_shows() {
-    insta::assert_snapshot!(first_screen("replaced-disk"));
+fn the_replaced_disk_prints_what_the_guide_shows() {
+    insta::assert_snapshot!(first_screen("replaced-disk", "docs/getting-started.md"));
 }
 
 #[test]

@@ -71,10 +71,10 @@ fn an_unsupported_or_truncated_report_is_rejected_with_a_remedy() {
 }
 
 #[test]
-fn the_replaced_disk_is_explained_as_the_readme_shows() {
+fn the_replaced_disk_is_explained_as_the_guide_shows() {
     let ended = kafkasim(&root(), &["explain", "replaced-disk", "--runs", "5"]);
     assert!(ended.code == Some(0) && ended.out.starts_with("PERMITTED: "), "{ended:?}");
-    assert!(read(&root(), "README.md").contains(&ended.out), "{}", ended.out);
+    assert!(read(&root(), "docs/guides/debugging.md").contains(&ended.out), "{}", ended.out);
 }
 
 #[test]
