@@ -75,7 +75,10 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<AppendInfo, AppendError> {
-        self.expire_producers(now);
+        // Transaction verification passes a stale epoch on for the log to reject, so that state must not expire in between.
+        if !self.has_stale_transaction(&records) {
+            self.expire_producers(now);
+        }
         let mut headers = self.validate_for_leader(&records, origin, now)?;
         let record_count: i32 = headers.iter().map(|header| header.record_count).sum();
         let log_append_time = if self.settings.log_append_time { self.settings.date_ms(now) } else { -1 };
@@ -339,6 +342,16 @@ impl PartitionLog {
         self.segments.push(segment);
         self.roll_next = false;
         Ok(())
+    }
+
+    /// Returns whether the first batch is transactional and has an older epoch than the log knows for its producer.
+    fn has_stale_transaction(&self, records: &[u8]) -> bool {
+        let header = BatchHeader::parse(records)
+            .ok()
+            .filter(|header| header.is_transactional() && !header.is_control());
+        header.is_some_and(|header| {
+            self.producers.get(header.producer_id).is_some_and(|state| header.producer_epoch < state.epoch)
+        })
     }
 
     pub(super) fn expire_producers(&mut self, now: Instant) {
