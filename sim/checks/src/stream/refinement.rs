@@ -12,7 +12,6 @@ use super::history::History;
 use super::{StreamFacts, committed, partitions};
 use crate::anomaly::{Anomaly, AnomalyKind, QueryRule, Scope, Subject};
 use crate::model::LogModel;
-use crate::ranges::RangeSet;
 use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, WHOLE_TOPIC};
 
 /// When a run has settled, each relation equals the plain evaluation ([`streams::plain`]) of its query. Source: W-1.
@@ -31,9 +30,6 @@ struct AppProgress {
     /// Each log's start offset when the application first joined its group, or [`Offset::MAX`] if the log was
     /// already deleted. Earlier records are neither input nor output of the application.
     began: Option<VecMap<usize, Offset>>,
-    /// The offsets that it received although they were below the highest log start offset so far. A power loss can undo a
-    /// deletion (RET-2), and a replica with a new disk starts again at offset 0.
-    read_below_start: VecMap<TopicPartition, RangeSet>,
 }
 
 impl AppProgress {
@@ -45,9 +41,13 @@ impl AppProgress {
                 _ = self.starts.entry(partition.clone()).or_default().insert(*offset)
             }
             HistoryEvent::Polled { partition, records } => {
-                let start = model.log_of(partition).map_or(0, |log| model.log(log).start);
-                for (offset, _) in records.iter().take_while(|(offset, _)| *offset < start) {
-                    self.read_below_start.entry(partition.clone()).or_default().add(*offset);
+                // Records below the highest log start offset can still be read from a replica that has not deleted them, has
+                // undone the deletion in a power loss (RET-2), or has started again at offset 0 on a new disk.
+                let began = model.log_of(partition).and_then(|log| self.began.as_mut()?.get_mut(&log));
+                if let Some((began, (first, _))) =
+                    began.zip(records.first()).filter(|(began, _)| **began < Offset::MAX)
+                {
+                    *began = (*began).min(*first);
                 }
             }
             HistoryEvent::OffsetsCommitted { offsets, .. } => self.committed.extend(offsets.iter().cloned()),
@@ -63,11 +63,9 @@ impl AppProgress {
     fn entries(&self, name: &str, partition: &TopicPartition, end: &EndOfRun, model: &Model) -> Vec<Entry> {
         // The first segment may still hold records that were deleted.
         let (start, mut next) = (model.log_of(partition).map_or(0, |log| model.log(log).start), 0);
-        let was_read =
-            |offset: Offset| self.read_below_start.get(partition).is_some_and(|read| read.has(offset));
         let entries = committed(name, partition, end, model)
             .into_iter()
-            .filter(|(offset, ..)| *offset >= start || was_read(*offset))
+            .filter(|(offset, ..)| *offset >= start)
             .map(|(offset, is_own, record)| {
                 let since_last = std::mem::replace(&mut next, offset + 1)..=offset;
                 let is_first = self
