@@ -99,7 +99,7 @@ fn turn(explanation: &Explanation) -> String {
         (None, 0) => {
             let certain = explanation.curve.iter().rev().take_while(|point| point.failed == runs).last();
             let since = certain.map(|point| format!("; all {runs} fail from {} on", seconds(point.t_us)));
-            format!("no single event decides it{}", since.unwrap_or_default())
+            format!("no single event decides whether the run fails{}", since.unwrap_or_default())
         }
         (None, failed) => format!("{failed} of {runs} fail from the start, without any fault"),
     }

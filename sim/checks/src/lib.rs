@@ -4,7 +4,7 @@
 //! live node, so it could also check saved files. Each event first updates a shared model of the cluster
 //! ([`Model`]), and is then passed to the checks that subscribe to it. The result of a check is *held*,
 //! *violated*, *not applicable*, *vacuous* or *permitted loss*, together with the number of comparisons it
-//! made. A check never excuses an anomaly itself: it reports it, and `causes/` decides whether a documented
+//! made. A check never permits an anomaly itself: it reports it, and `causes/` decides whether a documented
 //! behaviour of Kafka explains it (`docs/concepts/verdicts-and-causes.md`).
 //!
 //! To add a check, define its type in the module for its subject and add one row to [`CHECKS`].

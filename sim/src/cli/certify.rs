@@ -64,7 +64,7 @@ pub struct CertifyArgs {
 /// The separator between the names of two fault types in a pair.
 const THEN: &str = ", then ";
 
-/// The name of the certificate line for the unmodified scenario.
+/// The label of the row in `certify`'s result that runs the scenario without an added fault.
 const AS_WRITTEN: &str = "the file's faults as written";
 
 /// The index of a certificate line, and one fault with one target. `None` runs the unmodified scenario.
@@ -185,7 +185,7 @@ fn expected_certificate(path: &Path, args: &CertifyArgs, out: &Path) -> Result<C
     let mut expected: Certificate =
         reports::json::read(&text).map_err(|error| failed(Exit::Io, &error.to_string()))?;
     if path.canonicalize().ok() == out.join(Certificate::FILE_NAME).canonicalize().ok() {
-        return Err(failed(Exit::Usage, "the new certificate would replace it; copy it elsewhere first"));
+        return Err(failed(Exit::Usage, "this run would overwrite that file; copy it elsewhere first"));
     }
     expected.lines.retain(|line| is_wanted(args, &line.trouble));
     match expected.lines.is_empty() {

@@ -36,7 +36,7 @@ const COPIES: &[Kind] = &[
     (1, &[HEAL]),
 ];
 
-/// Moves that change leaders while some nodes have stale metadata.
+/// The faults from which the search picks to change leaders while some nodes have stale metadata.
 const LEADERS: &[Kind] = &[
     (4, &[MOVE_LEADER]),
     (3, &[LAG]),

@@ -54,7 +54,7 @@ fn a_topic_with_only_cordoned_log_directories_is_65() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let ended =
         kafkasim(dir.path(), &["run", "tiny.toml", "--set", r#"broker.config.cordoned.log.dirs="*""#]);
-    assert!(ended.code == Some(65) && ended.err.contains("leaves 0 brokers"), "{ended:?}");
+    assert!(ended.code == Some(65) && ended.err.contains("leaves only 0 brokers"), "{ended:?}");
 }
 
 #[test]

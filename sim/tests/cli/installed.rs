@@ -117,8 +117,8 @@ fn a_built_in_scenario_gives_the_same_report_as_its_file() {
 #[test]
 fn a_local_scenario_hides_only_the_built_in_one_with_its_path() {
     let dir = directory(&[("scenarios/quickstart.toml", TINY)]);
-    assert!(kafkasim(dir.path(), &["promises", "quickstart"]).out.starts_with("t\n"));
-    assert!(kafkasim(dir.path(), &["promises", "replaced-disk"]).out.starts_with("orders\n"));
+    assert!(kafkasim(dir.path(), &["promises", "quickstart"]).out.starts_with("topic t"));
+    assert!(kafkasim(dir.path(), &["promises", "replaced-disk"]).out.starts_with("topic orders"));
     let suite = kafkasim(dir.path(), &["suite"]);
     assert!(suite.out.starts_with("PASS  1 run"), "a local directory is run alone: {suite:?}");
 }

@@ -40,7 +40,7 @@ fn merged_shards_equal_an_unsharded_suite() {
     }
     assert!(read(dir, "all/times.json").contains("\"failing\"") && !dir.join("parts/1/times.json").exists());
     fs::remove_dir_all(dir.join("parts/1/failing")).unwrap();
-    assert!(ends(dir, "merge parts", 5).err.contains("lacks the report of failing/seed-1"));
+    assert!(ends(dir, "merge parts", 5).err.contains("lacks the report of the failing run failing/seed-1"));
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn an_incomplete_merge_names_the_problem_and_writes_nothing() {
     refused("s", "there is no shard below s");
     refused("a", "shard 2/2 is missing");
     shard("1..3 --shard 2/2 --out b");
-    refused("a b", "b/shard-2-of-2 is of another suite (other scenarios or seeds)");
+    refused("a b", "b/shard-2-of-2 is from another suite (other scenarios or seeds)");
     shard("1..2 --shard 2/2 --out b");
     shard("1..2 --shard 2/2 --out c");
     refused("a b c", "shard 2/2 is there twice");

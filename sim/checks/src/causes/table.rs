@@ -16,7 +16,7 @@ const UNREAD: Option<Harm> = Some(Harm::Unread);
 const ABORTED: Option<Harm> = Some(Harm::Aborted);
 const FAILED: Option<Harm> = Some(Harm::Failed);
 
-/// What follows when a client stops making progress.
+/// The kinds of anomaly that can result when a client stops making progress.
 const NO_PROGRESS: &[Entry] = &[(Stalled, None), (Unread, UNREAD), (NotCopied, None)];
 
 /// The ways in which the state or the results of a stream application can be wrong.

@@ -28,7 +28,8 @@ pub struct HeartbeatFencing(VecMap<(HostId, Arc<str>), VecMap<Arc<str>, MemberEp
 #[derive(Debug, Clone, Copy)]
 struct MemberEpochs {
     current: i32,
-    /// `None` until the broker has reported a change: it may have loaded the member from the log.
+    /// The member's previous epoch. `None` until a change is observed: the coordinator may have loaded the
+    /// member from its log.
     previous: Option<i32>,
 }
 

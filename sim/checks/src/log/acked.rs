@@ -212,7 +212,7 @@ fn is_read_as_other((base, value): &Key, run: &Run, log: &LogModel) -> bool {
 }
 
 impl AckedDurable {
-    /// Splits the summarised range of a log that holds this offset.
+    /// Splits an entry that merges several old batches in two, if `at` lies inside it.
     fn split(&mut self, log: usize, at: Offset) {
         let runs = self.runs.entry(log).or_default();
         let last = runs.range_mut(..(at, Value(0))).rfind(|(_, run)| run.is_summarised);

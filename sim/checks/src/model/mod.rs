@@ -74,7 +74,7 @@ pub struct Model {
     newest: VecMap<TopicPartition, usize>,
     /// Whether the eligible leader replicas feature was enabled at the last feature change.
     keeps_eligible: bool,
-    /// Whether any disk was replaced.
+    /// Whether any host lost its whole disk. Replacing a single log directory does not count.
     has_replaced_disks: bool,
     /// The log and host whose segments retention is about to delete.
     expiring: Option<(usize, HostId)>,

@@ -90,18 +90,18 @@ fn differences(topology: &Topology, logs: &Logs) -> Vec<Difference> {
 
 #[test]
 fn results_agree_within_grace_and_every_difference_beyond_it_has_a_cause() {
-    let mut excuses = Vec::new();
+    let mut causes = Vec::new();
     for query in QUERIES {
         let topology = topology(query);
         for seed in 0..18 {
             assert_eq!(differences(&topology, &run(&topology, seed, 4)), [], "{query}, seed {seed}");
             for difference in differences(&topology, &run(&topology, seed, 20)) {
-                excuses
+                causes
                     .push(difference.cause.unwrap_or_else(|| panic!("{query}, seed {seed}: {difference:?}")));
             }
         }
     }
-    assert!(excuses.contains(&DifferenceCause::Late) && excuses.contains(&DifferenceCause::Reopened));
+    assert!(causes.contains(&DifferenceCause::Late) && causes.contains(&DifferenceCause::Reopened));
 }
 
 #[test]

@@ -186,7 +186,7 @@ impl SimDisk {
 
     /// Handles a power loss and returns what was lost.
     pub(crate) fn power_lost(&mut self) -> Lost {
-        assert!(self.only_copy().is_none(), "the plan has no power loss");
+        assert!(self.only_copy().is_none(), "power loss on a disk that keeps no copy of its data in memory");
         self.process_stopped();
         let lost = self.memory.power_loss(Remains::Drawn(&mut self.loss_rng));
         self.tell_loss();
