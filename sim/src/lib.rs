@@ -27,7 +27,7 @@
 //! | [`remote`] | talks to a real cluster over TCP |
 //! | [`init`] | generates a scenario from a real cluster |
 //! | [`drive`] | runs a scenario's clients against a real cluster |
-//! | [`bench`] | benchmarks, measured per CPU-second |
+//! | [`bench`](mod@bench) | benchmarks, measured per CPU-second |
 //! | [`cli`] | the command line |
 
 /// Prints to standard error and ignores write errors (`2>&1 | head`, a full disk), on which the standard

@@ -54,7 +54,7 @@ pub trait Check: Send {
     ) {
     }
     /// Called when more of a log has been summarised. The check may compress its state for the records below
-    /// [`Summary::end`](crate::model::Summary::end) into ranges.
+    /// `Summary::end` into ranges.
     fn summarise(&mut self, _log: usize, _model: &Model) {}
     /// Evaluates the conditions that apply at the end of the run.
     fn finish(&mut self, _end: &EndOfRun, _model: &Model, _found: &mut Findings) {}

@@ -4,8 +4,8 @@
 
 use std::fmt;
 
-/// The reason that the process exits. If several apply, the precedence is `Internal` > `Nondeterminism`
-/// > `Unexpected` > `Inconclusive`. An interruption overrides the verdicts so far, because an incomplete
+/// The reason that the process exits. If several apply, the precedence is `Internal`, `Nondeterminism`,
+/// `Unexpected`, `Inconclusive`. An interruption overrides the verdicts so far, because an incomplete
 /// suite has no verdict.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exit {

@@ -57,7 +57,7 @@ impl Assignor {
 
     /// Assigns all partitions of the subscribed topics; `partitions` has each topic's partition count. Every
     /// member gets an entry, with partitions only from topics that it subscribes to. `believes` enables
-    /// defect G09, see [`Claims`].
+    /// defect G09, see `Claims`.
     pub fn assign(
         self,
         members: &[Subscriber],
