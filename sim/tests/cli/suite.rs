@@ -73,7 +73,7 @@ fn an_incomplete_merge_names_the_problem_and_writes_nothing() {
     shard("1..2 --shard 2/2 --out c");
     refused("a b c", "shard 2/2 is there twice");
     shard("1..2 --shard 3/3 --out d");
-    refused("a b d", "d/shard-3-of-3 is of another number of shards");
+    refused("a b d", "d/shard-3-of-3 is from another number of shards");
     let journal = read(dir, "b/shard-2-of-2/journal.jsonl");
     for (text, why) in [
         (&journal[..journal.len() - 20], "lacks 1 run (tiny/seed-2)"),
