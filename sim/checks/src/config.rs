@@ -318,6 +318,8 @@ pub struct CheckerConfig {
     pub replica_lag_time: Duration,
     /// Whether follower fetches and heartbeats arrive on time as long as no fault is active.
     pub has_steady_network: bool,
+    /// Whether packet loss alone can delay a request beyond its timeout.
+    pub has_lossy_network: bool,
     /// The longest that the run can take, in simulated time.
     pub time_limit: Duration,
     /// How many of the newest records of each partition are always tracked individually. Older ones may be
@@ -328,6 +330,11 @@ pub struct CheckerConfig {
 }
 
 impl CheckerConfig {
+    /// Returns whether only a fault can make a request late: the network is neither slow nor lossy.
+    pub fn has_reliable_network(&self) -> bool {
+        self.has_steady_network && !self.has_lossy_network
+    }
+
     /// Returns whether the scenario has a stream application.
     pub fn has_streams(&self) -> bool {
         !self.streams.is_empty()

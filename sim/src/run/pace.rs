@@ -16,10 +16,13 @@ pub(super) fn is_steady(plan: &Plan) -> bool {
     let (broker, controller) = (plan.first_broker(), plan.first_controller());
     // A follower is in sync if it was caught up as of its previous fetch.
     let fetches = (round + broker.replica_fetch_wait_max) * 2;
+    fetches <= broker.replica_lag_time_max && broker.heartbeat_interval + round <= controller.session_timeout
+}
+
+/// Returns whether some link loses so many packets that a session can expire without a fault.
+pub(super) fn is_lossy(plan: &Plan) -> bool {
     let losses = plan.network.links.iter().filter_map(|link| link.loss_ppm);
-    losses.chain([plan.network.loss_ppm]).all(|loss| loss <= HARMLESS_LOSS_PPM)
-        && fetches <= broker.replica_lag_time_max
-        && broker.heartbeat_interval + round <= controller.session_timeout
+    losses.chain([plan.network.loss_ppm]).any(|loss| loss > HARMLESS_LOSS_PPM)
 }
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ impl Check for SessionsLegal {
             Fact::Node(Observation::SessionExpired { group: name }) => {
                 // A static member that exceeds `max.poll.interval.ms` stops its heartbeats without leaving.
                 let is_regular = |group: &&GroupSpec| {
-                    group.work < group.rejoin && config.has_steady_network && !config.has_quotas()
+                    group.work < group.rejoin && config.has_reliable_network() && !config.has_quotas()
                 };
                 let Some(group) = config.groups.get(&**name).filter(is_regular) else { return };
                 let elapsed = self.interrupted_for(name, group, model);

@@ -34,7 +34,7 @@ fn wrong(model: &Model) -> Option<String> {
         Some(elapsed) => (elapsed, format!("{} ms after the first fault", elapsed.as_millis())),
         None => (Duration::ZERO, "without a fault".to_owned()),
     };
-    (elapsed < earliest && config.has_steady_network).then(|| {
+    (elapsed < earliest && config.has_reliable_network()).then(|| {
         format!(
             "is fenced {when}, expected its session to last broker.session.timeout.ms={}",
             session.as_millis()

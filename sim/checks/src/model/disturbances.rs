@@ -122,7 +122,7 @@ impl Model {
     /// that can delay their requests. A broker may be down. Returns `None` during a disturbance, and if the
     /// network is too slow for the configured timeouts.
     pub fn fault_free_since(&self, clients: &[HostId]) -> Option<Instant> {
-        let start = Some(Instant::ZERO).filter(|_| self.config.has_steady_network)?;
+        let start = Some(Instant::ZERO).filter(|_| self.config.has_reliable_network())?;
         self.disturbances.of(clients).try_fold(start, |latest, (_, end)| Some(latest.max(end?)))
     }
 

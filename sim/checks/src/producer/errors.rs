@@ -124,7 +124,7 @@ fn can_time_out(host: HostId, sent_at: Instant, limits: &SendLimits, model: &Mod
     let disturbed = model.disturbed_for(limits.recovery, &[host]).unwrap_or(Duration::ZERO);
     disturbed.max(model.now() - oldest) >= earliest
         || !client.abandoned.is_empty()
-        || !config.has_steady_network
+        || !config.has_reliable_network()
         || config.quotas_of(host).next().is_some()
 }
 
