@@ -202,6 +202,10 @@ defects! {
         "the controller uses min.insync.replicas=1 for every topic, and so keeps too few eligible leader replicas (KIP-966)";
     TxnProduceRejectedAfterElection = "C13", "txn-produce-rejected-after-election",
         "after a leader change a valid transactional batch is rejected with INVALID_RECORD (KIP-98)";
+    ResetOnTruncation = "C14", "reset-on-truncation",
+        "a consumer that detects a truncation applies auto.offset.reset instead of seeking to the divergence offset (KIP-320)";
+    FetchQuotaInBits = "C15", "fetch-quota-in-bits",
+        "a broker charges the size of a Fetch response to consumer_byte_rate in bits instead of bytes (KIP-13)";
 }
 
 impl Defect {

@@ -7,6 +7,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use crate::ids::*;
+use crate::time::Duration;
 
 /// One batch of a log, without its payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -481,4 +482,7 @@ pub enum Observation {
     SessionExpired { group: Arc<str> },
     /// The coordinator starts to abort a transaction because it has passed `transaction.timeout.ms`.
     TransactionTimedOut { transactional_id: Arc<str> },
+    /// A broker compared a Produce request or a Fetch response of this size with a client's quota, and
+    /// throttles the client for this time, which may be zero. Reported only while quotas are set.
+    QuotaChecked { client_id: String, quota: &'static str, bytes: u64, throttle_time: Duration },
 }

@@ -241,8 +241,12 @@ fn nothing_is_proven_without_faults() {
         if NEED_NO_FAULT.contains(&outcome.plan.scenario.as_str()) && outcome.plan.variant.is_none() {
             return None;
         }
-        (got.verdict != Verdict::Inconclusive || got.exit_code != 2 || !outcome.tally.faults.is_empty())
-            .then(|| format!("{}: {} {:?}", outcome.key(), got.verdict, got.reasons))
+        // A scenario that expects an inconclusive run exits with 0.
+        let exit_code = if outcome.plan.expect.verdict == ExpectedVerdict::Inconclusive { 0 } else { 2 };
+        (got.verdict != Verdict::Inconclusive
+            || got.exit_code != exit_code
+            || !outcome.tally.faults.is_empty())
+        .then(|| format!("{}: {} {:?}", outcome.key(), got.verdict, got.reasons))
     });
     let wrong: Vec<String> = wrong.into_iter().flatten().collect();
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));

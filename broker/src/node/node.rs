@@ -282,7 +282,7 @@ impl Node {
         match outgoing {
             Outgoing::Fact(fact) => out.observe(fact),
             Outgoing::Reply { to, mut response } => {
-                self.throttle(to, Some(&mut response), now);
+                self.throttle(to, Some(&mut response), now, out);
                 self.server.reply(to, &response, out);
                 let next = self.server.next(to.connection, out);
                 self.dispatch_next(next, now, disk);
@@ -293,7 +293,7 @@ impl Node {
                 self.dispatch_next(next, now, disk);
             }
             Outgoing::NoReply { to } => {
-                self.throttle(to, None, now);
+                self.throttle(to, None, now, out);
                 self.server.unmute(to);
                 let next = self.server.next(to.connection, out);
                 self.dispatch_next(next, now, disk);

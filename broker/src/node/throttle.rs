@@ -9,7 +9,13 @@ use crate::wire::{ApiKey, Response};
 impl Node {
     /// Charges a completed Produce request to the client's quota (`response` is `None` for acks=0), and mutes
     /// the channel for the response's throttle time. A Fetch was already charged when its response was built.
-    pub(super) fn throttle(&mut self, to: ReplyTo, response: Option<&mut Response>, now: Instant) {
+    pub(super) fn throttle(
+        &mut self,
+        to: ReplyTo,
+        response: Option<&mut Response>,
+        now: Instant,
+        out: &mut Effects,
+    ) {
         let Some(broker) = &mut self.broker else { return };
         let quotas = &broker.image.client_quotas;
         if quotas.is_empty() || to.listener != Listener::Client {
@@ -19,6 +25,7 @@ impl Node {
             (ApiKey::Produce, response) => {
                 let (client, bytes) = self.server.asked(to.connection);
                 let throttled = broker.producer_quota.record(client, bytes, quotas, now);
+                out.observe(broker.producer_quota.observation(client, bytes, throttled));
                 if let Some(Response::Produce(answer)) = response {
                     answer.throttle_time_ms = throttled.as_millis() as i32;
                 }

@@ -5,6 +5,7 @@ use crate::collections::VecMap;
 use crate::config::BrokerConfig;
 use crate::metadata::{ClientQuotas, Quota, QuotaEntity, QuotaKey, QuotaName};
 use crate::time::{Duration, Instant};
+use crate::trace::Observation;
 
 /// `KafkaPrincipal.ANONYMOUS`: the principal of unauthenticated clients, which all clients here are.
 const ANONYMOUS: &str = "ANONYMOUS";
@@ -64,6 +65,12 @@ impl ClientQuotaManager {
             rate.record(-(bytes as i64), self.window, now);
         }
         throttled
+    }
+
+    /// Returns the trace event for a request or response that was compared with this quota.
+    pub fn observation(&self, client_id: &str, bytes: usize, throttle_time: Duration) -> Observation {
+        let (client_id, quota) = (client_id.to_owned(), self.key.name());
+        Observation::QuotaChecked { client_id, quota, bytes: bytes as u64, throttle_time }
     }
 
     /// Returns the largest response in bytes that would not always be throttled, or `None` if the client has

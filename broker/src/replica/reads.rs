@@ -4,6 +4,7 @@
 //! updated lazily, when the partition changes or the session ends.
 
 use crate::config::BrokerConfig;
+use crate::defects::{Defect, DefectSet};
 use crate::ids::{LogId, TopicPartition};
 use crate::io::ConnectionId;
 use crate::metadata::{MetadataImage, QuotaKey};
@@ -183,7 +184,7 @@ impl Reads {
         scope: &mut Scope<'_>,
     ) {
         let (mut response, unknown_topics) = pass.into_response(&job);
-        let throttled = self.throttle(&job, &response, scope.image, scope.now);
+        let throttled = self.throttle(&job, &response, &partitions.rules().defects, scope);
         if throttled.is_zero() {
             for topic in &response.responses[unknown_topics..] {
                 for data in &topic.partitions {
@@ -204,12 +205,16 @@ impl Reads {
         &mut self,
         job: &FetchJob,
         response: &FetchResponse,
-        image: &MetadataImage,
-        now: Instant,
+        defects: &DefectSet,
+        scope: &mut Scope<'_>,
     ) -> Duration {
         let Some(client_id) = &job.metered else { return Duration::ZERO };
         let bytes = wire::size_of(response, job.to.api_version);
-        self.consumer_quota.record_if_sent(client_id, bytes, &image.client_quotas, now)
+        let charged = if defects.has(Defect::FetchQuotaInBits) { bytes * 8 } else { bytes };
+        let quotas = &scope.image.client_quotas;
+        let throttle_time = self.consumer_quota.record_if_sent(client_id, charged, quotas, scope.now);
+        scope.out.fact(self.consumer_quota.observation(client_id, bytes, throttle_time));
+        throttle_time
     }
 
     /// Takes the request's fetch session out of the cache, or creates one, and updates it from the request.

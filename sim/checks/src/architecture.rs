@@ -14,6 +14,7 @@ const CHECK_MODULES: &[&str] = &[
     "metadata",
     "producer",
     "quorum",
+    "quota",
     "stream",
     "transaction",
 ];

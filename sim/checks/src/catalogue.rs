@@ -7,7 +7,8 @@ use super::witness::Kind::{
 };
 use super::{Check, CheckerConfig};
 use super::{
-    assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, stream, transaction,
+    assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, quota, stream,
+    transaction,
 };
 
 /// The input from which a check is evaluated.
@@ -747,10 +748,10 @@ pub const CHECKS: &[CheckRow] = &[
         &[Fault, Heal, Return, Change],
         CheckerConfig::has_producers,
     ),
-    row::<producer::ThrottlingLegal>(
+    row::<quota::ThrottlingLegal>(
         "throttling-legal",
         CheckKind::History,
-        "only a client that can exceed a quota is throttled",
+        "a client is throttled only if it exceeds a quota, and no longer than that requires",
         "KIP-13, KIP-219",
         &[Fault, Heal],
         CheckerConfig::has_quotas,

@@ -320,6 +320,8 @@ pub struct CheckerConfig {
     pub has_steady_network: bool,
     /// Whether packet loss alone can delay a request beyond its timeout.
     pub has_lossy_network: bool,
+    /// The longest usual round-trip time of the network, without faults.
+    pub round_trip: Duration,
     /// The longest that the run can take, in simulated time.
     pub time_limit: Duration,
     /// How many of the newest records of each partition are always tracked individually. Older ones may be

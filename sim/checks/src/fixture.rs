@@ -147,6 +147,7 @@ pub fn config() -> CheckerConfig {
         offsets_retention: Duration::from_secs(60),
         replica_lag_time: Duration::from_secs(10),
         has_steady_network: true,
+        round_trip: Duration::from_millis(100),
         has_lossy_network: false,
         time_limit: Duration::from_secs(3_600),
         recent_records: None,

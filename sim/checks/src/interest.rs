@@ -52,7 +52,7 @@ kinds! {
     GROUP_CLIENT = 38: "A group member's assignment changed, or it processed records, or committed or fetched offsets.",
     TRANSACTION = 39: "An output record was derived from an input record, or a transaction began or ended.",
     STREAM = 40: "An instance of a stream application reported on its tasks.",
-    THROTTLED = 41: "A client is throttled.",
+    THROTTLED = 41: "A broker checked a quota, or a client is throttled.",
     OTHER_CLIENT = 37: "Any other event of a client, such as a consumer reaching the end of its input.",
     STARTED = 48: "A host started.",
     STOPPED = 49: "A host stopped.",
@@ -144,6 +144,7 @@ impl Interest {
             | Observation::HeartbeatInOtherEpoch { .. }
             | Observation::OffsetCommitAccepted { .. }
             | Observation::OffsetForgotten { .. } => Interest::GROUP,
+            Observation::QuotaChecked { .. } => Interest::THROTTLED,
             _ => Interest::OTHER_NODE,
         }
     }

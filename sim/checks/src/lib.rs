@@ -17,6 +17,7 @@
 //! | `quorum/` | the metadata quorum: votes, epochs, roles, commits |
 //! | `metadata.rs` | the metadata log and its snapshots |
 //! | `producer/` | producer guarantees |
+//! | `quota.rs` | client quotas |
 //! | `consumer/` | the records and offsets that consumers receive |
 //! | `group/` | consumer groups and their offsets |
 //! | `transaction/` | transactions |
@@ -65,6 +66,7 @@ mod metadata;
 mod model;
 mod producer;
 mod quorum;
+mod quota;
 mod ranges;
 mod stream;
 mod table;

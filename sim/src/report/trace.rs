@@ -227,6 +227,10 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
         Observation::ProduceRejected { log, rejection } => {
             (Debug, format!("{log} rejects a batch: {}", rejection.error_name()))
         }
+        Observation::QuotaChecked { client_id, quota, bytes, throttle_time } => {
+            let ms = throttle_time.as_millis();
+            (Debug, format!("{quota} of {client_id}: {bytes} bytes, throttle time {ms} ms"))
+        }
         Observation::SessionExpired { group } => {
             (Debug, format!("group {group}: a member's session expired"))
         }

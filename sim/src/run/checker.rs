@@ -144,6 +144,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         quorum_obstacle: quorum_obstacle(plan),
         replica_lag_time: plan.first_broker().replica_lag_time_max,
         has_steady_network: pace::is_steady(plan),
+        round_trip: pace::round_trip(plan),
         has_lossy_network: pace::is_lossy(plan),
         producer_id_expiration: plan.first_broker().producer_id_expiration,
         broker_session_timeout: decides.session_timeout,

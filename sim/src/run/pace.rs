@@ -7,12 +7,17 @@ use crate::plan::{Plan, usual_range};
 /// With more packet loss than this, consecutive retransmissions can outlast a session.
 const HARMLESS_LOSS_PPM: u32 = 10_000;
 
+/// Returns twice the highest usual latency of any link.
+pub(super) fn round_trip(plan: &Plan) -> Duration {
+    let own = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
+    let slowest = own.chain([&plan.network.latency]).map(|latency| usual_range(latency).1).max();
+    Duration::from_micros(2 * slowest.unwrap_or(0))
+}
+
 /// Returns whether, without faults, follower fetches and broker heartbeats stay within their timeouts even if
 /// several consecutive messages have the highest usual latency. Source: REP-6, CTL-3.
 pub(super) fn is_steady(plan: &Plan) -> bool {
-    let own = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
-    let slowest = own.chain([&plan.network.latency]).map(|latency| usual_range(latency).1).max();
-    let round = Duration::from_micros(2 * slowest.unwrap_or(0));
+    let round = round_trip(plan);
     let (broker, controller) = (plan.first_broker(), plan.first_controller());
     // A follower is in sync if it was caught up as of its previous fetch.
     let fetches = (round + broker.replica_fetch_wait_max) * 2;

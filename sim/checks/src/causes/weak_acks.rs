@@ -1,6 +1,7 @@
 //! Causes for losing records that were sent with `acks=1` (which only a leader change can lose) or with
 //! `acks=0`.
 
+use broker::collections::VecMap;
 use broker::time::Instant;
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::HostId;
@@ -24,18 +25,24 @@ struct Failover {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct WeakAcks(Vec<Failover>);
+pub(super) struct WeakAcks {
+    failovers: Vec<Failover>,
+    /// For each producer with `acks=0`, the time until which it may write to a connection that a broker has
+    /// closed.
+    disconnected_until: VecMap<HostId, Instant>,
+}
 
 impl WeakAcks {
     pub(super) fn observe(&mut self, seen: Observed<'_>, taints: &mut Taints) {
         let Observed { event, step, model } = seen;
         if let Fact::Client(HistoryEvent::Acked { acks: Acks::Leader, .. }) = event.fact {
-            self.0.retain_mut(|failover| {
+            self.failovers.retain_mut(|failover| {
                 let is_over = event.host == Some(failover.producer) && failover.is_over(seen);
                 taints.get_mut(failover.taint).closed = is_over.then_some(event.event);
                 !is_over
             });
         }
+        self.observe_early_send(seen, taints);
         let Some((index, log)) = step.log.map(|index| (index, model.log(index))) else { return };
         let before = step.partition.as_ref().and_then(|change| change.before.as_ref());
         let has_new_epoch = before.is_some_and(|before| before.leader_epoch != log.newest_epoch);
@@ -45,19 +52,44 @@ impl WeakAcks {
         }
     }
 
+    /// Records that a batch with `acks=0` may be lost because the first leader of a new partition has not
+    /// started yet. The broker then closes the connection (`KafkaApis.handleProduceRequest`), which also loses
+    /// the batches that the producer sends within the next round trip.
+    fn observe_early_send(&mut self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
+        let (Fact::Client(HistoryEvent::Acked { acks: Acks::None, partition, values, .. }), Some(host)) =
+            (&event.fact, event.host)
+        else {
+            return;
+        };
+        if model.log_of(partition).is_none_or(|log| model.log(log).taken_over == 0) {
+            self.disconnected_until.insert(host, event.at + model.config().round_trip);
+        }
+        if self.disconnected_until.get(&host).is_some_and(|until| event.at <= *until) {
+            for value in values {
+                let scope = Subject::Records(None).at(value.0 as i64);
+                taints.add(Taint::new(Cause::WeakAck(Acks::None), scope, event.event));
+            }
+        }
+    }
+
     fn open(&mut self, log: usize, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let partition = &model.log(log).id.partition;
         let producers = model.config().producers.iter();
         for producer in producers.filter(|one| one.acks == Acks::Leader && one.topic == *partition.topic) {
             if let Some(known) =
-                self.0.iter_mut().find(|known| (known.log, known.producer) == (log, producer.host))
+                self.failovers.iter_mut().find(|known| (known.log, known.producer) == (log, producer.host))
             {
                 known.settled = None;
                 continue;
             }
             let scope = Subject::Records(Some(partition.clone())).over(records_of(producer));
             let taint = taints.add(Taint::new(Cause::WeakAck(Acks::Leader), scope, event.event));
-            self.0.extend(taint.map(|taint| Failover { log, producer: producer.host, taint, settled: None }));
+            self.failovers.extend(taint.map(|taint| Failover {
+                log,
+                producer: producer.host,
+                taint,
+                settled: None,
+            }));
         }
     }
 }
@@ -104,9 +136,11 @@ impl Failover {
 
 #[cfg(test)]
 mod tests {
+    use broker::ids::TopicPartition;
+
     use super::*;
-    use crate::ProducerSpec;
-    use crate::fixture::{TraceBuilder, config, partition};
+    use crate::fixture::{PRODUCER, TraceBuilder, config, partition, values};
+    use crate::{CheckResult, ProducerSpec};
 
     #[test]
     fn acks_0_explains_a_loss_only_after_a_fault() {
@@ -120,6 +154,27 @@ mod tests {
             }
             finish(trace.model(), &mut taints);
             assert_eq!(taints.all().len(), usize::from(has_fault));
+        }
+    }
+
+    #[test]
+    fn a_send_before_the_first_leader_explains_losses_for_one_round_trip() {
+        for (ms, expected) in [(50, CheckResult::PermittedLoss), (150, CheckResult::Violated)] {
+            let mut config = config().with_producer(|one| one.acks = Acks::None);
+            config.deletions.clear();
+            config.settings.changes.clear();
+            let mut trace = TraceBuilder::started(config);
+            let sent = |number, values| HistoryEvent::Acked {
+                partition: TopicPartition::new("orders", number),
+                acks: Acks::None,
+                is_idempotent: false,
+                base_offset: None,
+                values,
+            };
+            // Partition 1 has no leader yet. Partition 0 loses two records, of which the first is explained.
+            trace.client(PRODUCER, sent(1, values(0..1))).client(PRODUCER, sent(0, values(1..2)));
+            trace.wait(ms).client(PRODUCER, sent(0, values(2..3))).hold(0, None, Vec::new());
+            assert_eq!(trace.outcome("writes-succeed"), expected, "{ms} ms later");
         }
     }
 

@@ -3,12 +3,13 @@
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
-use engine::history::HistoryEvent;
+use engine::history::{HistoryEvent, PositionReason};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::{Check, Findings, Interest, Model, Step, TopicDeletion};
+use crate::model::LogModel;
+use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation};
 
 /// A consumer's progress: its next offset, the hash of the log below that, and the leader epoch of the last
 /// record.
@@ -31,6 +32,9 @@ struct Mark {
 /// A stale leader may still serve the old records, and a response from a former leader may still be in flight
 /// or buffered for the next poll. So nothing is checked while an old log extends, or extended, beyond what
 /// the consumer has read.
+///
+/// A consumer that detects the truncation seeks to the divergence offset. It must not apply
+/// `auto.offset.reset`, which would skip or repeat other records (`SubscriptionState.maybeCompleteValidation`).
 #[derive(Debug, Default)]
 pub struct TruncationNoticed {
     marks: VecMap<(HostId, TopicPartition), Mark>,
@@ -52,6 +56,15 @@ impl TruncationNoticed {
         let mut known = held.chain(&log.former);
         !log.committed.holds(mark.next, mark.hash)
             && !known.any(|chain| chain.holds(mark.next, mark.hash) && chain.end() > first)
+    }
+
+    /// Returns whether the consumer's last records were truncated, and position validation must have shown that.
+    /// Without a new leader epoch nothing is validated, and the consumer may get `OFFSET_OUT_OF_RANGE`.
+    fn must_seek(mark: Mark, log: &LogModel, model: &Model) -> bool {
+        log.start < mark.next
+            && log.forks.iter().any(|fork| fork.holds(mark.next - 1, mark.epoch))
+            && !log.has_resumed_epoch
+            && model.old_logs(&log.id.partition).next().is_none()
     }
 
     /// Returns the anomaly of a consumer that continues at `first`. It has a scope only if no leader's
@@ -86,8 +99,19 @@ impl Check for TruncationNoticed {
         let Some(host) = event.host else { return };
         let (partition, records) = match &event.fact {
             Fact::Client(HistoryEvent::Polled { partition, records }) => (partition, records),
-            Fact::Client(HistoryEvent::Positioned { partition, .. }) => {
-                self.marks.remove(&(host, partition.clone()));
+            Fact::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
+                if let Some(mark) = self.marks.remove(&(host, partition.clone()))
+                    && *reason == PositionReason::Reset
+                    && let Some(log) = model.log_of(partition)
+                    && Self::must_seek(mark, model.log(log), model)
+                {
+                    let summary = format!(
+                        "{partition} was truncated below offset {}: {} reset its position to offset {offset}, expected a seek to the divergence offset",
+                        mark.next,
+                        model.name(host)
+                    );
+                    found.violation(Violation::seen_at(event, model, Some(log), summary));
+                }
                 return;
             }
             Fact::World(_) => return self.marks.retain(|(reader, _), _| *reader != host),
@@ -192,6 +216,18 @@ mod tests {
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: start });
         trace.poll(2, values(3..5));
         trace.outcome("truncation-noticed")
+    }
+
+    #[test]
+    fn kip_320_a_reset_after_a_truncation_is_rejected_if_the_leader_epoch_has_changed() {
+        for epoch in [0, 1] {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).poll(0, values(1..3));
+            trace.crash(0, CrashMode::Power).open(0, 1, &[]).elect(Some(0), epoch, &[0]).lead(0, epoch, 0);
+            let reason = PositionReason::Reset;
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+            assert_eq!(trace.outcome("truncation-noticed") == CheckResult::Violated, epoch == 1);
+        }
     }
 
     #[test]

@@ -525,6 +525,7 @@ impl Model {
                     format!("{} leads {log} in epoch {leader_epoch} from {epoch_start}", self.name(host));
                 self.record_evidence(event, Some(index), what);
                 let log = &mut self.logs[index];
+                log.has_resumed_epoch |= *leader_epoch <= log.begun_epoch;
                 log.begun_epoch = log.begun_epoch.max(*leader_epoch);
                 log.replicas.get_mut(&host).into_iter().for_each(|replica| replica.led_until = u64::MAX);
                 if *leader_epoch == log.newest_epoch {
@@ -643,6 +644,7 @@ impl Model {
             | Observation::OffsetForgotten { .. }
             | Observation::TransactionChanged { .. }
             | Observation::TransactionTimedOut { .. }
+            | Observation::QuotaChecked { .. }
             | Observation::SessionExpired { .. }
             | Observation::MetadataCommitted { .. }
             | Observation::BrokerState { .. }

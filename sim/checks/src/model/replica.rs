@@ -247,6 +247,8 @@ pub struct LogModel {
     pub newest_epoch: LeaderEpoch,
     /// The newest epoch that a leader has begun.
     pub begun_epoch: LeaderEpoch,
+    /// Whether a broker ever began to lead without a new leader epoch, as a restarted leader can.
+    pub has_resumed_epoch: bool,
     /// The start offset of the newest epoch, once its leader has taken over.
     pub epoch_start: Option<Offset>,
     /// The event at which a replica last became the leader.
@@ -314,6 +316,7 @@ impl LogModel {
             last_leader: None,
             newest_epoch: NO_EPOCH,
             begun_epoch: NO_EPOCH,
+            has_resumed_epoch: false,
             epoch_start: None,
             taken_over: 0,
             caught_up_at: None,

@@ -1,14 +1,13 @@
-//! Checks that the errors and delays a producer sees are legitimate. A cause may explain their consequences,
+//! Checks that the errors that a producer sees are legitimate. A cause may explain their consequences,
 //! so the errors themselves must be checked first.
 //!
 //! - `rejections-legal` (REP-10): a broker rejects a batch only if the condition of the error holds.
 //! - `retries-legal` (KIP-91): a producer retries within `retries`, and no request times out early.
-//! - `throttling-legal` (KIP-13): only a client that can exceed a quota is throttled.
 
 use broker::collections::VecSet;
 use broker::time::{Duration, Instant};
 use broker::trace::{Observation, ProduceRejection};
-use engine::history::{HistoryEvent, Value};
+use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent};
 
@@ -167,72 +166,8 @@ impl Check for RetriesLegal {
     }
 }
 
-/// A producer, or a consumer without a group, is throttled only if the plan has a quota for it. In a run that
-/// has been fault-free so far, a producer must also have sent enough to exceed `producer_byte_rate`. Source:
-/// KIP-13, KIP-219.
-#[derive(Debug, Default)]
-pub struct ThrottlingLegal {
-    reported: VecSet<HostId>,
-}
-
-/// Returns an upper bound on the bytes that a producer has sent, if it has had no reason to send a record again.
-fn bytes_sent(host: HostId, model: &Model) -> Option<u64> {
-    let newest = model.client(host).newest.filter(|value| value.producer() % Value::INCARNATIONS == 0)?;
-    let is_calm =
-        model.fault_free_since(&[host]) == Some(Instant::ZERO) && model.config().settings.changes.is_empty();
-    // Twice the size, for batches that are split and for responses.
-    is_calm.then_some(
-        (newest.n() + 1).saturating_mul(2 * model.config().writer_of(newest)?.limits.largest_record),
-    )
-}
-
-/// Returns why a client should not be throttled.
-fn wrongly_throttled(host: HostId, model: &Model) -> Option<String> {
-    let config = model.config();
-    if config.quotas_of(host).next().is_none() {
-        return Some("although it has no quota".to_owned());
-    }
-    let byte_rates =
-        config.quotas_of(host).map(|(name, rate)| (name == "producer_byte_rate").then_some(*rate));
-    let rate = byte_rates.filter(|rate| *rate != Some(0)).min()??;
-    // A rate is measured over at least all windows but the current one.
-    let window = config
-        .settings
-        .nodes
-        .iter()
-        .map(|node| (node.quota_window_num as u64 - 1) * node.quota_window_size_seconds as u64)
-        .min()?;
-    let sent = bytes_sent(host, model)?;
-    (sent < rate.saturating_mul(window))
-        .then(|| format!("after at most {sent} bytes, expected producer_byte_rate={rate} for {window} s"))
-}
-
-impl Check for ThrottlingLegal {
-    fn interest(&self) -> Interest {
-        Interest::THROTTLED
-    }
-
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let config = model.config();
-        let Some(host) = event.host.filter(|host| config.group_of(*host).is_none() && !config.is_open) else {
-            return;
-        };
-        found.compared(1);
-        if let Some(why) = wrongly_throttled(host, model).filter(|_| self.reported.insert(host)) {
-            found.violation(Violation::seen_at(
-                event,
-                model,
-                None,
-                format!("{} is throttled {why}", model.name(host)),
-            ));
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
     use crate::CheckResult::{Held, Violated};
     use crate::fixture::*;
@@ -283,22 +218,6 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.send(values(0..1)).wait(ms).client(PRODUCER, retried("REQUEST_TIMED_OUT"));
             assert_eq!(trace.outcome("retries-legal"), expected, "{ms} ms");
-        }
-    }
-
-    #[test]
-    fn a_producer_is_throttled_only_beyond_a_quota_of_its_own() {
-        for (client, rate, expected) in
-            [(None, 100, Held), (None, 1_000, Violated), (Some("other"), 100, Violated)]
-        {
-            let mut config = config();
-            let rates = BTreeMap::from([("producer_byte_rate".to_owned(), rate)]);
-            config.quotas.insert("limit".to_owned(), (client.map(str::to_owned), rates));
-            config.settings.changes.clear();
-            let mut trace = TraceBuilder::started(config);
-            let tenth = Value::new(Value::INCARNATIONS, 9);
-            trace.send(vec![tenth]).client(PRODUCER, HistoryEvent::Throttled { until: Instant::ZERO });
-            assert_eq!(trace.outcome("throttling-legal"), expected, "{client:?} {rate}");
         }
     }
 }

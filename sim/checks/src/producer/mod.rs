@@ -2,7 +2,7 @@
 //!
 //! | file | checks |
 //! |---|---|
-//! | `errors.rs` | `rejections-legal`, `retries-legal`, `throttling-legal` |
+//! | `errors.rs` | `rejections-legal`, `retries-legal` |
 //! | `no_duplicates.rs` | `no-duplicates` |
 //! | `order.rs` | `producer-order`, `key-order` |
 //! | `state.rs` | `producer-state-is-fold`, `retry-same-offset`, `producer-id-unique` |
@@ -14,7 +14,7 @@ mod order;
 mod state;
 mod writes_succeed;
 
-pub use errors::{RejectionsLegal, RetriesLegal, ThrottlingLegal};
+pub use errors::{RejectionsLegal, RetriesLegal};
 pub use no_duplicates::NoDuplicates;
 pub use order::{KeyOrder, ProducerOrder};
 pub use state::{ProducerIdUnique, ProducerStateIsFold, RetrySameOffset};

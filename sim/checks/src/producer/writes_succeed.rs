@@ -139,11 +139,11 @@ impl Check for WritesSucceed {
                 let unknown = lost.extract_if(.., |value| !read.has(value.0 as i64));
                 found.skip(unknown.count() as u64, REMOVED);
             }
-            for lost in lost.chunk_by(|one, next| one.load() == next.load()) {
-                let summary =
-                    format!("{} records that were sent to {partition} are not in its log", lost.len());
-                let anomaly =
-                    Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).at(lost[0].0 as i64)], summary);
+            let total = lost.len();
+            for lost in lost.chunk_by(|one, next| one.0 + 1 == next.0) {
+                let summary = format!("{partition} lacks {total} of the records that were sent with acks=0");
+                let ids = lost[0].0 as i64..lost[0].0 as i64 + lost.len() as i64;
+                let anomaly = Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], summary);
                 found.anomaly(anomaly.in_log(index).of(lost.len() as u64).with_evidence([first.clone()]));
             }
         }

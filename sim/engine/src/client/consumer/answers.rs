@@ -1,6 +1,7 @@
 //! Updates fetch positions from responses (`OffsetFetcher`, `FetchCollector`).
 
 use broker::collections::{VecMap, VecSet};
+use broker::defects::Defect;
 use broker::ids::{LeaderEpoch, NO_EPOCH, NodeId, Offset};
 use broker::time::Instant;
 use broker::wire::messages::FetchResponse;
@@ -283,6 +284,9 @@ impl Consumer {
     /// Handles log truncation below the position (KIP-320) by moving the position back to the divergence
     /// offset.
     fn handle_truncation(&mut self, one: &About, epoch: LeaderEpoch, end: Offset, out: &mut Outputs) {
+        if self.defects.has(Defect::ResetOnTruncation) {
+            return self.reset(one.partition);
+        }
         let Some(position) = self.positions.get_mut(&one.partition) else { return };
         let is_moved = end < position.offset;
         position.move_to(end.min(position.offset), epoch, Some(one.leader));
