@@ -90,6 +90,9 @@ fn snappy(body: &[u8]) -> Option<Vec<u8>> {
     while let Some((length, tail)) = rest.split_first_chunk() {
         let (block, tail) = tail.split_at_checked(u32::from_be_bytes(*length) as usize)?;
         bytes.extend(snappy_block(block)?);
+        if bytes.len() > LARGEST {
+            return None;
+        }
         rest = tail;
     }
     Some(bytes)

@@ -103,6 +103,9 @@ impl Flushing {
     }
 
     /// Flushes every log. The recovery point checkpoint is written when all flushes have completed.
+    ///
+    /// Differs from Kafka: its periodic task only writes the checkpoint, and leaves the logs to the operating
+    /// system's writeback.
     pub fn flush_all(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.ends.clear();
         for (key, log) in partitions.logs_mut() {

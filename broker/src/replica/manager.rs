@@ -397,10 +397,11 @@ impl ReplicaManager {
                 }
                 Timer::RecoveryPointCheckpoint => {
                     self.flushing.flush_all(&mut self.partitions, scope.disk, scope.out);
-                    self.timers.schedule(
-                        timer,
-                        scope.now + self.partitions.config().flush_offset_checkpoint_interval,
-                    );
+                    let interval = self.partitions.config().flush_offset_checkpoint_interval;
+                    // With a period of zero the task runs only once (`KafkaScheduler.schedule`).
+                    if !interval.is_zero() {
+                        self.timers.schedule(timer, scope.now + interval);
+                    }
                 }
                 Timer::Retention => {
                     let logs = self.partitions.logs().filter(|(_, log)| !self.partitions.is_for_cleaner(log));
