@@ -151,8 +151,9 @@ fn dated(mut anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
     let Some(event) = jump else { return anomaly.since(0) };
     // What blocks a group does not make it skip records.
     anomaly.scopes.retain(|scope| !matches!(scope.subject, Subject::Group(_)));
-    // A fork or a lost marker can make an offset readable after the group has passed it.
-    match log.forks.is_empty() && log.compacted.missed_markers.is_empty() && log.compacted.stale.is_empty() {
+    // A later fork or a lost marker can make an offset readable after the group has passed it.
+    let is_same_branch = log.forks.is_empty() || log.taken_over < event;
+    match is_same_branch && log.compacted.missed_markers.is_empty() && log.compacted.stale.is_empty() {
         true => anomaly.happened(event),
         false => anomaly.since(event),
     }
@@ -422,6 +423,16 @@ mod tests {
         trace.poll(9, values(0..1)).saved(10);
         let deleted = (Harm::Lost, 3, "retention.ms=1".to_owned());
         assert_eq!(permitted(trace), [deleted, unread(4, "auto.offset.reset=latest")]);
+    }
+
+    #[test]
+    fn later_retention_does_not_explain_a_skip_in_a_log_that_forked_earlier() {
+        let mut trace = started(group_config().with_unclean_elections().with_setting("retention.ms", "1"));
+        trace.write(0, &[], batch(10, 1, 0, 7)).commit(0, 0, 10, 11);
+        trace.change(broker::trace::Election::Unclean, Some(1), 1, &[1]).lead(1, 1, 10);
+        assert!(trace.model().logs().any(|(_, log)| log.is_forked_at(10)));
+        trace.positioned(0).poll(0, values(0..2)).poll(5, values(5..10)).saved(10).advance_start(1, 0, 5);
+        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
     }
 
     #[test]

@@ -102,19 +102,22 @@ fn removed(event: &TraceEvent, index: usize, mut gone: Vec<(Key, Run)>, model: &
     if let Some(host) = log.last_leader.and_then(|node| model.host_of(node)) {
         let leader = log.replica(host).map_or(&log.committed, |replica| &replica.chain);
         let lost = gone.extract_if(.., |(key, run)| was_lost_earlier(key, run, log, leader));
-        missing(event, (index, host), lost.collect(), model, found);
+        for mut anomaly in missing(event, (index, host), lost.collect(), model) {
+            anomaly.scopes.retain(|scope| scope.subject != Subject::Log(index));
+            found.anomaly(anomaly);
+        }
     }
     deleted(index, gone, model, found);
 }
 
-/// Reports batches that the leader on `host` does not have.
+/// Returns the anomalies for batches that the leader on `host` does not have.
 fn missing(
     event: &TraceEvent,
     (log, host): (usize, HostId),
     lost: Vec<(Key, Run)>,
     model: &Model,
-    found: &mut Findings,
-) {
+) -> Vec<Anomaly> {
+    let mut anomalies = Vec::new();
     let (name, LogModel { id, newest_epoch: epoch, .. }) = (model.name(host), model.log(log));
     let (promised, weak): (Vec<_>, Vec<_>) = lost.into_iter().partition(|(_, run)| run.is_acks_all);
     // One anomaly for each stretch that has one explanation: weak batches by producer, the others by offset.
@@ -154,8 +157,9 @@ fn missing(
         };
         let anomaly = Anomaly::new(AnomalyKind::Lost, scopes, summary).at(log, from..to).of(records);
         let producer = model.config().writer_of(value).map(|writer| Observer::Producer(writer.host));
-        found.anomaly(anomaly.since(acked).seen_by(producer).with_evidence([evidence]));
+        anomalies.push(anomaly.since(acked).seen_by(producer).with_evidence([evidence]));
     }
+    anomalies
 }
 
 /// Returns the broker whose log counts at the end of the run: the leader. If the leader has restarted and not
@@ -285,7 +289,7 @@ impl Check for AckedDurable {
                 !run.is_in(&replica.chain, model.log(log))
             });
             found.evaluations += u64::from(!self.runs[&log].is_empty());
-            missing(event, (log, host), lost, model, found);
+            missing(event, (log, host), lost, model).into_iter().for_each(|one| found.anomaly(one));
         }
     }
 
@@ -341,7 +345,9 @@ impl Check for AckedDurable {
                     || !run.is_summarised && is_replaced(key, held)
                     || is_read_as_other(key, run, log)
             });
-            missing(&end.as_event(), (index, host), lost, model, found);
+            missing(&end.as_event(), (index, host), lost, model)
+                .into_iter()
+                .for_each(|one| found.anomaly(one));
         }
     }
 }
@@ -514,6 +520,17 @@ mod tests {
             assert_eq!(result.permitted[0].prevented_by.as_deref(), Some("acks=all"));
             config.producers[0].acks = Acks::None;
             assert_eq!(TraceBuilder::started(config).outcome(NAME), CheckResult::NotApplicable);
+        }
+
+        #[test]
+        fn retention_does_not_explain_a_record_that_was_lost_earlier() {
+            let mut trace = TraceBuilder::started(config().with_setting("retention.ms", "1"));
+            trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
+            // The stale leader acknowledges a batch, and the new one commits another at the same offsets.
+            trace.append(0, broker::trace::AppendRole::Leader(0), batch(0, 3, 0, 1));
+            trace.commit(0, 0, 0, 3).ack(0, values(1..4));
+            trace.write(1, &[2], batch(0, 3, 1, 2)).commit(1, 1, 0, 3).wait(1_000).advance_start(1, 0, 3);
+            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]

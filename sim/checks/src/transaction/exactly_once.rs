@@ -164,8 +164,16 @@ impl ExactlyOnce {
         copies.sort_by_key(|(_, copy, _)| !copy.is_committed);
         for (value, copy, (run, offset)) in copies {
             let Source { log, copied, .. } = &mut self.sources[run.source];
+            let output = model.log(copy.log);
             // `compaction-keeps-latest` checks what the cleaner removes.
-            if !copied.add(offset) || model.log(copy.log).compacted.next_kept(copy.offset) > copy.offset {
+            if output.compacted.next_kept(copy.offset) > copy.offset {
+                // The cleaner also removes aborted records, whose input must still be processed.
+                if copy.is_committed || output.aborted_between(copy.offset, copy.offset + 1) == 0 {
+                    copied.add(offset);
+                }
+                continue;
+            }
+            if !copied.add(offset) {
                 continue;
             }
             // The input of an aborted transaction may be compacted away before it is read again.
@@ -386,6 +394,30 @@ mod tests {
         let mut late = copying();
         late.consumers[0].begins_at_end = true;
         assert_eq!(outcome(late, true), CheckResult::Held, "no consumer has read all of them");
+    }
+
+    #[test]
+    fn an_aborted_output_that_was_compacted_away_does_not_count() {
+        use broker::trace::{Observation, RecordFact, RecordKind};
+        for (is_aborted, expected) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+            let mut trace = copied(copying());
+            // The third output is at offset 3 of the input's own log, and its producer never learns the outcome.
+            trace
+                .poll_copies(0, values(1..3))
+                .transaction(3, is_aborted)
+                .commit(0, 0, 3, 5)
+                .ack(3, values(3..4));
+            let kind = RecordKind::Value { key: 1 };
+            let records = vec![RecordFact { offset: 3, kind, transaction: Some(9), content: 0 }];
+            let (now_ms, delete_retention_ms) = (0, 0);
+            trace.node(
+                0,
+                Observation::CleaningBegan { log: log(), to: 4, now_ms, delete_retention_ms, records },
+            );
+            let (batches, records) = (Vec::new(), Vec::new());
+            trace.node(0, Observation::SegmentCleaned { log: log(), from: 3, to: 4, batches, records });
+            assert_eq!(trace.outcome(NAME), expected);
+        }
     }
 
     #[test]
