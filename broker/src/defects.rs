@@ -16,15 +16,15 @@ macro_rules! defects {
         pub enum Defect { $(#[doc = concat!($id, ": ", $about, ".")] $variant,)+ }
 
         impl Defect {
-            /// Every switch, in order of museum id.
+            /// All known bugs that can be enabled, in order of declaration.
             pub const ALL: &[Defect] = &[$(Defect::$variant),+];
 
-            /// The id in the museum catalogue.
+            /// Returns the bug's id in the catalogue of known bugs (`scenarios/museum/`), such as `R01`.
             pub fn id(self) -> &'static str {
                 match self { $(Defect::$variant => $id),+ }
             }
 
-            /// The name used in scenario files.
+            /// Returns the name with which a scenario file enables the bug, such as `eager-shrink`.
             pub fn name(self) -> &'static str {
                 match self { $(Defect::$variant => $name),+ }
             }
@@ -205,7 +205,7 @@ defects! {
 }
 
 impl Defect {
-    /// Finds a switch by name or museum id.
+    /// Finds a known bug by its name (`eager-shrink`) or its id (`R07`).
     pub fn find(name_or_id: &str) -> Option<Defect> {
         Defect::ALL
             .iter()
@@ -220,12 +220,12 @@ impl Serialize for Defect {
     }
 }
 
-/// The set of enabled defects.
+/// The known bugs that are deliberately enabled in a run, to test that the checks detect them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct DefectSet(Vec<Defect>);
 
 impl DefectSet {
-    /// Returns the empty set, which gives the correct behavior.
+    /// Returns the set with no known bug enabled.
     pub fn none() -> Self {
         Self::default()
     }
@@ -243,7 +243,7 @@ impl DefectSet {
         self.0.contains(&defect)
     }
 
-    /// Returns the enabled defects, in order of id.
+    /// Returns the enabled bugs, in order of declaration.
     pub fn iter(&self) -> impl Iterator<Item = Defect> + '_ {
         self.0.iter().copied()
     }

@@ -42,7 +42,7 @@ impl fmt::Display for ConnectionId {
 }
 
 /// Which of a node's listeners a connection reaches (`listeners`, `inter.broker.listener.name`,
-/// `controller.listener.names`). Traffic classes of the fault model follow from it.
+/// `controller.listener.names`). Network faults can target the traffic of one listener.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Listener {
     /// The listener for clients.
@@ -63,7 +63,7 @@ impl Listener {
         }
     }
 
-    /// The listener behind a conventional port.
+    /// Returns the listener that uses this port by convention (9091 to 9093), if any.
     pub fn of_port(port: u16) -> Option<Listener> {
         [Listener::Client, Listener::Replication, Listener::Controller].into_iter().find(|l| l.port() == port)
     }
@@ -100,18 +100,18 @@ pub enum Input {
     ConnectionClosed { connection: ConnectionId },
     /// One whole frame: a 4-byte big-endian length, then that many bytes.
     FrameReceived { connection: ConnectionId, frame: Bytes },
-    /// The deadline that the node requested has passed.
+    /// The time of the node's next timer has come.
     TimerDue,
     /// A sync that the node requested has completed or failed.
     DiskSynced { token: SyncToken, result: Result<(), DiskError> },
-    /// The operator asks for a controlled shutdown.
+    /// The operator requests a controlled shutdown.
     ShutdownRequested,
 }
 
-/// An action that a node asks its driver to perform.
+/// An I/O action that a node outputs, for the simulator or the real-time server to perform.
 #[derive(Debug, Clone)]
 pub enum Effect {
-    /// Open a connection; answered by `ConnectionOpened` or `ConnectionClosed`.
+    /// Open a connection. The node later receives `ConnectionOpened` or `ConnectionClosed`.
     Connect { connection: ConnectionId, to: Address },
     /// Close a connection and notify the peer.
     Close { connection: ConnectionId },
@@ -123,7 +123,7 @@ pub enum Effect {
     Halt { reason: String },
 }
 
-/// The effects of one step, in order.
+/// The I/O actions that a node outputs while it handles one input, in order.
 #[derive(Debug, Default)]
 pub struct Effects {
     /// The effects, in execution order.
@@ -131,7 +131,7 @@ pub struct Effects {
 }
 
 impl Effects {
-    /// Adds one effect.
+    /// Appends an I/O action to the node's output.
     pub fn push(&mut self, effect: Effect) {
         self.list.push(effect);
     }
@@ -171,9 +171,10 @@ pub trait Disk {
     ///
     /// `NotFound`, `Io` or `Full`.
     fn open(&mut self, path: &str, create: bool) -> Result<FileId, DiskError>;
-    /// Appends; returns the position at which `bytes` begin. On error nothing is appended. Keeps `bytes` without copying.
+    /// Appends `bytes` to the file and returns the position at which `bytes` begin. On error nothing is
+    /// appended. Keeps `bytes` without copying.
     fn append(&mut self, file: FileId, bytes: Bytes) -> Result<u64, DiskError>;
-    /// Reads up to `len` bytes; fewer only at the end of the file. A slice of what was appended where possible.
+    /// Reads up to `len` bytes; fewer only at the end of the file. Avoids copying where possible.
     fn read(&self, file: FileId, at: u64, len: usize) -> Result<Bytes, DiskError>;
     /// The file's length in bytes.
     fn len(&self, file: FileId) -> u64;

@@ -75,8 +75,8 @@ impl fmt::Display for Instant {
     }
 }
 
-/// A queue of deadlines by key. Scheduling a key again replaces its deadline, and ties fire in the order of
-/// scheduling. Source: this project's design.
+/// A queue of timers, each with a key and a deadline. Scheduling a key again replaces its deadline, and ties
+/// fire in the order of scheduling. Source: this project's design.
 #[derive(Debug, Clone)]
 pub struct TimerQueue<K: Ord + Clone> {
     by_time: VecMap<(Instant, u64), K>,

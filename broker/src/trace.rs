@@ -15,7 +15,7 @@ pub struct BatchFact {
     pub base_offset: Offset,
     /// Offset of the last record (inclusive).
     pub last_offset: Offset,
-    /// Epoch of the leader that appended it first.
+    /// The epoch of the leader that first appended the batch.
     pub leader_epoch: LeaderEpoch,
     /// Producer id, -1 if the producer is not idempotent.
     pub producer_id: ProducerId,
@@ -29,7 +29,7 @@ pub struct BatchFact {
     pub is_control: bool,
     /// Size on disk in bytes, header included.
     pub bytes: u32,
-    /// Largest timestamp of its records, in milliseconds since 1970.
+    /// The largest timestamp in the batch, in milliseconds since 1970.
     pub max_timestamp: i64,
 }
 
@@ -85,20 +85,20 @@ pub struct ExpiredSegment {
     pub end: Offset,
     /// The age of the segment's newest record by the broker's clock. Negative for a timestamp in the future.
     pub age_ms: i64,
-    /// The total size in bytes of the later segments.
+    /// The size of the log in bytes once this segment and all earlier ones are deleted.
     pub bytes_left: u64,
 }
 
-/// What a log says about one idempotent producer (IDM-1).
+/// The state of one idempotent producer in a partition's log (IDM-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ProducerFact {
     /// The producer id.
     pub producer_id: ProducerId,
     /// The producer epoch.
     pub producer_epoch: ProducerEpoch,
-    /// Sequence of its last record.
+    /// The sequence number of the producer's last record.
     pub last_sequence: i32,
-    /// Offset of its last record.
+    /// The offset of the producer's last record.
     pub last_offset: Offset,
 }
 
@@ -122,7 +122,7 @@ pub enum AppendRole {
     Follower,
 }
 
-/// What a leader knew when it moved its high watermark.
+/// A leader's epoch, ISR and `min.insync.replicas` at the time it advanced its high watermark.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct LeaderView {
     /// The leader epoch.
@@ -140,7 +140,8 @@ pub struct LeaderView {
 pub enum TruncationReason {
     /// The log diverges from the leader's (KIP-101, KIP-595 diverging epoch).
     DivergingEpoch,
-    /// The replica truncated to its own high watermark, which happens only with a defect such as R01.
+    /// The replica truncated to its own high watermark, which happens only if a known bug such as R01
+    /// (KAFKA-1211) is enabled.
     HighWatermark,
     /// The fetch offset is outside the leader's range, so the log is reset.
     OutOfRange,
@@ -196,7 +197,7 @@ impl PartitionFact {
     }
 }
 
-/// The meaning of a committed metadata record.
+/// A summary of a committed metadata record, as it appears in the trace.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum MetadataFact {
     /// A broker registered; it starts fenced.
@@ -273,7 +274,7 @@ pub struct MemberFact {
     pub partitions: Vec<LogId>,
 }
 
-/// The error with which a replica refused a batch, and the property of the request that it depends on.
+/// The error with which a replica rejected a produced batch, with the request's value that caused it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ProduceRejection {
     /// `NOT_LEADER_OR_FOLLOWER`.
@@ -326,7 +327,7 @@ pub enum Observation {
     ProducerStates { log: LogId, log_end: Offset, states: Vec<ProducerFact> },
     /// Everything below `up_to` is durable on this node's disk.
     Flushed { log: LogId, up_to: Offset },
-    /// The node's high watermark moved; `leader` is set if it moved it as the leader.
+    /// The node's high watermark moved; `leader` is set if the node leads the log.
     HighWatermark {
         log: LogId,
         from: Offset,
@@ -340,14 +341,14 @@ pub enum Observation {
     /// it and the high watermark (TXN-7).
     FirstUndecided { log: LogId, offset: Option<Offset> },
     // ---- partitions ----
-    /// The broker applied metadata and leads the partition.
+    /// The broker applied metadata that makes it the partition's leader.
     BecameLeader {
         log: LogId,
         leader_epoch: LeaderEpoch,
         partition_epoch: PartitionEpoch,
         epoch_start: Offset,
     },
-    /// The broker applied metadata and follows.
+    /// The broker applied metadata that makes it a follower of the partition.
     BecameFollower { log: LogId, leader_epoch: LeaderEpoch, leader: Option<NodeId> },
     /// The broker fetches the partition from `leader` in this epoch, or (`None`) no longer fetches it (P-17).
     FetcherChanged { log: LogId, leader_epoch: LeaderEpoch, leader: Option<NodeId> },
@@ -402,8 +403,8 @@ pub enum Observation {
     GroupAssigned { group: Arc<str>, generation: i32, assignment: Vec<(Arc<str>, Vec<TopicPartition>)> },
     /// The static member that leads the group has rejoined and is told to skip assignment (KIP-814).
     AssignmentStands { group: Arc<str>, assignment: Vec<(Arc<str>, Vec<TopicPartition>)> },
-    /// The target assignment of a consumer group's epoch is committed: what each member is to have in the end (KIP-848,
-    /// CG-5).
+    /// The target assignment of a consumer group's epoch is committed: the partitions that each member will
+    /// own after reconciliation (KIP-848, CG-5).
     GroupTarget { group: Arc<str>, group_epoch: i32, assignment: Vec<(Arc<str>, Vec<TopicPartition>)> },
     /// The committed state of these members of a consumer group. If `is_all`, the group has no other members.
     /// Epoch 0 means that the group starts over (CG-7). A group that changes protocol while it has members
@@ -450,7 +451,7 @@ pub enum Observation {
     SegmentCleaned { log: LogId, from: Offset, to: Offset, batches: Vec<BatchFact>, records: Vec<RecordFact> },
     /// A cleaning pass reached its next step.
     Cleaning { log: LogId, step: CleaningStep },
-    /// The cleaner cannot read the log, and leaves it alone until the broker restarts (KIP-346).
+    /// The cleaner cannot read the log, and skips it until the broker restarts (KIP-346).
     Uncleanable { log: LogId, reason: String },
     /// The log about to be reported as opened was compacted, on this replica or on the one that it was
     /// replicated from.
@@ -461,7 +462,7 @@ pub enum Observation {
     LogDirFailed { path: String, reason: String, logs: Vec<LogId> },
     /// The copy of a log in this directory has caught up, and is being synced (KIP-113).
     LogCopied { log: LogId, path: String },
-    /// The copy in this directory has replaced the original log.
+    /// The future replica in log directory `path` has replaced the original log, which completes the move.
     LogMoved { log: LogId, path: String },
 
     // ---- expiry of groups ----

@@ -18,7 +18,7 @@ impl Delay {
     }
 }
 
-/// The processing delays of a node, all zero by default. Source: this project's model.
+/// The simulated processing delays of a node, all zero by default. Kafka has no such configs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Delays {
     /// The time from the controller's approval of a controlled shutdown until the logs are closed.

@@ -1,6 +1,7 @@
 //! The types and valid ranges of config values.
 
-/// The description of a config that affects behaviour: one row of [`crate::settings!`].
+/// The name, default, unit and valid values of one modelled Kafka config, as declared with
+/// [`crate::settings!`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConfigRow {
     /// The config's name in Kafka.
@@ -18,7 +19,7 @@ pub struct ConfigRow {
     pub is_for_controllers: bool,
 }
 
-/// The marker for a row of `settings!` that only controllers use.
+/// Marks a config declared with `settings!` as one that only controllers use.
 pub const CONTROLLERS: bool = true;
 
 /// The type of a config's value.

@@ -29,7 +29,7 @@ impl Content {
         }
     }
 
-    /// Extends the length by `bytes` bytes that are stored externally.
+    /// Extends the file's length by `bytes` bytes whose content is stored outside this in-memory disk.
     pub(super) fn lengthen(&mut self, bytes: u64) {
         self.len += bytes;
     }
@@ -50,7 +50,7 @@ impl Content {
         self.len = len;
     }
 
-    /// Up to `len` bytes from `at`; a slice when one extent suffices.
+    /// Reads up to `len` bytes from byte position `at`. Copies only if they span several appends.
     pub(super) fn read(&self, at: u64, len: usize) -> Bytes {
         let end = at.saturating_add(len as u64).min(self.len);
         if at >= end {
@@ -76,7 +76,7 @@ impl Content {
         })
     }
 
-    /// Positions between `from` and `to` where an extent begins.
+    /// Returns the byte positions in `from..to` at which an append started.
     pub(super) fn borders(&self, from: u64, to: u64) -> Vec<u64> {
         let first = self.extents.partition_point(|&(at, _)| at < from);
         self.extents[first..].iter().map(|&(at, _)| at).take_while(|&at| at < to).collect()

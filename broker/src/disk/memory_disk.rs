@@ -22,7 +22,7 @@ pub(super) struct Inode {
 }
 
 impl Inode {
-    /// A file whose whole content is durable.
+    /// Creates a file whose whole content is durable.
     fn whole(bytes: Bytes) -> Inode {
         let content = Content::whole(bytes);
         Inode { clean: content.len(), cache: content.clone(), durable: content, ..Inode::default() }
@@ -34,11 +34,11 @@ impl Inode {
 enum PendingSync {
     /// The first `len` bytes of a file's cached content, as it was before any later truncation.
     File { inode: usize, len: u64, before: Option<Before> },
-    /// Nothing: the sync fails with this error.
+    /// The sync makes nothing durable and fails with this error.
     Failure(DiskError),
     /// There is nothing to make durable.
     Nothing,
-    /// A directory's changes up to this change number.
+    /// The file creations, renames and removals in directory `path`, up to change number `upto`.
     Directory { path: String, upto: u64 },
 }
 
@@ -55,9 +55,9 @@ struct Before {
 #[derive(Debug, Default)]
 pub struct MemoryDisk {
     inodes: Vec<Option<Inode>>,
-    /// Slots of `inodes` to use again.
+    /// The indexes of unused slots in `inodes`.
     free: Vec<usize>,
-    /// Files whose path was removed from the cached namespace.
+    /// The inodes of unlinked files. They are kept while a power loss could still undo the unlink.
     orphans: Vec<usize>,
     names: Namespace,
     handles: Vec<Option<usize>>,
@@ -105,7 +105,7 @@ impl MemoryDisk {
         self.names.cached.contains_key(path)
     }
 
-    /// Every file with its content, as the process sees them.
+    /// Returns the path and content of every file, including unsynced writes.
     pub fn files(&self) -> impl Iterator<Item = (String, Bytes)> + '_ {
         self.names.cached.iter().filter_map(|(path, inode)| {
             Some((path.clone(), self.inodes[*inode].as_ref()?.cache.read(0, usize::MAX)))
@@ -244,7 +244,7 @@ impl MemoryDisk {
         }
     }
 
-    /// Frees files that lost their name and that no durable or journalled name leads to any more.
+    /// Frees the unlinked files that a power loss can no longer restore.
     fn forget_orphans(&mut self) {
         let (inodes, names, free) = (&mut self.inodes, &self.names, &mut self.free);
         let before = free.len();

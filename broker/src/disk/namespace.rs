@@ -22,7 +22,7 @@ pub(super) enum Change {
         to: String,
         inode: usize,
     },
-    /// A whole new file under this path, complete before it is visible.
+    /// The file at `path` is atomically replaced by a new, fully written one.
     Replace {
         path: String,
         inode: usize,
@@ -65,7 +65,7 @@ pub(super) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(directory, _)| directory)
 }
 
-/// Cached and durable names.
+/// The mapping from paths to inodes, both as the process sees it and as it is durable on disk.
 #[derive(Debug, Default)]
 pub(super) struct Namespace {
     pub(super) cached: VecMap<String, usize>,
@@ -98,7 +98,7 @@ impl Namespace {
         self.journal.retain(|path, _| !is_meant(path));
     }
 
-    /// Number of the latest change.
+    /// Returns the sequence number of the latest file creation, rename or removal.
     pub(super) fn latest(&self) -> u64 {
         self.changes
     }
@@ -126,7 +126,7 @@ impl Namespace {
             })
     }
 
-    /// Names directly in `directory`, sorted.
+    /// Returns the sorted names of the files and subdirectories directly in `directory`.
     pub(super) fn list(&self, directory: &str) -> Vec<String> {
         let prefix = if directory.is_empty() { String::new() } else { format!("{directory}/") };
         let mut names: Vec<String> = self

@@ -12,11 +12,11 @@ const SECTOR: u64 = 512;
 
 /// How much unsynced data survives a power loss.
 pub enum Remains<'a> {
-    /// None of it: the worst case for a disk that honors syncs.
+    /// No unsynced data survives: the worst case for a disk that honors syncs.
     Nothing,
-    /// All of it: the kernel had just written everything back.
+    /// All unsynced data survives: the kernel had just written everything back.
     Everything,
-    /// A random part of it, chosen with this generator.
+    /// A random part of the unsynced data survives, chosen with this generator.
     Drawn(&'a mut dyn RngCore),
 }
 
@@ -105,7 +105,8 @@ fn cut(inode: &Inode, rng: &mut dyn RngCore) -> u64 {
     }
 }
 
-/// Sectors are written back in any order: some are lost although later ones are there. Returns the bytes lost.
+/// Simulates a torn write by zeroing random sectors after the first `clean` bytes, which are durable. Returns
+/// the number of bytes zeroed.
 fn tear(content: &mut Content, clean: u64, rng: &mut dyn RngCore) -> u64 {
     let end = content.len();
     let mut torn = content.clone();

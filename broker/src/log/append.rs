@@ -98,7 +98,7 @@ impl PartitionLog {
             });
         }
         let known = self.latest_epoch().unwrap_or(NO_EPOCH);
-        crate::invariant!(epoch >= known, "{} leads in epoch {epoch} after {known}", self.id);
+        crate::invariant!(epoch >= known, "{}: leader epoch {epoch} is below the log's {known}", self.id);
         let base_offset = self.log_end_offset();
         let stamped = self.stamp_all(records, &mut headers, epoch, log_append_time)?;
         self.write(stamped, &headers, AppendRole::Leader(epoch), now, disk, out)?;
@@ -322,8 +322,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Rolls a new segment at the log end offset (LOG-3). After a truncation, the segment starts a new
-    /// generation.
+    /// Rolls a new segment at the log end offset (LOG-3). After a truncation, the segment's name gets a new
+    /// generation number, so that recovery can distinguish it from older files.
     pub(super) fn roll(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         let is_empty = self.active().base_offset == self.log_end_offset();
         let before = if is_empty { self.segments.iter().rev().nth(1) } else { self.segments.last() };

@@ -54,13 +54,13 @@ pub enum AppendError {
     #[error("producer epoch {found} is older than {known}")]
     InvalidProducerEpoch { known: ProducerEpoch, found: ProducerEpoch },
     /// The sequence number is not the next expected one (IDM-2).
-    #[error("sequence {found} instead of {expected}")]
+    #[error("out-of-order sequence number: expected {expected}, found {found}")]
     OutOfOrderSequence { expected: i32, found: i32 },
     /// A fetched batch does not continue the follower's log (LOG-1).
     #[error("offset {found} instead of {expected}")]
     UnexpectedOffset { expected: Offset, found: Offset },
     /// The batch is not transactional, but its producer has an open transaction.
-    #[error("the producer's transaction is still open, and this is no part of it")]
+    #[error("non-transactional batch from a producer that has an open transaction")]
     OutsideOfTransaction,
     /// A coordinator with a newer epoch has written a transaction marker for this producer (TXN-6).
     #[error("coordinator epoch {found} is older than {known}")]

@@ -20,12 +20,13 @@ struct Flush {
     up_to: Offset,
     /// The writes that the flush makes durable.
     covers: Covered,
-    /// The token returned to the caller.
+    /// The token of the flush's last sync, which identifies the flush to its caller.
     last_token: SyncToken,
     outstanding: VecSet<SyncToken>,
 }
 
-/// Files (base offset, last write) and the directory change that a flush covers.
+/// The writes that a flush makes durable: the base offset and last write number of each dirty segment, and
+/// the number of the last directory change.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Covered {
     segments: Vec<(Offset, u64)>,
@@ -49,7 +50,7 @@ pub(super) struct SyncState {
     /// Upper limit on the recovery point while the log moves to another log directory (see `future.rs`).
     pub ceiling: Option<Offset>,
     writes: u64,
-    /// The last change of the directory that may not be durable.
+    /// The write number of the last unsynced file creation or removal in the log's directory, if any.
     directory: Option<u64>,
     metadata: Metadata,
     flushes: Vec<Flush>,
@@ -142,8 +143,8 @@ impl PartitionLog {
         self.sync.demanded > self.sync.recovery_point
     }
 
-    /// Returns the end offset that the leader may count as its own: the recovery point during a flush
-    /// required by `flush.messages`, otherwise the log end offset.
+    /// Returns the leader's own end offset for computing the high watermark: the recovery point during a
+    /// flush required by `flush.messages`, otherwise the log end offset.
     pub fn acknowledgeable_end(&self) -> Offset {
         if self.awaits_flush() { self.sync.recovery_point } else { self.log_end_offset() }
     }

@@ -30,7 +30,7 @@ pub struct FutureLog {
     /// The copied auxiliary files that recovery relies on, by name.
     side_files: VecMap<String, Bytes>,
     syncs: VecSet<SyncToken>,
-    /// Whether the syncs requested so far cover the copy, apart from later appends.
+    /// Whether the copy has caught up and syncs were requested for all of it, so only later appends remain.
     is_covered: bool,
 }
 

@@ -264,12 +264,12 @@ struct Loaded {
     was_truncated: bool,
     /// The log end offset before recovery truncated the log, as far as headers were readable.
     claimed_end: Offset,
-    /// The highest generation mentioned in the directory. A new segment must not reuse the name of a lost
-    /// one.
+    /// The highest truncation generation (part of a segment's file name) found in the log's directory. A new
+    /// segment must not reuse the name of a lost one.
     seen_generation: Option<u64>,
 }
 
-/// A segment that can be traced back to a first segment.
+/// A segment found during recovery that has an unbroken chain of predecessors back to a log's first segment.
 struct Candidate {
     segment: Segment,
     /// Index of the previous segment among the candidates.
@@ -386,7 +386,8 @@ fn find_before(candidates: &[Candidate], name: &SegmentName) -> Option<usize> {
     })
 }
 
-/// Returns the indexes of the newest candidate and its predecessors, oldest first.
+/// Returns the indexes of the segments that form the recovered log: the newest one and its predecessors,
+/// oldest first.
 fn chain_of_last(candidates: &[Candidate]) -> Vec<usize> {
     let mut chain: Vec<usize> =
         std::iter::successors(candidates.len().checked_sub(1), |index| candidates[*index].before).collect();

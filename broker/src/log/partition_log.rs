@@ -21,13 +21,13 @@ use crate::trace::{BatchFact, LeaderView, Observation, ProducerFact};
 /// The settings of one log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogSettings {
-    /// `segment.bytes`.
+    /// `segment.bytes`: the size at which a segment is rolled.
     pub segment_bytes: i32,
     /// `max.message.bytes`: the largest batch that a leader accepts from a client.
     pub max_message_bytes: i32,
     /// `flush.messages`: the number of unflushed records that triggers a flush.
     pub flush_messages: i64,
-    /// `producer.id.expiration.ms`.
+    /// `producer.id.expiration.ms`: how long the state of an inactive producer is kept.
     pub producer_id_expiration: Duration,
     /// Whether `message.timestamp.type` is `LogAppendTime`.
     pub log_append_time: bool,
@@ -145,7 +145,7 @@ pub struct PartitionLog {
     pub(super) sync: SyncState,
     /// Whether the next append must roll a new segment; see `truncate.rs`.
     pub(super) roll_next: bool,
-    /// The largest generation of a segment so far.
+    /// The highest generation used in a segment's file name. Each truncation starts a new generation.
     pub(super) generation: u64,
     /// Whether the log may have offset gaps, because it was compacted or replicated from a compacted log.
     pub(super) has_gaps: bool,
@@ -353,7 +353,8 @@ impl PartitionLog {
         out.fact(Observation::ProducerStates { log, log_end, states });
     }
 
-    /// Relabels the log with the id of a re-created topic, keeping its records. Used only by the R22 defect.
+    /// Relabels the log with the id of a re-created topic, keeping its records. Used only to reproduce
+    /// KAFKA-14616 (known bug R22).
     ///
     /// # Errors
     ///

@@ -16,13 +16,13 @@ const BATCHES_KEPT: usize = 5;
 /// Metadata of one of a producer's recent batches, kept for duplicate detection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducerBatch {
-    /// Sequence of its first record.
+    /// The sequence number of the batch's first record.
     pub first_sequence: i32,
-    /// Sequence of its last record.
+    /// The sequence number of the batch's last record.
     pub last_sequence: i32,
-    /// Offset of its first record.
+    /// The offset of the batch's first record.
     pub base_offset: Offset,
-    /// Offset of its last record.
+    /// The offset of the batch's last record.
     pub last_offset: Offset,
     /// The batch's largest timestamp in milliseconds since 1970.
     pub timestamp: i64,
@@ -106,9 +106,9 @@ impl ProducerStates {
     /// must start at 0. Otherwise a batch that reaches a new leader ahead of an earlier one would be appended
     /// first, and the earlier one could only be appended out of order or time out.
     ///
-    /// `Differs from Kafka:` up to 4.4 any first sequence is accepted (KAFKA-14312, KAFKA-15591,
-    /// KAFKA-19880). From 4.5 it must be 0 in a partition that never held a record. The rule here also covers
-    /// partitions that other producers wrote to.
+    /// Differs from Kafka: up to 4.4 any first sequence is accepted (KAFKA-14312, KAFKA-15591, KAFKA-19880).
+    /// From 4.5 it must be 0 in a partition that never held a record. The rule here also covers partitions
+    /// that other producers wrote to.
     ///
     /// # Errors
     ///
@@ -206,7 +206,8 @@ fn last_sequence(header: &BatchHeader) -> i32 {
     next_sequence(header.base_sequence, header.last_offset_delta)
 }
 
-/// `sequence + by`, wrapping from the largest to 0. Source: `DefaultRecordBatch.incrementSequence`.
+/// Adds `by` to a producer sequence number, wrapping from `i32::MAX` to 0. Source:
+/// `DefaultRecordBatch.incrementSequence`.
 pub fn next_sequence(sequence: i32, by: i32) -> i32 {
     let sum = i64::from(sequence) + i64::from(by);
     let wrapped = if sum > i64::from(i32::MAX) { sum - i64::from(i32::MAX) - 1 } else { sum };

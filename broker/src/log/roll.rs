@@ -13,7 +13,7 @@ const TIME_ENTRY: i64 = 12;
 /// How many entries Kafka's two sparse indexes of a segment would have.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct IndexSize {
-    /// The number of batches already counted.
+    /// The number of the segment's batches that the index size estimate already includes.
     batches: usize,
     /// File position of the batch that the last index entry points to.
     position: u64,
@@ -24,7 +24,7 @@ pub(super) struct IndexSize {
 }
 
 impl IndexSize {
-    /// Counts the batches appended since the last call.
+    /// Counts the index entries that Kafka would have written for the batches appended since the last call.
     pub fn catch_up(&mut self, index: &[Entry], interval_bytes: i32) {
         for entry in &index[self.batches..] {
             self.largest_timestamp = self.largest_timestamp.max(entry.header.max_timestamp);

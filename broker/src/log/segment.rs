@@ -39,7 +39,7 @@ impl Entry {
 pub(super) struct SegmentName {
     pub generation: u64,
     pub base_offset: Offset,
-    /// Generation of the previous segment, if there is one.
+    /// The generation of the previous segment, if there is one. Each log truncation starts a new generation.
     pub previous: Option<u64>,
 }
 
@@ -93,7 +93,7 @@ pub(super) struct Segment {
     pub file: FileId,
     /// Size of the file in bytes.
     pub size: u64,
-    /// Its batches in order; only compaction leaves gaps.
+    /// The position and header of each batch in the segment, in offset order. Only compaction leaves gaps.
     pub index: Vec<Entry>,
     /// Sequence number of the last write to the file, or `None` if the whole file is durable.
     pub dirty: Option<u64>,
@@ -224,7 +224,8 @@ impl Segment {
         })
     }
 
-    /// The largest timestamp of its first batch, if that has one.
+    /// Returns the max timestamp of the segment's first batch, if it has one, in milliseconds since the Unix
+    /// epoch.
     pub fn first_timestamp(&self) -> Option<i64> {
         self.index.first().map(|entry| entry.header.max_timestamp).filter(|timestamp| *timestamp >= 0)
     }
@@ -262,7 +263,7 @@ impl Segment {
     ) -> Result<(), DiskError> {
         let length = bytes.len() as u64;
         let mut position = disk.append(self.file, bytes)?;
-        crate::invariant!(position == self.size, "{} is {position} long, not {}", self.path, self.size);
+        crate::invariant!(position == self.size, "{}: {position} bytes, expected {}", self.path, self.size);
         for header in headers {
             self.index.push(Entry { position, header: *header });
             position += header.size_bytes() as u64;

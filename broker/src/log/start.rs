@@ -16,7 +16,7 @@ use crate::io::{Disk, DiskError, SyncToken};
 use crate::rpc::Outbox;
 use crate::trace::Observation;
 
-/// The file's name, in the directory of its log.
+/// The name of the file in each partition's directory that stores the log start offset.
 const FILE: &str = "log-start-offset";
 
 /// The content of `log-start-offset`: the log start offset and the segment that contains it.
@@ -28,7 +28,8 @@ pub(super) struct RecordedStart {
 }
 
 impl RecordedStart {
-    /// Reads the file. Returns `None` if it is missing or malformed, and fails on a disk error.
+    /// Reads the log's `log-start-offset` file. Returns `None` if it is missing or malformed, and fails on a
+    /// disk error.
     pub fn read(dir: &str, disk: &dyn Disk) -> Result<Option<RecordedStart>, DiskError> {
         let content = disk.read_file(&start_path(dir))?;
         Ok(content.and_then(|bytes| RecordedStart::parse(std::str::from_utf8(&bytes).ok()?)))
@@ -53,7 +54,7 @@ impl RecordedStart {
         RecordedStart { offset, generation: segment.generation, base_offset: segment.base_offset }
     }
 
-    /// Atomically replaces the file. Fails on a disk error.
+    /// Atomically replaces the log's `log-start-offset` file. Fails on a disk error.
     pub fn write(&self, dir: &str, disk: &mut dyn Disk) -> Result<SyncToken, DiskError> {
         disk.replace(&start_path(dir), self.text().into())
     }
@@ -62,7 +63,7 @@ impl RecordedStart {
         format!("0\n{} {} {}\n", self.offset, self.generation, self.base_offset)
     }
 
-    /// Returns whether `segment` is the segment that the file was written for.
+    /// Returns whether `segment` is the one that contained the log start offset when it was persisted.
     pub fn names(&self, segment: &SegmentName) -> bool {
         (self.generation, self.base_offset) == (segment.generation, segment.base_offset)
     }
@@ -77,14 +78,14 @@ pub(super) fn start_path(dir: &str) -> String {
 #[derive(Debug, Default)]
 pub(super) struct StartState {
     writing: Option<SyncToken>,
-    /// The content most recently written to the file.
+    /// The content most recently written to the `log-start-offset` file.
     recorded: Option<RecordedStart>,
-    /// Whether the file is durable, so that the segments before the one it names can be deleted.
+    /// Whether the new log start offset is durable, so that the segments below it can be deleted.
     may_remove: bool,
 }
 
 impl StartState {
-    /// Returns the token of the in-flight write of the file.
+    /// Returns the token of the in-flight write of the `log-start-offset` file, if any.
     pub fn expected_sync(&self) -> Option<SyncToken> {
         self.writing
     }

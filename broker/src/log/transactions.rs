@@ -64,9 +64,9 @@ pub(super) fn is_marker(header: &BatchHeader) -> bool {
 pub struct AbortedTransaction {
     /// The transaction's producer id.
     pub producer_id: ProducerId,
-    /// Offset of its first record.
+    /// The offset of the transaction's first record.
     pub first_offset: Offset,
-    /// Offset of its marker.
+    /// The offset of the transaction's abort marker.
     pub last_offset: Offset,
 }
 
@@ -124,7 +124,8 @@ impl Transactions {
         self.last_markers.get(&producer_id).copied()
     }
 
-    /// Treats the transactions whose markers are below `high_watermark` as decided.
+    /// Treats the transactions whose markers are below `high_watermark` as complete, so that they no longer
+    /// hold back the last stable offset.
     pub(super) fn replicated(&mut self, high_watermark: Offset) {
         self.unreplicated.retain(|marker, _| *marker >= high_watermark);
     }

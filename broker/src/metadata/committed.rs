@@ -16,7 +16,7 @@ pub struct CommittedBatch {
     pub base_offset: Offset,
     /// Offset of the batch's last record (inclusive).
     pub last_offset: Offset,
-    /// Epoch of the leader that wrote it.
+    /// The epoch of the quorum leader that appended the batch.
     pub epoch: LeaderEpoch,
     /// The data records with their offsets: the encoded metadata records. Empty for a control batch.
     pub records: Vec<(Offset, Bytes)>,
@@ -29,7 +29,7 @@ pub struct CommittedBatch {
 pub struct NotLeader {
     /// The node's current epoch.
     pub epoch: LeaderEpoch,
-    /// The leader of that epoch, as far as this node knows.
+    /// The quorum leader in the current epoch, as far as this node knows.
     pub leader: Option<NodeId>,
 }
 

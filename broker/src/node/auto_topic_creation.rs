@@ -27,7 +27,7 @@ pub struct AutoTopicCreator {
 }
 
 impl AutoTopicCreator {
-    /// Returns whether `id` is one of this module's call ids.
+    /// Returns whether `id` identifies a CreateTopics request sent for automatic topic creation.
     pub fn owns(id: u64) -> bool {
         (FIRST_CALL..=LAST_CALL).contains(&id)
     }

@@ -1,6 +1,6 @@
 //! This node's outgoing connections, one per (caller, peer), with correlation ids and request timeouts.
 //!
-//! `Differs from Kafka:` there is no reconnect backoff. A call whose connection cannot be opened fails
+//! Differs from Kafka: there is no reconnect backoff. A call whose connection cannot be opened fails
 //! immediately, and each caller has its own retry backoff.
 
 use std::collections::VecDeque;
@@ -34,7 +34,7 @@ struct Channel {
     in_flight: VecDeque<InFlight>,
 }
 
-/// A completed call and its result.
+/// A completed request from this node to another node, with its response or error.
 #[derive(Debug)]
 pub struct Finished {
     /// The component that made the call.

@@ -1,6 +1,6 @@
 //! Forwards admin requests to the active controller, and its responses back to the client.
 //!
-//! `Differs from Kafka:` there is no Envelope request (KIP-590), since it carries the client's principal and
+//! Differs from Kafka: there is no Envelope request (KIP-590), since it carries the client's principal and
 //! authentication is not modelled. A request that cannot be forwarded fails with NOT_CONTROLLER, which
 //! clients retry.
 

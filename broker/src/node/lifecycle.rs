@@ -2,9 +2,13 @@
 //! (`BrokerLifecycleManager`, KIP-631; CTL-2, CTL-3).
 //!
 //! ```text
-//! Starting ──registered──▶ Recovery ──caught up──▶ Unfencing ──heartbeat says so──▶ Running ──▶ ShuttingDown
-//!     ▲                        └───────────── registration lost ◀──────────────────────┘
+//! Starting ──registered──▶ Recovery ──caught up──▶ Unfencing ──unfenced──▶ Running ──▶ ShuttingDown
+//!                                                      ▲                      │
+//!                                                      └─────── fenced ───────┘
 //! ```
+//!
+//! A broker registers once per incarnation. If its registration is removed or replaced, it keeps sending
+//! heartbeats, which fail with STALE_BROKER_EPOCH, until it is restarted.
 
 use crate::config::NodeConfig;
 use crate::ids::{BrokerEpoch, NodeId, Offset, Uuid};

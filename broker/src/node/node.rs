@@ -25,7 +25,7 @@ pub enum BootError {
     Log(#[from] LogError),
 }
 
-/// A Kafka node (broker, controller or both), implemented as a state machine without I/O (decision 1).
+/// A Kafka node (broker, controller or both), implemented as a state machine without I/O.
 pub struct Node {
     pub(super) config: NodeConfig,
     pub(super) server: Server,

@@ -21,7 +21,8 @@ pub struct ProducerIds {
     next: ProducerId,
     end: ProducerId,
     waiting: VecDeque<ReplyTo>,
-    /// Whether a caller found no id available and will retry.
+    /// Whether the transaction coordinator needed a producer id when none was left, so a new block is
+    /// required.
     is_missed: bool,
     in_flight: Option<u64>,
     next_call: u64,
@@ -29,7 +30,7 @@ pub struct ProducerIds {
 }
 
 impl ProducerIds {
-    /// Creates the state without a block of ids.
+    /// Creates a producer id manager that has no block of ids yet.
     pub fn new(node_id: NodeId, request_timeout: Duration) -> Self {
         ProducerIds {
             node_id,
@@ -44,7 +45,7 @@ impl ProducerIds {
         }
     }
 
-    /// Returns whether `id` is one of this module's call ids.
+    /// Returns whether `id` identifies one of this broker's AllocateProducerIds requests.
     pub fn owns(id: u64) -> bool {
         id >= FIRST_CALL
     }
@@ -76,8 +77,9 @@ impl ProducerIds {
         self.waiting.retain(|to| to.connection != connection);
     }
 
-    /// Requests a block if one is needed and no request is in flight. Called on every step of the node, so it
-    /// also clears an expired backoff, even if there is no controller.
+    /// Requests a block of producer ids from the controller if one is needed and no request is in flight.
+    /// Called on every step of the node, so it also clears an expired backoff, even if there is no
+    /// controller.
     pub fn poll(&mut self, controller: Option<NodeId>, epoch: BrokerEpoch, now: Instant, out: &mut Outbox) {
         self.retry_at = self.retry_at.filter(|at| *at > now);
         let (Some(to), true, None, None) = (controller, self.is_wanted(), self.in_flight, self.retry_at)

@@ -44,7 +44,7 @@ pub struct Server {
     connections: VecMap<ConnectionId, Accepted>,
     /// The throttled channels, each with the time at which it is unmuted.
     throttled: TimerQueue<ConnectionId>,
-    /// Channels that are not read before [`Server::release`].
+    /// The client connections accepted during startup, which are not read before [`Server::release`].
     held: Vec<ConnectionId>,
 }
 
@@ -74,12 +74,13 @@ impl Server {
         }
     }
 
-    /// Mutes a connection until the held connections are released.
+    /// Stops reading from a client connection until [`Server::release`], which is called once the broker has
+    /// started.
     pub fn hold(&mut self, connection: ConnectionId) {
         self.held.push(connection);
     }
 
-    /// Releases the held connections and returns them.
+    /// Unmutes and returns the client connections that were accepted while the broker was starting.
     pub fn release(&mut self) -> Vec<ConnectionId> {
         std::mem::take(&mut self.held)
     }

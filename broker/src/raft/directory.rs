@@ -48,8 +48,8 @@ impl Directory {
         Ok(Directory { id, writing })
     }
 
-    /// Returns whether the id is not yet durable. Until it is, the node must not send it: after a crash it
-    /// could have another id.
+    /// Returns whether the directory id is not yet durable. Until it is, the node must not send it: after a
+    /// crash it could have another id.
     pub fn is_writing(&self) -> bool {
         self.writing.is_some()
     }

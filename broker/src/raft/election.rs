@@ -19,7 +19,8 @@ pub struct Election {
 }
 
 impl Election {
-    /// Starts a round in which `me` has only its own vote, or no vote if it is no longer a voter (KIP-853).
+    /// Starts a round of voting in which `me` has only its own vote, or no vote if it is no longer a voter
+    /// (KIP-853).
     pub fn new(me: NodeId, voters: &VecSet<NodeId>, now: Instant) -> Self {
         Election {
             votes: voters.iter().filter(|n| **n == me).map(|n| (*n, true)).collect(),

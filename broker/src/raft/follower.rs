@@ -208,7 +208,7 @@ pub struct Follower {
     /// Whether a fetch from the leader has succeeded in this epoch. If so, this node considers the leader
     /// alive.
     pub has_fetched: bool,
-    /// The fetch loop.
+    /// The state of this node's Fetch requests to the quorum leader.
     pub fetcher: Fetcher,
 }
 

@@ -25,7 +25,7 @@ use crate::time::{Duration, Instant, earliest};
 use crate::trace::LeaderView;
 use crate::wire::ErrorCode;
 
-/// Check-quorum state: the voters that have fetched since the leader last heard from a majority
+/// Check-quorum state: the voters that have fetched since the leader last had fetches from a majority
 /// (KAFKA-15489).
 #[derive(Debug, Clone)]
 struct QuorumCheck {
@@ -71,7 +71,7 @@ pub struct Leader {
 
 impl Leader {
     /// Creates the state of a leader just elected by the voters in `granting`. Its epoch starts at `log_end`.
-    /// It resigns if it does not hear from a majority within `check_quorum_timeout`.
+    /// It resigns if no majority fetches within `check_quorum_timeout`.
     pub fn new(
         me: NodeId,
         voters: &VecSet<NodeId>,

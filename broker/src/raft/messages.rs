@@ -25,13 +25,14 @@ pub struct ResponseHead {
 }
 
 impl ResponseHead {
-    /// Builds the head from a response's fields. A negative epoch means that none was sent.
+    /// Builds the common part of a Raft response from its error code, epoch and leader id. A negative epoch
+    /// means that none was sent.
     pub fn new(error: i16, epoch: LeaderEpoch, leader: i32) -> Self {
         let leadership = (epoch >= 0).then_some(Leadership { epoch, leader: node(leader) });
         ResponseHead { error, leadership }
     }
 
-    /// Builds the head of a response that has only a top-level error and no partition.
+    /// Builds the common part of a Raft response that has only a top-level error and no partition.
     pub fn refused(error: i16) -> Self {
         ResponseHead { error, leadership: None }
     }
@@ -164,7 +165,8 @@ pub fn read_vote_endpoints(response: &VoteResponse) -> impl Iterator<Item = (Nod
     endpoints.filter_map(|at| Some((node(at.node_id.0)?, Address::new(at.host.as_str(), at.port))))
 }
 
-/// Parses a Vote response into its head and whether the vote was granted. Returns `None` if it is malformed.
+/// Parses a Vote response into its error, epoch and leader, and whether the vote was granted. Returns `None`
+/// if it is malformed.
 pub fn read_vote_response(response: &VoteResponse) -> Option<(ResponseHead, bool)> {
     if response.error_code != NO_ERROR {
         return Some((ResponseHead::refused(response.error_code), false));

@@ -26,7 +26,8 @@ pub enum Position {
     Diverging(LeaderEpoch, Offset),
     /// The records that the replica needs are only available in this snapshot.
     Snapshot(SnapshotId),
-    /// The records that the replica needs are in neither the log nor a snapshot. Only defect K08 causes this.
+    /// The records that the replica needs are in neither the log nor a snapshot. This happens only if the
+    /// known bug K08 (KAFKA-14238) is enabled.
     Gone,
 }
 
@@ -49,8 +50,8 @@ pub struct MetadataLog {
     log: PartitionLog,
     snapshots: Snapshots,
     sync_requested_to: Offset,
-    /// Whether records are deleted only once a snapshot covers them (KAFKA-14238). False only with defect
-    /// K08.
+    /// Whether records are deleted only once a snapshot covers them (KAFKA-14238). False only if that bug is
+    /// enabled (K08).
     needs_snapshots: bool,
 }
 

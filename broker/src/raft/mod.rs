@@ -146,8 +146,8 @@ pub enum RaftError {
     /// The `quorum-state` file exists but cannot be parsed.
     #[error("{QUORUM_STATE_PATH} is not readable")]
     CorruptQuorumState,
-    /// A disk operation failed.
-    #[error("failed to write the quorum state: {0}")]
+    /// A disk operation on the metadata log, a snapshot, `quorum-state` or `meta.properties` failed.
+    #[error("failed to access the metadata log directory: {0}")]
     Disk(#[from] DiskError),
     /// An operation on the metadata log failed.
     #[error("failed to use the metadata log: {0}")]

@@ -60,7 +60,7 @@ impl PeerCalls {
         self.peers.insert(peer, PeerCall::Due(at));
     }
 
-    /// Marks `peer` as done. Does nothing if it is not one of the peers.
+    /// Stops sending the request to `peer`. Does nothing if it is not one of the peers.
     pub fn done(&mut self, peer: NodeId) {
         if let Some(call) = self.peers.get_mut(&peer) {
             *call = PeerCall::Done;

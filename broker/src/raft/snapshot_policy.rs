@@ -29,7 +29,7 @@ impl SnapshotPolicy {
         self.bytes_since += batch.records.iter().map(|(_, record)| record.len() as i64).sum::<i64>();
     }
 
-    /// Resets the byte count and the timer when a snapshot is started or loaded.
+    /// Resets the byte count and the timer when a snapshot is started.
     pub fn begun(&mut self, now: Instant) {
         (self.bytes_since, self.last_at) = (0, now);
     }

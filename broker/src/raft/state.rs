@@ -105,8 +105,8 @@ impl RaftState {
         Leadership { epoch: self.quorum.epoch, leader: self.quorum.leader }
     }
 
-    /// Returns the leader of `at` and its address, if peers cannot know the address from their configuration
-    /// (KIP-853).
+    /// Returns the quorum leader named in `at` and its address, if peers cannot know the address from their
+    /// configuration (KIP-853).
     pub fn leader_endpoint_hint(&self, at: Leadership) -> Option<(NodeId, &Address)> {
         let leader = at.leader.filter(|leader| !self.membership.sets().is_configured(*leader))?;
         Some((leader, self.membership.address_of(leader)?))

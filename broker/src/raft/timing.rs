@@ -23,7 +23,8 @@ const RNG_STREAM: u64 = 0x7261_6674;
 #[derive(Debug, Clone)]
 pub struct Timing {
     rng: ChaCha8Rng,
-    /// Defect K07: timeouts are not randomized, so all nodes wait equally long.
+    /// Whether the known bug K07 is enabled: election timeouts are not randomized, so all nodes wait equally
+    /// long.
     is_fixed: bool,
     election_timeout: Duration,
     backoff_max: Duration,
@@ -65,7 +66,7 @@ impl Timing {
         if self.is_fixed { least } else { self.rng.gen_range(least..=most) }
     }
 
-    /// Returns how long a leader continues without hearing from a majority: 1.5 times the fetch timeout
+    /// Returns how long a leader continues without fetches from a majority: 1.5 times the fetch timeout
     /// (`LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR`, KAFKA-15489).
     pub fn check_quorum_timeout(&self) -> Duration {
         self.fetch_timeout + self.fetch_timeout / 2

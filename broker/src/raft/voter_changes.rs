@@ -390,7 +390,7 @@ mod tests {
         {
             let (mut harness, epoch) = leader(&defects);
             harness.answer(remove(3));
-            let told = harness.fetch(3, epoch, 1, epoch).expect("an answer");
+            let told = harness.fetch(3, epoch, 1, epoch).expect("a response");
             assert_eq!(told.head.error, expected);
         }
     }

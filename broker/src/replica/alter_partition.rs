@@ -13,7 +13,8 @@ use crate::wire::messages::alter_partition_request::{BrokerState, PartitionData,
 use crate::wire::messages::{AlterPartitionRequest, AlterPartitionResponse};
 use crate::wire::{ErrorCode, Response};
 
-/// Backoff before a proposal is resent. Source: Kafka's `DefaultAlterPartitionManager` (50 ms).
+/// The backoff before an AlterPartition request is retried. Source: Kafka's `DefaultAlterPartitionManager`
+/// (50 ms).
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The pending ISR proposals (Kafka's `AlterPartitionManager`).
@@ -22,7 +23,8 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// controller may have applied it. It is resent instead (REP-9).
 #[derive(Debug, Default)]
 pub struct AlterPartitions {
-    /// The R23 defect: any response is treated as the response to the current proposal.
+    /// Whether the known bug R23 is enabled: any AlterPartition response is treated as the response to the
+    /// current proposal.
     takes_any_answer: bool,
     waiting: VecMap<PartitionKey, IsrProposal>,
     in_flight: Option<InFlight>,
@@ -37,21 +39,22 @@ struct InFlight {
     sent: Vec<(PartitionKey, u64)>,
 }
 
-/// The response to one proposal: the partition, the proposal number and the controller's result.
+/// The response to one proposed ISR change: the partition, the proposal number and the controller's result.
 pub type ProposalResponse = (PartitionKey, u64, IsrResponse);
 
 impl AlterPartitions {
-    /// Creates an empty queue of proposals.
+    /// Creates a manager with no pending ISR changes.
     pub fn new(defects: &DefectSet) -> Self {
         AlterPartitions { takes_any_answer: defects.has(Defect::UnmatchedIsrAnswer), ..Self::default() }
     }
 
-    /// Queues a proposal, replacing any older one for the same partition.
+    /// Queues an ISR change to send to the controller, replacing any older one for the same partition.
     pub fn submit(&mut self, key: PartitionKey, proposal: IsrProposal) {
         self.waiting.insert(key, proposal);
     }
 
-    /// Removes the partition's proposal. If `number` is given, only the proposal with that number is removed.
+    /// Removes the partition's queued ISR change. If `number` is given, only the proposal with that number is
+    /// removed.
     pub fn withdraw(&mut self, key: &PartitionKey, number: Option<u64>) {
         if number.is_none_or(|number| self.waiting.get(key).is_some_and(|p| p.number == number)) {
             self.waiting.remove(key);

@@ -17,14 +17,14 @@ use crate::trace::Observation;
 /// Minimum backoff, so that time advances even with `log.cleaner.backoff.ms=0`. Not taken from Kafka.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
 
-/// The cleaner of one broker.
+/// The scheduler of log compaction on one broker.
 #[derive(Debug, Default)]
 pub(super) struct Cleaner {
     /// The partition being cleaned.
     current: Option<PartitionKey>,
     /// Partitions marked uncleanable because their logs could not be read (KIP-346).
     uncleanable: VecSet<PartitionKey>,
-    /// The time of the next round, or `None` while no log needs the cleaner.
+    /// The time at which the log cleaner next runs, or `None` while no log needs the cleaner.
     next: Option<Instant>,
 }
 

@@ -19,9 +19,10 @@ use crate::wire::{ErrorCode, Response};
 pub struct Awaited {
     /// The partition.
     pub key: PartitionKey,
-    /// One past the last appended offset.
+    /// The offset that the high watermark must reach: one past the request's last record.
     pub required: Offset,
-    /// The topic index and partition index of its entry in the response.
+    /// The position of this partition in the response: indexes into the topic list and that topic's partition
+    /// list.
     pub at: (usize, usize),
 }
 

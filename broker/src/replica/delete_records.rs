@@ -26,7 +26,8 @@ const NO_LOW_WATERMARK: Offset = -1;
 struct Awaited {
     key: PartitionKey,
     required: Offset,
-    /// The topic index and partition index of its entry in the response.
+    /// The position of this partition in the response: indexes into the topic list and that topic's partition
+    /// list.
     at: (usize, usize),
 }
 

@@ -45,7 +45,8 @@ pub(super) struct FetchJob {
 }
 
 impl FetchJob {
-    /// Creates a job without a session yet. A consumer's fetch is capped at `fetch.max.bytes`.
+    /// Creates the processing state of a Fetch request, with no fetch session assigned yet. A consumer's
+    /// fetch is capped at `fetch.max.bytes`.
     pub fn new(to: ReplyTo, reader: Reader, request: &FetchRequest, config: &BrokerConfig) -> Self {
         let knows_ids = to.api_version >= TOPIC_ID_VERSION;
         let by_name = request.topics.iter().filter(|_| !knows_ids);
@@ -71,7 +72,8 @@ impl FetchJob {
     }
 }
 
-/// The state outside the partition that a follower's fetch progress affects.
+/// The broker-wide state that a follower's fetch can affect: pending ISR changes and delayed DeleteRecords
+/// requests.
 pub(super) struct Progress<'a> {
     /// The queue for proposals to add the follower to an ISR.
     pub proposals: &'a mut AlterPartitions,
@@ -79,7 +81,7 @@ pub(super) struct Progress<'a> {
     pub is_log_start_awaited: bool,
 }
 
-/// The result of one read pass over the session's dirty partitions.
+/// The result of one attempt to serve a Fetch request by reading the changed partitions of its fetch session.
 #[derive(Default)]
 pub(super) struct Pass {
     /// The response under construction, which so far holds only the endpoints of other leaders.
@@ -155,8 +157,8 @@ pub(super) fn identify(request: &mut FetchRequest, version: i16, image: &Metadat
     unknown_topics
 }
 
-/// Reads every dirty partition of the session. `progress` is given only for the first pass, when the request
-/// arrives, so that a follower's progress is recorded once.
+/// Reads every partition of the fetch session that may have changed since the last response. `progress` is
+/// given only for the first pass, when the request arrives, so that a follower's progress is recorded once.
 pub(super) fn read_dirty_partitions(
     partitions: &mut Partitions,
     job: &FetchJob,

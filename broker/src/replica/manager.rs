@@ -560,7 +560,7 @@ impl ReplicaManager {
         self.send_proposals(scope.now, scope.out);
     }
 
-    /// Sends every fetch that can be sent.
+    /// Sends a Fetch request to each leader whose replica fetcher is ready.
     fn send_fetches(&mut self, now: Instant, out: &mut Outbox) {
         for source in self.fetchers.sources() {
             self.send_fetch(source, now, out);

@@ -20,9 +20,9 @@ use crate::wire::messages::{
 
 /// The sentinel timestamps of ListOffsets. Source: Kafka's `ListOffsetsRequest`.
 mod special {
-    /// One past the last readable record.
+    /// The ListOffsets timestamp that requests the offset after the last readable record.
     pub const LATEST: i64 = -1;
-    /// The first record.
+    /// The ListOffsets timestamp that requests the log start offset.
     pub const EARLIEST: i64 = -2;
     /// The record with the largest timestamp (KIP-734).
     pub const MAX_TIMESTAMP: i64 = -3;

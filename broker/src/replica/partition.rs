@@ -33,8 +33,8 @@ impl Rules {
         !self.defects.has(Defect::NoEpochAtElection)
     }
 
-    /// Returns whether a re-elected leader keeps a follower's state from the previous epoch (defects R19,
-    /// H01).
+    /// Returns whether a re-elected leader keeps a follower's state from the previous epoch (only with the
+    /// known bugs R19 and H01).
     fn keeps_across_epochs(&self, is_in_sync: bool) -> bool {
         self.defects.has(if is_in_sync {
             Defect::IsrMemberEndAcrossEpochs
@@ -68,7 +68,7 @@ pub enum Role {
 /// An ISR change that the leader proposes to the controller with AlterPartition (KIP-497).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IsrProposal {
-    /// The sequence number among this partition's proposals.
+    /// The sequence number of this ISR change within its partition, which matches the response to it.
     pub number: u64,
     /// The leader's epoch.
     pub leader_epoch: LeaderEpoch,
@@ -103,7 +103,7 @@ pub enum Settled {
     /// This or an earlier attempt may have been applied, so the proposal stays pending until newer metadata
     /// arrives.
     StaysPending,
-    /// The proposal must be resent.
+    /// The AlterPartition request must be retried.
     Retry,
 }
 

@@ -227,7 +227,7 @@ impl Partitions {
         self.broker_epoch = broker_epoch;
     }
 
-    /// Sets [`LogSettings::date_behind`] for all logs.
+    /// Sets, for all logs, how far the machine's wall clock has been set back.
     pub fn set_date_behind(&mut self, date_behind: Duration) {
         self.date_behind = date_behind;
         for (_, log) in self.logs_mut() {
@@ -280,12 +280,12 @@ impl Partitions {
         self.hosted.get_mut(key).map(|partition| &mut partition.log).or_else(|| self.found.get_mut(key))
     }
 
-    /// Queues an event for a partition.
+    /// Records a change to a partition, so that the delayed requests that wait on it are re-evaluated.
     pub fn note(&mut self, key: PartitionKey, event: Event) {
         self.events.push((key, event));
     }
 
-    /// Drains the queued events, in order.
+    /// Removes and returns the recorded partition changes, in order.
     pub fn take_events(&mut self) -> Vec<(PartitionKey, Event)> {
         std::mem::take(&mut self.events)
     }
@@ -316,8 +316,8 @@ impl Partitions {
             .collect()
     }
 
-    /// Implements defect R22 (KAFKA-14616): reuses the log of a deleted topic for a re-created topic with the
-    /// same name.
+    /// Reproduces the known bug R22 (KAFKA-14616): reuses the log of a deleted topic for a re-created topic
+    /// with the same name.
     pub fn reuse_logs_by_name(&mut self, scope: &mut Scope<'_>) {
         for (key, log) in std::mem::take(&mut self.found) {
             let namesake = scope.image.topic_id(&log.id().partition.topic).filter(|id| *id != key.0);
@@ -337,8 +337,8 @@ impl Partitions {
         }
     }
 
-    /// Hosts a partition, using the log found at boot or a new one. If the log cannot be created, its log
-    /// directory fails and the replica is offline.
+    /// Creates this broker's replica of a partition, using the log found at boot or a new one. If the log
+    /// cannot be created, its log directory fails and the replica is offline.
     pub fn host(&mut self, key: PartitionKey, topic: &TopicImage, scope: &mut Scope<'_>) {
         let config = topic_config(&self.config, scope.image.topic_config(&topic.name));
         let settings = log_settings(&self.config, &config, &self.rules.defects, self.date_behind);

@@ -217,7 +217,7 @@ fn append_for_client(
     })
 }
 
-/// Appends to one partition.
+/// Appends records to a partition that this broker leads, after checking `acks` and `min.insync.replicas`.
 pub(super) fn append(
     partitions: &mut Partitions,
     key: PartitionKey,
@@ -244,7 +244,7 @@ pub(super) fn append(
         return Err(ErrorCode::NotEnoughReplicas.into());
     }
     let epoch = partition.leader_epoch();
-    crate::invariant!(epoch != NO_EPOCH, "{} leads without an epoch", partition.log.id());
+    crate::invariant!(epoch != NO_EPOCH, "{}: the leader has no leader epoch", partition.log.id());
     let appended = match writer {
         Writer::Client { .. } => {
             partition.log.append_as_leader(records, epoch, scope.now, scope.disk, scope.out)

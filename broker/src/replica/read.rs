@@ -29,9 +29,9 @@ pub enum Reader {
     },
     /// A consumer, which reads only committed records.
     Consumer {
-        /// Whether it reads only up to the last stable offset.
+        /// Whether the consumer is `read_committed`, and so reads only up to the last stable offset.
         is_read_committed: bool,
-        /// Whether a follower may serve it (KIP-392).
+        /// Whether a follower may serve the consumer (KIP-392).
         may_read_follower: bool,
     },
 }
@@ -42,7 +42,8 @@ impl Reader {
         matches!(self, Reader::Follower { .. })
     }
 
-    /// Returns the offset that this sender's delayed fetches wait on.
+    /// Returns which offset a delayed fetch waits on: the log end offset for a follower, the high watermark
+    /// for a consumer.
     pub fn watch(self) -> Watch {
         if self.is_follower() { Watch::LogEnd } else { Watch::HighWatermark }
     }

@@ -323,8 +323,8 @@ impl Reads {
     }
 }
 
-/// Marks a partition as dirty in the session. If it was quiet and the leader epoch is unchanged, records that
-/// the follower was caught up as of the session's last fetch.
+/// Makes the fetch session read a partition again. If it was being skipped as unchanged and the leader epoch
+/// is unchanged, records that the follower was caught up as of the session's last fetch.
 fn mark_dirty(partitions: &mut Partitions, session: &mut FetchSession, key: &PartitionKey) {
     let (Some(epoch), Reader::Follower { id, broker_epoch }) = (session.mark_dirty(key), session.reader)
     else {

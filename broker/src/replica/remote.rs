@@ -18,10 +18,10 @@ pub struct Remote {
     last_fetch: Option<(Instant, Offset)>,
     /// The last time at which the follower was fully caught up.
     last_caught_up: Option<Instant>,
-    /// The broker epoch that came with its last accepted fetch (KIP-903).
+    /// The broker epoch in the follower's last accepted fetch (KIP-903).
     pub broker_epoch: Option<BrokerEpoch>,
-    /// Whether the position is from an earlier leader epoch but counts for this one. Only the R19 defect sets
-    /// it.
+    /// Whether the follower's log end offset is from an earlier leader epoch but counts for this one. Only
+    /// the known bug R19 (KAFKA-13790) sets it.
     pub is_remembered: bool,
 }
 
@@ -46,7 +46,8 @@ impl Remote {
         *self = Remote { last_caught_up: is_in_sync.then_some(now), ..Remote::unknown(self.id) };
     }
 
-    /// Starts a new leader epoch but keeps the follower's earlier position. Used only by defects R19 and H01.
+    /// Starts a new leader epoch but keeps the follower's earlier position. Used only by the known bugs R19
+    /// and H01.
     pub fn keep_across_epochs(&mut self, is_in_sync: bool, leader_end: Offset, now: Instant) {
         if is_in_sync {
             self.last_fetch = Some((now, leader_end));

@@ -85,7 +85,8 @@ pub(super) struct BoundedBytes {
     rest: Bytes,
     layout: Layout,
     pass: Pass,
-    /// The positions of known lengths of long strings, each as the number of bytes remaining there.
+    /// The positions of large numbers that are known to be string lengths and not array counts, each in bytes
+    /// from the end of the input.
     strings: VecSet<usize>,
     /// Set if the last read replaced a large number with the length of an empty string: the number's
     /// position, and the real length if it turns out to be a string's.

@@ -28,7 +28,7 @@ pub enum WireError {
     #[error("malformed message: {0}")]
     Malformed(String),
     /// A message holds a field that its version cannot carry.
-    #[error("message cannot be written in this version: {0}")]
+    #[error("message cannot be encoded in this API version: {0}")]
     Unencodable(String),
 }
 
@@ -71,7 +71,7 @@ fn layout(api_key: ApiKey, version: i16) -> Layout {
 pub fn decode_request(frame: Bytes) -> Result<(RequestHead, Request), WireError> {
     let mut body = strip_length(frame)?;
     if body.len() < 8 {
-        return Err(WireError::Malformed("request header cut short".into()));
+        return Err(WireError::Malformed("truncated request header".into()));
     }
     let key = i16::from_be_bytes([body[0], body[1]]);
     let version = i16::from_be_bytes([body[2], body[3]]);

@@ -33,7 +33,7 @@ pub enum AnomalyKind {
     OffsetRewound,
     /// OffsetFetch returned no offset although one was acknowledged.
     OffsetMissing,
-    /// The oldest of the acknowledged commits that an OffsetFetch response without an offset lacks.
+    /// An OffsetFetch response lacks several acknowledged commits. This kind reports the oldest of them.
     OlderOffsetMissing,
     /// A record is in the log twice, or was processed twice.
     Duplicate,
@@ -63,9 +63,9 @@ pub enum AnomalyKind {
     Stalled,
     /// A batch on disk is corrupt.
     Damaged,
-    /// A result of a stream application lacks contributions.
+    /// A stream application's result is missing, or does not include all of its input records.
     MissingResult,
-    /// A result has the right contributions in its store, but another value.
+    /// A stream application's result counts the right number of input records but has the wrong value.
     StaleResult,
     /// A result that depends on the order of processing (a window, a table) differs.
     ChangedResult,
@@ -79,7 +79,7 @@ impl AnomalyKind {
     }
 }
 
-/// The readers that a scope applies to.
+/// A class of consumers that is affected by an anomaly or by its cause.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reader {
     /// Every consumer that is in no group.
@@ -90,17 +90,17 @@ pub enum Reader {
     Group(Arc<str>),
 }
 
-/// A way in which Kafka Streams differs from the plain evaluation of a query.
+/// A way in which Kafka Streams legitimately differs from the checker's reference evaluation of a SQL query.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QueryRule {
-    /// The reference evaluation attributes a row to this rule.
+    /// An output row differs for this reason, such as a record that arrived after its window closed.
     Row(DifferenceCause),
     /// Records that do not fit the columns of this relation are skipped.
     Malformed(Arc<str>),
 }
 
-/// The subject of a scope. Each variant names the unit of the scope's range. Logs are given by their index in
-/// the model.
+/// The entity that an anomaly or a cause concerns: a log, a group, a client and so on. Each variant names the
+/// unit of the range that a [`Scope`] pairs it with. Logs are given by their index in the model.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     /// Offsets of a log, on every replica.
@@ -123,17 +123,19 @@ pub enum Subject {
     Records(Option<TopicPartition>),
     /// Record identities, whose key may move to another partition of this topic.
     Keys(Arc<str>),
-    /// Events at which a coordinator accepted an offset commit of this group, for one partition or for any.
+    /// Trace event numbers at which a coordinator accepted an offset commit of this group, for one partition
+    /// or for any.
     Commits(Arc<str>, Option<TopicPartition>),
-    /// Events at which a coordinator reported the membership of this group.
+    /// Trace event numbers at which a coordinator reported the membership of this group.
     Membership(Arc<str>),
     /// The response that a client is receiving. No range.
     Response(HostId),
-    /// Events during which a stream application worked on the records behind a result. A cause at any of them can affect it.
+    /// Trace event numbers during which this stream application processed the input of a result. A cause at
+    /// any of these events can affect the result.
     Results(Arc<str>),
     /// Offsets of a changelog up to which a store was restored.
     Store(usize),
-    /// The rows that the reference evaluation attributes to a rule. No range.
+    /// The output rows of a SQL query that differ from the reference evaluation for this reason. No range.
     Rows(QueryRule),
     /// One client. No range.
     Client(HostId),
@@ -143,7 +145,8 @@ pub enum Subject {
     Quorum,
 }
 
-/// An exact extent: of an anomaly, or of what a cause can explain.
+/// A subject and a range within it, such as offsets 5..9 of one log: where an anomaly was seen, or what a
+/// cause can explain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scope {
     /// The log, group, client or other entity that the scope refers to.
@@ -230,7 +233,9 @@ pub enum Size {
 pub struct Anomaly {
     /// The kind of anomaly.
     pub kind: AnomalyKind,
-    /// The subject, described in each way that applies. Scopes with the range of the first describe the same offsets.
+    /// Alternative descriptions of what is affected, such as log offsets or record ids. A cause that covers
+    /// any of them can explain the anomaly. Scopes with the same range as the first refer to the same
+    /// offsets.
     pub scopes: Vec<Scope>,
     /// The message to show if the anomaly is a violation: subject, expectation and observation.
     pub summary: String,
@@ -242,12 +247,13 @@ pub struct Anomaly {
     pub offsets: Option<Range<Offset>>,
     /// The number of records concerned.
     pub size: Size,
-    /// The event at which the anomaly happened, if that is before it was detected. A cause must be open by
-    /// then.
+    /// The event at which the anomaly happened, if that is before it was detected. Only a cause that had
+    /// begun by then can explain it.
     pub happened: Option<u64>,
-    /// The event of the earlier of two observations that contradict each other. A cause must not have closed before.
+    /// The event of the earlier of two observations that contradict each other. A cause that had ended before
+    /// this event cannot explain the anomaly.
     pub since: Option<u64>,
-    /// The client that made the earlier observation, if a single one did.
+    /// The client that made the earlier of two contradicting observations, if a single one did.
     pub observer: Option<Observer>,
     /// Events that the check knows to be part of the explanation.
     pub evidence: Vec<Responsible>,
@@ -299,12 +305,12 @@ impl Anomaly {
         Anomaly { size: Size::Readable { is_read_committed }, ..self }
     }
 
-    /// Sets the event of the earlier observation.
+    /// Sets the trace event number of the earlier of the two observations that contradict each other.
     pub fn since(self, event: u64) -> Anomaly {
         Anomaly { since: Some(event), ..self }
     }
 
-    /// Sets the client that made the earlier observation.
+    /// Sets the client that made the earlier of the two observations that contradict each other.
     pub fn seen_by(self, observer: impl Into<Option<Observer>>) -> Anomaly {
         Anomaly { observer: observer.into(), ..self }
     }

@@ -53,8 +53,8 @@ pub trait Check: Send {
         _found: &mut Findings,
     ) {
     }
-    /// Called when more of a log has been summarised. The check may compress its state for the records below
-    /// `Summary::end` into ranges.
+    /// Frees memory after the model has stopped tracking old records of a log individually. The check may
+    /// compress its state for the records below `Summary::end` into ranges.
     fn summarise(&mut self, _log: usize, _model: &Model) {}
     /// Evaluates the conditions that apply at the end of the run.
     fn finish(&mut self, _end: &EndOfRun, _model: &Model, _found: &mut Findings) {}
@@ -197,8 +197,9 @@ impl Checker {
         }
     }
 
-    /// Returns what the settle phase need not wait for: first what is permanently blocked, then what may be
-    /// blocked.
+    /// Returns the clients, groups and partitions that cannot make progress, so that the end of the run need
+    /// not wait for them. The first entry has the permanently blocked ones; the second adds those that may
+    /// recover.
     pub fn blocked(&self) -> [Blocked; 2] {
         self.causes.blocked(&self.model)
     }

@@ -37,7 +37,7 @@ pub struct PlannedSettings {
     pub changes: BTreeMap<String, (Configured, ConfigMap)>,
 }
 
-/// The most that all firings of one fault can do to the clock of a target.
+/// Upper bounds on how far one clock fault, over all its injections, shifts the clock of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClockFault {
     /// The most by which the fault can advance the clock.
@@ -209,7 +209,8 @@ pub struct GroupSpec {
     pub is_read_committed: bool,
     /// The name and value of the group's session timeout setting.
     pub session: (String, Duration),
-    /// The least time from a disturbance to the end of a session: the session timeout less two heartbeat intervals.
+    /// The shortest time from a fault until a member's session can expire: the session timeout less two
+    /// heartbeat intervals.
     pub shortest_session: Duration,
     /// `max.poll.interval.ms`: how long the group waits for a member to rejoin, and how long a member waits
     /// for the response.
@@ -447,7 +448,7 @@ impl CheckerConfig {
         self.groups.values().any(|group| group.feature == Some(STREAMS_VERSION))
     }
 
-    /// Returns whether an application, as opposed to a verifier, reads this topic.
+    /// Returns whether an application, as opposed to the checker's own verifying consumer, reads this topic.
     pub fn is_read(&self, topic: &str) -> bool {
         let mut consumers = self.consumers.iter().filter(|consumer| !consumer.is_verifier);
         self.is_read_by_groups(topic) || consumers.any(|consumer| consumer.topic == topic)
@@ -464,7 +465,7 @@ impl CheckerConfig {
         found.map(|(id, _)| id.as_str())
     }
 
-    /// Returns whether the key of some record decides its partition.
+    /// Returns whether any producer chooses partitions by record key.
     pub fn has_keys(&self) -> bool {
         self.producers.iter().any(|producer| producer.partitions_by_key)
     }
@@ -553,12 +554,13 @@ pub struct EndOfRun {
     pub event: u64,
     /// The simulated time at which the run ended.
     pub at: broker::time::Instant,
-    /// The start of the settle phase. `None` if the run never reached it, ended while a client was still
-    /// making progress, or was stopped.
+    /// The start of the settle phase, in which all faults are healed and the cluster recovers. `None` if the
+    /// run never reached it, ended while a client was still making progress, or was stopped.
     pub settle_started: Option<broker::time::Instant>,
-    /// Whether the cluster settled within the time limit.
+    /// Whether the cluster recovered fully within the time limit after all faults were healed.
     pub settled: bool,
-    /// Whether the failure to settle has a permitted cause, or the run ended before the cluster could settle.
+    /// Whether a failure to recover after the faults is not a violation: a documented behaviour of Kafka
+    /// explains it, or the run ended too early.
     pub is_unsettled_by_cause: bool,
     /// Whether every client that is not blocked had finished writing and reading.
     pub is_drained: bool,

@@ -17,9 +17,9 @@ use crate::{EndOfRun, Model};
 /// A violation of a checked property.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// The event at which it became visible to the check.
+    /// The number of the trace event at which the check detected the violation.
     pub event: u64,
-    /// The simulated time of that event.
+    /// The simulated time at which the violation was detected.
     pub at: Instant,
     /// The host on which the violation was observed.
     pub host: Option<HostId>,
@@ -82,7 +82,7 @@ pub const WHOLE_TOPIC: i32 = -1;
 pub struct PermittedLoss {
     /// What happened to the records.
     pub anomaly: Harm,
-    /// The cause.
+    /// The documented behaviour of Kafka that explains the harm.
     pub cause: CauseKind,
     /// The partition; its number may be [`WHOLE_TOPIC`].
     pub partition: TopicPartition,
@@ -92,7 +92,7 @@ pub struct PermittedLoss {
     pub records: u64,
     /// The event at which the check detected the anomaly.
     pub event: u64,
-    /// The simulated time of that event.
+    /// The simulated time at which the anomaly was detected.
     pub at: Instant,
     /// A description of the cause.
     pub reason: String,
@@ -116,7 +116,8 @@ impl PermittedLoss {
         matches!(self.anomaly, Harm::Lost | Harm::Unread)
     }
 
-    /// Returns whether a scenario with this `[expect] accept` list accepts it, by its kind or by its cause.
+    /// Returns whether a scenario with this `[expect] accept` list accepts this loss, by its kind or by its
+    /// cause.
     pub fn is_accepted(&self, accept: &std::collections::BTreeSet<String>) -> bool {
         accept.contains(self.anomaly.word()) || accept.contains(self.cause.name())
     }
@@ -205,11 +206,11 @@ pub struct Finding {
     pub permitted: Vec<PermittedLoss>,
     /// How many anomalies a cause explained, the harmless ones included.
     pub explained: u64,
-    /// The causes that explained them.
+    /// The kinds of cause that explained this check's anomalies.
     pub causes: VecSet<CauseKind>,
-    /// See [`Findings::skipped`].
+    /// The number of comparisons that the check skipped, by reason.
     pub skipped: VecMap<&'static str, u64>,
-    /// See [`Findings::doubts`].
+    /// One sentence for each thing that the check could not verify. A run with any of these does not pass.
     pub doubts: Vec<String>,
 }
 
@@ -243,7 +244,7 @@ impl Finding {
         violation.or(harm).or(explained)
     }
 
-    /// The last event that the evidence needs.
+    /// Returns the number of the last trace event that is needed to explain this finding.
     pub fn last_event(&self) -> Option<u64> {
         let of_violation = |one: &Violation| one.steps.iter().map(|step| step.event).chain([one.event]).max();
         let stories = self.permitted.iter().filter(|loss| loss.has_explanation()).map(|loss| loss.event);

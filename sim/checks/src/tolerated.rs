@@ -23,9 +23,10 @@ pub struct Tolerated {
     pub permitted: Vec<PermittedLoss>,
     /// How many records or observations were explained.
     pub explained: u64,
-    /// The causes that explained them.
+    /// The kinds of cause that explained the check's anomalies.
     pub causes: VecSet<CauseKind>,
-    /// Whether any explained anomaly is more than routine, so that the check's property did not hold.
+    /// Whether any explained anomaly is outside normal operation (retention, for example, is normal), so that
+    /// the check's property did not hold.
     pub is_notable: bool,
 }
 

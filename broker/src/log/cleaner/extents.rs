@@ -24,9 +24,9 @@ pub(super) const DELETED: &str = ".deleted";
 pub(in crate::log) struct Extent {
     /// The base offset of the next segment.
     pub end: Offset,
-    /// The generation that the next segment names as the one before it.
+    /// The truncation generation that the next segment's file name gives for its predecessor.
     pub generation: u64,
-    /// The cleaned segment's [`Segment::digest`].
+    /// The checksum of the cleaned segment's batches ([`Segment::digest`]).
     pub digest: u32,
 }
 
@@ -40,15 +40,16 @@ pub(in crate::log) fn extents_path(dir: &str) -> String {
 }
 
 impl Extents {
-    /// Reads the file, skipping malformed lines. Returns `None` if it is missing, which means that the log
-    /// has no gaps. Fails on a disk error.
+    /// Reads the log's `cleaned-segments` file, skipping malformed lines. Returns `None` if it is missing,
+    /// which means that the log has no gaps. Fails on a disk error.
     pub fn read(dir: &str, disk: &dyn Disk) -> Result<Option<Extents>, DiskError> {
         let content = disk.read_file(&extents_path(dir))?;
         Ok(content
             .map(|bytes| Extents(String::from_utf8_lossy(&bytes).lines().filter_map(parse_line).collect())))
     }
 
-    /// Returns the recorded extent that matches the segment's name and current content.
+    /// Returns the offset range recorded for a compacted segment, if one matches its name and current
+    /// content.
     pub fn of(&self, segment: &Segment) -> Option<Extent> {
         let own =
             self.0.iter().rev().filter(|(name, _)| *name == (segment.name.generation, segment.base_offset));
@@ -74,8 +75,8 @@ fn parse_line(line: &str) -> Option<((u64, Offset), Extent)> {
     Some(((own.parse().ok()?, base.parse().ok()?), extent))
 }
 
-/// Atomically replaces the file: version 0, then one line per segment that has an extent. Fails on a disk
-/// error.
+/// Atomically replaces the `cleaned-segments` file: version 0, then one line per compacted segment with the
+/// offset range that it covers. Fails on a disk error.
 pub(in crate::log) fn write_extents_of<'a>(
     segments: impl Iterator<Item = &'a Segment>,
     dir: &str,
@@ -112,7 +113,8 @@ impl PartitionLog {
         }
     }
 
-    /// Deletes the replaced segments, whether or not the swap is durable. Fails on a disk error.
+    /// Deletes the segments that a compacted segment has replaced, whether or not the swap is durable. Fails
+    /// on a disk error.
     pub(in crate::log) fn remove_replaced(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         let Some((_, paths)) = self.replaced.take() else { return Ok(()) };
         self.sync.note_directory_change();

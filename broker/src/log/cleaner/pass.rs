@@ -33,7 +33,7 @@ pub enum Cleaning {
 #[derive(Debug)]
 pub(in crate::log) struct Pass {
     record_filter: RecordFilter,
-    /// The offsets whose segments are not swapped yet.
+    /// The offset range that this cleaning pass has yet to replace with compacted segments.
     rest: Range<Offset>,
     /// The cleaned copy of the current segment group. Its file suffix shows which step it has reached.
     copy: Option<Segment>,

@@ -22,7 +22,7 @@ pub(super) struct RecordFilter {
     horizon_ms: i64,
     /// The offset map: the last offset of each key among the dirty records that are not aborted.
     latest: BTreeMap<Vec<u8>, Offset>,
-    /// The first offset of each aborted transaction, by producer and marker.
+    /// The first offset of each aborted transaction, keyed by producer id and abort marker offset.
     aborted: VecMap<(ProducerId, Offset), Offset>,
     producers: ProducerStates,
     /// The producer state as of the high watermark. Differs from Kafka, which uses snapshots for this.

@@ -49,7 +49,7 @@ pub struct Fetcher {
     partitions: VecMap<PartitionKey, FetchState>,
     /// The client side of the fetch session with the leader.
     pub session: SessionHandler,
-    /// The partitions whose entry may differ in the next fetch.
+    /// The partitions whose fetch offset or other parameters must be recomputed for the next Fetch request.
     changed: VecSet<PartitionKey>,
     paused: VecSet<(Instant, PartitionKey)>,
     in_flight: Option<u64>,
@@ -104,7 +104,7 @@ impl Fetcher {
         self.changed.insert(key);
     }
 
-    /// Marks all partitions as changed.
+    /// Makes the next Fetch request recompute the parameters of all partitions.
     pub fn touch_all(&mut self) {
         self.changed.extend(self.partitions.keys());
     }
@@ -159,7 +159,7 @@ impl Fetcher {
 
     /// Records that a fetch was sent with request id `call`.
     pub fn sent(&mut self, call: u64) {
-        crate::invariant!(self.in_flight.is_none(), "a second fetch to the same leader");
+        crate::invariant!(self.in_flight.is_none(), "two Fetch requests in flight to the same leader");
         self.in_flight = Some(call);
     }
 

@@ -120,8 +120,8 @@ impl Fetchers {
         None
     }
 
-    /// Periodically emits an event with the full content that the next fetch stands for, recomputed for every
-    /// partition whether or not it is marked as changed (P-18).
+    /// Periodically emits an event with the full partition list that the next incremental fetch implies,
+    /// recomputed for every partition whether or not it is marked as changed (P-18).
     fn state_session(&self, partitions: &Partitions, source: NodeId, now: Instant, out: &mut Outbox) {
         let Some(fetcher) = self.by_leader.get(&source) else { return };
         let (session_id, session_epoch) = fetcher.session.position();
@@ -218,7 +218,7 @@ impl Fetchers {
     }
 
     /// Handles a stale response, which is for an earlier fetch or an earlier position. It is ignored unless
-    /// the R16 defect is enabled.
+    /// the known bug R16 is enabled.
     fn copy_stale(
         &mut self,
         partitions: &mut Partitions,
@@ -260,7 +260,7 @@ impl Fetchers {
         if !fetcher.is_current(requested, partition.log.log_end_offset()) {
             return self.copy_stale(partitions, key, data, scope);
         }
-        crate::invariant!(!partition.is_leader(), "{} leads and fetches", partition.log.id());
+        crate::invariant!(!partition.is_leader(), "{}: the leader has a replica fetcher", partition.log.id());
         let (high_watermark, log_start) = (partition.log.high_watermark(), partition.log.log_start_offset());
         match copy(&mut partition.log, data, rules, scope) {
             CopyOutcome::Progress { has_records } => fetcher.agreed(key, has_records),

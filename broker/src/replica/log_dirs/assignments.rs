@@ -24,7 +24,7 @@ pub(in crate::replica) struct Assignments {
 }
 
 impl Assignments {
-    /// Schedules a check after a local or metadata change.
+    /// Schedules a comparison of the replicas' actual log directories with those in the metadata.
     pub fn touch(&mut self, partitions: &Partitions, now: Instant) {
         if partitions.log_dirs().are_several() {
             self.next.get_or_insert(now);
@@ -59,7 +59,8 @@ impl Assignments {
         }
     }
 
-    /// Handles the end of the request, successful or not, and schedules another check.
+    /// Handles the completion of the AssignReplicasToDirs request, successful or not, and schedules another
+    /// check.
     pub fn answered(&mut self, now: Instant) {
         (self.is_asking, self.next) = (false, Some(now + PAUSE));
     }

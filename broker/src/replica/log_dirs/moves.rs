@@ -18,9 +18,9 @@ use crate::wire::messages::alter_replica_log_dirs_response::{
 use crate::wire::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
 use crate::wire::{ErrorCode, NO_ERROR};
 
-/// Number of copy steps per second. Not taken from Kafka.
+/// How many times per second data is copied for logs that move between log directories. Not taken from Kafka.
 const STEPS: u32 = 50;
-/// Maximum bytes copied per step. Not taken from Kafka.
+/// The maximum number of bytes copied at a time between log directories. Not taken from Kafka.
 const PIECE: u64 = 4 << 20;
 
 /// The old files of a moved log. They are deleted once the sync `after` has made the new location durable.
@@ -72,7 +72,7 @@ impl Moves {
         (!self.futures.is_empty()).then_some(self.next)
     }
 
-    /// Starts the requested moves.
+    /// Handles AlterReplicaLogDirs: starts moving each requested replica to another log directory.
     ///
     /// Per-partition errors: LOG_DIR_NOT_FOUND, KAFKA_STORAGE_ERROR, INVALID_REPLICA_ASSIGNMENT (the
     /// directory is cordoned), UNKNOWN_TOPIC_OR_PARTITION, and REPLICA_NOT_AVAILABLE (the directory is used
@@ -146,8 +146,8 @@ impl Moves {
         Ok(())
     }
 
-    /// Advances every move by one step, if due. Returns whether any move completed. A move waits until the
-    /// files of the log's previous move are deleted.
+    /// Copies more data for each log that is moving to another log directory, if the throttle allows. Returns
+    /// whether any move completed. A move waits until the files of the log's previous move are deleted.
     pub fn work(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) -> bool {
         if self.next_deadline().is_none_or(|at| at > scope.now) {
             return false;
@@ -174,7 +174,7 @@ impl Moves {
         self.futures.len() < before
     }
 
-    /// Handles a completed sync, if a move is waiting for it.
+    /// Handles a completed sync, if a move between log directories is waiting for it.
     pub fn synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
         for future in self.futures.values_mut() {
             if let (true, Err(error)) = (future.on_synced(token), result) {

@@ -43,22 +43,22 @@ impl Sessions {
         FetchSession::new(self.last_id, reader, now)
     }
 
-    /// Takes a session out so that the caller can modify it.
+    /// Takes a fetch session out of the cache while a request uses it. [`Sessions::put`] puts it back.
     pub fn take(&mut self, id: SessionId) -> Option<FetchSession> {
         self.sessions.remove(&id)
     }
 
-    /// Puts a session back.
+    /// Stores a fetch session that came from [`Sessions::take`] or [`Sessions::begin`].
     pub fn put(&mut self, session: FetchSession) {
         self.sessions.insert(session.id, session);
     }
 
-    /// Returns a session, unless it is currently taken out.
+    /// Returns a fetch session, unless [`Sessions::take`] has removed it to serve a request.
     pub fn get(&self, id: SessionId) -> Option<&FetchSession> {
         self.sessions.get(&id)
     }
 
-    /// Returns a session mutably, unless it is currently taken out.
+    /// Returns a fetch session mutably, unless [`Sessions::take`] has removed it to serve a request.
     pub fn get_mut(&mut self, id: SessionId) -> Option<&mut FetchSession> {
         self.sessions.get_mut(&id)
     }
@@ -73,14 +73,14 @@ impl Sessions {
         self.readers.get(key).map_or(&[], Vec::as_slice)
     }
 
-    /// Adds or updates a partition in a session that is taken out.
+    /// Adds or updates a partition in a fetch session, and in the index of sessions by partition.
     pub fn ask(&mut self, session: &mut FetchSession, key: PartitionKey, asked: FetchPartition) {
         if session.ask(key, asked) {
             self.readers.entry(key).or_default().push(session.id);
         }
     }
 
-    /// Removes a partition from a session that is taken out.
+    /// Removes a partition from a fetch session, and from the index of sessions by partition.
     pub fn forget(&mut self, session: &mut FetchSession, key: &PartitionKey) {
         if session.forget(key) {
             self.remove_reader(key, session.id);
@@ -96,7 +96,7 @@ impl Sessions {
         }
     }
 
-    /// Ends a session that is taken out.
+    /// Closes a fetch session: frees its cache slot and removes it from the index of sessions by partition.
     pub fn end(&mut self, mut session: FetchSession) {
         self.uncache(&mut session);
         for (key, _) in session.partitions() {
@@ -104,13 +104,13 @@ impl Sessions {
         }
     }
 
-    /// Marks a session that is taken out as no longer cached. Its client finds out with a later response.
+    /// Frees a fetch session's cache slot. Its client finds out with a later response.
     pub fn uncache(&mut self, session: &mut FetchSession) {
         self.kept -= usize::from(session.is_kept);
         session.is_kept = false;
     }
 
-    /// Marks a session that is taken out as cached.
+    /// Gives a fetch session a cache slot, so that it outlives the current request.
     pub fn keep(&mut self, session: &mut FetchSession) {
         self.kept += usize::from(!session.is_kept);
         session.is_kept = true;

@@ -63,7 +63,7 @@ pub struct FetchSession {
 }
 
 impl FetchSession {
-    /// A session without partitions.
+    /// Creates a fetch session without partitions.
     pub fn new(id: SessionId, reader: Reader, now: Instant) -> Self {
         FetchSession {
             id,
@@ -150,7 +150,8 @@ impl FetchSession {
         self.dirty.values().copied().collect()
     }
 
-    /// Marks a partition as changed. If it was quiet, returns the leader epoch in which it became quiet.
+    /// Marks a partition as changed. If fetches were skipping it as unchanged, returns the leader epoch in
+    /// which that started.
     pub fn mark_dirty(&mut self, key: &PartitionKey) -> Option<LeaderEpoch> {
         let Place::Quiet(epoch) = self.partitions.get(key)?.place else { return None };
         let place = self.next_turn(*key);

@@ -18,11 +18,12 @@ use crate::anomaly::{Reader, Scope, Subject};
 use crate::model::{LogModel, Model};
 use crate::{GroupSpec, ProducerSpec};
 
-/// A taint that explains a lack of progress.
+/// A recorded cause that explains why a client, a group or a partition makes no progress.
 #[derive(Debug, Clone)]
 pub(super) struct Blocking {
     pub taint: Taint,
-    /// Whether the block is permanent. A temporary one counts only if the settle phase times out.
+    /// Whether the block is permanent. A temporary one counts only if the cluster does not recover in time at
+    /// the end of the run.
     pub is_permanent: bool,
 }
 
@@ -55,7 +56,7 @@ fn leaderless(log: &LogModel, subject: Subject) -> Option<Taint> {
     Some(Taint::caused_by(cause, subject.whole(), state.since.clone()))
 }
 
-/// Returns the taint of a log that has no eligible leader.
+/// Returns the cause to record if a config change has left this partition without an eligible leader.
 pub(super) fn without_leader(index: usize, model: &Model) -> Option<Taint> {
     leaderless(model.log(index), Subject::Log(index))
 }
@@ -96,7 +97,8 @@ impl Causes {
         Some(Blocking::temporary(Taint::caused_by(cause, Subject::Client(host).whole(), request.clone())))
     }
 
-    /// Returns what blocks a producer. A plain one fails its records and continues; an application cannot skip its output.
+    /// Returns what blocks a producer. A standalone producer fails its records and continues, but that of a
+    /// consume-transform-produce application cannot skip output.
     fn of_producer(&self, producer: &ProducerSpec, model: &Model) -> Vec<Blocking> {
         let client = || Subject::Client(producer.host);
         let mut all = Vec::from_iter(self.throttled(producer.host, PRODUCER_RATE, model));
@@ -242,7 +244,7 @@ impl Causes {
     }
 }
 
-/// Converts these blocks into the form that the settle phase uses.
+/// Collects the blocked clients, groups and partitions, which the end of the run need not wait for.
 pub(super) fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Model) -> Blocked {
     let mut blocked = Blocked::default();
     let partition = |log: &usize| model.log(*log).id.partition.clone();

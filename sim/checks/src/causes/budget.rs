@@ -26,14 +26,15 @@ use super::{Observed, Taint};
 use crate::anomaly::Subject;
 use crate::model::{LogModel, Lost, Model, Responsible, UncleanShutdown};
 
-/// A clause of the budget that applies, with the events that made it apply.
+/// The reason why the configuration allows a loss of committed records, with the events that led to it.
 #[derive(Debug, Clone)]
 pub(super) struct Allowance {
     pub reason: LossReason,
     pub responsible: Vec<Responsible>,
 }
 
-/// Returns the allowance for the unclean election that was just committed, if it is enabled or an operator has requested it.
+/// Returns why the unclean election that was just committed may lose records, if it is enabled or an operator
+/// has requested it.
 pub(super) fn of_unclean_election(event: &TraceEvent, log: &LogModel, model: &Model) -> Option<Allowance> {
     let (topic, state) = (&log.id.partition.topic, log.partition.as_ref()?);
     let leader = state.leader.filter(|_| model.may_elect_unclean(topic))?;
@@ -51,7 +52,8 @@ pub(super) fn of_unclean_election(event: &TraceEvent, log: &LogModel, model: &Mo
     })
 }
 
-/// Returns the allowance, other than an unclean election, for the replica on `host` to lack the committed record at `from`.
+/// Returns the reason, other than an unclean election, why the replica on `host` may lack the committed
+/// record at `from`.
 pub(super) fn of_replica(log: &LogModel, host: HostId, from: Offset, model: &Model) -> Option<Allowance> {
     let raised = || {
         Some(Allowance { reason: LossReason::MinIsrRaised, responsible: vec![log.committed_early.clone()?] })
@@ -167,8 +169,9 @@ fn has_new_disk(log: &LogModel, host: HostId, model: &Model) -> bool {
     model.lost_disk(host) || log.replica(host).is_some_and(|replica| replica.was_wiped)
 }
 
-/// Returns the taint of the quorum while some voter lacks metadata that were on its replaced disk. Such a voter can help to
-/// elect a leader without them; Kafka requires it to be removed before its disk is replaced (KIP-853).
+/// Returns the cause to record while some voter lacks metadata that was on its replaced disk. Such a voter
+/// can help to elect a leader without them; Kafka requires it to be removed before its disk is replaced
+/// (KIP-853).
 pub(super) fn of_quorum(Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
     if !model.has_replaced_disks() {
         return None;

@@ -12,7 +12,7 @@ pub(super) use crate::anomaly::QueryRule;
 /// A documented behaviour of Kafka that can explain anomalies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cause {
-    /// A leader lacks committed records, within the fault budget.
+    /// A leader lacks committed records, after more faults than the configuration protects against.
     CommittedSuffixLost(LossReason),
     /// A producer does not wait for replication.
     WeakAck(Acks),
@@ -22,7 +22,7 @@ pub enum Cause {
     DeletedByRequest(Request),
     /// A topic was re-created under the same name (KIP-516, KAFKA-12257).
     TopicReplaced(Arc<str>, Carryover),
-    /// A node responded after it had been replaced.
+    /// A leader or coordinator responded after another had taken over its role.
     StaleAuthority(Authority),
     /// An idempotent producer renumbered the batches that it had in flight (KIP-360).
     SequenceReset(ResetTrigger),
@@ -42,11 +42,11 @@ pub enum Cause {
     MetadataLost { lost: usize, controllers: usize },
     /// A batch was damaged in a closed segment.
     DiskDamaged,
-    /// Kafka Streams differs from the plain evaluation of a query.
+    /// Kafka Streams legitimately differs from the checker's reference evaluation of a SQL query.
     QuerySemantics(QueryRule),
 }
 
-/// The clause of the fault budget that allows a leader to lack committed records.
+/// The reason why the configuration allows a leader to lack committed records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LossReason {
     /// An unclean election, enabled by the configuration or requested by an operator.
@@ -218,7 +218,7 @@ pub enum Expiry {
 /// What keeps a client from making progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Block {
-    /// A setting of the plan, as `engine::workload::obstacle` describes it.
+    /// A setting under which no progress is possible, and the change that would fix it.
     Setting { setting: String, remedy: String },
     /// This feature is at level 0.
     FeatureOff(&'static str),

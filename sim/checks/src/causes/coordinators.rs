@@ -54,7 +54,7 @@ struct Transactions {
     /// The last two transactions that the client began. The coordinator may still be working on the earlier
     /// one.
     recent: [Begin; 2],
-    /// The earliest transaction that the coordinator's ongoing one can be.
+    /// The earliest possible start of the transaction that the coordinator has in state Ongoing.
     ongoing: Begin,
     last: Option<(Producer, TransactionState)>,
 }
@@ -68,13 +68,14 @@ struct Transactions {
 #[derive(Debug)]
 pub(super) struct LostState {
     pub client: HostId,
-    /// The taint of the producer's records.
+    /// The recorded cause that explains anomalies in the producer's records.
     pub records: TaintId,
-    /// The taint of the offsets that the producer commits.
+    /// The recorded cause that explains anomalies in the offsets that the producer commits.
     commits: Option<TaintId>,
     /// The newest producer id and epoch that is affected.
     pub producer: Producer,
-    /// Transactions that must still commit. One may reuse the last lost epoch, so it starts at 2.
+    /// The number of transactions that must still commit before the producer has recovered. One may reuse the
+    /// last lost epoch, so it starts at 2.
     pub commits_to_recover: u8,
 }
 
@@ -181,7 +182,8 @@ impl Coordinators {
         }
     }
 
-    /// Derives a taint for each stored state of a log, from index `first` on, that was lost.
+    /// Records a cause for each coordinator record that was lost from a log, starting at entry `first` of
+    /// `stored`.
     fn derive(&mut self, log: usize, first: usize, model: &Model, taints: &mut Taints) {
         let mut lost = Vec::new();
         let stored = self.stored.entry(log).or_default();
@@ -245,8 +247,8 @@ impl Coordinators {
         }
     }
 
-    /// Handles a committed transaction of this client. Ends the taints of its lost state once it has passed
-    /// the lost epochs.
+    /// Handles a committed transaction of this client. Once its producer epoch is beyond the lost ones, the
+    /// lost state explains no further anomalies.
     fn recover(
         &mut self,
         client: HostId,

@@ -43,7 +43,7 @@ impl Requested {
 #[derive(Debug, Default)]
 pub(super) struct Deletions {
     requests: Vec<Requested>,
-    /// By log, how many of the model's missed markers and stale ranges have a taint.
+    /// By log, how many of the model's missed markers and stale ranges have been recorded as causes.
     compacted: VecMap<usize, (usize, usize)>,
 }
 

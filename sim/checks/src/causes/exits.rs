@@ -24,7 +24,7 @@ struct Incarnation {
     has_timed_out: bool,
     /// Whether a fault may have delayed a request of its previous incarnation beyond its start.
     has_late_predecessor: bool,
-    /// The taint of the client's exit.
+    /// The recorded cause that explains why the client exited.
     exit: Option<TaintId>,
 }
 
@@ -68,7 +68,7 @@ impl Exits {
         self.0.entry(host).or_default().exit = exit.and_then(|taint| taints.add(taint));
     }
 
-    /// Returns the taint of a client that has exited for a legitimate reason and not started again.
+    /// Returns the recorded cause of a client's exit, if it was legitimate and the client has not restarted.
     pub(super) fn of(&self, host: HostId) -> Option<TaintId> {
         self.0.get(&host)?.exit
     }
@@ -138,7 +138,8 @@ fn was_changed(topic: &str, model: &Model, taints: &Taints) -> bool {
     has_grown || taints.all().iter().any(is_deleted)
 }
 
-/// Returns the taint of a static member that was fenced although no other instance has its `group.instance.id` (KIP-345).
+/// Returns the cause to record for a static member that was fenced although no other instance has its
+/// `group.instance.id` (KIP-345).
 ///
 /// The coordinator of a classic group gives a joining member a new `member.id`, and persists it when the rebalance is over. If
 /// the coordinator fails before that, or the record is lost, its successor knows the old id. Source: recipe P24,
@@ -166,8 +167,9 @@ fn fenced(
     (log.leaders.len() > 1 && has_changed).then(|| Taint::caused_by(cause, scope, exit))
 }
 
-/// Returns the taint of a static member that a delayed JoinGroup of its previous process has replaced (KIP-345). The request
-/// arrives when the fault ends at the latest, and the member learns of it within a session.
+/// Returns the cause to record for a static member that a delayed JoinGroup of its previous process has
+/// replaced (KIP-345). The request arrives when the fault ends at the latest, and the member learns of it
+/// within a session.
 fn overtaken(host: HostId, group: &str, Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
     let session = model.config().groups.get(group)?.session.1;
     let exit = Responsible::event(event, format!("{} is fenced by its previous process", model.name(host)));

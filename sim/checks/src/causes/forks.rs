@@ -30,7 +30,7 @@ struct Succession {
 #[derive(Debug)]
 struct Branch {
     taint: TaintId,
-    /// The time since which no replica holds the branch.
+    /// The time at which the last replica truncated the divergent records.
     truncated: Option<Instant>,
 }
 
@@ -45,7 +45,8 @@ fn taint(allowance: Allowance, scope: Scope, event: u64) -> Taint {
 }
 
 impl Forks {
-    /// Processes one event. Returns the taint of the branch that it opened or extended.
+    /// Processes one event. If it discarded committed records for an allowed reason, returns the recorded
+    /// cause.
     pub(super) fn observe(&mut self, seen: Observed<'_>, taints: &mut Taints) -> Option<TaintId> {
         let Observed { event, step, model } = seen;
         if let Some(change) = step.partition.as_ref().filter(|change| change.election == Election::Unclean) {
@@ -94,18 +95,18 @@ impl Forks {
         self.branches.is_empty()
     }
 
-    /// Allows the replicas of every log to lack what they may lack when the run ends.
+    /// Records, at the end of the run, which committed records each replica is allowed to lack.
     pub(super) fn finish(&self, end: &EndOfRun, model: &Model, taints: &mut Taints) {
         model.logs().for_each(|(log, _)| self.allow_replicas(log, end.event, model, taints));
     }
 
-    /// Returns the taints of the branches of a log that some replica still holds.
+    /// Returns the recorded causes of the divergent log suffixes that some replica has not truncated yet.
     pub(super) fn held(&self, log: usize) -> impl Iterator<Item = TaintId> {
         let branches = self.branches.get(&log).into_iter().flatten();
         branches.filter(|branch| branch.truncated.is_none()).map(|branch| branch.taint)
     }
 
-    /// Returns the allowance for the replica on `host` to lack the committed record at `from`.
+    /// Returns the reason why the replica on `host` may lack the committed record at `from`.
     fn allowance(&self, log: usize, host: HostId, from: Offset, model: &Model) -> Option<Allowance> {
         let mut successions = self.successions.get(&log).into_iter().flatten().rev();
         let pending = successions.find(|one| one.is_pending).map(|one| one.allowance.clone());
@@ -230,8 +231,8 @@ fn have_clients_left(log: usize, end: Offset, truncated: Instant, model: &Model)
     })
 }
 
-/// Returns the taint of a ListOffsets response that holds the high watermark of a stale leader. A client that has just
-/// started knows no leader epoch by which to reject it (KIP-320).
+/// Returns the cause to record for a ListOffsets response that holds the high watermark of a stale leader. A
+/// client that has just started knows no leader epoch by which to reject it (KIP-320).
 fn of_stale_end(log: &LogModel, end: Offset, Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
     let (client, leader) = (event.host?, model.leader_of(log));
     let started = model.client(client).started;

@@ -66,7 +66,8 @@ struct Observed<'a> {
     model: &'a Model,
 }
 
-/// The detectors of one run, and the taints that they have recorded.
+/// Detects the documented behaviours of Kafka that can explain anomalies, and records each occurrence in a
+/// run.
 #[derive(Debug, Default)]
 pub struct Causes {
     taints: Taints,
@@ -80,7 +81,7 @@ pub struct Causes {
     exits: exits::Exits,
     groups: groups::Groups,
     streams: streams::Streams,
-    /// Whether the quorum has lost committed metadata, as the fault budget allows.
+    /// Whether the quorum has lost committed metadata, because the disks of voters were replaced.
     is_metadata_lost: bool,
 }
 
@@ -92,7 +93,7 @@ impl Causes {
         causes
     }
 
-    /// Returns the taints so far.
+    /// Returns the occurrences of causes that have been recorded so far.
     pub fn taints(&self) -> &Taints {
         &self.taints
     }
@@ -146,8 +147,8 @@ impl Causes {
         self.streams.finish(end, model, &mut self.taints);
     }
 
-    /// Returns the clients and partitions that the settle phase need not wait for: first the permanently
-    /// blocked ones, then those together with the ones that may be blocked.
+    /// Returns the clients and partitions that cannot make progress, so that the end of the run need not wait
+    /// for them: first the permanently blocked ones, then those together with the ones that may be blocked.
     pub fn blocked(&self, model: &Model) -> [Blocked; 2] {
         let blocks = self.blocks(model);
         let permanent = blocks.iter().filter(|block| block.is_permanent);

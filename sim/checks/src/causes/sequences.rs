@@ -44,7 +44,8 @@ pub(super) struct Sequences {
     misled: Vec<(HostId, String)>,
 }
 
-/// Records a taint for what the idempotent producer on `host` has in flight to a partition, and for `refused` before that.
+/// Records that `cause` may duplicate or reorder the records that the idempotent producer on `host` has in
+/// flight to a partition, starting at `refused` if that is earlier.
 fn taint_in_flight(
     cause: Cause,
     (host, partition): (HostId, &TopicPartition),
@@ -74,8 +75,8 @@ fn after(cause: &Cause) -> Cause {
 }
 
 impl Sequences {
-    /// Processes one event. `branch` is the taint of the branch that the event discarded, and `failure` the
-    /// cause of the send that it failed.
+    /// Processes one event. `branch` is the recorded cause if the event discarded committed records, and
+    /// `failure` is the cause if it reports a failed send.
     pub(super) fn observe(
         &mut self,
         seen: Observed<'_>,

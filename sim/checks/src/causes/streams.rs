@@ -22,7 +22,7 @@ use crate::anomaly::Subject;
 use crate::model::{Model, Responsible};
 use crate::{EndOfRun, StreamFacts};
 
-/// What happened to one application.
+/// The events in one stream application that can explain wrong results: re-reads, lost records and zombies.
 #[derive(Debug, Default)]
 struct Application {
     /// The highest offset that the application received from each partition.
@@ -94,7 +94,7 @@ impl Streams {
     }
 }
 
-/// Records a taint if a task restored its store from a stale leader, in which case it cannot detect that rows
+/// Records a cause if a task restored its store from a stale leader, in which case it cannot detect that rows
 /// are missing (`StoreChangelogReader`).
 fn restored(name: &str, host: HostId, told: &StreamEvent, seen: Observed<'_>, taints: &mut Taints) {
     let (Observed { event, model, .. }, StreamEvent::RestoredTo { changelog, end, by }) = (seen, told) else {
@@ -128,14 +128,15 @@ fn retried_output(name: &str, model: &Model, taints: &Taints) -> Vec<Taint> {
     derived
 }
 
-/// Returns the events during which an application worked on these offsets, extended to the opening of a taint.
+/// Returns the events during which an application worked on these offsets, extended to include the event at
+/// which the cause occurred.
 fn span(name: &str, log: usize, offsets: &Range<Offset>, taint: &Taint, model: &Model) -> Range<i64> {
     let opened = taint.opened as i64;
     let span = model.activity(name, log).and_then(|activity| activity.span(offsets));
     span.map_or(opened..opened + 1, |span| span.start.min(opened)..span.end.max(opened + 1))
 }
 
-/// Returns the log whose offsets are the range of a taint.
+/// Returns the log that a recorded cause affects, if its range is in offsets.
 fn log_of(taint: &Taint) -> Option<usize> {
     match taint.scope.subject {
         Subject::Branch(log) | Subject::Transactions(log) | Subject::Input(log, _) => Some(log),
@@ -162,7 +163,7 @@ fn uses_branch(
         || reads.any(|read| read.position.is_some() || read.highest > fork.offsets.start)
 }
 
-/// Returns whether a taint concerns the transactions or the input offsets of an application.
+/// Returns whether a recorded cause concerns the transactions or the input offsets of an application.
 fn affects(taint: &Taint, name: &str, facts: &StreamFacts, model: &Model) -> bool {
     let is_own = |log: usize| facts.topology.find(&model.log(log).id.partition.topic).is_some();
     let is_named = |group: &Arc<str>| **group == *name;
@@ -211,7 +212,7 @@ impl Application {
         derived
     }
 
-    /// Returns the taints for input that was read again without `exactly_once_v2`.
+    /// Returns the causes to record for input that was read again without `exactly_once_v2`.
     fn at_least_once(&self, name: &str, end: &EndOfRun, model: &Model) -> Vec<Taint> {
         let facts = &model.config().streams[name];
         let Some(first) = self.read_again.as_ref().filter(|_| !facts.is_exactly_once) else {

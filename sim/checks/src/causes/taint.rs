@@ -9,7 +9,7 @@ use super::{Cause, table};
 use crate::anomaly::{Anomaly, Observer, Scope, Subject};
 use crate::model::Responsible;
 
-/// The step from a cause to a taint that was derived from it.
+/// An indirect effect of a cause on transactions, which the cause's description mentions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Consequence {
     /// Transactions lost their state, or cannot complete.
@@ -18,29 +18,30 @@ pub enum Consequence {
     OpenTransaction,
 }
 
-/// One instance of a cause: what it can explain, and during which events.
+/// One recorded occurrence of a cause, such as an unclean election: the offsets, records or clients whose
+/// anomalies it can explain, and the trace events during which it applies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Taint {
-    /// The cause.
+    /// The documented behaviour of Kafka that occurred.
     pub cause: Cause,
-    /// How this taint follows from the cause, if the text needs to say so.
+    /// The indirect effect of the cause that its description should mention, if any.
     pub consequence: Option<Consequence>,
-    /// The extent of what the taint can explain.
+    /// The offsets, records or clients whose anomalies this occurrence of the cause can explain.
     pub scope: Scope,
-    /// The event that opened the taint.
+    /// The number of the trace event from which the cause applies.
     pub opened: u64,
-    /// The event that closed the taint, if it is closed.
+    /// The number of the trace event at which the cause stopped applying, if it has.
     pub closed: Option<u64>,
-    /// The clients for which the taint closed earlier, each with the closing event.
+    /// The clients for which the cause stopped applying early, each with the number of that trace event.
     pub closed_for: VecMap<Observer, u64>,
-    /// The faults and events that led to the taint, oldest first.
+    /// The faults and events that led to this occurrence of the cause, oldest first.
     pub responsible: Vec<Responsible>,
-    /// Each later event that extended the taint's range, with the previous end of the range.
+    /// Each later trace event that extended the range of `scope`, with the previous end of the range.
     pub growth: Vec<(u64, i64)>,
 }
 
 impl Taint {
-    /// Returns a taint that is open from this event on.
+    /// Creates an occurrence of `cause` that can explain anomalies in `scope` from trace event `opened` on.
     pub fn new(cause: Cause, scope: Scope, opened: u64) -> Taint {
         Taint {
             cause,
@@ -54,23 +55,26 @@ impl Taint {
         }
     }
 
-    /// Returns a taint that is open from the responsible event on.
+    /// Creates an occurrence of `cause` that can explain anomalies in `scope` from the event `responsible`
+    /// on.
     pub fn caused_by(cause: Cause, scope: Scope, responsible: Responsible) -> Taint {
         Taint::new(cause, scope, responsible.event).because([responsible])
     }
 
-    /// Adds events that led to the taint.
+    /// Adds faults or events that led to this occurrence of the cause.
     pub fn because(mut self, responsible: impl IntoIterator<Item = Responsible>) -> Taint {
         self.responsible.extend(responsible);
         self
     }
 
-    /// Returns a consequence of this taint: the same cause, with another scope.
+    /// Returns a copy that applies the same cause to another scope, such as the offset commits in a lost
+    /// batch.
     pub fn derive(&self, scope: Scope) -> Taint {
         Taint { scope, closed: None, closed_for: VecMap::new(), growth: Vec::new(), ..self.clone() }
     }
 
-    /// Returns a derived taint like [`Taint::derive`], and names the consequence in its text.
+    /// Returns a copy that applies the same cause to another scope and mentions `consequence` in its
+    /// description.
     pub fn derive_as(&self, consequence: Consequence, scope: Scope) -> Taint {
         Taint { consequence: Some(consequence), ..self.derive(scope) }
     }
@@ -83,7 +87,7 @@ impl Taint {
         }
     }
 
-    /// Returns the taint's range as it was at an event.
+    /// Returns the range of `scope` as it was at a trace event, without later extensions.
     fn range_at(&self, event: u64) -> Range<i64> {
         let later = self.growth.get(self.growth.partition_point(|(grown, _)| *grown <= event));
         self.scope.range.start..later.map_or(self.scope.range.end, |(_, end)| *end)
@@ -106,22 +110,22 @@ impl Taint {
     }
 }
 
-/// The position of a taint in [`Taints`].
+/// The index of a recorded cause in [`Taints`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TaintId(usize);
 
-/// A part of an anomaly that one taint explains.
+/// A part of an anomaly that one recorded cause explains.
 #[derive(Debug)]
 pub struct Explained<'a> {
-    /// The taint that explains this part.
+    /// The recorded cause that explains this part of the anomaly.
     pub taint: &'a Taint,
     /// The kind of harm under which a report lists this part, or `None` if it is only counted.
     pub harm: Option<Harm>,
-    /// The part of the range of the anomaly's first scope.
+    /// The explained offsets or record ids, in the unit of the anomaly's first scope.
     pub range: Range<i64>,
 }
 
-/// The result of [`Taints::explain`].
+/// An anomaly's range, split into the parts that recorded causes explain and the parts that none does.
 #[derive(Debug, Default)]
 pub struct Explanation<'a> {
     /// The explained parts, the oldest cause first.
@@ -130,17 +134,18 @@ pub struct Explanation<'a> {
     pub rest: Vec<Range<i64>>,
 }
 
-/// Every taint of a run.
+/// All recorded occurrences of causes in a run, indexed by the log, group or client that they affect.
 #[derive(Debug, Clone, Default)]
 pub struct Taints {
     all: Vec<Taint>,
     by_subject: VecMap<Subject, Vec<TaintId>>,
-    /// Taints that open and close with the current event.
+    /// The recorded causes that apply to the current trace event only.
     momentary: Vec<Taint>,
 }
 
 impl Taints {
-    /// Records a taint, or extends the last one of its subject. An empty scope explains nothing and is dropped.
+    /// Records an occurrence of a cause, or extends the last one of its subject. An empty scope explains
+    /// nothing and is dropped.
     pub(super) fn add(&mut self, taint: Taint) -> Option<TaintId> {
         if taint.scope.range.is_empty() {
             return None;
@@ -155,12 +160,12 @@ impl Taints {
         ids.last().copied()
     }
 
-    /// Records a taint that only explains anomalies of the current event.
+    /// Records a cause that only explains anomalies of the current event.
     pub(super) fn add_momentary(&mut self, taint: Taint) {
         self.momentary.push(taint);
     }
 
-    /// Closes the momentary taints.
+    /// Drops the causes that applied to the previous trace event only.
     pub(super) fn next_event(&mut self) {
         self.momentary.clear();
     }
@@ -173,7 +178,7 @@ impl Taints {
         &mut self.all[id.0]
     }
 
-    /// Returns the taints of a subject, oldest first.
+    /// Returns the recorded causes that affect a subject, oldest first.
     pub(super) fn of<'a>(
         &'a self,
         subject: &Subject,
@@ -181,12 +186,12 @@ impl Taints {
         self.by_subject.get(subject).into_iter().flatten().map(|id| self.get(*id))
     }
 
-    /// Returns the newest taint of a subject whose range holds this point.
+    /// Returns the newest recorded cause that covers this offset, record id or event number of a subject.
     pub(super) fn at(&self, subject: &Subject, point: i64) -> Option<&Taint> {
         self.of(subject).rev().find(|taint| taint.scope.range.contains(&point))
     }
 
-    /// Returns every taint but the momentary ones, in the order in which they were recorded.
+    /// Returns all recorded causes, oldest first, except those that apply to a single trace event.
     pub fn all(&self) -> &[Taint] {
         &self.all
     }

@@ -29,7 +29,7 @@ fn without_remedy(reason: impl Into<String>) -> Text {
 }
 
 impl Taint {
-    /// Returns the description of the taint's cause, including the consequence that led to this taint.
+    /// Returns the description of the cause and its remedy, including any indirect effect on transactions.
     pub fn text(&self) -> Text {
         let mut text = self.cause.text();
         text.reason += match self.consequence {

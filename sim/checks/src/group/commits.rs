@@ -58,7 +58,7 @@ impl CommittedOffsetsDurable {
 fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, found: &mut Findings) {
     if !model.commits(key).iter().rev().any(|commit| commit.offset == offset) {
         let summary = format!(
-            "group {}, {}: the commit of {offset} is acknowledged, but no coordinator has stored it",
+            "group {}, {}: OffsetCommit for offset {offset} succeeded, but no coordinator stored it",
             key.0, key.1
         );
         found.anomaly(Anomaly::new(AnomalyKind::OffsetMissing, [], summary).in_log(model.log_of(&key.1)));

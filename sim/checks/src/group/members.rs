@@ -165,7 +165,8 @@ impl Check for RevocationsBounded {
                     if revocation.commits == Self::COMMITS {
                         found.compared(1);
                         let summary = format!(
-                            "group {group}: {member} has been revoking for {} ms, expected its removal after {} ms",
+                            "group {group}: {member} has not revoked its partitions after {} ms, expected \
+                             the coordinator to remove it after the rebalance timeout of {} ms",
                             (event.at - revocation.since).as_millis(),
                             config.groups[&**group].rejoin.as_millis()
                         );

@@ -54,7 +54,8 @@ impl Read {
         self.passed = self.passed.max(offset);
     }
 
-    /// Splits the unprocessed parts of `from..to` where jumps begin and end. Each part has the event of its jump, if any.
+    /// Returns the unprocessed offset ranges in `from..to`, each with the trace event at which the group
+    /// skipped it, if it did.
     fn gaps(&self, from: Offset, to: Offset) -> Vec<(Range<Offset>, Option<u64>)> {
         let mut parts = Vec::new();
         for (mut from, to) in self.done.gaps(from, to) {
@@ -136,7 +137,8 @@ impl GroupReadsAll {
                     read.passed.max(gap.end)
                 ),
                 false => format!(
-                    "group {group} stopped reading {partition} at offset {first}, expected {committed}"
+                    "group {group} stopped reading {partition} at offset {first}, expected it to reach the \
+                     high watermark {committed}"
                 ),
             };
             let scopes = Scope::of_unread_by(group, log, first..gap.end, is_read_committed);

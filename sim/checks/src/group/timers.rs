@@ -65,7 +65,8 @@ impl Check for SessionsLegal {
                 if elapsed + config.clocks_gain + config.clocks_lose < group.shortest_session {
                     let (setting, session) = &group.session;
                     let summary = format!(
-                        "group {name}: a session expires {} ms after the first fault, expected {setting}={}",
+                        "group {name}: a member's session expired at most {} ms after a fault could have \
+                         stopped its heartbeats, expected it to last {setting}={}",
                         elapsed.as_millis(),
                         session.as_millis()
                     );
@@ -138,7 +139,8 @@ impl Check for AutoCommitsRun {
             Fact::World(WorldFact::Stopped { kind }) if kind.is_orderly() => {
                 if self.uncommitted.contains_key(&host) && self.stable_group(host, model).is_some() {
                     let summary = format!(
-                        "{} closes without committing its last records, expected a commit",
+                        "{} closed without committing the offsets of its last poll, although \
+                         enable.auto.commit=true",
                         model.name(host)
                     );
                     found.violation(Violation::seen_at(event, model, None, summary));
@@ -165,7 +167,8 @@ impl Check for AutoCommitsRun {
             late.find(|(_, waited, interval)| *waited > *interval + Self::SLACK)
         {
             let summary = format!(
-                "{} has not committed for {} ms, expected auto.commit.interval.ms={}",
+                "{} has not committed its offsets for {} ms, expected a commit every \
+                 auto.commit.interval.ms={}",
                 model.name(host),
                 waited.as_millis(),
                 interval.as_millis()

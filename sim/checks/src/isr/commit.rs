@@ -55,7 +55,10 @@ impl QuorumSuperset {
         let strangers: Vec<i32> =
             candidates(state).filter(|member| !counts(member)).map(|node| node.0).collect();
         (!strangers.is_empty()).then(|| {
-            format!("the controller committed replicas {strangers:?} as leader candidates, but the leader does not wait for them")
+            format!(
+                "the controller committed replicas {strangers:?} to the ISR or ELR, but the leader's high \
+                 watermark does not wait for them"
+            )
         })
     }
 

@@ -110,7 +110,8 @@ impl IsrShrinks {
         found.evaluations += over.len() as u64;
         for (member, since) in over.into_iter().filter(|(_, since)| event.at - *since > max_lag) {
             let summary = format!(
-                "broker {member} stayed in the ISR of {} although it had replicated nothing since {since}",
+                "broker {member} stayed in the ISR of {} although it had replicated nothing since {since}, \
+                 longer than replica.lag.time.max.ms allows",
                 model.log(log).id
             );
             found.violation(Violation::seen_at(event, model, Some(log), summary));

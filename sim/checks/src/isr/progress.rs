@@ -57,7 +57,8 @@ impl Check for HighWatermarkAdvances {
                 && self.reported.insert(index)
             {
                 let summary = format!(
-                    "{}: the high watermark has stayed at {} for {} ms although every member of the ISR has more, expected it to advance within {} ms",
+                    "{}: the high watermark has stayed at {} for {} ms although every member of the ISR \
+                     has records above it, expected it to advance within {} ms",
                     log.id,
                     log.committed.end(),
                     waited.as_millis(),

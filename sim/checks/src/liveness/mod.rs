@@ -81,7 +81,7 @@ fn report_unmet(looked: impl IntoIterator<Item = Condition>, end: &EndOfRun, fou
     looked.into_iter().for_each(|looked| report_if_unmet(looked, GRACE_PERIOD, Vec::new(), end, found));
 }
 
-/// Reports a condition that has been unmet for `grace` since the settle phase began. A cause in these scopes
+/// Reports a condition that has been unmet for `grace` since all faults were healed. A cause in these scopes
 /// explains it.
 fn report_if_unmet(
     Condition { log, wrong }: Condition,
@@ -100,7 +100,7 @@ fn report_if_unmet(
     }
 }
 
-/// Returns the anomaly of something that is still wrong this long after the settle phase began at `started`.
+/// Returns the anomaly of something that is still wrong `waited` after all faults were healed at `started`.
 fn stalled(end: &EndOfRun, started: Instant, waited: Duration, scopes: Vec<Scope>, what: &str) -> Anomaly {
     let summary = format!("{} s after all faults healed: {what}", waited.as_secs());
     let begins = Responsible {

@@ -11,9 +11,9 @@ use super::stalled;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicDeletion};
 
-/// Checks that the cluster settles within the time limit, the planned topics exist, and standalone consumers
-/// have read everything. Source: L-Q1, L-P1 to L-P7. The other checks of this module report the specific
-/// conditions that are unmet.
+/// Checks that after all faults are healed the cluster recovers within the time limit, the planned topics
+/// exist, and standalone consumers have read everything. Source: L-Q1, L-P1 to L-P7. The other checks of this
+/// module report the specific conditions that are unmet.
 #[derive(Debug, Default)]
 pub struct Liveness {
     /// The next offset of each consumer.

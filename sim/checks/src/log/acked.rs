@@ -17,7 +17,7 @@ use crate::{
     Check, EndOfRun, Findings, HeldRecord, Interest, Model, Responsible, Step, TopicDeletion, Violation,
 };
 
-/// One acknowledged batch, or a range of summarised ones.
+/// One acknowledged batch, or several old adjacent ones that were merged to save memory.
 #[derive(Debug, Clone)]
 struct Run {
     end: Offset,

@@ -228,7 +228,8 @@ impl Check for TombstonesSeen {
             };
             if self.read.iter().any(|((log, _), read)| *log == index && keeps_key(read)) {
                 let summary = format!(
-                    "a reader of {} keeps a key whose tombstone at offset {offset} it never received",
+                    "a consumer of {} missed the deletion of a key: the tombstone at offset {offset} was \
+                     compacted away before it was read",
                     model.log(index).id
                 );
                 let scope = Subject::Tombstones(index).at(offset);

@@ -26,10 +26,11 @@ pub(super) struct Service {
     /// The time since which the partition has had no running leader.
     leaderless: Option<Instant>,
     interrupted: Option<Interruption>,
-    /// The newest committed leader epoch. The next two fields are the newest epoch that a leader has started,
-    /// and its first offset.
+    /// The newest leader epoch that the controller has committed.
     registered_epoch: LeaderEpoch,
+    /// The newest epoch in which a leader has taken over.
     active_epoch: LeaderEpoch,
+    /// The first offset of `active_epoch`.
     epoch_start: Offset,
     /// Whether there was no running leader when the newest one took over, so that every response since comes
     /// from it.
@@ -41,14 +42,15 @@ pub(super) struct Service {
     waiting: VecMap<HostId, InFlightRecords>,
     /// The send time of the first record that failed since the last successful write.
     failed: Option<Instant>,
-    /// The time of the last successful write. The next field is the time of the last delivery to a consumer.
+    /// The time of the last successful write.
     succeeded_at: Option<Instant>,
+    /// The time of the last delivery to a consumer.
     read_at: Option<Instant>,
     /// The send time of the first record since the last delivery to a consumer.
     unread_since: Option<Instant>,
-    /// The first offset of an open transaction, and since when. The next field is how long transactions were
-    /// open since the last delivery.
+    /// The first offset of an open transaction, and since when it has been the oldest.
     undecided: Option<(Offset, Instant)>,
+    /// How long transactions were open since the last delivery to a consumer.
     held_up: Duration,
 }
 

@@ -10,7 +10,8 @@ use engine::trace::{Fact, TraceEvent};
 
 use super::{Model, Step};
 
-/// What one application did with one log.
+/// The trace events at which the offsets of one log were appended, or were read or committed by one stream
+/// application.
 #[derive(Debug, Clone, Default)]
 pub struct Activity {
     /// Offsets that a leader appended or that the application received or committed, each with the event, oldest first.
@@ -20,7 +21,8 @@ pub struct Activity {
 }
 
 impl Activity {
-    /// Returns the events from the first to the last that concerned any of these offsets.
+    /// Returns the range of trace event numbers in which any of these offsets was appended, read or
+    /// committed.
     pub fn span(&self, offsets: &Range<Offset>) -> Option<Range<i64>> {
         let overlapping =
             self.steps.iter().filter(|(own, _)| own.start < offsets.end && offsets.start < own.end);

@@ -36,7 +36,7 @@ pub struct Chain {
     /// The hash of everything below `start`.
     seed: u64,
     is_anchored: bool,
-    /// Below this offset one link may stand for many batches.
+    /// The offset below which adjacent batches were merged into single entries to save memory.
     merged: Offset,
 }
 

@@ -132,7 +132,8 @@ impl Model {
         self.fault_free_since(clients).is_some_and(|since| since == Instant::ZERO || self.now - since > time)
     }
 
-    /// Returns how long ago the oldest disturbance of the nodes or these clients began that is active or ended `within` this time.
+    /// Returns the time since the start of the oldest recent fault or failover that can delay requests of the
+    /// nodes or of these clients. Recent means still active, or ended at most `within` ago.
     pub fn disturbed_for(&self, within: Duration, clients: &[HostId]) -> Option<Duration> {
         let recent =
             self.disturbances.of(clients).filter(|(_, end)| end.is_none_or(|end| self.now - end <= within));

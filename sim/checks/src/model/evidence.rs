@@ -47,7 +47,7 @@ pub struct StepFacts {
 /// A fault, or an event that followed from one, that contributed to an anomaly.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Responsible {
-    /// The firing, as `id#n`; `None` if the event is not a fault.
+    /// The fault's id and injection number, as `id#n`; `None` if the event is not a fault.
     pub fault: Option<String>,
     /// The number of the event in the run.
     pub event: u64,

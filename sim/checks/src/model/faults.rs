@@ -30,9 +30,9 @@ pub fn is_instant(fault_type: &str) -> bool {
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Faults {
-    /// The firings that last until they are healed.
+    /// The injected faults that have not been healed yet, by fault id and injection number.
     active: VecSet<(String, u32)>,
-    /// The last time that such a fault was healed, or a node started, stopped, paused or resumed.
+    /// The last time that a lasting fault was healed, or a node started, stopped, paused or resumed.
     changed_at: Instant,
     /// By target and fault id, the clock faults that have fired, each with the time of its last firing.
     clocks: VecMap<(HostId, String), (ClockFault, Instant)>,

@@ -1,7 +1,8 @@
 //! The checker's model of the cluster: what happened, folded once per event from the trace and shared by all checks.
 //!
-//! The model records facts only. It does not decide what is tolerated (`causes/` does), and it imports nothing from the checks.
-//! Everything here costs O(log n) per event at most (opening a log costs its length, as the fact itself does).
+//! The model only records what happened. It does not decide what is tolerated (`causes/` does), and it
+//! imports nothing from the checks. Everything here costs O(log n) per event at most (opening a log costs its
+//! length, as the event itself does).
 
 use std::collections::VecDeque;
 
@@ -65,8 +66,9 @@ pub struct Model {
     hosts: Vec<Host>,
     logs: Vec<LogModel>,
 
-    /// The index of the metadata log. The next field is the index of the log that was looked up last.
+    /// The index of the metadata log in `logs`.
     metadata: Option<usize>,
+    /// The index of the log that was looked up last, as a cache.
     recent: usize,
     /// The logs of deleted topics.
     deleted: VecSet<usize>,
@@ -261,7 +263,8 @@ impl Model {
         self.now
     }
 
-    /// Returns the latest date that a node's clock can show now, in milliseconds since 1970.
+    /// Returns the highest wall-clock time that any node can have now, given the clock faults, in
+    /// milliseconds since 1970.
     pub fn latest_date_ms(&self) -> i64 {
         self.now.as_unix_ms().saturating_add(self.nodes_clock_gain().as_millis() as i64)
     }
@@ -315,7 +318,7 @@ impl Model {
         replica.is_some_and(|one| one.is_disk_replaced && (one.lost.is_some() || one.power.is_some()))
     }
 
-    /// Returns whether a stopped controller was the only voter that an operator had left of several.
+    /// Returns whether a stopped controller was the only voter, because an operator had removed all others.
     pub fn was_last_voter(&self, host: HostId) -> bool {
         let voters = self.host(host).map_or(&[][..], |host| &host.last_voters);
         self.controllers().count() > 1 && self.node_of(host).is_some_and(|node| voters == [node])

@@ -73,7 +73,7 @@ impl Replica {
 pub struct UncleanShutdown {
     /// The event of the shutdown or unregistration.
     pub event: u64,
-    /// The simulated time of that event.
+    /// The simulated time at which the broker shut down or was unregistered.
     pub at: Instant,
     /// Whether an operator unregistered the broker, so that the controller cannot tell at its next
     /// registration how it had shut down (`ClusterControlManager.registerBroker`). Otherwise the broker shut
@@ -153,7 +153,7 @@ impl Fork {
 pub struct Leaderless {
     /// The setting that changed.
     pub setting: &'static str,
-    /// Whether the partition had no leader then. Otherwise its ISR was empty.
+    /// Whether the partition had no leader when the setting changed. Otherwise its ISR was empty.
     pub had_no_leader: bool,
     /// The event of the configuration change.
     pub since: Responsible,
@@ -192,7 +192,7 @@ pub struct Unclean {
     pub epoch: LeaderEpoch,
     /// The event at which the election was committed.
     pub event: u64,
-    /// The simulated time of that event.
+    /// The simulated time at which the election was committed.
     pub at: Instant,
     /// The elected broker.
     pub leader: NodeId,
@@ -255,8 +255,8 @@ pub struct LogModel {
     pub caught_up_at: Option<Instant>,
     /// The time since which a leader has had uncommitted records.
     waits_since: Option<Instant>,
-    /// The last time that a commit ended a wait of a second or more, during which nothing could be persisted
-    /// in this log.
+    /// The last time that the high watermark advanced after being stuck below the log end offset for a second
+    /// or more.
     pub resumed_at: Instant,
     /// The time at which the current leader last moved the high watermark.
     pub committed_at: Instant,
@@ -279,7 +279,7 @@ pub struct LogModel {
     pub forks: Vec<Fork>,
     /// The fewest replicas that the partition ever had.
     pub fewest_replicas: usize,
-    /// The most replicas that it ever had.
+    /// The most replicas that the partition ever had.
     pub most_replicas: usize,
     /// The delivered records of producers that may write duplicates, with their offsets.
     pub delivered: BTreeSet<(Offset, Value)>,
@@ -290,7 +290,7 @@ pub struct LogModel {
     pub former: Vec<Chain>,
     /// The effects of compaction on the log.
     pub compacted: Compacted,
-    /// The extent to which old records are summarised.
+    /// How far old records are tracked only as ranges, to save memory.
     pub summary: Summary,
     /// Whether the topic was deleted.
     pub is_deleted: bool,
@@ -521,7 +521,7 @@ impl LogModel {
         std::iter::successors(at(offsets.start), move |last| at(last.end()))
     }
 
-    /// Returns the batches that any leader appended on the discarded branch.
+    /// Returns the batches that leaders appended at the offsets of `fork` and that a later leader discarded.
     pub fn discarded_batches(&self, fork: &Fork) -> impl Iterator<Item = &AppendedBatch> {
         self.lines.range(..=fork.epoch).flat_map(|(_, line)| {
             let first = line.batches.partition_point(|placed| placed.end() <= fork.offsets.start);

@@ -11,7 +11,8 @@ use scenarios::model::{ConfigMap, Configured};
 use super::Model;
 use crate::PlannedSettings;
 
-/// After a session, the time for every node to apply a change and to finish work that it began under the old value.
+/// The time allowed, on top of `broker.session.timeout.ms`, for every node to apply a change and to finish
+/// work that it began under the old value.
 const PROPAGATION: Duration = Duration::from_secs(10);
 
 /// The dynamic configuration of the cluster at one point in time.
@@ -48,7 +49,7 @@ struct Configs {
 pub(super) struct Settings {
     /// The configuration that every node has applied.
     applied: Dynamic,
-    /// The later changes, in order.
+    /// The config changes that some node may not have applied yet, oldest first.
     pending: Vec<Change>,
     changed_at: Instant,
     current: Configs,

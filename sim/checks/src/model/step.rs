@@ -102,24 +102,25 @@ pub struct Step {
     pub rival: Option<HostId>,
     /// Whether the event is a high watermark of a leader that is not stale.
     pub is_current_leader: bool,
-    /// The offset from which that leader's log diverges from the committed log.
+    /// The offset from which the current leader's log diverges from what was committed earlier, if it does.
     pub conflict: Option<Offset>,
     /// The node's previous quorum state in this incarnation, if its role changed.
     pub quorum_state_before: Option<QuorumState>,
     /// Set if a new leader took over: the committed records that it lacks, or `Some(None)` if it has them
     /// all.
     pub took_over: Option<Option<Loss>>,
-    /// The fork, if the log forked or a stale leader extended a discarded branch.
+    /// The committed offsets that the current leader turned out to lack at this event, including those that a
+    /// stale leader has just committed.
     pub fork: Option<Fork>,
     /// Whether a new leader of the metadata quorum lacks committed records.
     pub is_quorum_incomplete: bool,
     /// The send time of the first record of a failed or retried batch.
     pub sent_at: Option<Instant>,
-    /// The number of earlier retries of that batch, if its producer has a limit on `retries`.
+    /// The number of earlier retries of a failed or retried batch, if its producer has a limit on `retries`.
     pub retries: u32,
     /// For an acknowledgement without idempotence: the hash of the leader's log up to the end of the batch.
     pub acked_hash: Option<u64>,
-    /// Whether more of the log has been summarised.
+    /// Whether this event made the model compress more old records of the log into ranges.
     pub is_summarised: bool,
     /// The topic that the event deleted.
     pub topic_gone: Option<TopicDeletion>,

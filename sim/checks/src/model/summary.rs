@@ -15,14 +15,14 @@ use super::{AppendedBatch, LogModel, Model, Step};
 /// The reason that a check gives when it skips a comparison because the record was summarised.
 pub const SUMMARISED: &str = "the records are old, and the checker has kept only their ranges";
 
-/// How far one log is summarised.
+/// The progress of compressing one log's old records into ranges, which bounds the checker's memory.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Summary {
-    /// The checks need not know single records below this offset. It never decreases.
+    /// The offset below which the checks need not track individual records. It never decreases.
     pub end: Offset,
     /// The model merges the batches below this offset in the next round, after the checks have summarised them.
     mergeable: Offset,
-    /// The committed offset at which the next round is due.
+    /// The high watermark at which old records are next compressed.
     next_round: Offset,
 }
 
@@ -49,7 +49,8 @@ impl Model {
         }
     }
 
-    /// Returns whether the summary has grown.
+    /// Compresses a log's old records into ranges, keeping the newest `recent`. Returns whether any were
+    /// added.
     #[cold]
     fn next_round(&mut self, index: usize, recent: Offset) -> bool {
         let committed = self.logs[index].committed.end();

@@ -50,7 +50,7 @@ impl RejectionsLegal {
                     configs.map(|config| config.min_insync_replicas as usize).max()?.min(log.most_replicas);
                 (replica.known_isr_size >= needed).then(|| {
                     format!(
-                        "with {} replicas in sync, expected it only below {needed}",
+                        "with {} replicas in sync, expected that error only with fewer than {needed}",
                         replica.known_isr_size
                     )
                 })
@@ -146,14 +146,14 @@ impl Check for RetriesLegal {
             // The parts of a batch that is split are new batches.
             _ if step.retries >= limits.retries && error != "MESSAGE_TOO_LARGE" => {
                 format!(
-                    "makes attempt {} after {error}, expected at most retries={}",
+                    "was sent {} times, last after {error}, which is more than retries={} allows",
                     step.retries + 2,
                     limits.retries
                 )
             }
             Some(sent_at) if error == "REQUEST_TIMED_OUT" && !can_time_out(host, sent_at, limits, model) => {
                 format!(
-                    "gets {error} after {} ms, expected request.timeout.ms={}",
+                    "got {error} after {} ms, expected no timeout before request.timeout.ms={}",
                     (event.at - sent_at).as_millis(),
                     limits.request_timeout.as_millis()
                 )
@@ -204,7 +204,10 @@ fn wrongly_throttled(host: HostId, model: &Model) -> Option<String> {
         .min()?;
     let sent = bytes_sent(host, model)?;
     (sent < rate.saturating_mul(window))
-        .then(|| format!("after at most {sent} bytes, expected producer_byte_rate={rate} for {window} s"))
+        .then(|| format!(
+            "after sending at most {sent} bytes, which is within producer_byte_rate={rate} over the quota \
+             window of {window} s"
+        ))
 }
 
 impl Check for ThrottlingLegal {

@@ -34,7 +34,7 @@ impl Sequence {
     fn refuses(&self, batch: &BatchFact) -> Option<String> {
         if batch.producer_epoch < self.epoch {
             return Some(format!(
-                "producer epoch {} follows the newer epoch {}",
+                "producer epoch {}, expected at least {}",
                 batch.producer_epoch, self.epoch
             ));
         }
@@ -60,7 +60,7 @@ pub struct NoDuplicates {
     idempotent: VecSet<u32>,
     /// For each producer, a map from record number to partition (upper 16 bits) and offset.
     places: VecMap<u32, Table>,
-    /// The records that are summarised, and no longer in `places`.
+    /// The ids of old records that were dropped from `places` to save memory.
     summarised: RangeSet,
     /// A map from each record that an application resent to the original record.
     first: BTreeMap<Value, Value>,
@@ -100,7 +100,9 @@ impl NoDuplicates {
             Observation::Appended { role, batch, .. } => {
                 if let Some(what) = self.appended(log, host, *role, batch, found) {
                     let (id, base) = (&model.log(log).id, batch.base_offset);
-                    let summary = format!("{id}: producer {} at offset {base}: {what}", batch.producer_id);
+                    let summary = format!(
+                        "{id}: the leader appended a batch of producer id {} at offset {base} with {what}",
+                        batch.producer_id);
                     let anomaly =
                         Anomaly::new(AnomalyKind::SequenceGap, [Subject::Sequences(log).at(base)], summary);
                     found.anomaly(anomaly.at(log, base..batch.last_offset + 1));
@@ -199,7 +201,10 @@ impl NoDuplicates {
     ) {
         let (log, n, producer) = (model.log_of(partition), value.n(), value.producer());
         let summary =
-            format!("record {n} of producer {producer} is at {old_place} and at {partition}:{offset}");
+            format!(
+                "record {n} of producer {producer} is duplicated: at {old_place} and at \
+                 {partition}:{offset}"
+            );
         let mut scopes = Vec::from(Scope::of_record(partition, value));
         let forked = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
         scopes.extend(
@@ -303,7 +308,7 @@ impl Check for NoDuplicates {
             let partition = &model.log(log).id.partition;
             let kind = if before == value { AnomalyKind::Duplicate } else { AnomalyKind::Resent };
             let summary = format!(
-                "record {} of producer {} is at offset {earlier} and at {partition}:{offset}",
+                "record {} of producer {} is duplicated: at offset {earlier} and at {partition}:{offset}",
                 first.n(),
                 first.producer()
             );

@@ -237,7 +237,8 @@ impl ProducerOrder {
             }
             let (n, producer) = (value.n(), value.producer());
             let summary = format!(
-                "{partition}: record {n} of producer {producer} is at {offset}, record {old_n} at {old_offset}"
+                "{partition}: record {n} of producer {producer} is at offset {offset} and record {old_n} at \
+                 {old_offset}, expected send order"
             );
             let mut scopes = Vec::from(Scope::of_record(partition, Value::new(producer, n.min(old_n))));
             let places = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
@@ -329,7 +330,8 @@ impl Check for ProducerOrder {
                 }
                 let (partition, n, producer) = (&log.id.partition, value.n(), value.producer());
                 let summary = format!(
-                    "{partition}: record {n} of producer {producer} is at {offset}, an earlier one at {last}"
+                    "{partition}: records of producer {producer} are not in send order: record {n} is at \
+                     offset {offset}, and one sent before it at offset {last}"
                 );
                 // Only a delay of the earlier record can change the order, unless sequence numbers were involved.
                 let suspects = [Some(overtaken), self.idempotent.contains(&value.load()).then_some(value)];

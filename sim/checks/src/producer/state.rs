@@ -82,7 +82,7 @@ impl Entry {
 /// timestamp of its last batch is older than `producer.id.expiration.ms`.
 #[derive(Debug, Default)]
 pub struct ProducerStateIsFold {
-    /// By log, then by host.
+    /// The producer batches of each replica, indexed by log and then by host.
     written: Vec<Vec<Written>>,
 }
 

@@ -95,7 +95,8 @@ impl Check for WritesSucceed {
                 {
                     // Only a duplicate sequence number, or a response about a deleted topic, comes without an offset.
                     let summary = format!(
-                        "{} records for {partition} are acknowledged without an offset, expected one",
+                        "{} records for {partition} were acknowledged, but the Produce response has no \
+                         base offset",
                         values.len()
                     );
                     found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));

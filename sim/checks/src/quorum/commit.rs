@@ -97,7 +97,8 @@ impl Check for QuorumCommitOnMajority {
         }
         let (name, voters) = (model.name(host), view.isr.len());
         let summary = format!(
-            "{name} commits the metadata log to {to}, which is durable on {durable} of {voters} voters"
+            "{name} committed the metadata log up to offset {to}, which only {durable} of {voters} voters \
+             have flushed, expected a majority"
         );
         found.violation(Violation::seen_at(event, model, Some(index), summary));
     }
@@ -160,7 +161,8 @@ impl Check for CommitInOwnEpoch {
             return;
         }
         let summary = format!(
-            "{} leads epoch {} and commits the metadata log to {to}, a record of epoch {epoch}",
+            "{} leads epoch {} and committed the metadata log up to offset {to}, where the last record is \
+             of epoch {epoch}, expected one of its own epoch",
             model.name(host),
             view.leader_epoch
         );

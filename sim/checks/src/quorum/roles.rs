@@ -179,12 +179,12 @@ impl Check for QuorumRolesLegal {
             format!("is not a voter but becomes {role:?}")
         } else if !names_its_leader(&now, node) {
             let leader = now.leader.map_or("none".to_owned(), |leader| leader.to_string());
-            format!("becomes {role:?} in epoch {epoch} with {leader} as leader")
+            format!("becomes {role:?} in epoch {epoch} with leader id {leader}, which contradicts that role")
         } else if !is_known(step.quorum_state_before.as_ref(), &now) {
             let before = step.quorum_state_before;
             let from =
                 before.map_or("at boot".to_owned(), |b| format!("from {:?} in epoch {}", b.role, b.epoch));
-            format!("becomes {role:?} in epoch {epoch} {from}")
+            format!("becomes {role:?} in epoch {epoch} {from}, which is not a legal transition")
         } else if let Some(twice) = twice {
             twice
         } else {

@@ -42,7 +42,8 @@ impl History {
         history
     }
 
-    /// Returns the events during which a difference may have arisen: all, if that is not known.
+    /// Returns the ranges of trace event numbers in which a wrong result may have been computed, or the whole
+    /// run if that is unknown.
     pub(super) fn spans(&self, difference: &Difference) -> Vec<Range<i64>> {
         let mut events = RangeSet::default();
         let known = difference.timestamps.iter().flatten().filter_map(|timestamp| self.0.get(timestamp));

@@ -32,7 +32,7 @@ use super::{EndOfRun, Model};
 /// The checker's description of a stream application, apart from its consumer group.
 #[derive(Debug, Clone, PartialEq)]
 pub struct StreamFacts {
-    /// Its queries, and the topics that they use.
+    /// The application's queries, and the topics that they use.
     pub topology: Topology,
     /// Whether `processing.guarantee` is `exactly_once_v2`.
     pub is_exactly_once: bool,

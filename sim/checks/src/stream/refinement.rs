@@ -14,7 +14,8 @@ use crate::anomaly::{Anomaly, AnomalyKind, QueryRule, Scope, Subject};
 use crate::model::LogModel;
 use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, WHOLE_TOPIC};
 
-/// When a run has settled, each relation equals the plain evaluation ([`streams::plain`]) of its query. Source: W-1.
+/// Checks that at the end of a run each output stream or table equals the reference evaluation
+/// ([`streams::plain`]) of its query. Source: W-1.
 ///
 /// A relation whose input was deleted or compacted away cannot be checked, and the run proves nothing about it.
 #[derive(Debug, Default)]
@@ -91,7 +92,10 @@ impl AppProgress {
                     return;
                 };
                 let summary =
-                    format!("{name}: {partition} {what} from offset {first} on, expected up to {end}");
+                    format!(
+                        "{name}: {partition} {what} from offset {first} on, although its high watermark is \
+                         {end}"
+                    );
                 let scopes = Scope::of_unread_by(name, index, first..to, true);
                 found.anomaly(
                     Anomaly::new(kind, scopes, summary)

@@ -80,7 +80,10 @@ impl Check for TaskOwnedOnce {
             let other = self.owners.insert((name.clone(), *generation, *task), host);
             if let Some(other) = other.filter(|other| *other != host) {
                 let (one, other, task) = (model.name(other), model.name(host), task_name(*task));
-                let summary = format!("{one} and {other} both have task {task} in generation {generation}");
+                let summary = format!(
+                    "{one} and {other} both own task {task} in generation {generation}, expected one \
+                     owner"
+                );
                 // A coordinator that has lost a generation reuses its number.
                 let reports = self.reported.get(&(name.clone(), *generation)).into_iter().flatten();
                 let scopes = reports.map(|event| Subject::Membership(name.as_str().into()).at(*event as i64));
@@ -90,8 +93,8 @@ impl Check for TaskOwnedOnce {
     }
 }
 
-/// When a run has settled, the instances' task counts differ by at most one, unless a probing rebalance is
-/// still due or a task is being handed over. Source: W-5.
+/// Checks that at the end of a run the instances' task counts differ by at most one, unless a probing
+/// rebalance is still due or a task is being handed over. Source: W-5.
 #[derive(Debug, Default)]
 pub struct TasksBalanced {
     instances: Instances,
@@ -145,7 +148,8 @@ impl Check for TasksBalanced {
             found.compared(instances().count() as u64);
             if most - least > 1 {
                 let summary = format!(
-                    "one instance of {name} has {most} tasks and another has {least}, and no task is due to move"
+                    "one instance of {name} has {most} tasks and another has {least}, expected a \
+                     difference of at most 1 when no rebalance is pending"
                 );
                 found.anomaly(Anomaly::new(
                     AnomalyKind::Stalled,

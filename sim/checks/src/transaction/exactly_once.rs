@@ -22,17 +22,17 @@ struct Source {
     copied: RangeSet,
 }
 
-/// Consecutive copies of consecutive input records, made in one transaction.
+/// Consecutive output records that one transaction derived from consecutive input records.
 #[derive(Debug, Clone, Copy)]
 struct Run {
     source: usize,
     offset: Offset,
     len: u64,
-    /// The event at which the last copy was made.
+    /// The trace event at which the last of the output records was derived.
     event: u64,
 }
 
-/// A copy that was acknowledged and has not been delivered.
+/// An output record that was acknowledged and that no `read_committed` consumer has received yet.
 #[derive(Debug, Clone, Copy)]
 struct Pending {
     log: usize,
@@ -46,12 +46,12 @@ struct Pending {
 #[derive(Debug, Default)]
 pub struct ExactlyOnce {
     sources: Vec<Source>,
-    /// The runs of copies, keyed by the identity of each run's first copy.
+    /// The ranges of consecutive output records, keyed by the id of the first record of each.
     runs: BTreeMap<Value, Run>,
-    /// The identities of the copies that were delivered.
+    /// The ids of the output records that a `read_committed` consumer received.
     delivered: RangeSet,
     pending: BTreeMap<Value, Pending>,
-    /// The first and the last copy of each member's open transaction.
+    /// The first and the last output record of each member's open transaction.
     open: VecMap<HostId, (Value, Value)>,
     due: Due,
 }
@@ -79,7 +79,8 @@ impl ExactlyOnce {
         }
     }
 
-    /// Returns the run of a copy, and the offset of its input.
+    /// Returns the range that contains an output record, and the offset of the input that it was derived
+    /// from.
     fn input_of(&self, value: Value) -> Option<(Run, Offset)> {
         let (start, run) = self.runs.range(..=value).next_back()?;
         (value.0 - start.0 < run.len).then(|| (*run, run.offset + (value.0 - start.0) as Offset))
@@ -118,7 +119,8 @@ impl ExactlyOnce {
         let Source { group, log, .. } = &self.sources[run.source];
         let (from, output) = (&model.log(*log).id.partition, model.log_of(partition));
         let summary = format!(
-            "offset {offset} of {from} was transformed twice by {group}, and both are committed: the second is at {partition}:{at}"
+            "offset {offset} of {from} was transformed twice by {group}, and both outputs are committed: \
+             the second is at {partition}:{at}"
         );
         let copies = self.delivered_copies(run.source, offset);
         let mut scopes = vec![Subject::Input(*log, group.as_str().into()).at(offset)];
@@ -192,7 +194,7 @@ impl ExactlyOnce {
         }
     }
 
-    /// Reports the inputs of which no copy was written.
+    /// Reports the input records for which no output was written.
     fn check_inputs(&mut self, (group, facts): (&str, &GroupSpec), model: &Model, found: &mut Findings) {
         for (index, log) in model.logs().filter(|(_, log)| facts.wants(&log.id.partition.topic)) {
             found.evaluations += 1;

@@ -34,7 +34,8 @@ struct Reported {
     /// The time at which the state was committed. `None` for the first report, which may have been loaded
     /// from the log.
     committed_at: Option<Instant>,
-    /// The earliest time at which it can have been written: when the change before it was committed (TXN-2).
+    /// The earliest time at which the state can have been written: when the change before it was committed
+    /// (TXN-2).
     written_after: Option<Instant>,
 }
 
@@ -73,10 +74,10 @@ fn fences(before: &Reported, after: &Reported, transactional_id: &str, config: &
 fn wrong(before: &Reported, after: &Reported, model: &Model) -> Option<String> {
     let ((id, epoch), (next_id, next_epoch)) = (before.producer, after.producer);
     if !may_follow(before.state, after.state) {
-        return Some(format!("goes from {:?} to {:?}", before.state, after.state));
+        return Some(format!("made an illegal state transition from {:?} to {:?}", before.state, after.state));
     }
     if id == next_id && next_epoch < epoch {
-        return Some(format!("falls from producer epoch {epoch} to {next_epoch}"));
+        return Some(format!("went back from producer epoch {epoch} to {next_epoch}, expected no decrease"));
     }
     if after.is_fencing_epoch && matches!(after.state, TransactionState::Empty | TransactionState::Ongoing) {
         return Some(format!(
@@ -86,7 +87,10 @@ fn wrong(before: &Reported, after: &Reported, model: &Model) -> Option<String> {
     }
     let idle = model.now() - before.written_after.filter(|_| after.state == TransactionState::Dead)?;
     (idle < shortest_expiration(model.config()))
-        .then(|| format!("expires at most {} ms after its last change", idle.as_millis()))
+        .then(|| format!(
+            "expired at most {} ms after its last change, earlier than transactional.id.expiration.ms \
+             allows",
+            idle.as_millis()))
 }
 
 impl Check for TransactionStates {

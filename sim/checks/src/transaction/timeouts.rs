@@ -65,7 +65,7 @@ impl TransactionTimeouts {
         found.compared(1);
         if (event.at - after).saturating_add(error) < timeout {
             let what = format!(
-                "times out after at most {} ms, expected transaction.timeout.ms={}",
+                "timed out after at most {} ms, expected no timeout before transaction.timeout.ms={}",
                 (event.at - after).as_millis(),
                 timeout.as_millis()
             );

@@ -18,7 +18,7 @@ pub struct ExplainQuery<'a> {
     pub offsets: Option<(Offset, Offset)>,
     /// The event at which the finding was detected, which is the last step of the explanation.
     pub event: u64,
-    /// World time of that event.
+    /// The simulated time at which the finding was detected.
     pub at: Instant,
     /// The host on which the finding was detected.
     pub host: Option<HostId>,

@@ -52,9 +52,9 @@ pub struct Answer<T> {
 enum Asking {
     /// This component fetches metadata for itself.
     Alone,
-    /// This component fetches metadata and keeps the last response for the others.
+    /// This part of the consumer fetches metadata, and keeps the last response for the other parts.
     ForAll(Option<Box<MetadataResponse>>),
-    /// Another component fetches metadata.
+    /// Another part of the consumer fetches metadata and passes the responses on.
     Never,
 }
 
@@ -132,12 +132,12 @@ impl<T> Cluster<T> {
         self.metadata.take_need()
     }
 
-    /// See [`Network::speak_transactions`].
+    /// Sets the cluster's `transaction.version`, which selects the versions of transactional requests.
     pub fn speak_transactions(&mut self, version: i16) {
         self.network.speak_transactions(version);
     }
 
-    /// See [`Network::number_connections_from`].
+    /// Sets the first connection id, so that several clients in one process use distinct ids.
     pub fn number_connections_from(&mut self, first: u64) {
         self.network.number_connections_from(first);
     }
@@ -147,7 +147,8 @@ impl<T> Cluster<T> {
         self.metadata.plant(defects);
     }
 
-    /// See [`Metadata::saw_epoch`].
+    /// Records a leader epoch seen outside a Metadata response. If it is newer than the cached one, the
+    /// partition's leader is unknown until metadata is refreshed.
     pub fn saw_epoch(&mut self, partition: &TopicPartition, leader_epoch: LeaderEpoch) {
         self.metadata.saw_epoch(partition, leader_epoch);
     }

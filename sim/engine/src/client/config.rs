@@ -138,7 +138,7 @@ pub enum OffsetReset {
     Latest,
     /// At the first record that is no older than this (KIP-1106).
     ByDuration(Duration),
-    /// The application decides: see [`super::Consumer`].
+    /// No automatic reset: the application has to choose a position.
     None,
 }
 

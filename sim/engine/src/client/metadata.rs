@@ -23,7 +23,8 @@ use super::backoff::Backoff;
 use super::errors::means_stale_metadata;
 use crate::seed::ChaCha8Rng;
 
-/// `metadata.recovery.rebootstrap.trigger.ms` (KIP-1102).
+/// How long Metadata requests may fail before the client returns to `bootstrap.servers`
+/// (`metadata.recovery.rebootstrap.trigger.ms`, KIP-1102).
 const REBOOTSTRAP_AFTER: Duration = Duration::from_secs(300);
 
 /// One partition as the client knows it.

@@ -70,7 +70,7 @@ mod tests {
             assert_eq!(in_flight.remove(Value(n)), Some(Instant(10 * n)));
             assert_eq!((in_flight.remove(Value(n)), in_flight.len()), (None, left));
         }
-        assert_eq!(in_flight, InFlightRecords::default(), "nothing is kept of what has ended");
+        assert_eq!(in_flight, InFlightRecords::default(), "completed records are removed");
         assert_eq!(in_flight.oldest(), None);
     }
 }

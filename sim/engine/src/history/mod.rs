@@ -27,8 +27,8 @@
 //! | [`HistoryEvent::TransactionBegun`], [`HistoryEvent::TransactionEnded`] | the records sent in between are committed atomically |
 //! | [`HistoryEvent::Stream`] | task events of a streams application |
 //!
-//! [`InFlightRecords`] tracks the records whose outcome is still pending. [`Standing`] tracks the partitions that a
-//! group's assignment may lack.
+//! [`InFlightRecords`] tracks the records whose outcome is still pending. [`Standing`] tracks the partitions
+//! that a group's assignment may lack.
 
 mod in_flight;
 mod standing;
@@ -45,7 +45,7 @@ pub use in_flight::InFlightRecords;
 pub use standing::{STANDING, Standing};
 pub use stream::{StreamEvent, raw, task_name};
 
-/// The cause of [`HistoryEvent::LeftPaused`], and its remedy.
+/// The (cause, remedy) text reported when a partition stays paused after a rebalance.
 pub const STAYS_PAUSED: (&str, &str) =
     ("librdkafka keeps a partition paused across a rebalance", "resume() when partitions are assigned");
 
@@ -58,7 +58,7 @@ pub struct Value(pub u64);
 impl Value {
     const COUNTER_BITS: u32 = 40;
 
-    /// The number of incarnations of one workload that get distinct producer numbers.
+    /// How many times one producer application can start and still get a distinct producer number.
     pub const INCARNATIONS: u32 = 64;
 
     /// Returns the producer number of an incarnation of the workload with this number in the plan; `None` if
@@ -68,7 +68,8 @@ impl Value {
         (incarnation < Self::INCARNATIONS && number < 1 << (64 - Self::COUNTER_BITS)).then_some(number)
     }
 
-    /// Returns the plan's number for the workload that sent the record, regardless of incarnation.
+    /// Returns the number of the producer application that sent the record, which is the same across its
+    /// restarts.
     pub fn load(self) -> u32 {
         self.producer() / Self::INCARNATIONS
     }
@@ -194,10 +195,10 @@ pub enum HistoryEvent {
     /// A partition that the member had paused was reassigned to it and is still paused, unknown to the
     /// application.
     LeftPaused { partition: TopicPartition },
-    /// ok: these offsets are committed.
+    /// The client received confirmation that these offsets are committed for the group.
     OffsetsCommitted { group: Arc<str>, offsets: Vec<(TopicPartition, Offset)> },
-    /// ok: the coordinator `by` returned these committed offsets for an OffsetFetch sent at `asked_at`;
-    /// `None`: no committed offset.
+    /// The coordinator `by` returned these committed offsets for an OffsetFetch sent at `asked_at`; `None`:
+    /// no committed offset.
     OffsetsFetched {
         group: Arc<str>,
         by: NodeId,
@@ -212,16 +213,16 @@ pub enum HistoryEvent {
     Derived { value: Value, from: TopicPartition, offset: Offset },
     /// A transaction begins.
     TransactionBegun,
-    /// ok: the transaction was committed, or certainly was not; `None`: the client will never learn the
-    /// outcome.
+    /// The transaction ended: committed (`Some(true)`), certainly not committed (`Some(false)`), or with an
+    /// outcome that the client will never learn (`None`).
     TransactionEnded { is_committed: Option<bool> },
     /// An event of a streams application instance.
     Stream(StreamEvent),
-    /// A broker has answered the batch that begins with this record with `OUT_OF_ORDER_SEQUENCE_NUMBER`. `identity`: its producer id,
-    /// producer epoch and first sequence.
+    /// The broker `by` rejected the batch that begins with the record `first` with
+    /// `OUT_OF_ORDER_SEQUENCE_NUMBER`. `identity`: the batch's producer id, producer epoch and base sequence.
     OutOfSequence { partition: TopicPartition, first: Value, identity: (i64, i16, i32), by: NodeId },
-    /// A batch, given by its first and last record, will be sent again after this error. Only reported where a retry can
-    /// matter to the application: without idempotence, or with a limit on `retries`.
+    /// A batch, given by its first and last record, will be sent again after this error. Only reported where
+    /// a retry can matter to the application: without idempotence, or with a limit on `retries`.
     Retried { partition: TopicPartition, records: (Value, Value), error: String },
 }
 

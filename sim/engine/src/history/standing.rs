@@ -22,7 +22,7 @@ struct Shared {
 #[derive(Debug, Clone, Default)]
 pub struct Standing(VecMap<Arc<str>, Shared>);
 
-/// The setting that causes partitions to stay unassigned, and its remedy.
+/// The (cause, remedy) text reported when static membership leaves new partitions unassigned (KIP-814).
 pub const STANDING: (&str, &str) =
     ("group.instance.id keeps an assignment that is older than the partition", "group.protocol=consumer");
 
@@ -75,7 +75,7 @@ mod tests {
             });
             [0, 1].map(|number| standing.misses("billing", &partition(number)))
         };
-        assert_eq!(hears(false, &[0]), [false, false], "its leader will see it");
+        assert_eq!(hears(false, &[0]), [false, false], "the group leader will assign the partition");
         assert_eq!(hears(true, &[0]), [false, true]);
         hears(false, &[0, 1]);
         hears(false, &[0]);

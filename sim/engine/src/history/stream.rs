@@ -23,7 +23,8 @@ pub enum StreamEvent {
     Running { task: TaskId, restored: u64 },
     /// The task is no longer active on the instance. `is_clean`: all its work is committed.
     Closed { task: TaskId, is_clean: bool },
-    /// A store that has read its changelog below `offset` has this [`streams::store::Store::digest`].
+    /// A state store, having applied its changelog below `offset`, has contents with this hash
+    /// ([`streams::store::Store::digest`]).
     Holds { changelog: TopicPartition, offset: Offset, digest: u64, is_standby: bool },
 }
 

@@ -18,7 +18,7 @@ use crate::world::panics::install_hook;
 use crate::world::plugin::Sim;
 use crate::world::{Control, DiskBackend, HostState, Kept, Observer, Outputs, WorldSpec};
 
-/// Maximum number of machine turns between two checks for external input.
+/// The maximum number of inputs that simulated hosts handle between two checks for external input.
 const TURNS: usize = 256;
 /// The longest idle wait before the clock is read again, in microseconds.
 const LONGEST_WAIT_US: u64 = 100_000;
@@ -46,7 +46,7 @@ pub type KeptDisk = (HostId, Box<dyn DiskBackend>, Kept);
 /// A callback for the frames that a node sends to a client; `None` means that the connection is closed.
 pub type Answers = Box<dyn Fn(Option<Bytes>) + Send>;
 
-/// A real-time world and its external connections.
+/// A simulation that follows the wall clock, with the connections of its external clients.
 struct Live<'a> {
     sim: Sim,
     outside: HostId,
@@ -145,7 +145,8 @@ impl Live<'_> {
         }
     }
 
-    /// Gives the machines their turns and returns whether any has more work.
+    /// Lets the simulated hosts handle their pending inputs, up to a limit. Returns whether more may be
+    /// pending.
     fn give_turns(&mut self) -> bool {
         let mut left = TURNS;
         let mut worked = true;

@@ -17,15 +17,15 @@ use crate::world::panics::install_hook;
 use crate::world::plugin::{Shared, Sim, WorldPlugin};
 use crate::world::{Observer, Outputs, Traffic, WorldSpec};
 
-/// The result of running a world.
+/// The result of one simulation run.
 pub struct RunEnd {
     /// The observer, with everything that it recorded.
     pub observer: Box<dyn Observer>,
     /// The reason why the run ended.
     pub reason: EndReason,
-    /// The world time at which the run ended.
+    /// The simulated time at which the run ended.
     pub at: Instant,
-    /// Inputs delivered.
+    /// The number of inputs (frames, timers, connection and disk events) delivered to all hosts.
     pub inputs: u64,
     /// The number of delivered inputs that were frames.
     pub frames: u64,
@@ -57,9 +57,9 @@ impl std::fmt::Debug for RunEnd {
 /// Runs a world to its end on a new thread and waits for it.
 ///
 /// The same specification and observer produce the same observer calls, in the same order and at the same
-/// world times, unless the wall-clock watchdog fires. The watchdog is checked between events, so it cannot
-/// interrupt a step that never returns. A machine's panic is an event of the run; a panic of the observer or
-/// the simulator ends the run as [`EndReason::Failed`]. Source: ours.
+/// simulated times, unless the wall-clock watchdog fires. The watchdog is checked between events, so it
+/// cannot interrupt a step that never returns. A machine's panic is an event of the run; a panic of the
+/// observer or the simulator ends the run as [`EndReason::Failed`]. Source: ours.
 pub fn run(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
     let watchdog = spec.wall_watchdog;
     let world = match World::new(spec, observer) {

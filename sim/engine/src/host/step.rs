@@ -1,5 +1,5 @@
-//! One step of a machine: its input, effects and events. A step runs under one lock, at one instant of world
-//! time.
+//! One step of a machine: its input, effects and events. A step runs under one lock, at one instant of
+//! simulated time.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 

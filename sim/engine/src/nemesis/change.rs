@@ -8,15 +8,15 @@ pub struct Change(u8);
 impl Change {
     /// No change.
     pub const NONE: Change = Change(0);
-    /// Leaders, ISRs, fencing, the controller.
+    /// A leader, an ISR, a broker's fencing or the active controller changed.
     pub const METADATA: Change = Change(1);
-    /// Log end offsets and high watermarks.
+    /// A log end offset or high watermark changed.
     pub const OFFSETS: Change = Change(2);
-    /// Acknowledged records and pending client operations.
+    /// A client's acknowledged records or pending operations changed.
     pub const CLIENTS: Change = Change(4);
-    /// Machine states and faults.
+    /// A host started, stopped or paused, or a fault was injected or healed.
     pub const HOSTS: Change = Change(8);
-    /// World time reached a scheduled instant.
+    /// Simulated time reached a scheduled instant.
     pub const TIME: Change = Change(16);
     /// All kinds of change.
     pub const ALL: Change = Change(31);

@@ -8,7 +8,8 @@ use super::target::{Bindings, partitions, resolve};
 use super::{Change, ClusterView};
 use crate::plan::{HostId, Plan, PlannedPoint};
 
-/// The value of a measure. The parser ensures that only values of the same kind are compared.
+/// The value of one operand of a scenario condition, such as `isr_size(orders/0)`. The parser ensures that
+/// only values of the same kind are compared.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Reading {
     Int(i64),

@@ -20,11 +20,11 @@ use crate::world::Control;
 
 /// How long after the last progress a client or replica still counts as making progress. Source: ours.
 const PROGRESS_WINDOW: Duration = Duration::from_secs(20);
-/// The minimum length of the settle phase, so that the cluster notices what was healed at its start. Source:
-/// ours.
+/// The minimum length of the final recovery (settle) phase, so that the cluster notices what was healed at
+/// its start. Source: ours.
 const SETTLES_NOT_BEFORE: Duration = Duration::from_secs(3);
 
-/// Executes the phases and faults of a plan.
+/// The fault scheduler: advances a run through its phases, and injects and heals the planned faults.
 pub struct Director {
     /// The faults that are suppressed: they do nothing when they are due.
     pub left_out: LeftOut,
@@ -43,11 +43,11 @@ pub struct Director {
     first_run: Option<Instant>,
     /// The longest time that a group's application takes to process one poll.
     longest_work: Duration,
-    /// The progress counter, and the time when it last increased.
+    /// The last value of the counter of client and replication progress, and the time when it last increased.
     steps: (u64, Instant),
-    /// The longest `delivery.timeout.ms` of any producer. The next field says whether a producer has records
-    /// in flight while settling.
+    /// The longest `delivery.timeout.ms` of any producer.
     longest_delivery: Duration,
+    /// Whether a producer has records in flight during the final recovery phase.
     is_delivering: bool,
     last_resolved: Option<Instant>,
     /// The last time at which a broker was requesting controlled shutdown.
@@ -61,9 +61,9 @@ pub struct Director {
     watches_points: bool,
     /// The node events that conditions refer to with `event(...)`.
     events: Vec<PlannedPoint>,
-    /// The referenced events that are occurring right now.
+    /// The node events that are occurring right now, among those that scenario conditions refer to.
     happening: Vec<PlannedPoint>,
-    /// Whether an awaited event has occurred since the last step.
+    /// Whether a node event that a fault trigger or a condition waits for has occurred since the last step.
     is_hit: bool,
     interest: Change,
     wake: Option<Instant>,
@@ -78,7 +78,7 @@ pub struct Director {
 }
 
 impl Director {
-    /// Creates a director before the first phase. With `is_inert`, no fault has any effect.
+    /// Creates the fault scheduler of a run that has not started. With `is_inert`, no fault has any effect.
     pub fn new(plan: &Plan, is_inert: bool) -> Director {
         Director {
             watches: plan.faults.iter().map(|fault| Watch::new(plan, fault)).collect(),
@@ -138,7 +138,7 @@ impl Director {
         self.wake = None;
     }
 
-    /// Sets an additional time at which the run is woken.
+    /// Requests an observer alarm at this simulated time, in addition to those that faults and phases need.
     pub fn wake_too(&mut self, at: Option<Instant>) {
         if self.other_wake != at {
             self.other_wake = at;
@@ -344,14 +344,14 @@ impl Director {
         (start + self.bound()).max(self.progress_deadline())
     }
 
-    /// Returns how long a cluster may take to settle without any progress.
+    /// Returns how long the cluster may take to recover at the end of a run while nothing makes progress.
     fn bound(&self) -> Duration {
         let delivery = if self.is_delivering { self.longest_delivery } else { Duration::ZERO };
         self.longest_work + delivery + Duration::from_micros(self.plan.settle_within_us)
     }
 
-    /// Returns the time until which the last progress still counts. Applications with a processing time get
-    /// longer, since they may have a backlog.
+    /// Returns the time after which clients and replicas count as stalled, unless they make further progress.
+    /// Applications with a processing time get longer, since they may have a backlog.
     fn progress_deadline(&self) -> Instant {
         self.steps.1 + if self.longest_work.is_zero() { PROGRESS_WINDOW } else { self.bound() }
     }
@@ -682,12 +682,13 @@ impl Director {
         &self.phases
     }
 
-    /// Returns whether the settle phase reached its condition.
+    /// Returns whether the cluster recovered in the final (settle) phase: by default, all ISRs are full and
+    /// all records are read.
     pub fn is_settled(&self) -> bool {
         self.is_settled
     }
 
-    /// Returns the reasons why the cluster has not settled, one line each.
+    /// Returns the reasons why the cluster has not recovered by the end of the run, one line each.
     pub fn unsettled(&self, view: &ClusterView) -> Vec<String> {
         if self.is_settled {
             return Vec::new();
@@ -698,8 +699,8 @@ impl Director {
         view.unsettled().into_iter().chain(tasks).collect()
     }
 
-    /// Returns whether the cluster failed to settle only for permitted reasons, or because the run ended
-    /// first.
+    /// Returns whether the failure to recover at the end of the run is expected: only clients with a known
+    /// cause, such as a quota, are blocked, or the run's time limit came before the recovery timeout.
     pub fn is_unsettled_by_cause(&self) -> bool {
         self.is_unsettled_by_cause
     }

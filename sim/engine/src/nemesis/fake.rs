@@ -10,7 +10,7 @@ use crate::plan::HostId;
 use crate::trace::CrashMode;
 use crate::world::{Control, Cut, CutId, DiskImpairment, HostState, InFlightMessage, Intercept, LinkEffect};
 
-/// Fake [`Control`]: states only.
+/// A [`Control`] for tests that only tracks host states and records the calls made to it.
 #[derive(Debug, Default)]
 pub struct FakeControl {
     pub now: Instant,

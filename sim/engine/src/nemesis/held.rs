@@ -80,7 +80,7 @@ impl Held {
         self.brought_back == Some(now)
     }
 
-    /// Undoes the active effects of one firing. Returns whether there were any.
+    /// Undoes the active effects of the `n`-th injection of a fault. Returns whether there were any.
     pub(super) fn release(&mut self, fault: &str, n: u32, control: &mut dyn Control) -> bool {
         self.release_where(control, |effect| effect.fault == fault && effect.n == n)
     }

@@ -15,7 +15,7 @@ use crate::world::{Control, InterceptAction};
 pub(super) struct Injection<'a> {
     /// The fault's id.
     pub fault: &'a str,
-    /// The number of this firing among those with an effect, starting at 1.
+    /// Which injection of the fault this is, starting at 1. Attempts without an effect are not counted.
     pub n: u32,
     pub verb: &'a Verb,
     pub plan: &'a Plan,

@@ -122,7 +122,7 @@ fn web(injection: &mut Injection<'_>, shape: &PartitionShape) -> Option<Web> {
     }
 }
 
-/// Cuts the links of a shape.
+/// Injects a network partition of the given shape, for the selected traffic and direction.
 pub(super) fn cut(
     injection: &mut Injection<'_>,
     shape: &PartitionShape,
@@ -196,7 +196,7 @@ fn cut_sides(
     InjectionOutcome::Applied { targets: one, what, undo, isolated: cut_off }
 }
 
-/// Returns the two ends of a link effect.
+/// Returns the two sets of hosts between which a link fault applies.
 fn ends(injection: &mut Injection<'_>, scope: &LinkScope) -> (Vec<HostId>, Vec<HostId>) {
     match scope {
         LinkScope::Between { one, other } => (injection.resolve(one), injection.resolve(other)),

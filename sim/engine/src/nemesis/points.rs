@@ -93,8 +93,8 @@ fn is_smaller(from: &[NodeId], to: &[NodeId]) -> bool {
     from.iter().any(|member| !to.contains(member))
 }
 
-/// Injection points at which a node's role changes. A fault there hits while nodes still disagree about the
-/// new state.
+/// The names of the node events at which a role changes, such as a new leader or ISR. A fault triggered by
+/// one is injected while nodes still disagree about the new state.
 pub const TURNING_POINTS: &[&str] = &[
     "isr.proposed",
     "isr.committed",
@@ -178,8 +178,8 @@ pub(super) struct ObservedEvent<'a> {
 }
 
 impl ObservedEvent<'_> {
-    /// Returns whether the event matches a trigger's point. Every controller reports each committed record;
-    /// without a node only the first report counts.
+    /// Returns whether this is the node event that a fault's `on` trigger waits for. Every controller reports
+    /// each committed record; if the trigger names no node, only the first report counts.
     pub fn is_at(&self, point: &PlannedPoint) -> bool {
         if !is_point(&point.point, self.fact) {
             return false;

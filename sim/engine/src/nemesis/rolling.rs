@@ -30,7 +30,7 @@ enum Stage {
 pub(super) struct Rolling {
     /// Index of the fault in the plan.
     pub fault: usize,
-    /// The number of the fault's firing.
+    /// Which injection of the fault started this rolling restart: 1 for the first.
     pub n: u32,
     mode: RollingMode,
     gap: Duration,

@@ -9,7 +9,7 @@ use super::ClusterView;
 use crate::plan::{HostId, Plan, below};
 use crate::seed::ChaCha8Rng;
 
-/// The hosts that faults have bound to names with `as`.
+/// The hosts that earlier faults targeted, by the name that the scenario gave them with `as`.
 pub type Bindings = VecMap<String, Vec<HostId>>;
 
 /// Returns the hosts that match a target now, sorted and without duplicates. `rng` is the random stream for

@@ -24,14 +24,15 @@ pub(super) struct Watch {
     pub completed: Option<Instant>,
     /// Whether the fault will not fire again.
     pub is_over: bool,
-    /// The origin of the trigger's times; `None` until the fault is armed.
+    /// The instant from which the trigger's times are measured; `None` until the fault's phase begins.
     anchor: Option<Instant>,
-    /// The time of the next firing, or the time from which the fault waits for its injection point.
+    /// The time of the next injection or, for a fault triggered by a node event, the time from which such
+    /// events count.
     next: Option<Instant>,
     deadline: Option<Instant>,
     period: u64,
     was_true: bool,
-    /// The number of times its injection point has occurred.
+    /// How many times the node event that triggers the fault has occurred.
     seen: u32,
     /// Whether the awaited event has occurred and the fault has not fired yet.
     is_hit: bool,
@@ -69,7 +70,8 @@ impl Watch {
         }
     }
 
-    /// Arms the fault at the start of its scope. `first_run` is when the start phase ended.
+    /// Enables the trigger when a phase in which the fault may fire begins. `first_run` is when cluster
+    /// start-up ended.
     pub fn arm(&mut self, fault: &PlannedFault, now: Instant, first_run: Instant) {
         if self.anchor.is_some() {
             return;
@@ -98,7 +100,7 @@ impl Watch {
         }
     }
 
-    /// Disarms the fault at the end of its scope.
+    /// Disables the trigger permanently when the phases in which the fault may fire have ended.
     pub fn disarm(&mut self) {
         self.is_over |= self.anchor.is_some();
         self.next = None;

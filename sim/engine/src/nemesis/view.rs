@@ -126,7 +126,8 @@ pub struct ClusterView {
     /// The number of messages that each fault has intercepted.
     caught: VecMap<String, u64>,
     in_flight: VecMap<HostId, u64>,
-    /// What the checker has found to be blocked: permanently, and currently.
+    /// The clients, groups and partitions that cannot make progress for a known cause: permanently (index 0),
+    /// and at present (index 1).
     blocked: [Blocked; 2],
     /// Transactions that are open, or whose markers are not all written.
     transactions: VecSet<Arc<str>>,
@@ -136,14 +137,14 @@ pub struct ClusterView {
     known: VecMap<HostId, VecMap<String, TopicId>>,
     /// The current assignment of each group member.
     shares: VecMap<HostId, VecSet<TopicPartition>>,
-    /// Members whose applications have a processing time.
+    /// The group members whose applications take simulated time to process records.
     workers: VecSet<HostId>,
     /// For each partition, the highest offset that each consumer has ever reached.
     farthest: VecMap<TopicPartition, VecMap<HostId, Offset>>,
     /// A progress counter: increases when records are newly processed, written, read or replicated.
     steps: u64,
-    /// What failed the cluster-wide conditions last, to be checked first. They are evaluated after every
-    /// change, and among thousands of partitions the same one usually fails again.
+    /// The partitions and consumers that last kept the cluster from being healthy and fully read. They are
+    /// checked first, because among thousands of partitions the same one usually fails again.
     late: Late,
     change: Change,
 }
@@ -155,8 +156,8 @@ impl Reads {
     }
 }
 
-/// Returns the topics that must settle: those of the plan, and the internal topics that its groups and
-/// transactions need.
+/// Returns the topics that must be healthy at the end of a run: those of the plan, and the internal topics
+/// that its groups and transactions need.
 fn topics_of(plan: &Plan) -> VecSet<String> {
     let own = plan.topics.iter().map(|topic| topic.name.clone());
     let has_transactions = plan.members.iter().any(|member| member.transactional_id().is_some());
@@ -251,12 +252,12 @@ impl ClusterView {
         }
     }
 
-    /// Takes the kinds of change since the last call.
+    /// Returns which kinds of cluster state have changed since the last call, and resets them.
     pub fn take_change(&mut self) -> Change {
         std::mem::take(&mut self.change)
     }
 
-    /// Applies one event.
+    /// Updates the cluster state from one trace event of a node, a client or the simulator.
     pub fn observe(&mut self, host: Option<HostId>, fact: &Fact) {
         self.is_news = self.cluster.observe(host, fact);
         let change = match (fact, host) {

@@ -5,7 +5,7 @@ use scenarios::model::Verb;
 
 use super::{Plan, PlannedFault, PlannedProducer, PlannedTrigger};
 
-/// See [`clock_errors`].
+/// Upper bounds on how much clock faults make one clock gain or lose, and two wall clocks differ.
 pub struct ClockErrors {
     pub gain: Duration,
     pub loss: Duration,

@@ -22,9 +22,9 @@ use super::{
 };
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// Node id of the first controller that is a node of its own. Source: ours.
+/// The node id of the first dedicated controller. Source: ours.
 const FIRST_CONTROLLER_ID: i32 = 3_000;
-/// How long a cluster may take to settle. Source: ours.
+/// The default time that a cluster gets to recover at the end of a run, in microseconds. Source: ours.
 const SETTLE_WITHIN_US: u64 = 60_000_000;
 
 /// The config for a client's metadata age, and its default. A refresh reveals new partitions.
@@ -535,7 +535,8 @@ fn bounds(scenario: &Scenario) -> BTreeMap<String, BTreeMap<String, Bound>> {
     tree(listed.map(|(name, check)| (name.clone(), check.bounds.clone())))
 }
 
-/// Returns the settle timeout. The check's bound takes precedence over the phase's.
+/// Returns the time that the cluster gets to recover at the end of a run, in microseconds. The `liveness`
+/// check's `settle_within` takes precedence over the settle phase's own limit.
 fn settle_within(scenario: &Scenario) -> u64 {
     if let Some(Bound::Duration(bound)) = scenario.checks.bound("liveness", "settle_within") {
         return bound.0;

@@ -22,7 +22,7 @@ pub struct Plan {
     pub seed: Seed,
     /// The scenario's name.
     pub scenario: String,
-    /// The variant that was applied.
+    /// The name of the scenario variant (a named set of overrides) that was applied, if any.
     pub variant: Option<String>,
     /// Digest of the scenario's source text.
     pub source_digest: String,
@@ -61,25 +61,26 @@ pub struct Plan {
     /// Members of consumer groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub members: Vec<PlannedMember>,
-    /// The phases in order: one `start` first, one `settle` last.
+    /// The phases in order: cluster start-up (`start`) first, recovery (`settle`) last.
     pub phases: Vec<PlannedPhase>,
     /// The faults, in order of precedence at equal times: scripted ones in file order, then random ones.
     pub faults: Vec<PlannedFault>,
     /// The limits that random faults must respect.
     pub limits: ChaosLimits,
-    /// Level of each check.
+    /// How strictly each correctness check is enforced, by check id.
     pub checks: BTreeMap<String, Level>,
-    /// Checks that the scenario itself lists or expects: they must be exercised.
+    /// The ids of the checks that the scenario lists or expects to fail. The run must give each something to
+    /// check.
     pub named_checks: Vec<String>,
-    /// Bounds of checks, by check and bound.
+    /// The thresholds that the scenario sets for checks, by check id and threshold name.
     pub bounds: BTreeMap<String, BTreeMap<String, Bound>>,
-    /// The expected verdict and the goals.
+    /// The verdict that the scenario expects, and the goals that the run must reach.
     pub expect: Expect,
-    /// World time after which the run ends, in microseconds.
+    /// Simulated time after which the run ends, in microseconds.
     pub time_limit_us: u64,
     /// The number of events after which the run ends.
     pub event_budget: u64,
-    /// How long the cluster may take to settle, in microseconds.
+    /// How long the cluster may take to recover after the faults are healed, in microseconds.
     pub settle_within_us: u64,
 }
 
@@ -155,11 +156,11 @@ pub struct PlannedProducer {
     pub topic: String,
     /// Time between two records, in microseconds.
     pub interval_us: u64,
-    /// Record keys.
+    /// The distribution of record keys.
     pub keys: Keys,
-    /// Size of record values.
+    /// The range of record value sizes, in bytes.
     pub value_bytes: SizeRange,
-    /// The fields of values, if they are JSON.
+    /// The fields to generate, if record values are JSON objects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub values: Option<BTreeMap<String, Field>>,
     /// The fraction of records that are tombstones.
@@ -248,7 +249,7 @@ pub struct PlannedTransform {
 /// One phase of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedPhase {
-    /// Unique name.
+    /// The phase's name, unique in the plan.
     pub name: String,
     /// The kind of phase: start, run or settle.
     pub kind: PhaseKind,
@@ -359,7 +360,8 @@ impl Plan {
         self.hosts().find(|(_, host)| is_it(host)).map(|(id, _)| id)
     }
 
-    /// Resolves a target that is known before the run. Roles, bindings and random targets resolve to nothing.
+    /// Returns the hosts of a fault target that is known before the run, such as a broker id or a rack.
+    /// Targets that depend on the run, such as a partition's leader, give no hosts.
     pub fn static_members(&self, target: &Target) -> Vec<HostId> {
         let both = |a: &Target, b: &Target| (self.static_members(a), self.static_members(b));
         match target {
@@ -402,7 +404,7 @@ impl Plan {
         DefectSet::of(self.defects.iter().filter_map(|name| Defect::find(name)))
     }
 
-    /// Returns the level of a check.
+    /// Returns how strictly the correctness check with this id is enforced.
     pub fn level(&self, check: &str) -> Level {
         self.checks.get(check).copied().unwrap_or_default()
     }

@@ -80,8 +80,8 @@ fn surprise(stream: &mut ChaCha8Rng) -> i128 {
     (64 << BITS) - log2(stream.next_u64().max(1))
 }
 
-/// A nearly normal number with mean 0 and deviation 1, times 2^32: the sum of twelve uniform ones, which ends at six
-/// deviations.
+/// A nearly normal number with mean 0 and deviation 1, times 2^32: the sum of twelve uniform ones, which ends
+/// at six deviations.
 fn normal(stream: &mut ChaCha8Rng) -> i128 {
     let sum: i128 = (0..12).map(|_| i128::from(stream.next_u32())).sum();
     sum - (6 << BITS)
@@ -145,7 +145,7 @@ fn between(min: u64, max: u64, stream: &mut ChaCha8Rng) -> u64 {
     min + below(max.saturating_sub(min).saturating_add(1), stream)
 }
 
-/// A value of a scenario that stands for a whole number.
+/// A scenario value that converts to and from an integer, so that it can be sampled from a range.
 pub(super) trait Scalar: Copy {
     fn number(self) -> u64;
     fn of(number: u64) -> Self;

@@ -16,7 +16,7 @@ use crate::seed::{ChaCha8Rng, Seed};
 /// The streams-specific part of a group member. The `application.id` is the member's group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedStream {
-    /// The producer number, as in [`super::PlannedProducer::number`].
+    /// The instance's number among all producers of the run; part of its record ids.
     pub number: u32,
     /// The application's SQL script.
     pub sql: String,
@@ -202,8 +202,8 @@ fn config(table: &Stream) -> ConfigMap {
     config
 }
 
-/// Returns how long results may wait in caches across all applications: one commit interval for each source
-/// topic.
+/// Returns how long results may wait in the caches of all streams applications, in microseconds: one commit
+/// interval for each source topic.
 pub(super) fn commits_us(members: &[PlannedMember]) -> u64 {
     let of_groups = members.iter().filter(|member| member.stream.is_some()).map(|member| {
         let interval_ms: u64 =

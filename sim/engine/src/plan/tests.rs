@@ -281,7 +281,7 @@ fn the_settle_timeout_covers_unanswered_join_group_requests() {
     assert_eq!(settle(CrashMode::Process, &[("session.timeout.ms", "10000")]), 80);
     assert_eq!(settle(CrashMode::Power, &[]), 360, "max.poll.interval.ms is five minutes");
     assert_eq!(settle(CrashMode::Power, &[("max.poll.interval.ms", "20000")]), 150);
-    assert_eq!(settle(CrashMode::Power, &[("group.protocol", "consumer")]), 150, "heartbeats find it out");
+    assert_eq!(settle(CrashMode::Power, &[("group.protocol", "consumer")]), 150, "heartbeats detect the lost connection");
 }
 
 #[test]

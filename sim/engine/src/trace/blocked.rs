@@ -1,4 +1,4 @@
-//! What the checker tells the settle phase.
+//! The clients, groups and partitions that the end of a run does not wait for.
 
 use broker::collections::VecSet;
 use broker::ids::TopicPartition;

@@ -17,8 +17,8 @@ pub enum HostState {
     Up,
     /// Paused: the process exists but does not run.
     Paused,
-    /// Started but not running yet. Only the world's controller sees this state; in the trace the machine is
-    /// still down.
+    /// Started but still booting. Only fault injection sees this state; in the trace the machine is still
+    /// down.
     Starting,
     /// No process is running.
     Down,
@@ -52,7 +52,7 @@ impl Committed {
 pub struct Broker {
     /// Whether the controller has fenced the broker.
     pub is_fenced: bool,
-    /// Whether the broker is in controlled shutdown (CTL-3).
+    /// Whether the broker is in controlled shutdown.
     pub is_shutting_down: bool,
     /// The incarnation in which the broker registered.
     incarnation: u32,

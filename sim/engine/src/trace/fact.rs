@@ -53,10 +53,11 @@ pub enum WorldFact {
     PhaseStarted { name: String },
     /// The machine lost power while its disk was acknowledging syncs without performing them.
     SyncsLost,
-    /// The machine lost power and this batch was corrupted. The open segment is the last one, unless the
-    /// broker had shut down cleanly.
+    /// The machine lost power and this batch was corrupted on disk. `is_in_open_segment`: the batch is in the
+    /// active segment of a broker that had not shut down cleanly.
     BatchDamaged { log: LogId, batch: BatchFact, is_in_open_segment: bool },
-    /// Like `SyncsLost`, for one log directory with these logs.
+    /// The machine lost power while one log directory, which held these logs, was acknowledging syncs without
+    /// performing them.
     SyncsLostOf { logs: Vec<LogId> },
     /// One log directory, which held these logs, was replaced by an empty disk.
     LogDirWiped { logs: Vec<LogId> },
@@ -78,7 +79,7 @@ pub enum Fact {
 pub struct TraceEvent {
     /// The number of the event in the run, as used by `replay --until`.
     pub event: u64,
-    /// World time.
+    /// The simulated time at which the event occurred.
     pub at: Instant,
     /// The host on which the event occurred; `None` if it concerns the whole world.
     pub host: Option<HostId>,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct Checkpoint {
     /// The number of events hashed so far.
     pub event: u64,
-    /// The world time of the last hashed event.
+    /// The simulated time of the last hashed event.
     pub at: Instant,
     /// `b3:` and 64 hexadecimal digits.
     pub hash: String,
@@ -104,7 +104,7 @@ impl Fingerprint {
         self.events
     }
 
-    /// Returns the world time of the last event.
+    /// Returns the simulated time of the last event.
     pub fn last_at(&self) -> Instant {
         self.last_at
     }

@@ -19,7 +19,7 @@ pub struct ConsumeLoad {
     pub bootstrap: Vec<Address>,
     /// Settings of the consumer.
     pub config: ConsumerConfig,
-    /// Injected bugs.
+    /// The known bugs that are deliberately enabled in the client.
     pub defects: DefectSet,
     /// The topic to read.
     pub topic: Arc<str>,

@@ -26,13 +26,13 @@ use crate::seed::{ChaCha8Rng, Seed};
 pub struct ProduceLoad {
     /// `client.id`.
     pub name: String,
-    /// Unique among the producers of a run; see [`ProduceLoad::producer_number`].
+    /// The workload's number, unique among the producers of a run; part of its record ids.
     pub number: u32,
     /// `bootstrap.servers`.
     pub bootstrap: Vec<Address>,
     /// Settings of the producer.
     pub config: ProducerConfig,
-    /// Injected bugs.
+    /// The known bugs that are deliberately enabled in the client.
     pub defects: DefectSet,
     /// The topic to write to.
     pub topic: Arc<str>,
@@ -49,7 +49,8 @@ pub struct ProduceLoad {
     pub tombstones: Option<Ppm>,
     /// How timestamps differ from the machine's clock.
     pub timestamps: Option<Timestamps>,
-    /// Stop after this many records of one incarnation.
+    /// The number of records after which the producer stops, counted again after each restart; `None`: no
+    /// limit.
     pub total: Option<u64>,
     /// Whether failed records are sent again as new records with the same key, like an application that
     /// treats a timeout as a failure.

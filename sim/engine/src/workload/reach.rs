@@ -6,7 +6,7 @@ use scenarios::model::ConfigMap;
 use crate::client::ConsumerConfig;
 use crate::plan::{HostId, Plan, PlannedLink, usual_range};
 
-/// A config that prevents progress, and a remedy.
+/// The description of a config that prevents progress, and the suggested fix.
 type Obstacle = (String, String);
 
 /// Returns the config that keeps a consumer from ever making progress, and a remedy: its request timeout is
@@ -96,7 +96,7 @@ mod tests {
         let wanted = "request.timeout.ms=200 expires before a response can arrive (200 ms)";
         assert_eq!(told(100, &[("request.timeout.ms", "200")]).as_deref(), Some(wanted));
         let wait = ("fetch.max.wait.ms", "40000");
-        assert_eq!(told(1, &[wait]), None, "whatever there is comes at once");
+        assert_eq!(told(1, &[wait]), None, "available records are returned immediately");
         let wanted = "fetch.max.wait.ms=40000 is not below request.timeout.ms=30000";
         assert_eq!(told(1, &[wait, ("fetch.min.bytes", "2")]).as_deref(), Some(wanted));
     }
@@ -104,7 +104,7 @@ mod tests {
     #[test]
     fn the_quorum_request_timeout_must_cover_latency_and_syncs() {
         let is_told = |latency_ms| quorum_obstacle(&plan(latency_ms)).is_some();
-        assert!(!is_told(500), "two seconds are enough for four ways");
+        assert!(!is_told(500), "two seconds cover four one-way trips");
         assert!(is_told(501));
         let with_disks = |ms: u64| {
             let mut plan = plan(1);

@@ -1,4 +1,4 @@
-//! A machine's clock as a function of world time.
+//! A machine's clock as a function of simulated time.
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
@@ -21,7 +21,7 @@ impl NodeClock {
         NodeClock { offset_us: spec.offset_us, drift_ppm: spec.drift_ppm.max(1 - MILLION as i32) }
     }
 
-    /// Returns the clock's reading at a world time.
+    /// Returns the clock's reading at a simulated time.
     pub(crate) fn read(&self, world: u64) -> Instant {
         if self.drift_ppm == 0 {
             return Instant(world.saturating_add_signed(self.offset_us));
@@ -31,7 +31,7 @@ impl NodeClock {
         Instant(u64::try_from(reading.max(0)).unwrap_or(u64::MAX))
     }
 
-    /// Returns the first world time at which this clock reads at least `deadline`.
+    /// Returns the first simulated time at which this clock reads at least `deadline`.
     pub(crate) fn world_of(&self, deadline: Instant) -> u64 {
         if deadline == Instant::ZERO {
             return 0;
@@ -89,7 +89,7 @@ impl SkewedClock {
         })
     }
 
-    /// Returns the first world time at which the clock reads at least this; `None` if it is frozen before
+    /// Returns the first simulated time at which the clock reads at least this; `None` if it is frozen before
     /// that.
     pub(crate) fn world_of(&self, reading: Instant) -> Option<u64> {
         let (before, after) =

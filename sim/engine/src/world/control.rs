@@ -12,7 +12,8 @@ use crate::plan::HostId;
 use crate::seed::Seed;
 use crate::trace::{CrashMode, Fact, HostState};
 
-/// Classes of traffic that a fault can pick. A connection belongs to the class of the listener that it reaches.
+/// Classes of traffic that a fault can pick. A connection belongs to the class of the listener that it
+/// reaches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TrafficClass {
     /// Clients to brokers.
@@ -27,9 +28,9 @@ pub enum TrafficClass {
 /// delivered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cut {
-    /// Senders.
+    /// The sending hosts.
     pub from: Vec<HostId>,
-    /// Receivers.
+    /// The receiving hosts.
     pub to: Vec<HostId>,
     /// The affected traffic classes; empty means all.
     pub classes: Vec<TrafficClass>,
@@ -38,13 +39,14 @@ pub struct Cut {
 /// A one-way link degradation. Delays of several effects add up; losses combine as 1-(1-p)(1-q).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkEffect {
-    /// Senders.
+    /// The sending hosts.
     pub from: Vec<HostId>,
-    /// Receivers.
+    /// The receiving hosts.
     pub to: Vec<HostId>,
     /// Extra latency, sampled for each frame.
     pub delay: Option<LatencyDist>,
-    /// Probability of losing a transmission, in parts per million. The transport retransmits: loss shows as delay.
+    /// Probability of losing a transmission, in parts per million. The transport retransmits: loss shows as
+    /// delay.
     pub loss_ppm: u32,
     /// A bandwidth limit in bits per second; frames are sent one after another. The lowest of several limits
     /// applies.
@@ -69,7 +71,7 @@ pub struct Intercept {
     pub fault: String,
     /// The display name of the message kind.
     pub message: String,
-    /// The API's key.
+    /// The Kafka API key of the message.
     pub api_key: i16,
     /// Whether the rule matches responses rather than requests.
     pub is_response: bool,
@@ -77,7 +79,7 @@ pub struct Intercept {
     pub from: Option<Vec<HostId>>,
     /// Receivers of the message; `None`: any host.
     pub to: Option<Vec<HostId>>,
-    /// Only on connections of this class.
+    /// The traffic class that the rule is limited to; `None`: any.
     pub class: Option<TrafficClass>,
     /// If set, only the n-th matching message is intercepted, counting from 1.
     pub nth: Option<u32>,
@@ -94,7 +96,7 @@ pub struct InFlightMessage {
     pub to: HostId,
     /// The traffic class of the message's connection.
     pub class: TrafficClass,
-    /// The API's key.
+    /// The Kafka API key of the message.
     pub api_key: i16,
     /// Whether the message is a response rather than a request.
     pub is_response: bool,
@@ -123,7 +125,7 @@ pub struct CutId(pub u64);
 /// The operations for controlling the world. Each call takes effect immediately and records its own events
 /// (`Started`, `Stopped`, `Paused`, ...); calls that change nothing return `false`.
 pub trait Control {
-    /// Returns the current world time.
+    /// Returns the current simulated time.
     fn now(&self) -> Instant;
     /// Returns the run state of a machine.
     fn state(&self, host: HostId) -> HostState;
@@ -161,7 +163,7 @@ pub trait Control {
     fn reset(&mut self, from: &[HostId], to: &[HostId], is_told: bool) -> usize;
     /// Delivers an input, such as `ShutdownRequested`, to a machine.
     fn tell(&mut self, host: HostId, input: Input);
-    /// Schedules [`Observer::alarm`] for this world time, replacing the previous alarm.
+    /// Schedules [`Observer::alarm`] for this simulated time, replacing the previous alarm.
     fn wake_at(&mut self, at: Instant);
     /// Switches the network, the disks, and programs that boot from now on to the random streams of this
     /// seed.
@@ -177,10 +179,10 @@ pub trait Control {
 pub trait Observer: Any + Send {
     /// Called before a machine is given an input. `host` and the input are part of the fingerprint.
     fn input(&mut self, at: Instant, host: HostId, input: &Input);
-    /// Called for each event.
+    /// Called for each trace event of a node, a client or the simulator.
     fn fact(&mut self, at: Instant, host: Option<HostId>, fact: Fact);
-    /// Called after a step and its effects. No other event comes between the step's events and this call, so
-    /// a condition can hit a window that is one event wide.
+    /// Called after a host has handled one input and its effects are applied. Nothing else runs in between,
+    /// so a fault can be injected directly after a specific event.
     fn after_step(&mut self, control: &mut dyn Control);
     /// Called at the time requested with `wake_at`.
     fn alarm(&mut self, control: &mut dyn Control);

@@ -47,9 +47,9 @@ pub(crate) enum Lifecycle {
     Resume(u32),
 }
 
-/// The complete state of a world.
+/// The complete state of a simulation: time, hosts, network and scheduled events.
 pub(crate) struct Core {
-    /// World time in microseconds.
+    /// Simulated time in microseconds.
     pub(crate) now: u64,
     pub(crate) seed: Seed,
     pub(crate) hosts: Vec<HostSlot>,

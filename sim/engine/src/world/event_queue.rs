@@ -13,7 +13,8 @@ pub(crate) struct ConnectionHandle {
 /// A scheduled network event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NetEvent {
-    /// The first in-flight segment from end `from` arrives, unless its window was discarded since.
+    /// The oldest in-flight TCP segment from the connection end `from` arrives, unless the in-flight segments
+    /// were discarded since, which `window` detects.
     Arrive { from: u8, window: u32 },
     /// The sender retransmits the undelivered segments.
     Retransmit { from: u8 },
@@ -45,12 +46,12 @@ pub(crate) enum Event {
         incarnation: u32,
         token: u64,
     },
-    /// The deadline of this incarnation may have come.
+    /// A host's timer may be due; ignored if the host has restarted since it was set.
     Deadline {
         host: u32,
         incarnation: u32,
     },
-    /// The observer wants to be called.
+    /// The time that the run's observer requested with `Control::wake_at` has come.
     Alarm,
 }
 
@@ -81,7 +82,7 @@ impl Ord for Entry {
     }
 }
 
-/// Events by world time (microseconds), ties in order of scheduling.
+/// Events by simulated time (microseconds), ties in order of scheduling.
 #[derive(Default)]
 pub(crate) struct EventQueue {
     heap: BinaryHeap<Entry>,

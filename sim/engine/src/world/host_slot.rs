@@ -14,7 +14,7 @@ use crate::trace::HostState;
 /// A machine's timer. Queued events cannot be cancelled, so they are validated when they fire.
 #[derive(Debug, Default)]
 pub(crate) struct Timer {
-    /// The machine's deadline, in world time.
+    /// The machine's deadline, in simulated time.
     deadline: Option<u64>,
     /// The time of the earliest timer event in the queue.
     armed: Option<u64>,
@@ -32,12 +32,12 @@ pub(crate) struct HostSlot {
     pub(crate) state: HostState,
     /// Whether the machine has power, so that its kernel responds on the network.
     pub(crate) is_powered: bool,
-    /// The running incarnation, or the last one.
+    /// The number of the current or last process on this host, counting boots from 0.
     pub(crate) incarnation: u32,
     pub(crate) boots: u32,
     /// The end of a pending boot. Until then the machine is down for the network and the checker.
     pub(crate) runs_at: Option<u64>,
-    /// Absent while down, and before the incarnation's first turn.
+    /// The running node or client; `None` while the host is down or has not run its boot step.
     pub(crate) machine: Option<Box<dyn Machine>>,
     pub(crate) mailbox: VecDeque<Input>,
     pub(crate) waker: Option<Waker>,

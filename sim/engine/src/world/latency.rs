@@ -16,7 +16,7 @@ pub enum LatencyDist {
     Constant(u64),
     /// Any value of the closed range, equally likely.
     Uniform { min: u64, max: u64 },
-    /// Exponential.
+    /// An exponential distribution with this mean.
     Exp { mean: u64 },
     /// Log-normal, given by two quantiles; a `p99` below the median counts as the median.
     LogNormal { median: u64, p99: u64 },
@@ -56,14 +56,14 @@ pub(crate) enum Sampler {
     Constant(u64),
     Uniform {
         min: u64,
-        /// Number of values.
+        /// The number of possible values, starting at `min`.
         count: u64,
     },
     /// (cumulative probability in 1/2^32, microseconds), from probability 0 to 1.
     Quantiles(Box<[(u64, u64)]>),
 }
 
-/// ln 2 in 1/2^32.
+/// ln 2 as a fixed-point number with 32 fractional bits.
 const LN_2_Q32: u128 = 2_977_044_472;
 /// The upper half of the standard normal distribution: (probability in millionths, quantile in 1/100 000).
 const NORMAL: [(u64, i64); 18] = [
@@ -127,7 +127,8 @@ impl Sampler {
     }
 }
 
-/// -ln(survival) times the mean, at survivals 64/64 … 1/64, then halving.
+/// Returns the quantile table of an exponential distribution: `-ln(tail) * mean` at the tail probabilities
+/// 64/64 … 1/64, and then at repeated halves.
 fn exponential(mean: u64) -> Box<[(u64, u64)]> {
     let value = |log2_q32: u64| ((log2_q32 as u128 * LN_2_Q32 * mean as u128) >> 64) as u64;
     let mut knots: Vec<(u64, u64)> =
@@ -140,7 +141,8 @@ fn exponential(mean: u64) -> Box<[(u64, u64)]> {
     knots.into()
 }
 
-/// median * (p99 / median)^(z / z99) at the knots of [`NORMAL`] and their mirror images.
+/// Returns the quantile table of a log-normal distribution: `median * (p99 / median)^(z / z99)` for each
+/// quantile `z` of [`NORMAL`] and its negative.
 fn log_normal(median: u64, p99: u64) -> Box<[(u64, u64)]> {
     let median = median.max(1);
     let spread = i128::from(log2_q32(p99.max(median)) - log2_q32(median));

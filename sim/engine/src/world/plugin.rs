@@ -12,7 +12,7 @@ use super::control::Observer;
 use super::core::Core;
 use super::machine::Outputs;
 
-/// The world and its observer.
+/// The simulation state, and the observer that records events and injects faults.
 pub(crate) struct Sim {
     pub(crate) core: Core,
     /// The observer; absent only while it acts, and after the run.
@@ -50,7 +50,7 @@ pub(crate) struct WorldPlugin {
 
 #[derive(Default)]
 struct Nodes {
-    /// The machine that the next node belongs to.
+    /// The simulated host for which madsim is about to create a node.
     expected: Option<u32>,
     /// The madsim node of each machine; absent before its first start.
     ids: Vec<Option<NodeId>>,

@@ -15,11 +15,11 @@ use crate::seed::Seed;
 pub struct WorldSpec {
     /// The seed for scheduling, latencies, packet loss and the data lost in a power loss.
     pub seed: Seed,
-    /// Machine i has `HostId(i)`.
+    /// The simulated machines, indexed by `HostId`.
     pub hosts: Vec<HostSpec>,
     /// The network in the absence of faults.
     pub net: NetSpec,
-    /// The timing of machines.
+    /// The boot, shutdown and TCP retransmission delays of all machines.
     pub timing: Timing,
     /// The latencies of every machine's disk.
     pub disk: DiskSpec,
@@ -92,12 +92,13 @@ pub struct HostSpec {
     pub clock: ClockSpec,
 }
 
-/// How a machine's clock differs from world time.
+/// How a machine's clock differs from simulated time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ClockSpec {
-    /// Ahead of world time by this many microseconds (behind if negative; a clock never reads less than 0).
+    /// Ahead of simulated time by this many microseconds (behind if negative; a clock never reads less than
+    /// 0).
     pub offset_us: i64,
-    /// Gains this many microseconds per second of world time (loses if negative; above -1 000 000).
+    /// Gains this many microseconds per second of simulated time (loses if negative; above -1 000 000).
     pub drift_ppm: i32,
 }
 
@@ -106,7 +107,8 @@ pub struct ClockSpec {
 pub struct NetSpec {
     /// The one-way latency of each transmission.
     pub latency: LatencyDist,
-    /// Probability of losing a transmission, in parts per million. The transport retransmits: loss shows as delay.
+    /// Probability of losing a transmission, in parts per million. The transport retransmits: loss shows as
+    /// delay.
     pub loss_ppm: u32,
     /// Overrides for specific links; later ones take precedence.
     pub links: Vec<LinkSpec>,
@@ -115,9 +117,9 @@ pub struct NetSpec {
 /// An override for some links, in one direction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkSpec {
-    /// Senders.
+    /// The sending hosts.
     pub from: Vec<HostId>,
-    /// Receivers.
+    /// The receiving hosts.
     pub to: Vec<HostId>,
     /// Overrides [`NetSpec::latency`].
     pub latency: Option<LatencyDist>,

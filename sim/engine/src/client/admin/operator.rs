@@ -21,7 +21,7 @@ use crate::history::HistoryEvent;
 use crate::host::Outputs;
 use crate::seed::{ChaCha8Rng, Seed};
 
-/// The task in progress.
+/// The admin task that is being executed, with its retry state.
 #[derive(Debug)]
 struct Work {
     task: AdminTask,

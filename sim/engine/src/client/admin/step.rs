@@ -50,14 +50,14 @@ pub(super) enum Destination {
     Broker(NodeId),
 }
 
-/// The effect of a response on a step.
+/// What the admin client does next after the response to one step of a task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Progress {
     /// The step is complete.
     Done,
     /// Retry after the backoff.
     Again,
-    /// The previous step was overridden: repeat it after the backoff.
+    /// Another reassignment replaced the one of the previous step: resubmit that step after the backoff.
     Overruled,
     /// The step was rejected, with Kafka's error code and message.
     Refused(ErrorCode, Option<String>),

@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 /// The id of the pseudo-connection on which the nemesis submits tasks to the operator; it is never opened.
 const ORDERS: u64 = 0;
 
-/// The admin requests for one firing of a fault.
+/// The admin requests that carry out one administrative action of a scenario, such as a reassignment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdminTask {
     /// Id of the fault.
     pub fault: String,
-    /// The number of the firing, starting at 1.
+    /// Which injection of the fault created this task: 1 for the first.
     pub n: u32,
     /// The steps, executed in order; the first rejection ends the task.
     pub steps: Vec<AdminStep>,

@@ -25,7 +25,7 @@ pub(super) enum Stage {
     Stopped,
 }
 
-/// One assigned partition.
+/// The consumer's position and fetch state in one assigned partition.
 #[derive(Debug)]
 pub(super) struct Position {
     pub(super) stage: Stage,
@@ -37,7 +37,7 @@ pub(super) struct Position {
     pub(super) leader: Option<Leader>,
     /// Whether a ListOffsets or OffsetForLeaderEpoch request is in flight.
     pub(super) is_asked: bool,
-    /// Whether all records are too old for `by_duration`.
+    /// Whether ListOffsets found no record recent enough for `auto.offset.reset=by_duration`.
     pub(super) is_all_too_old: bool,
     pub(super) failures: u32,
     pub(super) retry_at: Instant,

@@ -49,7 +49,7 @@ fn fetch(asked: &Asked) -> FetchPartition {
             assert_eq!(
                 (request.session_id, request.session_epoch),
                 (0, 0),
-                "every answer here is without a session"
+                "no fetch session is expected"
             );
             assert_eq!(request.topics[0].topic_id, TOPIC_ID);
             request.topics[0].partitions[0].clone()
@@ -158,7 +158,7 @@ fn records_are_delivered_once_and_the_next_fetch_follows_at_once() {
     deliver(&mut cluster, &asked, records(5, 7, 1), 7);
     let asked = cluster.next();
     deliver(&mut cluster, &asked, Bytes::new(), 7);
-    assert_eq!(caught_up(&cluster), [7], "said once");
+    assert_eq!(caught_up(&cluster), [7], "reported once");
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn damaged_records_are_not_delivered_while_checksums_are_checked() {
         assert_eq!((polled(&cluster).len(), cluster.client.damaged_answers()), (delivered, found));
         cluster.pass_ms(1_500);
         let asked = cluster.next();
-        assert_eq!(fetch(&asked).fetch_offset, delivered as i64, "asked for again after the back-off");
+        assert_eq!(fetch(&asked).fetch_offset, delivered as i64, "fetched again after the backoff");
     }
 }
 
@@ -522,7 +522,7 @@ fn kip_227_a_position_that_moves_back_to_the_known_end_is_at_the_end() {
     let asked = cluster.next();
     assert_eq!(session(&asked), (9, 2, Some(3)));
     in_session(&mut cluster, &asked, None);
-    assert_eq!(caught_up(&cluster), [5, 3], "the answer need not say again where the end is");
+    assert_eq!(caught_up(&cluster), [5, 3], "the response may omit an unchanged end offset");
 }
 
 #[test]

@@ -15,8 +15,8 @@ use super::subscription::{Share, assigned, assignment, subscriber};
 use crate::client::cluster::Answer;
 use crate::host::Outputs;
 
-/// A JoinGroup response that made this member the leader while it lacked the metadata of a subscribed topic. It waits for one
-/// metadata update before it assigns. Source: `ConsumerCoordinator.updateGroupSubscription`.
+/// A JoinGroup response that made this member the leader while it lacked the metadata of a subscribed topic.
+/// It waits for one metadata update before it assigns. Source: `ConsumerCoordinator.updateGroupSubscription`.
 #[derive(Debug)]
 pub(super) struct Election {
     response: JoinGroupResponse,

@@ -56,8 +56,8 @@ impl Assignor {
     }
 
     /// Assigns all partitions of the subscribed topics; `partitions` has each topic's partition count. Every
-    /// member gets an entry, with partitions only from topics that it subscribes to. `believes` enables
-    /// defect G09, see `Claims`.
+    /// member gets an entry, with partitions only from topics that it subscribes to. `believes` enables an
+    /// injected bug: sticky assignors accept ownership claims from old generations.
     pub fn assign(
         self,
         members: &[Subscriber],
@@ -233,7 +233,7 @@ mod tests {
                     let is_last = round + 1 == rounds.len();
                     let mut given: Vec<TopicPartition> = shares.values().flatten().cloned().collect();
                     given.sort();
-                    prop_assert!(given.windows(2).all(|two| two[0] != two[1]), "{assignor:?} gives twice");
+                    prop_assert!(given.windows(2).all(|two| two[0] != two[1]), "{assignor:?} assigns twice");
                     prop_assert!(!is_last || given == wanted, "{assignor:?}: {given:?} of {wanted:?}");
                     for member in &members {
                         let topics = &member.topics;

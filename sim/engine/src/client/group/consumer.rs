@@ -21,7 +21,7 @@ use crate::client::consumer::{Consumer, Polled};
 use crate::history::HistoryEvent;
 use crate::host::Outputs;
 
-/// Each topic's connections are numbered from a multiple of this.
+/// The size of the range of connection ids that is reserved for each subscribed topic.
 const CONNECTIONS: u64 = 1 << 32;
 /// How long [`GroupConsumer::close`] may take (`DEFAULT_CLOSE_TIMEOUT_MS`).
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,7 +44,7 @@ pub struct GroupMember {
     pub library: ClientLibrary,
     /// Whether the run may outlast the offset retention, so that the time of the last commit matters.
     pub may_outlive_offsets: bool,
-    /// Injected bugs.
+    /// The known bugs that are deliberately enabled in the client.
     pub defects: DefectSet,
 }
 
@@ -64,8 +64,8 @@ pub struct GroupConsumer {
     pub(super) readers: VecMap<Arc<str>, Consumer>,
     /// The partitions that the member owns.
     owned: VecSet<TopicPartition>,
-    /// Partitions that stay paused when revoked and reassigned; `true` if the application no longer considers
-    /// it paused.
+    /// Partitions that librdkafka keeps paused across a rebalance. The value is `true` if the application
+    /// resumed the partition while it did not own it, which had no effect.
     paused: VecMap<TopicPartition, bool>,
     /// The member's identity when it last had an assignment.
     metadata: GroupMetadata,

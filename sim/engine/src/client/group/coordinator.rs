@@ -169,7 +169,8 @@ impl Coordinator {
         self.retry_at <= now && self.node.is_some_and(|node| self.cluster.ready(node, now, out))
     }
 
-    /// Sends a request to the coordinator, which must be ready. `response_timeout` overrides the request timeout.
+    /// Sends a request to the coordinator, which must be ready. `response_timeout` overrides the request
+    /// timeout.
     pub fn ask(
         &mut self,
         request: impl Into<Request>,

@@ -150,7 +150,7 @@ impl GroupConsumer {
         self.membership.is_lost
     }
 
-    /// `enforceRebalance`.
+    /// Makes the next poll rejoin the group, which triggers a rebalance (`enforceRebalance`).
     pub fn enforce_rebalance(&mut self) {
         self.membership.must_join = true;
     }

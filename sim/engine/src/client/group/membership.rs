@@ -45,7 +45,7 @@ pub(super) enum Stage {
     Gone,
 }
 
-/// The member's side of a group.
+/// The client-side state of one consumer's membership in its group.
 #[derive(Debug)]
 pub(super) struct Membership {
     pub member: GroupMember,
@@ -69,7 +69,7 @@ pub(super) struct Membership {
     pub is_given: bool,
     /// The partition counts used when this member computed the assignment; `None` if it was not the leader.
     pub decided_on: Option<VecMap<Arc<str>, i32>>,
-    /// Set while the leader waits for metadata.
+    /// The JoinGroup response, kept while this member, as group leader, waits for topic metadata.
     pub election: Option<Election>,
     pub attempt: u64,
     pub heartbeat_at: Instant,

@@ -60,9 +60,11 @@ pub(super) struct Remote {
     /// The number of the last acknowledged assignment; `None` if the next heartbeat must carry the full
     /// state, e.g. after a lost response.
     told: Option<u64>,
-    /// The number of the assignment that the heartbeat in flight reports.
+    /// The local epoch of the assignment that the heartbeat in flight acknowledges; `None` if no heartbeat is
+    /// in flight.
     in_flight: Option<u64>,
-    /// The coordinator that received the state, identified by its discovery count.
+    /// The number of coordinator discoveries when the full member state was last sent. After another
+    /// discovery it is sent again.
     told_coordinator: u64,
     /// Set if the member is assigned stream tasks instead of partitions.
     pub tasks: Option<TaskSide>,

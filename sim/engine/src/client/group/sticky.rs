@@ -17,7 +17,7 @@ pub(super) struct Claims<'a> {
     /// For each partition, the latest generation in which it is claimed and the claimant; `None` if two
     /// members claim it.
     latest: VecMap<&'a TopicPartition, (i32, Option<usize>)>,
-    /// Defect G09: every claim is accepted, even a stale one.
+    /// Whether even stale ownership claims are accepted: the injected bug `Defect::OldClaimsBelieved`.
     are_believed: bool,
 }
 

@@ -113,7 +113,7 @@ impl GroupConsumer {
         }
     }
 
-    /// Like [`GroupConsumer::next_share`]; returns the tasks and their source partitions.
+    /// Returns the task assignment that the next poll will apply, with the tasks' source partitions.
     pub fn next_tasks(&self) -> Option<(TaskShare, VecSet<TopicPartition>)> {
         let side = self.task_side().filter(|_| self.membership.is_given)?;
         Some((side.wanted.clone()?, self.membership.last.partitions.clone()))

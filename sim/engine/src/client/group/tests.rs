@@ -224,7 +224,7 @@ fn kafka_14196_nothing_is_delivered_between_the_last_commit_and_the_rebalance() 
     committed(&mut cluster, 41, NO_ERROR);
     assert_eq!((polled(&cluster), revocations(&cluster)), (1, vec![false]));
     let Request::JoinGroup(request) = next(&mut cluster, JOIN).request else { panic!() };
-    assert_eq!(request.member_id.as_str(), "m", "it keeps its name");
+    assert_eq!(request.member_id.as_str(), "m", "the member keeps its id");
 }
 
 #[test]
@@ -254,7 +254,7 @@ fn a_moved_coordinator_is_rediscovered() {
     found(&mut cluster, 3);
     cluster.pass_ms(3_000);
     assert_eq!(next(&mut cluster, |request| matches!(request, Request::Heartbeat(_))).broker, 3);
-    assert!(revocations(&cluster).is_empty(), "it reads on");
+    assert!(revocations(&cluster).is_empty(), "the member keeps reading");
 }
 
 #[test]

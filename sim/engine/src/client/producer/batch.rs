@@ -19,7 +19,7 @@ pub(super) const STEP: BatchId = 1 << 32;
 pub struct NewRecord<'a> {
     /// The unique id by which the history identifies the record.
     pub id: Value,
-    /// Milliseconds since 1970.
+    /// The record's timestamp, in milliseconds since the Unix epoch.
     pub timestamp_ms: i64,
     /// The record's key, if any.
     pub key: Option<&'a [u8]>,
@@ -80,7 +80,7 @@ pub(super) struct ProducerBatch {
     pub(super) is_uncertain: bool,
     /// Whether the batch resulted from a split; it then accepts no more records.
     is_part: bool,
-    /// The number of ids available before the next batch's id.
+    /// The number of batch ids reserved for the parts of this batch, in case it is split.
     id_span: BatchId,
 }
 

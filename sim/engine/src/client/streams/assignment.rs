@@ -19,14 +19,14 @@ const END_OFFSETS_TIMEOUT: Duration = Duration::from_secs(60);
 /// (`FallbackPriorTaskAssignor`).
 const FAR: i64 = RUNNING / 2;
 
-/// `SubscriptionInfo`.
+/// The user data of an instance's subscription: its name and its task offset sums (`SubscriptionInfo`).
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Subscription {
     pub instance: String,
     pub progress: Vec<(TaskId, i64)>,
 }
 
-/// `AssignmentInfo`.
+/// The user data of an instance's assignment: its active and standby tasks (`AssignmentInfo`).
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Assignment {
     pub active: BTreeSet<TaskId>,

@@ -86,7 +86,7 @@ pub struct Application {
     pub transaction_version: i16,
     /// Whether an instance leaves its group when it closes (KIP-812).
     pub leaves_group: bool,
-    /// Injected bugs.
+    /// The known bugs that are deliberately enabled in the client.
     pub defects: DefectSet,
 }
 

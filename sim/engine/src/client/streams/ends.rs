@@ -22,7 +22,7 @@ const CONNECTIONS: u64 = 2 << 60;
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum End {
     Wanted,
-    /// Requested by the request with this number.
+    /// A ListOffsets request with this tag is in flight.
     Asked(u64),
     Known(Offset, NodeId),
 }

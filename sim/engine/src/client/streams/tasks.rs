@@ -69,7 +69,8 @@ impl Tasks {
         Tasks { application, all, changelogs }
     }
 
-    /// Returns each task's sum of changelog offsets, or a sentinel for a running task.
+    /// Returns each task's sum of changelog offsets, from which the assignor computes its lag; `RUNNING` for
+    /// a running task.
     pub fn progress(&self) -> Vec<(TaskId, i64)> {
         let of =
             |one: &Local| if one.role == Role::Running { RUNNING } else { one.state.offsets.values().sum() };

@@ -45,7 +45,8 @@ pub struct StreamThread {
     probe_at: Option<Instant>,
     /// The reason for shutting down, once there is one.
     end: Option<String>,
-    /// The busy state last recorded in the history.
+    /// Whether the instance last reported that it has work to do: joining, restoring, processing or
+    /// committing.
     is_busy: bool,
     /// The last `Joined` event recorded, used when the coordinator assigns.
     joined: Option<StreamEvent>,

@@ -173,7 +173,7 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
     fixture.take_over();
     stands_at(&mut fixture, TransactionState::PrepareCommit);
     fixture.wait(130);
-    assert!(!fixture.world.is_ended, "its partitions do not know yet");
+    assert!(!fixture.world.is_ended, "the markers are not written yet");
     assert_eq!(fixture.view.unsettled(), ["transaction copy is not complete"]);
     stands_at(&mut fixture, TransactionState::CompleteCommit);
     fixture.has_controller();

@@ -41,7 +41,7 @@ fn operator_tasks_have_resolved_roles_and_complete_their_fault() {
     };
     assert!(replicas == &[1, 0, 2] || replicas == &[2, 0, 1], "{replicas:?}");
     report(&mut fixture, "move", None);
-    assert_eq!(fixture.fired().len(), 2, "what comes after it waits for the cluster's answer");
+    assert_eq!(fixture.fired().len(), 2, "the next fault waits for the admin response");
     assert_eq!(fixture.director.unfired(&fixture.view), []);
 }
 
@@ -166,5 +166,5 @@ fn an_unregistered_broker_is_restarted_after_the_operator_has_the_response() {
     report(&mut fixture, "gone", None);
     assert_eq!(fixture.world.crashed.first(), Some(&HostId(1)));
     let is_back = WorldFact::FaultHealed { id: "gone".to_owned(), n: 1 };
-    assert!(fixture.facts.contains(&is_back), "the time axis says why it is back");
+    assert!(fixture.facts.contains(&is_back), "the restart is recorded as a heal");
 }

@@ -78,7 +78,7 @@ fn conditions_read_the_committed_state() {
     assert!(is(compare(Measure::Time, GreaterOrEqual, Operand::Duration(Micros(5 * SECOND)))));
     assert!(
         !is(compare(Measure::IsrSize(orders(9)), NotEqual, Operand::Int(7))),
-        "what is not there is false"
+        "a missing operand gives false"
     );
     assert!(is(compare(Measure::State(Target::Brokers), Equal, Operand::State(NodeState::Running))));
     assert!(!is(Condition::AllIsrFull));
@@ -109,7 +109,8 @@ fn a_stale_controller_does_not_turn_the_view_back() {
     assert_eq!(fixture.view.partition(&TopicPartition::new("orders", 0)).unwrap().leader, Some(NodeId(2)));
 }
 
-/// Node 0 learns that the record at this offset names these voters, and then how far the metadata log is committed.
+/// Node 0 learns that the record at this offset names these voters, and then how far the metadata log is
+/// committed.
 fn voters_named(fixture: &mut Fixture, offset: i64, voters: &[i32], committed: i64) {
     let voters = voters.iter().map(|id| NodeId(*id)).collect();
     fixture.tell(Some(HostId(0)), Fact::Node(Observation::VotersChanged { offset, voters }));

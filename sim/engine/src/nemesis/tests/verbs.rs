@@ -144,7 +144,7 @@ fn a_machine_that_shuts_down_boots_again_when_its_time_is_over_and_it_is_down() 
     fixture.wait(11);
     assert_eq!((fixture.world.told.clone(), fixture.world.states[0]), (vec![HostId(0)], HostState::Up));
     fixture.wait(5);
-    assert_eq!(fixture.world.states[0], HostState::Up, "it takes its time");
+    assert_eq!(fixture.world.states[0], HostState::Up, "shutdown takes time");
     fixture.world.states[0] = HostState::Down;
     let reason = "shut down".to_owned();
     fixture.tell(Some(HostId(0)), Fact::World(WorldFact::Stopped { kind: StopKind::Halt { reason } }));

@@ -40,8 +40,8 @@ impl ClusterView {
     }
 }
 
-/// Counts the changes needed: one replica must lack records, be electable and be in service, and every
-/// complete electable replica must go.
+/// Returns the minimum number of replica state changes until a partition loses committed records: one replica
+/// must lack records, be electable and be in service, and every complete electable replica must fail.
 fn distance(supports: &[Support]) -> Option<u32> {
     let guards = |one: &Support| u32::from(one.has_all && one.may_lead && one.is_at_work);
     let all: u32 = supports.iter().map(guards).sum();

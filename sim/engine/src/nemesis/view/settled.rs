@@ -18,7 +18,7 @@ use crate::trace::Blocked;
 /// checked first next time.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Late {
-    /// The index of the part of [`ClusterView::drained`] that failed.
+    /// The index of the condition of [`ClusterView::drained`] that was false at the last evaluation.
     part: Cell<usize>,
     isr: RefCell<Option<TopicPartition>>,
     committed: RefCell<Option<TopicPartition>>,
@@ -72,7 +72,8 @@ impl ClusterView {
         self.is_drained(&self.blocked[1])
     }
 
-    /// Sets what is blocked: permanently, and currently.
+    /// Sets the clients, groups and partitions that the end of the run does not wait for: those blocked
+    /// permanently (index 0), and those blocked at present (index 1).
     pub fn set_blocked(&mut self, blocked: [Blocked; 2]) {
         if self.blocked != blocked {
             self.blocked = blocked;
@@ -164,7 +165,7 @@ impl ClusterView {
         busy.map(|(host, _)| *host)
     }
 
-    /// Returns whether a client waits for the outcome of a record, and not for its quota.
+    /// Returns whether a client has unacknowledged records and is not blocked, for example by its quota.
     pub(in crate::nemesis) fn is_delivering(&self, host: HostId) -> bool {
         self.busy_clients(&self.blocked[1]).any(|busy| busy == host)
     }

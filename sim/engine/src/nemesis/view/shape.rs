@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use super::ClusterView;
 use crate::plan::HostId;
 
-/// Record counts beyond this value are treated as equal.
+/// The cap on record counts and lags in the state hash; larger values hash the same.
 const MANY: i64 = 3;
 
 impl ClusterView {

@@ -59,15 +59,16 @@ pub(super) struct Flow {
     pub(super) window: u32,
     /// The latest scheduled arrival; later segments cannot arrive before it.
     pub(super) last_arrival: u64,
-    /// The next retransmission timeout.
+    /// The next TCP retransmission timeout, in microseconds.
     pub(super) rto_us: u64,
     /// Whether a retransmission is scheduled.
     pub(super) will_retry: bool,
     /// The time since which no segment has been delivered.
     pub(super) blocked_since: Option<u64>,
-    /// The rules that hold the oldest segment, and with it all later ones.
+    /// The message faults that hold back the oldest TCP segment, and with it all later ones.
     pub(super) held_by: Vec<CutId>,
-    /// The number of segments that had left the sender when the hold began; they survive its death.
+    /// The number of TCP segments already sent when a fault began to hold them back. They are delivered even
+    /// if the sender crashes.
     pub(super) held_len: usize,
     /// Whether the sender is gone, so that lost segments are not retransmitted.
     pub(super) is_abandoned: bool,
@@ -93,7 +94,7 @@ pub(super) struct Connection {
     pub(super) unanswered: Unanswered,
     /// The two directions: from the opener, then from the acceptor.
     pub(super) flows: [Flow; 2],
-    /// The next timeout of a connection attempt.
+    /// The next SYN retransmission timeout, in microseconds.
     pub(super) syn_rto_us: u64,
 }
 

@@ -37,7 +37,7 @@ fn request_head(frame: &[u8]) -> Option<(i16, i32)> {
 }
 
 impl Unanswered {
-    /// Records a request from the opener.
+    /// Records the correlation id and API key of a request sent on this connection.
     pub(super) fn ask(&mut self, frame: &[u8]) {
         let Some((api_key, correlation_id)) = request_head(frame) else { return };
         if self.asked.len() == UNANSWERED_MAX {
@@ -64,7 +64,7 @@ impl Unanswered {
 #[derive(Debug)]
 struct Rule {
     what: Intercept,
-    /// Matches so far.
+    /// The number of messages that have matched the rule.
     seen: u32,
 }
 
@@ -101,7 +101,7 @@ pub(super) struct Intercepts {
     rules: VecMap<CutId, Rule>,
 }
 
-/// The decision of the rules about a frame.
+/// What the active message faults do to an arriving frame.
 enum Ruling {
     Pass,
     Hold(Vec<CutId>),
@@ -251,9 +251,9 @@ mod tests {
         }
         assert_eq!(unanswered.api_of(&response(2)), Some(1));
         unanswered.answered(&response(2));
-        assert_eq!(unanswered.api_of(&response(1)), None, "acks=0 was never answered");
+        assert_eq!(unanswered.api_of(&response(1)), None, "acks=0 gets no response");
         assert_eq!(unanswered.api_of(&response(3)), Some(63));
-        assert_eq!(unanswered.api_of(&[1, 2]), None, "no frame of Kafka's");
+        assert_eq!(unanswered.api_of(&[1, 2]), None, "not a Kafka frame");
     }
 
     #[test]

@@ -22,9 +22,9 @@ struct Link {
     base_loss_ppm: u32,
     /// Created on first use, because most pairs of machines never communicate.
     rng: Option<Box<ChaCha8Rng>>,
-    /// The number of active partitions that block each traffic class.
+    /// The number of active network partitions that block each traffic class.
     cuts: [u16; CLASSES],
-    /// Added to every transmission.
+    /// The extra latencies that active link faults add to every transmission.
     delays: Vec<Arc<Sampler>>,
     /// A separate stream for the added delays, so that they do not shift the link's own samples.
     delay_rng: Option<Box<ChaCha8Rng>>,
@@ -155,7 +155,7 @@ impl Links {
         was_there
     }
 
-    /// Returns the most recently allocated id.
+    /// Returns the id of the most recently injected fault effect.
     pub(super) fn last_id(&self) -> u64 {
         self.last_id
     }
@@ -194,7 +194,7 @@ impl Links {
     }
 }
 
-/// 1-(1-p)(1-q), in parts per million.
+/// Returns the probability that at least one of two independent losses occurs, in parts per million.
 fn either_ppm(p: u32, q: u32) -> u32 {
     let keep = |ppm: u32| MILLION - u64::from(ppm).min(MILLION);
     (MILLION - keep(p) * keep(q) / MILLION) as u32
@@ -268,7 +268,7 @@ mod tests {
         let way = (0, 1, TrafficClass::Client);
         assert_eq!(links.carry(0, way, 100), Some(100_100), "a byte takes a millisecond");
         assert_eq!(links.carry(50_000, way, 100), Some(150_100), "after the one before");
-        assert_eq!(links.carry(0, (1, 0, TrafficClass::Client), 100), Some(100), "the other way is wide");
+        assert_eq!(links.carry(0, (1, 0, TrafficClass::Client), 100), Some(100), "the other direction has no bandwidth limit");
         links.heal(id);
         assert_eq!(links.carry(1_000_000, way, 100), Some(200));
     }

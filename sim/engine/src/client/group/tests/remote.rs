@@ -43,7 +43,7 @@ fn reading_with(configs: &[(&str, &str)]) -> Fake {
     let mut cluster = FakeCluster::new(consumer(configs, None));
     found(&mut cluster, 2);
     assert_eq!(beat(&mut cluster, 1, Some(&[0])), (0, true, Some(vec![])));
-    assert_eq!(beat(&mut cluster, 1, None), (1, false, Some(vec![0])), "it says at once what it reads");
+    assert_eq!(beat(&mut cluster, 1, None), (1, false, Some(vec![0])), "acknowledged immediately");
     told(&mut cluster, &[0], 40);
     cluster
 }

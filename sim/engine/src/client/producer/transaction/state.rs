@@ -76,7 +76,8 @@ pub(super) enum Step {
     },
 }
 
-/// The tag of a request in flight. Responses for an earlier incarnation (`incarnation`) of the producer are ignored.
+/// The tag of a request in flight. Responses for an earlier incarnation (`incarnation`) of the producer are
+/// ignored.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::client::producer) struct Asked {
     pub(super) step: Step,
