@@ -90,10 +90,10 @@ impl ThrottlingLegal {
 /// Returns an upper bound on the bytes that a producer has sent, if it has had no reason to send a record again.
 fn bytes_sent(host: HostId, model: &Model) -> Option<u64> {
     let newest = model.client(host).newest.filter(|value| value.producer() % Value::INCARNATIONS == 0)?;
-    let is_calm =
+    let is_fault_free =
         model.fault_free_since(&[host]) == Some(Instant::ZERO) && model.config().settings.changes.is_empty();
     // Twice the size, for batches that are split and for responses.
-    is_calm.then_some(
+    is_fault_free.then_some(
         (newest.n() + 1).saturating_mul(2 * model.config().writer_of(newest)?.limits.largest_record),
     )
 }
@@ -108,7 +108,7 @@ fn check_client(host: HostId, model: &Model) -> Option<String> {
     let rate = lowest_rate(&model.name(host), QuotaKey::ProducerByteRate.name(), config)?;
     let (sent, window) = (bytes_sent(host, model)?, windows(config).0.as_secs());
     (sent < rate.saturating_mul(window)).then(|| {
-        format!("is throttled after at most {sent} bytes, expected producer_byte_rate={rate} for {window} s")
+        format!("is throttled after sending at most {sent} bytes, which is within producer_byte_rate={rate} for {window} s")
     })
 }
 

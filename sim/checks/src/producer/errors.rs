@@ -49,7 +49,7 @@ impl RejectionsLegal {
                     configs.map(|config| config.min_insync_replicas as usize).max()?.min(log.most_replicas);
                 (replica.known_isr_size >= needed).then(|| {
                     format!(
-                        "with {} replicas in sync, expected it only below {needed}",
+                        "with {} replicas in sync, expected that error only with fewer than {needed}",
                         replica.known_isr_size
                     )
                 })
@@ -145,14 +145,14 @@ impl Check for RetriesLegal {
             // The parts of a batch that is split are new batches.
             _ if step.retries >= limits.retries && error != "MESSAGE_TOO_LARGE" => {
                 format!(
-                    "makes attempt {} after {error}, expected at most retries={}",
+                    "was sent {} times, last after {error}, which is more than retries={} allows",
                     step.retries + 2,
                     limits.retries
                 )
             }
             Some(sent_at) if error == "REQUEST_TIMED_OUT" && !can_time_out(host, sent_at, limits, model) => {
                 format!(
-                    "gets {error} after {} ms, expected request.timeout.ms={}",
+                    "got {error} after {} ms, expected no timeout before request.timeout.ms={}",
                     (event.at - sent_at).as_millis(),
                     limits.request_timeout.as_millis()
                 )
