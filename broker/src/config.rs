@@ -19,7 +19,7 @@ use crate::ids::NodeId;
 use crate::io::Address;
 use crate::time::Duration;
 
-pub use catalogue::{ConfigDef, check_configs, words};
+pub use catalogue::{ConfigDef, InvalidConfig, check_configs, words};
 pub use cleanup::{CleanupPolicy, MILLION};
 pub use delays::{Delay, Delays};
 pub use kind::{CONTROLLERS, ConfigKind, ConfigRow, INT, LONG, LONG_OR_NONE, LONG_POSITIVE, POSITIVE};

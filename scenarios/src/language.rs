@@ -42,7 +42,10 @@ pub struct Language {
 
 /// A function that returns why brokers would reject a table of configs whose values all have the right type.
 #[derive(Debug, Clone, Copy)]
-pub struct ConfigRule(pub fn(Section, &ConfigMap) -> Result<(), String>);
+pub struct ConfigRule(pub fn(Section, &ConfigMap) -> Result<(), RuleError>);
+
+/// The error of a [`ConfigRule`]. Its type is up to the simulator, on which this crate does not depend.
+pub type RuleError = Box<dyn std::error::Error>;
 
 impl PartialEq for ConfigRule {
     fn eq(&self, other: &Self) -> bool {

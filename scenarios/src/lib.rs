@@ -37,5 +37,5 @@ mod table;
 mod walk;
 
 pub use diagnostic::{Diagnostic, Report, Severity};
-pub use language::{CheckName, ConfigRule, DefectName, Language, Partitions, SqlReader};
+pub use language::{CheckName, ConfigRule, DefectName, Language, Partitions, RuleError, SqlReader};
 pub use load::{LoadError, Overrides, Parsed};

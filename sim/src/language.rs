@@ -60,16 +60,17 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
 
 /// Validates a topic's configs as the controller would, and checks that a broker cordons only its own log
 /// directories.
-fn config_rule(section: Section, values: &ConfigMap) -> Result<(), String> {
+fn config_rule(section: Section, values: &ConfigMap) -> Result<(), scenarios::RuleError> {
     if section == Section::Topic {
-        return check_configs("topic", values);
+        return Ok(check_configs("topic", values)?);
     }
-    let BrokerConfig { log_dirs, cordoned_log_dirs, .. } =
-        BrokerConfig::from_map(values).map_err(|error| error.to_string())?;
+    let BrokerConfig { log_dirs, cordoned_log_dirs, .. } = BrokerConfig::from_map(values)?;
     let unknown = cordoned_log_dirs
         .iter()
         .find(|path| *path != "*" && !log_dirs.is_empty() && !log_dirs.contains(path));
-    unknown.map_or(Ok(()), |path| Err(format!("cordoned.log.dirs contains {path}, which is not in log.dirs")))
+    unknown.map_or(Ok(()), |path| {
+        Err(format!("cordoned.log.dirs contains {path}, which is not in log.dirs").into())
+    })
 }
 
 /// Converts an SQL error into a diagnostic for the scenario file.

@@ -49,7 +49,7 @@ macro_rules! eprintln {
 
 pub use anomaly;
 pub use checks as check;
-pub use engine::{client, history, host, nemesis, plan, seed, trace, workload, world};
+pub use engine::{client, config, history, host, nemesis, plan, seed, trace, workload, world};
 
 pub mod bench;
 pub mod cli;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// The modules, from the lowest layer to the highest.
 const MODULES: &[&str] = &[
-    "seed", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "check",
+    "seed", "config", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "check",
     "language", "run", "promises", "soak", "explore", "report", "triage", "page", "suite", "sweep", "serve",
     "remote", "init", "drive", "bench", "cli",
 ];

@@ -28,9 +28,9 @@ use scenarios::Overrides;
 use sim::plan::{HostId, Plan};
 use sim::report::report;
 use sim::run::determinism::{self, Comparison, Divergence};
-use sim::run::{KafkaChecker, KafkaPrograms, Outcome, ProgramFactory, RunOptions, Stage, simulate};
+use sim::run::{KafkaChecker, KafkaPrograms, Outcome, ProgramFactory, RunError, RunOptions, Stage, simulate};
 use sim::trace::Fingerprint;
-use sim::world::{Boot, Machine, Outputs, Program};
+use sim::world::{Boot, Machine, Outputs, Program, StartError};
 
 fn chaos(seeds: u64) -> Vec<PlannedRun> {
     planned_runs(&scenario("chaos/random-faults.toml", &Overrides::default()), 1..=seeds)
@@ -103,7 +103,7 @@ struct TelltaleMachine {
 const TELLTALE: u64 = 1 << 40;
 
 impl ProgramFactory for Telltale {
-    fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, String> {
+    fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, RunError> {
         let inner = KafkaPrograms.program(plan, host)?;
         if host != plan.setup {
             return Ok(inner);
@@ -114,7 +114,7 @@ impl ProgramFactory for Telltale {
 }
 
 impl Program for TelltaleProgram {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let inner = self.inner.boot(boot)?;
         let (at, number, to) = (Some(self.at), self.number, self.to.clone());
         Ok(Box::new(TelltaleMachine { inner, at, number, to }))

@@ -9,10 +9,12 @@ use sim::language::LANGUAGE;
 use sim::plan::{HostId, Plan};
 use sim::run::determinism::{self, Comparison};
 use sim::run::suite::{self, SuiteOptions};
-use sim::run::{NoChecker, Outcome, ProgramFactory, RunOptions, Stage, Until, node_program, simulate};
+use sim::run::{
+    NoChecker, Outcome, ProgramFactory, RunError, RunOptions, Stage, Until, node_program, simulate,
+};
 use sim::seed::Seed;
 use sim::trace::{Fact, WorldFact};
-use sim::world::{Boot, Machine, Outputs, Program};
+use sim::world::{Boot, Machine, Outputs, Program, StartError};
 
 /// A program factory for Kafka nodes, with clients that do nothing.
 struct Nodes;
@@ -27,13 +29,13 @@ impl Machine for Idle {
 }
 
 impl Program for Idle {
-    fn boot(&self, _boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, _boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         Ok(Box::new(Idle))
     }
 }
 
 impl ProgramFactory for Nodes {
-    fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, String> {
+    fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, RunError> {
         match plan.node_id(host) {
             Some(_) => node_program(plan, host, None),
             None => Ok(Box::new(Idle)),

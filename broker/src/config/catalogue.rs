@@ -150,25 +150,40 @@ pub fn words(list: &str) -> impl Iterator<Item = &str> + Clone {
     list.split(',').map(str::trim).filter(|word| !word.is_empty())
 }
 
+/// The reason why a broker rejects configs with `INVALID_CONFIG`.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidConfig {
+    /// A value has the wrong type or is out of range.
+    #[error("Invalid value {value} for configuration {name}: expected {expected}")]
+    Value { name: String, value: String, expected: String },
+    /// The resource type has no config of this name.
+    #[error("Unknown {scope} config name: {name}")]
+    UnknownName { scope: String, name: String },
+    /// The minimum compaction lag, in milliseconds, exceeds the maximum.
+    #[error("min.compaction.lag.ms ({min}) is above max.compaction.lag.ms ({max})")]
+    CompactionLag { min: i64, max: i64 },
+    /// A value that affects the simulation cannot be parsed.
+    #[error(transparent)]
+    Parse(#[from] super::ConfigError),
+}
+
 /// Validates config values for one scope ([`ConfigDef::whose`]). A broker accepts unknown names, since
 /// plugins have configs too. Source: `LogConfig.validate`, `DynamicBrokerConfig.validateConfigs`.
 ///
 /// # Errors
 ///
-/// A message that describes the first invalid config.
-pub fn check_configs(whose: &str, values: &BTreeMap<String, String>) -> Result<(), String> {
+/// Fails on the first invalid config.
+pub fn check_configs(whose: &str, values: &BTreeMap<String, String>) -> Result<(), InvalidConfig> {
     for (name, value) in values {
         let is_ours = || whose == "topic" && TopicConfig::ROWS.iter().any(|row| row.name == name);
         match ConfigDef::find(whose, name) {
             Some(known) if !known.accepts(&known.canonical(value)) => {
                 let valid = format!("{} {}", known.type_name, known.valid);
-                return Err(format!(
-                    "Invalid value {value} for configuration {name}: expected {}",
-                    valid.trim()
-                ));
+                let (name, value, expected) = (name.clone(), value.clone(), valid.trim().to_owned());
+                return Err(InvalidConfig::Value { name, value, expected });
             }
             None if whose != "broker" && !is_ours() => {
-                return Err(format!("Unknown {whose} config name: {name}"));
+                return Err(InvalidConfig::UnknownName { scope: whose.to_owned(), name: name.clone() });
             }
             _ => {}
         }
@@ -177,14 +192,14 @@ pub fn check_configs(whose: &str, values: &BTreeMap<String, String>) -> Result<(
     if let (Some(min), Some(max)) = (number("min.compaction.lag.ms"), number("max.compaction.lag.ms"))
         && min > max
     {
-        return Err(format!("min.compaction.lag.ms ({min}) is above max.compaction.lag.ms ({max})"));
+        return Err(InvalidConfig::CompactionLag { min, max });
     }
     let parsed = match whose {
         "topic" => TopicConfig::from_map(values).map(drop),
         "broker" => BrokerConfig::from_map(values).map(drop),
         _ => Ok(()),
     };
-    parsed.map_err(|error| error.to_string())
+    Ok(parsed?)
 }
 
 #[cfg(test)]
@@ -193,6 +208,7 @@ mod tests {
 
     fn check(whose: &str, name: &str, value: &str) -> Result<(), String> {
         check_configs(whose, &BTreeMap::from([(name.into(), value.into())]))
+            .map_err(|error| error.to_string())
     }
 
     #[test]

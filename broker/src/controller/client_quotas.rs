@@ -49,7 +49,7 @@ fn invalid(message: impl Into<String>) -> Refusal {
 
 fn entity(entry: &EntryData) -> Result<QuotaEntity, Refusal> {
     let parts = entry.entity.iter().map(|part| (part.entity_type.as_str(), part.entity_name.as_deref()));
-    QuotaEntity::from_parts(parts).map_err(invalid)
+    QuotaEntity::from_parts(parts).map_err(|error| invalid(error.to_string()))
 }
 
 /// Returns the response entry for an entity, with the error fields not yet set.

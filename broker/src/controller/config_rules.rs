@@ -48,7 +48,7 @@ fn check_values(
     let is_request = resource == ResourceType::Broker
         || resource == ResourceType::ClientMetrics && values.keys().any(|name| known(name).is_none());
     let code = if is_request { ErrorCode::InvalidRequest } else { ErrorCode::InvalidConfig };
-    check_configs(resource.word(), values).map_err(|why| Refusal::new(code, why))?;
+    check_configs(resource.word(), values).map_err(|why| Refusal::new(code, why.to_string()))?;
     values.iter().try_for_each(|(name, value)| match (resource, name.as_str()) {
         (ResourceType::Broker, _) if known(name).is_some_and(ConfigDef::is_read_only) => {
             Err(Refusal::new(code, format!("Cannot update these configs dynamically: [{name}]")))

@@ -142,7 +142,8 @@ fn check_configs(asked: &CreatableTopic) -> Result<BTreeMap<String, String>, Ref
         };
         configs.insert(config.name.to_string(), value.to_string());
     }
-    config::check_configs("topic", &configs).map_err(|why| Refusal::new(ErrorCode::InvalidConfig, why))?;
+    config::check_configs("topic", &configs)
+        .map_err(|why| Refusal::new(ErrorCode::InvalidConfig, why.to_string()))?;
     Ok(configs)
 }
 

@@ -46,39 +46,64 @@ pub struct QuotaEntity {
     pub ip: QuotaName,
 }
 
+/// The reason why a client quota entity is rejected with `INVALID_REQUEST`.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum QuotaEntityError {
+    /// The name of an `ip` component is not an IP address.
+    #[error("The name of an ip entity must be an IP address.")]
+    InvalidIp,
+    /// The entity type is none of `user`, `client-id` and `ip`.
+    #[error("Unhandled client quota entity type: {0}")]
+    UnknownType(String),
+    /// Two components have this entity type.
+    #[error("Invalid client quota entity, duplicate entity entry {0}")]
+    DuplicateType(String),
+    /// The component of this entity type has an empty name.
+    #[error("Empty {0} not supported")]
+    EmptyName(String),
+    /// The entity has no component.
+    #[error("Invalid empty client quota entity")]
+    Empty,
+    /// An `ip` component is not the only one.
+    #[error("An IP address cannot be combined with a user or a client id.")]
+    IpCombined,
+}
+
 impl QuotaEntity {
     /// Builds an entity from its components, each an entity type and a name (`None` for the default). Source:
     /// `ClientQuotaControlManager.validateEntity`.
     ///
     /// # Errors
     ///
-    /// Returns the message for INVALID_REQUEST if the components are not a valid entity.
-    pub fn from_parts<'a>(parts: impl Iterator<Item = (&'a str, Option<&'a str>)>) -> Result<Self, String> {
+    /// Fails if the components are not a valid entity.
+    pub fn from_parts<'a>(
+        parts: impl Iterator<Item = (&'a str, Option<&'a str>)>,
+    ) -> Result<Self, QuotaEntityError> {
         let mut entity = QuotaEntity::default();
         for (kind, name) in parts {
             let side = match kind {
                 USER => &mut entity.user,
                 CLIENT_ID => &mut entity.client_id,
                 IP if name.is_some_and(|name| name.parse::<core::net::IpAddr>().is_err()) => {
-                    return Err("An ip is named by its address.".into());
+                    return Err(QuotaEntityError::InvalidIp);
                 }
                 IP => &mut entity.ip,
-                _ => return Err(format!("Unhandled client quota entity type: {kind}")),
+                _ => return Err(QuotaEntityError::UnknownType(kind.to_owned())),
             };
             if *side != QuotaName::Any {
-                return Err(format!("Invalid client quota entity, duplicate entity entry {kind}"));
+                return Err(QuotaEntityError::DuplicateType(kind.to_owned()));
             }
             *side = match name {
-                Some("") => return Err(format!("Empty {kind} not supported")),
+                Some("") => return Err(QuotaEntityError::EmptyName(kind.to_owned())),
                 Some(name) => QuotaName::Named(name.to_string()),
                 None => QuotaName::Default,
             };
         }
         if entity == QuotaEntity::default() {
-            return Err("Invalid empty client quota entity".to_string());
+            return Err(QuotaEntityError::Empty);
         }
         if entity.ip != QuotaName::Any && entity.parts().count() > 1 {
-            return Err("An IP address cannot be combined with a user or a client id.".into());
+            return Err(QuotaEntityError::IpCombined);
         }
         Ok(entity)
     }
@@ -215,7 +240,7 @@ mod tests {
     #[test]
     fn an_invalid_entity_is_rejected_with_a_reason() {
         let refused = |parts: &[(&str, Option<&str>)]| {
-            QuotaEntity::from_parts(parts.iter().copied()).expect_err("no such entity")
+            QuotaEntity::from_parts(parts.iter().copied()).expect_err("no such entity").to_string()
         };
         assert_eq!(refused(&[]), "Invalid empty client quota entity");
         assert_eq!(refused(&[("rack", None)]), "Unhandled client quota entity type: rack");

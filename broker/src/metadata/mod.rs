@@ -29,7 +29,9 @@ mod record;
 mod registration;
 mod snapshot;
 
-pub use client_quotas::{ClientQuotas, Quota, QuotaEntity, QuotaKey, QuotaLimit, QuotaName};
+pub use client_quotas::{
+    ClientQuotas, Quota, QuotaEntity, QuotaEntityError, QuotaKey, QuotaLimit, QuotaName,
+};
 pub use committed::{CommittedBatch, MetadataLog, NotLeader};
 pub use delta::MetadataDelta;
 pub use features::{

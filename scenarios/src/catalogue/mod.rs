@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 pub use librdkafka::NAMES as LIBRDKAFKA_NAMES;
-pub use value::{ConfigKind, by_duration};
+pub use value::{ConfigKind, InvalidValue, by_duration};
 
 use crate::names::nearest;
 

@@ -26,41 +26,51 @@ pub enum ConfigKind {
     Text,
 }
 
+/// A config value that does not have the type or range of its config.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("expected {expected}")]
+pub struct InvalidValue {
+    /// A description of the accepted values.
+    pub expected: String,
+}
+
 impl ConfigKind {
     /// Returns the canonical text of a value.
     ///
     /// # Errors
     ///
-    /// Returns a description of the accepted values.
-    pub fn canonical(self, text: &str) -> Result<String, String> {
+    /// Fails if the text is not a value of this kind.
+    pub fn canonical(self, text: &str) -> Result<String, InvalidValue> {
         let text = text.trim();
         match self {
             ConfigKind::Int { min, max } => match text.replace('_', "").parse::<i64>() {
                 Ok(n) if (min..=max).contains(&n) => Ok(n.to_string()),
-                _ => Err(format!("an integer from {min} to {max}")),
+                _ => Err(InvalidValue { expected: format!("an integer from {min} to {max}") }),
             },
             ConfigKind::Decimal => match text.parse::<f64>() {
                 Ok(number) if number.is_finite() && number >= 0.0 => Ok(text.to_owned()),
-                _ => Err("a decimal number, not negative".to_owned()),
+                _ => Err(InvalidValue { expected: "a decimal number, not negative".to_owned() }),
             },
             ConfigKind::Bool => match text.to_ascii_lowercase().as_str() {
                 "true" => Ok("true".to_owned()),
                 "false" => Ok("false".to_owned()),
-                _ => Err("`true` or `false`".to_owned()),
+                _ => Err(InvalidValue { expected: "`true` or `false`".to_owned() }),
             },
             ConfigKind::OneOf(words) => match words.iter().find(|word| **word == text) {
                 Some(word) => Ok((*word).to_owned()),
-                None => Err(format!("one of {}", words.join(", "))),
+                None => Err(InvalidValue { expected: format!("one of {}", words.join(", ")) }),
             },
             ConfigKind::Acks => match text {
                 "all" | "-1" => Ok("all".to_owned()),
                 "0" | "1" => Ok(text.to_owned()),
-                _ => Err("`0`, `1` or `all`".to_owned()),
+                _ => Err(InvalidValue { expected: "`0`, `1` or `all`".to_owned() }),
             },
             ConfigKind::OffsetReset => {
                 match matches!(text, "latest" | "earliest" | "none") || by_duration(text).is_some() {
                     true => Ok(text.to_owned()),
-                    false => Err("one of latest, earliest, none, or as by_duration:P1DT2H30M".to_owned()),
+                    false => Err(InvalidValue {
+                        expected: "one of latest, earliest, none, or as by_duration:P1DT2H30M".to_owned(),
+                    }),
                 }
             }
             ConfigKind::List => {

@@ -73,6 +73,7 @@ impl Walk<'_> {
     pub(crate) fn initial_config(&mut self, node: &Node, section: Section) -> Option<ConfigMap> {
         let configs = self.config(node, section)?;
         if let Some(Err(why)) = self.language.config_rule.map(|rule| rule.0(section, &configs)) {
+            let why = why.to_string();
             let named = configs.keys().filter(|name| why.contains(*name)).max_by_key(|name| name.len());
             let place = named.and_then(|name| self.config_place(Some(node), name)).unwrap_or(node.span);
             let message = format!("brokers refuse these {} configs", section.word());
@@ -173,7 +174,7 @@ impl Walk<'_> {
         };
         match spec.kind.canonical(&text) {
             Ok(canonical) => Some(canonical),
-            Err(wanted) => {
+            Err(crate::catalogue::InvalidValue { expected: wanted }) => {
                 let finding =
                     Diagnostic::error("scn::bad_config_value", format!("`{name}` cannot be `{text}`"));
                 let finding = finding

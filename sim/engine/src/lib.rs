@@ -8,11 +8,12 @@
 //!
 //! Each module may use only the modules to its left; `sim/tests/architecture.rs` enforces the order.
 //!
-//! `seed < plan < history < trace < world < host < client < workload < nemesis`
+//! `seed < config < plan < history < trace < world < host < client < workload < nemesis`
 //!
 //! | module | purpose |
 //! |---|---|
 //! | [`seed`] | named random streams derived from one `u64` |
+//! | [`config`] | typed client configs, with Kafka's names and defaults |
 //! | [`plan`] | the fully resolved description of a run (scenario + seed) |
 //! | [`history`] | the operations and results that clients observed |
 //! | [`trace`] | the events of all nodes, and the fingerprint of a run |
@@ -28,6 +29,7 @@ compile_error!(
 );
 
 pub mod client;
+pub mod config;
 pub mod history;
 pub mod host;
 pub mod nemesis;

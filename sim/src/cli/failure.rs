@@ -137,7 +137,7 @@ impl From<ServeError> for Failure {
             ServeError::Write(error) => return error.into(),
             ServeError::Place(_) => Exit::Usage,
             ServeError::Socket(_) | ServeError::DataDir { .. } => Exit::Io,
-            ServeError::Plan(_) => Exit::ScenarioInvalid,
+            ServeError::Plan(_) | ServeError::Config(_) => Exit::ScenarioInvalid,
         };
         Failure::new(exit, error.to_string())
     }

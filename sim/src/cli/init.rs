@@ -79,7 +79,7 @@ fn survey(args: &InitArgs) -> Result<Survey, Failure> {
     };
     let files = args.from.iter().map(read).collect::<Result<Vec<_>, _>>()?;
     let mut survey = from_files(&files, args.brokers.map(usize::from))
-        .map_err(|why| Failure::new(Exit::ScenarioInvalid, why))?;
+        .map_err(|why| Failure::new(Exit::ScenarioInvalid, why.to_string()))?;
     match (survey.has_brokers(), args.bootstrap.is_empty()) {
         (true, true) => {}
         (false, false) => from_cluster(&mut survey, args.bootstrap.clone(), &args.topic)

@@ -9,16 +9,17 @@ use broker::disk::MemoryDisk;
 use broker::io::{ConnectionId, Effect, Input};
 use broker::time::Instant;
 use bytes::Bytes;
-use scenarios::model::ConfigMap;
 
 use super::connection::Connection;
 use super::run::Arrival;
 use super::{DriveError, Site};
+use crate::config::Configs;
 use crate::history::HistoryEvent;
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::plan::{HostId, HostKind, Plan, PlannedConsumer, PlannedHost};
 use crate::remote::Dialect;
 use crate::run::{KafkaPrograms, ProgramFactory};
+use crate::world::StartError;
 
 /// Prefix of the placeholder host names in `bootstrap.servers`, followed by the broker's number. No real host
 /// name can start with it.
@@ -76,7 +77,9 @@ pub fn create_clients(site: &Site) -> Result<Vec<Client>, DriveError> {
             role,
             is_paused: false,
             is_stopping: false,
-            program: KafkaPrograms.program(&plan, host).map_err(DriveError::Misfit)?,
+            program: KafkaPrograms
+                .program(&plan, host)
+                .map_err(|error| DriveError::Misfit(error.to_string()))?,
             machine: None,
             boots: 0,
             inputs: VecDeque::new(),
@@ -102,10 +105,11 @@ fn as_driven(site: &Site) -> Plan {
             name: name.clone(),
             kind: HostKind::Client { name },
             rack: None,
-            config: ConfigMap::new(),
+            config: Configs::defaults().clone(),
         });
         let config = [("auto.offset.reset", "earliest"), ("isolation.level", "read_committed")];
-        let config = config.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let config = config.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let config = Configs::parse(config.into()).expect("these configs are valid");
         plan.consumers.push(PlannedConsumer {
             host,
             topic: topic.name.clone(),
@@ -175,7 +179,7 @@ impl Client {
         number: usize,
         now: Instant,
         wiring: &Wiring<'_>,
-    ) -> Result<Vec<HistoryEvent>, String> {
+    ) -> Result<Vec<HistoryEvent>, StartError> {
         let (mut out, mut disk) = (Outputs::default(), MemoryDisk::new());
         if !self.is_running() && std::mem::take(&mut self.is_wanted) {
             let (incarnation, seed) =

@@ -267,7 +267,7 @@ impl<'a> Run<'a> {
                     }
                     events.into_iter().for_each(|event| self.recorder.record(client, event));
                 }
-                Err(why) => self.doubt(why),
+                Err(why) => self.doubt(why.to_string()),
             }
         }
         let resolver = Resolver {

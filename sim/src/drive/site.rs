@@ -16,7 +16,6 @@ use scenarios::model::{ConfigMap, CrashMode, Verb};
 use serde_json::{Value, json};
 
 use super::DriveError;
-use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::history::Acks;
 use crate::plan::{Plan, PlannedTopic};
 use crate::remote::{Remote, RemoteError, Resource, address_of, in_scenario_order, refusal, text};
@@ -202,13 +201,15 @@ impl Site {
                 (format!("{name}/{partition}"), about)
             }));
         }
-        let members =
-            self.plan.members.iter().flat_map(|one| one.topics.iter().map(|topic| (topic, &one.config)));
-        let mut readers = self.plan.consumers.iter().map(|one| (&one.topic, &one.config)).chain(members);
-        let is_early = readers.any(|(topic, config)| {
-            self.is_transactional(topic)
-                && ConsumerConfig::from_map(config).is_ok_and(|config| !config.is_read_committed)
-        });
+        let members = self
+            .plan
+            .members
+            .iter()
+            .flat_map(|one| one.topics.iter().map(|topic| (topic, &one.config.typed().consumer)));
+        let mut readers =
+            self.plan.consumers.iter().map(|one| (&one.topic, one.config.typed())).chain(members);
+        let is_early =
+            readers.any(|(topic, config)| self.is_transactional(topic) && !config.is_read_committed);
         // Group members record every position change as a seek, so they can be checked as strictly as
         // manually assigned consumers.
         let options = json!({"sub_via": "assign", "isolation": if is_early { "read_uncommitted" } else { "read_committed" }});
@@ -232,7 +233,7 @@ impl Site {
             ),
         ];
         let producers = self.plan.producers.iter().filter(|producer| producer.topic == topic.name);
-        for config in producers.filter_map(|producer| ProducerConfig::from_map(&producer.config).ok()) {
+        for config in producers.map(|producer| producer.config.typed()) {
             let repeats = !config.enable_idempotence && config.retries > 0;
             rules.extend([
                 (config.acks == Acks::Leader, "lost", "acks=1"),

@@ -20,23 +20,55 @@ struct Hints {
     has_combined_file: bool,
 }
 
+/// The reason why a set of properties files does not describe a cluster.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ImportError {
+    /// The file with this name is not understood.
+    #[error("{name}: {error}")]
+    File { name: String, error: FileError },
+    /// The files describe this many brokers, which is more than the user specified.
+    #[error("the files describe {0} brokers; --brokers cannot be less")]
+    TooFewBrokers(usize),
+}
+
+/// The reason why a properties file is not understood.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum FileError {
+    /// No line sets a known config.
+    #[error("the file contains no Kafka config; expected lines such as process.roles=broker or acks=all")]
+    NoConfig,
+    /// The configs fit more than one of broker, producer and consumer.
+    #[error("cannot determine what the file configures; put broker, producer or consumer into its name")]
+    Ambiguous,
+    /// `controller.quorum.voters` is malformed.
+    #[error("controller.quorum.voters must be a list of ID@HOST:PORT")]
+    Voters,
+    /// `process.roles` names no known role.
+    #[error("process.roles must be broker, controller or both")]
+    Roles,
+    /// Two files have this `node.id`.
+    #[error("another file has node.id={0} too; give each node's file once")]
+    DuplicateNodeId(i32),
+}
+
 /// Builds a survey from the files (name and text) of brokers, controllers, producers and consumers. `brokers`
 /// is the broker count, if the user gave one. Brokers without a file get the first broker's configs.
 ///
 /// # Errors
 ///
-/// Returns a message that names the file and the remedy.
-pub fn from_files(files: &[(String, String)], brokers: Option<usize>) -> Result<Survey, String> {
+/// Fails if a file is not understood, or the files describe more than `brokers` brokers.
+pub fn from_files(files: &[(String, String)], brokers: Option<usize>) -> Result<Survey, ImportError> {
     let (mut survey, mut hints) = (Survey::default(), Hints::default());
     for (name, text) in files {
+        let in_file = |error| ImportError::File { name: name.clone(), error };
         let settings = properties::parse(text);
-        match whose(name, &settings).map_err(|why| format!("{name}: {why}"))? {
+        match whose(name, &settings).map_err(in_file)? {
             Section::Producer => {
                 let config = survey.take_over(Section::Producer, settings);
                 survey.producers.push(config);
             }
             Section::Consumer => consumer(&mut survey, settings),
-            _ => node(&mut survey, &mut hints, settings).map_err(|why| format!("{name}: {why}"))?,
+            _ => node(&mut survey, &mut hints, settings).map_err(in_file)?,
         }
     }
     add_unseen_nodes(&mut survey, &hints, brokers)?;
@@ -44,7 +76,7 @@ pub fn from_files(files: &[(String, String)], brokers: Option<usize>) -> Result<
 }
 
 /// Classifies a file by the section that knows most of its config names, or by its file name on a tie.
-fn whose(file: &str, settings: &ConfigMap) -> Result<Section, &'static str> {
+fn whose(file: &str, settings: &ConfigMap) -> Result<Section, FileError> {
     let called = Path::new(file).file_name().unwrap_or_default().to_string_lossy();
     let mut ranks = [Section::Broker, Section::Producer, Section::Consumer].map(|section| {
         let known = settings.keys().filter(|name| LANGUAGE.configs.find(section, name).is_some()).count();
@@ -52,12 +84,8 @@ fn whose(file: &str, settings: &ConfigMap) -> Result<Section, &'static str> {
     });
     sort(&mut ranks);
     match ranks {
-        [.., ((0, false), _)] => {
-            Err("the file contains no Kafka config; expected lines such as process.roles=broker or acks=all")
-        }
-        [_, (second, _), (first, _)] if first == second => {
-            Err("cannot determine what the file configures; put broker, producer or consumer into its name")
-        }
+        [.., ((0, false), _)] => Err(FileError::NoConfig),
+        [_, (second, _), (first, _)] if first == second => Err(FileError::Ambiguous),
         [.., (_, section)] => Ok(section),
     }
 }
@@ -71,13 +99,13 @@ fn consumer(survey: &mut Survey, mut settings: ConfigMap) {
     }
 }
 
-fn node(survey: &mut Survey, hints: &mut Hints, mut settings: ConfigMap) -> Result<(), String> {
+fn node(survey: &mut Survey, hints: &mut Hints, mut settings: ConfigMap) -> Result<(), FileError> {
     let mut take = |name| settings.remove(name).filter(|value| !value.is_empty());
     let roles = take("process.roles").unwrap_or_else(|| "broker".into());
     let id = take("node.id").or(take("broker.id")).and_then(|id| id.parse().ok()).filter(|id| *id >= 0);
     for voter in take("controller.quorum.voters").iter().flat_map(|voters| voters.split(',')) {
         let id = voter.split_once('@').and_then(|(id, _)| id.trim().parse().ok());
-        survey.voters.insert(id.ok_or("controller.quorum.voters must be a list of ID@HOST:PORT")?);
+        survey.voters.insert(id.ok_or(FileError::Voters)?);
     }
     let servers = take("controller.quorum.bootstrap.servers").map_or(0, |servers| servers.split(',').count());
     hints.controllers = hints.controllers.max(servers);
@@ -96,10 +124,10 @@ fn node(survey: &mut Survey, hints: &mut Hints, mut settings: ConfigMap) -> Resu
     if is_broker {
         hints.has_combined_file |= is_controller;
         if survey.brokers.insert(id, Broker { rack, config }).is_some() {
-            return Err(format!("another file has node.id={id} too; give each node's file once"));
+            return Err(FileError::DuplicateNodeId(id));
         }
     } else if !is_controller {
-        return Err("process.roles must be broker, controller or both".into());
+        return Err(FileError::Roles);
     } else if !std::mem::replace(&mut hints.has_controller_file, true) {
         survey.controller = config;
     } else if survey.controller != config {
@@ -114,7 +142,7 @@ fn free_id(survey: &Survey) -> i32 {
     (first..i32::MAX).chain(0..first).find(is_free).expect("there are more ids than nodes")
 }
 
-fn add_unseen_nodes(survey: &mut Survey, hints: &Hints, told: Option<usize>) -> Result<(), String> {
+fn add_unseen_nodes(survey: &mut Survey, hints: &Hints, told: Option<usize>) -> Result<(), ImportError> {
     let Some(first) = survey.brokers.values().next() else { return Ok(()) };
     let (like, files) = (Broker { rack: None, ..first.clone() }, survey.brokers.len());
     while survey.voters.len() < hints.controllers {
@@ -130,7 +158,7 @@ fn add_unseen_nodes(survey: &mut Survey, hints: &Hints, told: Option<usize>) -> 
     let count =
         told.unwrap_or_else(|| usual.max(survey.highest("default.replication.factor").unwrap_or(0).min(100)));
     if count < known {
-        return Err(format!("the files describe {known} brokers; --brokers cannot be less"));
+        return Err(ImportError::TooFewBrokers(known));
     }
     for _ in known..count {
         survey.brokers.insert(free_id(survey), like.clone());

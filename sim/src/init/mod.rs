@@ -21,7 +21,7 @@ mod survey;
 mod write;
 
 pub use cluster::from_cluster;
-pub use files::from_files;
+pub use files::{FileError, ImportError, from_files};
 pub use questions::{Question, questions};
 pub use survey::Survey;
 pub use write::scenario;

@@ -38,7 +38,14 @@ fn alter(plan: &mut Plan, whose: &Configured, config: &ConfigMap) {
         }
         Configured::Brokers => {
             let nodes = plan.hosts.iter_mut().filter(|host| matches!(host.kind, HostKind::Node { .. }));
-            nodes.for_each(|node| node.config.extend(config.clone()));
+            for node in nodes {
+                // A broker rejects an invalid change and keeps its configs.
+                let values =
+                    node.config.iter().chain(config).map(|(name, value)| (name.clone(), value.clone()));
+                if let Ok(changed) = crate::config::Configs::parse(values.collect()) {
+                    node.config = changed;
+                }
+            }
         }
         // No rule depends on the config of a single broker.
         Configured::Broker(_) => {}

@@ -34,7 +34,7 @@ impl Writer {
             plan.producers.iter().filter(|producer| producer.topic == topic).map(|producer| Writer {
                 name: plan.host_name(producer.host).to_owned(),
                 // An invalid config is rejected when the client is created.
-                config: ProducerConfig::from_map(&producer.config).unwrap_or_default(),
+                config: producer.config.typed().clone(),
                 resends: producer.resends,
                 behind: apparent_age(producer),
                 ahead: Duration::from_micros(producer.timestamps.as_ref().map_or(0, |shift| shift.ahead.0)),
@@ -45,7 +45,7 @@ impl Writer {
             config: member
                 .stream
                 .as_ref()
-                .and_then(|_| ProducerConfig::from_map(&member.config).ok())
+                .map(|_| member.config.typed().producer.clone())
                 .unwrap_or_default(),
             ..Writer::default()
         });
@@ -82,7 +82,7 @@ impl Log {
     /// Returns the settings of a scenario topic with one of its writers.
     pub fn of_topic(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Log {
         let settings = topic_facts(plan, topic);
-        let config = TopicConfig::over(&plan.first_broker(), &topic.config).unwrap_or_default();
+        let config = TopicConfig::over(plan.first_broker(), &topic.config).unwrap_or_default();
         let level = plan.features.get(ELIGIBLE_LEADER_REPLICAS).copied();
         Log {
             records: "records",
@@ -177,7 +177,7 @@ impl Group {
             .collect();
         let time_limit = Duration::from_micros(plan.time_limit_us);
         Group {
-            config: ConsumerConfig::from_map(&member.config).unwrap_or_default(),
+            config: member.config.typed().consumer.clone(),
             obstacle: obstacle(plan, &member.group),
             is_static: member.is_static,
             works_in_background: member.works_in_background(),

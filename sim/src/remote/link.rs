@@ -29,16 +29,21 @@ pub enum RemoteError {
     Refused(String, String),
 }
 
+/// An address that does not have the form `HOST:PORT`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("expected HOST:PORT, such as localhost:9092")]
+pub struct AddressError;
+
 /// Parses `HOST:PORT`, with an IPv6 host in brackets.
 ///
 /// # Errors
 ///
-/// Returns a message that describes the expected format.
-pub fn parse_address(text: &str) -> Result<Address, &'static str> {
+/// Fails if the host or the port is missing or invalid.
+pub fn parse_address(text: &str) -> Result<Address, AddressError> {
     let parts = text.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains('/'));
     let address =
         parts.and_then(|(host, port)| Some(Address::new(host.trim_matches(['[', ']']), port.parse().ok()?)));
-    address.ok_or("expected HOST:PORT, such as localhost:9092")
+    address.ok_or(AddressError)
 }
 
 /// Reads one frame, including its length prefix.

@@ -14,4 +14,4 @@ mod link;
 
 pub use cluster::{Remote, Resource, address_of, in_scenario_order, name_of, refusal, text};
 pub use dialect::Dialect;
-pub use link::{Link, RemoteError, parse_address, read_frame};
+pub use link::{AddressError, Link, RemoteError, parse_address, read_frame};

@@ -102,7 +102,7 @@ impl RunChecker for KafkaChecker {
 /// Derives the checker's configuration from a plan.
 fn checker_config(plan: &Plan) -> CheckerConfig {
     let consumers = plan.consumers.iter().map(|consumer| {
-        let config = ConsumerConfig::from_map(&consumer.config).unwrap_or_default();
+        let config = consumer.config.typed();
         ConsumerSpec {
             is_verifier: consumer.is_verifier,
             host: consumer.host,
@@ -110,7 +110,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
             partitions: consumer.partitions.clone(),
             is_read_committed: config.is_read_committed,
             begins_at_end: config.skips().is_some(),
-            obstacle: reader_obstacle(plan, consumer.host, &consumer.config),
+            obstacle: reader_obstacle(plan, consumer.host, config),
         }
     });
     let decides = plan.first_controller();
@@ -180,7 +180,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.exits_when_fenced = !member.client.is_java();
         group.works_in_background = member.works_in_background();
         // An invalid config was already rejected when the member's program was created.
-        let config = ConsumerConfig::from_map(&member.config).unwrap_or_default();
+        let config = &member.config.typed().consumer;
         group.feature = group.feature.or(config.protocol.feature());
         group.has_classic_members |= config.protocol == GroupProtocol::Classic;
         let assignor = config.remote_assignor.as_ref().or(broker.group_consumer_assignors.first());
@@ -214,8 +214,7 @@ fn streams(plan: &Plan) -> BTreeMap<String, StreamFacts> {
     let members: VecMap<_, _> = plan.members.iter().map(|member| (&member.group, member)).collect();
     let streams = members.into_iter().filter_map(|(name, member)| {
         let (topology, _) = deploy(name, &member.stream.as_ref()?.sql, &plan.topics).ok()?;
-        let StreamsConfig { is_exactly_once, probing_interval, .. } =
-            StreamsConfig::from_map(&member.config).ok()?;
+        let StreamsConfig { is_exactly_once, probing_interval, .. } = member.config.typed().streams;
         Some((name.clone(), StreamFacts { topology, is_exactly_once, probing_interval }))
     });
     tree(streams)
@@ -281,7 +280,7 @@ fn deleted_records(operation: &Operation) -> Option<RecordsDeletion> {
 
 /// Returns a topic's effective settings: its own configs over the defaults of the first controller.
 pub(crate) fn topic_facts(plan: &Plan, topic: &PlannedTopic) -> TopicSpec {
-    let config = TopicConfig::over(&plan.first_controller(), &topic.config).unwrap_or_default();
+    let config = TopicConfig::over(plan.first_controller(), &topic.config).unwrap_or_default();
     TopicSpec {
         unclean_elections: config.unclean_leader_election,
         min_isr: config.min_insync_replicas,
@@ -302,14 +301,13 @@ fn clock_faults(plan: &Plan) -> BTreeMap<String, ClockFault> {
 
 /// Returns the settings from which the checker derives each topic's guarantees.
 fn settings(plan: &Plan) -> PlannedSettings {
-    let mut files: Vec<&ConfigMap> = plan
+    let mut files: Vec<_> = plan
         .hosts()
         .filter(|(host, _)| plan.node_id(*host).is_some())
         .map(|(_, host)| &host.config)
         .collect();
     files.dedup();
-    let nodes: Vec<BrokerConfig> =
-        files.into_iter().filter_map(|file| BrokerConfig::from_map(file).ok()).collect();
+    let nodes: Vec<BrokerConfig> = files.into_iter().map(|file| file.typed().clone()).collect();
     let compacted = || ConfigMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
     let mut transactions = compacted();
     transactions

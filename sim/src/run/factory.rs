@@ -10,9 +10,7 @@ use broker::time::{Duration, Instant};
 use scenarios::model::Keys;
 
 use super::programs::node_program;
-use crate::client::{
-    AdminConfig, Application, ConsumerConfig, GroupMember, NewTopic, ProducerConfig, StreamsConfig,
-};
+use crate::client::{AdminConfig, Application, GroupMember, NewTopic};
 use crate::plan::{
     HostId, Plan, PlannedConsumer, PlannedMember, PlannedProducer, PlannedStream, PlannedTopic,
     PlannedTransform, deploy,
@@ -22,6 +20,20 @@ use crate::workload::{
 };
 use crate::world::Program;
 
+/// The reason why a plan cannot be run.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RunError {
+    /// A stream application does not fit the topics of the plan.
+    #[error(transparent)]
+    Plan(#[from] crate::plan::PlanError),
+    /// The host with this index has no workload and is not a Kafka node.
+    #[error("host {0} of the plan is neither a Kafka node nor a known client")]
+    NotANode(u32),
+    /// The simulation ended without returning the events that it recorded.
+    #[error("the simulation did not return the recorder")]
+    NoRecorder,
+}
+
 /// A program factory: creates the program for each host of a plan. The standard one creates Kafka nodes and
 /// clients; tests may supply another.
 pub trait ProgramFactory: Send + Sync {
@@ -29,8 +41,8 @@ pub trait ProgramFactory: Send + Sync {
     ///
     /// # Errors
     ///
-    /// Returns a message for the user if no program can be created, for example because of an invalid config.
-    fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, String>;
+    /// Fails if the plan does not describe a valid program for this host.
+    fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, RunError>;
 }
 
 /// The standard program factory: Kafka nodes, producers, consumers, the client that creates the topics, and
@@ -39,7 +51,7 @@ pub trait ProgramFactory: Send + Sync {
 pub struct KafkaPrograms;
 
 impl ProgramFactory for KafkaPrograms {
-    fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, String> {
+    fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, RunError> {
         if host == plan.setup {
             return Ok(Box::new(setup(plan)));
         }
@@ -47,18 +59,18 @@ impl ProgramFactory for KafkaPrograms {
             return Ok(Box::new(operator(plan, host)));
         }
         if let Some(producer) = plan.producers.iter().find(|producer| producer.host == host) {
-            return Ok(Box::new(produce(plan, producer)?));
+            return Ok(Box::new(produce(plan, producer)));
         }
         if let Some(consumer) = plan.consumers.iter().find(|consumer| consumer.host == host) {
-            return Ok(Box::new(consume(plan, consumer)?));
+            return Ok(Box::new(consume(plan, consumer)));
         }
         if let Some(member) = plan.members.iter().find(|member| member.host == host) {
             if let Some(stream) = &member.stream {
                 return Ok(Box::new(stream_load(plan, member, stream)?));
             }
             return match &member.transform {
-                Some(transform) => Ok(Box::new(transform_load(plan, member, transform)?)),
-                None => Ok(Box::new(subscribe(plan, member)?)),
+                Some(transform) => Ok(Box::new(transform_load(plan, member, transform))),
+                None => Ok(Box::new(subscribe(plan, member))),
             };
         }
         node_program(plan, host, None)
@@ -110,10 +122,10 @@ fn new_topic(topic: &PlannedTopic) -> NewTopic {
     }
 }
 
-fn produce(plan: &Plan, producer: &PlannedProducer) -> Result<ProduceLoad, String> {
+fn produce(plan: &Plan, producer: &PlannedProducer) -> ProduceLoad {
     let name = plan.host_name(producer.host).to_owned();
-    let config = ProducerConfig::from_map(&producer.config).map_err(|error| format!("{name}: {error}"))?;
-    Ok(ProduceLoad {
+    let config = producer.config.typed().clone();
+    ProduceLoad {
         name,
         number: producer.number,
         bootstrap: bootstrap(plan),
@@ -130,7 +142,7 @@ fn produce(plan: &Plan, producer: &PlannedProducer) -> Result<ProduceLoad, Strin
         resends: producer.resends,
         start_at: Instant::ZERO,
         gauge: Gauge::default(),
-    })
+    }
 }
 
 fn keys(keys: Keys) -> workload::Keys {
@@ -156,15 +168,14 @@ fn group_member(plan: &Plan, member: &PlannedMember) -> GroupMember {
     }
 }
 
-fn subscribe(plan: &Plan, member: &PlannedMember) -> Result<SubscribeLoad, String> {
-    let name = plan.host_name(member.host);
-    let config = ConsumerConfig::from_map(&member.config).map_err(|error| format!("{name}: {error}"))?;
-    Ok(SubscribeLoad {
+fn subscribe(plan: &Plan, member: &PlannedMember) -> SubscribeLoad {
+    let config = member.config.typed().consumer.clone();
+    SubscribeLoad {
         member: group_member(plan, member),
         bootstrap: bootstrap(plan),
         config,
         processing: member.processing.clone(),
-    })
+    }
 }
 
 /// Returns the level of a feature at cluster start.
@@ -178,38 +189,31 @@ pub(super) fn transaction_version(plan: &Plan, member: &PlannedMember) -> i16 {
     if member.client.is_java() { level(plan, "transaction.version") } else { 0 }
 }
 
-fn transform_load(
-    plan: &Plan,
-    member: &PlannedMember,
-    transform: &PlannedTransform,
-) -> Result<TransformLoad, String> {
-    let place = |error| format!("{}: {error}", plan.host_name(member.host));
-    Ok(TransformLoad {
+fn transform_load(plan: &Plan, member: &PlannedMember, transform: &PlannedTransform) -> TransformLoad {
+    TransformLoad {
         member: group_member(plan, member),
         number: transform.number,
         bootstrap: bootstrap(plan),
-        consumer: ConsumerConfig::from_map(&member.config).map_err(place)?,
-        producer: ProducerConfig::from_map(&member.config).map_err(place)?,
+        consumer: member.config.typed().consumer.clone(),
+        producer: member.config.typed().producer.clone(),
         to: Arc::from(transform.to.as_str()),
         keys: transform.keys.map_or(workload::Keys::None, keys),
         transactional_id: transform.transactional_id.clone(),
         // librdkafka always sends AddPartitionsToTxn, whatever the cluster supports (KIP-890).
         transaction_version: transaction_version(plan, member),
         processing: member.processing.as_ref().map(|processing| processing.time.clone()),
-    })
+    }
 }
 
-fn stream_load(plan: &Plan, member: &PlannedMember, stream: &PlannedStream) -> Result<StreamLoad, String> {
-    let place = |error| format!("{}: {error}", plan.host_name(member.host));
-    let (topology, partitions) =
-        deploy(&member.group, &stream.sql, &plan.topics).map_err(|error| error.to_string())?;
+fn stream_load(plan: &Plan, member: &PlannedMember, stream: &PlannedStream) -> Result<StreamLoad, RunError> {
+    let (topology, partitions) = deploy(&member.group, &stream.sql, &plan.topics)?;
     let application = Application {
         topology,
         partitions,
         bootstrap: bootstrap(plan),
-        config: StreamsConfig::from_map(&member.config).map_err(place)?,
-        consumer: ConsumerConfig::from_map(&member.config).map_err(place)?,
-        producer: ProducerConfig::from_map(&member.config).map_err(place)?,
+        config: member.config.typed().streams.clone(),
+        consumer: member.config.typed().consumer.clone(),
+        producer: member.config.typed().producer.clone(),
         transaction_version: transaction_version(plan, member),
         leaves_group: stream.leaves_group,
         defects: plan.defect_set(),
@@ -221,16 +225,16 @@ fn stream_load(plan: &Plan, member: &PlannedMember, stream: &PlannedStream) -> R
     })
 }
 
-fn consume(plan: &Plan, consumer: &PlannedConsumer) -> Result<ConsumeLoad, String> {
+fn consume(plan: &Plan, consumer: &PlannedConsumer) -> ConsumeLoad {
     let name = plan.host_name(consumer.host).to_owned();
-    let config = ConsumerConfig::from_map(&consumer.config).map_err(|error| format!("{name}: {error}"))?;
+    let config = consumer.config.typed().clone();
     let partitions = consumer.partitions.as_ref();
-    Ok(ConsumeLoad {
+    ConsumeLoad {
         name,
         bootstrap: bootstrap(plan),
         config,
         defects: plan.defect_set(),
         topic: Arc::from(consumer.topic.as_str()),
         partitions: partitions.map(|list| list.iter().map(|partition| *partition as i32).collect()),
-    })
+    }
 }

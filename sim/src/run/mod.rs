@@ -53,7 +53,7 @@ pub use campaign::{Campaign, campaign, median};
 pub use checker::KafkaChecker;
 pub(crate) use checker::topic_facts;
 pub use checking::{Ending, NoChecker, RunChecker};
-pub use factory::{KafkaPrograms, ProgramFactory};
+pub use factory::{KafkaPrograms, ProgramFactory, RunError};
 pub use outcome::Outcome;
 pub use programs::node_program;
 pub use recorder::{EventLine, Until};

@@ -1,7 +1,7 @@
 //! Derives the checker's description of a plan's producers.
 
 use broker::time::Duration;
-use scenarios::model::{ConfigMap, Keys};
+use scenarios::model::Keys;
 
 use crate::check::{NotIdempotent, ProducerSpec, SendLimits};
 use crate::client::ProducerConfig;
@@ -24,8 +24,13 @@ pub(super) fn producers(plan: &Plan) -> Vec<ProducerSpec> {
 
 fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerSpec {
     let has_keys = producer.keys != Keys::None;
-    let mut facts =
-        configured(plan, (producer.number, producer.host), &producer.topic, &producer.config, has_keys);
+    let mut facts = configured(
+        plan,
+        (producer.number, producer.host),
+        &producer.topic,
+        producer.config.typed(),
+        has_keys,
+    );
     facts.resends = producer.resends;
     facts.limits.largest_record +=
         if producer.values.is_some() { LARGEST_ROW } else { producer.value_bytes.max.into() };
@@ -36,7 +41,8 @@ fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerSpec {
 fn of_member(plan: &Plan, member: &PlannedMember, topic: &str) -> Option<ProducerSpec> {
     let keys = member.transform.as_ref().and_then(|transform| transform.keys.as_ref());
     let has_keys = keys.is_some_and(|keys| *keys != Keys::None);
-    let mut facts = configured(plan, (member.number()?, member.host), topic, &member.config, has_keys);
+    let mut facts =
+        configured(plan, (member.number()?, member.host), topic, &member.config.typed().producer, has_keys);
     facts.transactional_id = member.transactional_id().map(str::to_owned);
     if member.stream.is_some() {
         // Its rows carry the timestamps of its input, however long ago that was written.
@@ -62,18 +68,16 @@ fn configured(
     plan: &Plan,
     (number, host): (u32, HostId),
     topic: &str,
-    written: &ConfigMap,
+    config: &ProducerConfig,
     has_keys: bool,
 ) -> ProducerSpec {
-    // A plan with invalid values is rejected before it runs.
-    let config = ProducerConfig::from_map(written).unwrap_or_default();
     let apart = clock_errors(plan).apart;
     ProducerSpec {
         number,
         host,
         topic: topic.to_owned(),
         acks: config.acks,
-        not_idempotent: not_idempotent(written, &config),
+        not_idempotent: not_idempotent(config),
         retries_in_order: config.acks == Acks::All && config.max_in_flight_requests_per_connection == 1,
         resends: false,
         partitions_by_key: has_keys && !config.partitioner_ignore_keys,
@@ -81,7 +85,7 @@ fn configured(
             delivery_timeout: config.delivery_timeout,
             max_block: config.max_block,
             request_timeout: config.request_timeout,
-            recovery: recovery(&config),
+            recovery: recovery(config),
             retries: config.retries,
             batch_size: config.batch_size.into(),
             max_request_size: config.max_request_size.into(),
@@ -105,8 +109,8 @@ fn recovery(config: &ProducerConfig) -> Duration {
 }
 
 /// Returns why a producer is not idempotent. Java's client turns idempotence off silently if another setting rules it out.
-fn not_idempotent(written: &ConfigMap, config: &ProducerConfig) -> Option<NotIdempotent> {
-    let is_disabled = written.get("enable.idempotence").is_some_and(|value| value == "false");
+fn not_idempotent(config: &ProducerConfig) -> Option<NotIdempotent> {
+    let is_disabled = config.given.get("enable.idempotence").is_some_and(|value| value == "false");
     (!config.enable_idempotence).then_some(match config.acks {
         _ if is_disabled => NotIdempotent::Disabled,
         Acks::None | Acks::Leader => NotIdempotent::Acks(config.acks),

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::config::{BrokerConfig, NodeConfig};
+use broker::config::NodeConfig;
 use broker::ids::NodeId;
 use broker::io::{Address, Disk, Input, Listener};
 use broker::node::Node;
 use broker::time::{Duration, Instant};
 
+use super::RunError;
 use crate::plan::{HostId, HostKind, Plan};
-use crate::world::{Boot, Machine, Outputs, Program, Timing};
+use crate::world::{Boot, Machine, Outputs, Program, StartError, Timing};
 
 /// The program of one Kafka node. Every incarnation boots from the node's disk with the same configuration.
 struct NodeProgram {
@@ -20,12 +21,9 @@ struct NodeProgram {
 struct NodeMachine(Node);
 
 impl Program for NodeProgram {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let node = Node::boot(self.config.clone(), boot.disk, boot.now, boot.seed, &mut boot.out.effects);
-        match node {
-            Ok(node) => Ok(Box::new(NodeMachine(node))),
-            Err(error) => Err(error.to_string()),
-        }
+        Ok(Box::new(NodeMachine(node?)))
     }
 }
 
@@ -55,18 +53,17 @@ fn voters(plan: &Plan) -> VecMap<NodeId, Address> {
 ///
 /// # Errors
 ///
-/// Fails if the host is not a node or a config value is invalid.
+/// Fails if the host is not a node.
 pub fn node_program(
     plan: &Plan,
     host: HostId,
     advertised: Option<Address>,
-) -> Result<Box<dyn Program>, String> {
-    let Some(planned) = plan.hosts.get(host.0 as usize) else { return Err(format!("no host {}", host.0)) };
+) -> Result<Box<dyn Program>, RunError> {
+    let Some(planned) = plan.hosts.get(host.0 as usize) else { return Err(RunError::NotANode(host.0)) };
     let HostKind::Node { node_id, is_broker, is_controller } = planned.kind else {
-        return Err(format!("{} is not a node", planned.name));
+        return Err(RunError::NotANode(host.0));
     };
-    let broker =
-        BrokerConfig::from_map(&planned.config).map_err(|error| format!("{}: {error}", planned.name))?;
+    let broker = planned.config.typed().clone();
     Ok(Box::new(NodeProgram {
         config: NodeConfig {
             node_id,

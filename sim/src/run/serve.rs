@@ -6,6 +6,7 @@ use std::sync::mpsc::Receiver;
 use broker::io::Address;
 use broker::time::START_UNIX_MS;
 
+use super::RunError;
 use super::outcome::Outcome;
 use super::programs::node_program;
 use super::recorder::{Keep, Recorder};
@@ -16,7 +17,7 @@ use crate::host::{self, Arrival, KeptDisk};
 use crate::plan::{HostId, Plan};
 use crate::seed::Seed;
 use crate::trace::Fingerprint;
-use crate::world::{Boot, Program};
+use crate::world::{Boot, Program, StartError};
 
 /// The links between a served cluster and the outside: addresses, disks, client input and the wall clock.
 pub struct ExternalIo<'a> {
@@ -44,7 +45,7 @@ pub struct ExternalIo<'a> {
 /// # Errors
 ///
 /// Fails if a host's program cannot be created.
-pub fn serve(plan: &Plan, outside: HostId, external: ExternalIo<'_>) -> Result<Outcome, String> {
+pub fn serve(plan: &Plan, outside: HostId, external: ExternalIo<'_>) -> Result<Outcome, RunError> {
     let trace_until = external.has_trace.then_some(u64::MAX);
     let options = RunOptions { trace_until, ..RunOptions::default() };
     let factory = ServedPrograms { advertised: &external.advertised, outside };
@@ -73,7 +74,7 @@ pub fn serve(plan: &Plan, outside: HostId, external: ExternalIo<'_>) -> Result<O
         traffic: run.traffic.clone(),
         disks: Vec::new(),
     };
-    let recorder = run.observer_as::<Recorder>().ok_or("the simulation did not return the recorder")?;
+    let recorder = run.observer_as::<Recorder>().ok_or(RunError::NoRecorder)?;
     Ok(conclude(*recorder, end, options).0)
 }
 
@@ -87,13 +88,13 @@ struct ServedPrograms<'a> {
 struct NoProgram;
 
 impl Program for NoProgram {
-    fn boot(&self, _: Boot<'_>) -> Result<Box<dyn crate::world::Machine>, String> {
-        Err("nothing runs here".to_owned())
+    fn boot(&self, _: Boot<'_>) -> Result<Box<dyn crate::world::Machine>, StartError> {
+        Err(StartError::NoProgram)
     }
 }
 
 impl ProgramFactory for ServedPrograms<'_> {
-    fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, String> {
+    fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, RunError> {
         match self.advertised.get(&host) {
             _ if host == self.outside => Ok(Box::new(NoProgram)),
             Some(address) => node_program(plan, host, Some(address.clone())),

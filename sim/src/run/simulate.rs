@@ -112,8 +112,8 @@ fn run_recorded(
     let plan = recorder.plan.clone();
     let spec = match world_spec(&plan, stage.factory, options.wall_watchdog) {
         Ok(spec) => spec,
-        Err(message) => {
-            let reason = host::EndReason::Failed { message };
+        Err(error) => {
+            let reason = host::EndReason::Failed { message: error.to_string() };
             let end = End {
                 reason,
                 at: Instant::ZERO,

@@ -6,6 +6,7 @@ use broker::time::Duration;
 use scenarios::model::Distribution;
 
 use super::ProgramFactory;
+use super::RunError;
 use crate::plan::{HostKind, Plan};
 use crate::world::{ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, Timing, WorldSpec};
 
@@ -19,7 +20,7 @@ pub(super) fn world_spec(
     plan: &Plan,
     factory: &dyn ProgramFactory,
     wall_watchdog: Duration,
-) -> Result<WorldSpec, String> {
+) -> Result<WorldSpec, RunError> {
     let mut hosts = Vec::new();
     for (id, host) in plan.hosts() {
         let is_node = matches!(host.kind, HostKind::Node { .. });

@@ -29,7 +29,7 @@ pub fn listen(plan: &Plan, place: Place<'_>) -> Result<(Vec<Endpoint>, Option<Ip
         let port = bound.map_or(port, |address| address.port());
         let address = Address::new(place.advertise.unwrap_or(place.bind), port);
         let limits = SocketLimits::from_map(&plan.hosts[host.0 as usize].config);
-        let limits = limits.map_err(|error| ServeError::Plan(error.to_string()))?;
+        let limits = limits.map_err(ServeError::Config)?;
         endpoints.push(Endpoint { listener, address, limits });
     }
     Ok((endpoints, first))

@@ -75,7 +75,10 @@ pub enum ServeError {
     Write(#[from] WriteError),
     /// The plan has a host whose program cannot be created.
     #[error("{0}")]
-    Plan(String),
+    Plan(crate::run::RunError),
+    /// A socket limit in the configs of a broker is invalid.
+    #[error(transparent)]
+    Config(broker::config::ConfigError),
 }
 
 impl ServeError {

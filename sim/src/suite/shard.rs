@@ -15,30 +15,47 @@ const SCHEDULERS: [(&str, u32); 3] =
 /// an indexed job.
 pub(super) const COUNT_MAX: u32 = 100_000;
 
+/// The reason why the value of `--shard` is invalid.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ShardError {
+    /// The text is not an index and a count within range.
+    #[error("expected M/N with 1 <= M <= N <= {COUNT_MAX}, such as 3/16, or auto/16")]
+    Syntax,
+    /// The index is `auto`, and no job scheduler has set its environment variable.
+    #[error("none of {names} is set: specify the shard, such as 1/{count}")]
+    NoScheduler { names: String, count: u32 },
+    /// The job scheduler's index is not that of a shard.
+    #[error("{name} is {value}: number the jobs from {first} to {last}")]
+    JobIndex { name: &'static str, value: String, first: u32, last: u32 },
+}
+
 /// Parses `3/16`, or `auto/16` with the index taken from a scheduler's environment `variable`. The count is
 /// never inferred, because a job array that is resubmitted for one shard has a different size.
 ///
 /// # Errors
 ///
-/// Returns a message with the remedy.
-pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
-    let help = || format!("expected M/N with 1 <= M <= N <= {COUNT_MAX}, such as 3/16, or auto/16");
-    let (index, count) = text.split_once('/').ok_or_else(help)?;
-    let count = count.parse().ok().filter(|count| (1..=COUNT_MAX).contains(count)).ok_or_else(help)?;
+/// Fails if the index is missing or out of range.
+pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Shard, ShardError> {
+    let (index, count) = text.split_once('/').ok_or(ShardError::Syntax)?;
+    let count =
+        count.parse().ok().filter(|count| (1..=COUNT_MAX).contains(count)).ok_or(ShardError::Syntax)?;
     let shard = |index: &str, offset: u32| {
         let index = index.parse::<u32>().ok()?.checked_add(offset)?;
         (1..=count).contains(&index).then_some(Shard { index, count })
     };
     if index != "auto" {
-        return shard(index, 0).ok_or_else(help);
+        return shard(index, 0).ok_or(ShardError::Syntax);
     }
     let told = SCHEDULERS.iter().find_map(|(name, offset)| Some((name, variable(name)?, *offset)));
     let Some((name, value, offset)) = told else {
         let names = SCHEDULERS.map(|(name, _)| name).join(", ");
-        return Err(format!("none of {names} is set: specify the shard, such as 1/{count}"));
+        return Err(ShardError::NoScheduler { names, count });
     };
-    shard(&value, offset).ok_or_else(|| {
-        format!("{name} is {value}: number the jobs from {} to {}", 1 - offset, count - offset)
+    shard(&value, offset).ok_or_else(|| ShardError::JobIndex {
+        name,
+        value: value.clone(),
+        first: 1 - offset,
+        last: count - offset,
     })
 }
 
@@ -73,15 +90,15 @@ mod tests {
         {
             assert_eq!(under(name, value), Ok(Shard { index: 4, count: 4 }));
         }
-        assert!(under("SLURM_ARRAY_TASK_ID", "0").unwrap_err().ends_with("from 1 to 4"));
-        assert!(under("JOB_COMPLETION_INDEX", "4").unwrap_err().ends_with("from 0 to 3"));
-        assert!(under("OTHER", "1").unwrap_err().starts_with("none of"));
+        assert!(under("SLURM_ARRAY_TASK_ID", "0").unwrap_err().to_string().ends_with("from 1 to 4"));
+        assert!(under("JOB_COMPLETION_INDEX", "4").unwrap_err().to_string().ends_with("from 0 to 3"));
+        assert!(under("OTHER", "1").unwrap_err().to_string().starts_with("none of"));
     }
 
     #[test]
     fn an_invalid_shard_is_rejected() {
         for bad in ["", "3", "auto", "0/4", "5/4", "1/0", "-1/4", "1/4/2", "1/4000000000"] {
-            assert!(parse(bad, |_| None).unwrap_err().contains("3/16"), "{bad}");
+            assert!(parse(bad, |_| None).unwrap_err().to_string().contains("3/16"), "{bad}");
         }
     }
 }

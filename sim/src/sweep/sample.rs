@@ -257,8 +257,8 @@ fn throughput(report: &Report, outcome: &Outcome) -> Option<u64> {
 /// because a scenario cannot give them a rack.
 fn across_zones(report: &Report, outcome: &Outcome) -> Option<u64> {
     let plan = &outcome.plan;
-    let consumers = plan.consumers.iter().map(|one| (one.host, &one.config));
-    let readers = consumers.chain(plan.members.iter().map(|one| (one.host, &one.config)));
+    let consumers = plan.consumers.iter().map(|one| (one.host, &*one.config));
+    let readers = consumers.chain(plan.members.iter().map(|one| (one.host, &*one.config)));
     let readers = readers.filter_map(|(host, config)| Some((host, config.get("client.rack")?)));
     let brokers = plan.hosts().filter_map(|(host, planned)| Some((host, planned.rack.as_ref()?)));
     let zones: VecMap<HostId, &String> =

@@ -10,7 +10,9 @@ use sim::host::{Boot, Machine, Outputs, Program, RunEnd};
 use sim::plan::HostId;
 use sim::seed::Seed;
 use sim::trace::{Fact, WorldFact};
-use sim::world::{ClockSpec, Control, DiskSpec, HostSpec, LatencyDist, NetSpec, Observer, WorldSpec};
+use sim::world::{
+    ClockSpec, Control, DiskSpec, HostSpec, LatencyDist, NetSpec, Observer, StartError, WorldSpec,
+};
 
 pub const MS: u64 = 1_000;
 pub const S: u64 = 1_000_000;
@@ -79,7 +81,7 @@ impl Toy {
 struct ToyProgram(Behaviour);
 
 impl Program for ToyProgram {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let mut toy = Toy {
             behaviour: self.0.clone(),
             incarnation: boot.incarnation,

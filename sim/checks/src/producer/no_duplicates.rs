@@ -102,7 +102,8 @@ impl NoDuplicates {
                     let (id, base) = (&model.log(log).id, batch.base_offset);
                     let summary = format!(
                         "{id}: the leader appended a batch of producer id {} at offset {base} with {what}",
-                        batch.producer_id);
+                        batch.producer_id
+                    );
                     let anomaly =
                         Anomaly::new(AnomalyKind::SequenceGap, [Subject::Sequences(log).at(base)], summary);
                     found.anomaly(anomaly.at(log, base..batch.last_offset + 1));
@@ -200,11 +201,10 @@ impl NoDuplicates {
         found: &mut Findings,
     ) {
         let (log, n, producer) = (model.log_of(partition), value.n(), value.producer());
-        let summary =
-            format!(
-                "record {n} of producer {producer} is duplicated: at {old_place} and at \
+        let summary = format!(
+            "record {n} of producer {producer} is duplicated: at {old_place} and at \
                  {partition}:{offset}"
-            );
+        );
         let mut scopes = Vec::from(Scope::of_record(partition, value));
         let forked = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
         scopes.extend(

@@ -39,9 +39,9 @@ impl OnDisk {
 
 /// Returns a description of the violation if two votes in one epoch differ.
 fn twice(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<String> {
-    (known != vote).then(|| format!(
-        "voted for node {known} and then for node {vote} in quorum epoch {epoch}, expected one vote"
-    ))
+    (known != vote).then(|| {
+        format!("voted for node {known} and then for node {vote} in quorum epoch {epoch}, expected one vote")
+    })
 }
 
 /// In every epoch of the metadata quorum at most one node leads: in memory, in `quorum-state` files and in the log.

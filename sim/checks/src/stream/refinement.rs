@@ -91,11 +91,10 @@ impl AppProgress {
                 else {
                     return;
                 };
-                let summary =
-                    format!(
-                        "{name}: {partition} {what} from offset {first} on, although its high watermark is \
+                let summary = format!(
+                    "{name}: {partition} {what} from offset {first} on, although its high watermark is \
                          {end}"
-                    );
+                );
                 let scopes = Scope::of_unread_by(name, index, first..to, true);
                 found.anomaly(
                     Anomaly::new(kind, scopes, summary)

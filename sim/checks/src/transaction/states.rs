@@ -74,7 +74,10 @@ fn fences(before: &Reported, after: &Reported, transactional_id: &str, config: &
 fn wrong(before: &Reported, after: &Reported, model: &Model) -> Option<String> {
     let ((id, epoch), (next_id, next_epoch)) = (before.producer, after.producer);
     if !may_follow(before.state, after.state) {
-        return Some(format!("made an illegal state transition from {:?} to {:?}", before.state, after.state));
+        return Some(format!(
+            "made an illegal state transition from {:?} to {:?}",
+            before.state, after.state
+        ));
     }
     if id == next_id && next_epoch < epoch {
         return Some(format!("went back from producer epoch {epoch} to {next_epoch}, expected no decrease"));
@@ -86,11 +89,13 @@ fn wrong(before: &Reported, after: &Reported, model: &Model) -> Option<String> {
         ));
     }
     let idle = model.now() - before.written_after.filter(|_| after.state == TransactionState::Dead)?;
-    (idle < shortest_expiration(model.config()))
-        .then(|| format!(
+    (idle < shortest_expiration(model.config())).then(|| {
+        format!(
             "expired at most {} ms after its last change, earlier than transactional.id.expiration.ms \
              allows",
-            idle.as_millis()))
+            idle.as_millis()
+        )
+    })
 }
 
 impl Check for TransactionStates {

@@ -11,9 +11,9 @@ use broker::time::{Duration, Instant, earliest};
 use broker::wire::messages::MetadataResponse;
 use broker::wire::{Request, Response};
 
-use super::backoff::Backoff;
 use super::metadata::{LeaderHint, Metadata, TopicNews};
 use super::network::{Lost, Network, NetworkEvent, NetworkSettings};
+use crate::config::Backoff;
 use crate::history::HistoryEvent;
 use crate::host::Outputs;
 use crate::seed::{ChaCha8Rng, Seed};

@@ -19,8 +19,8 @@ use broker::wire::messages::metadata_response::MetadataResponsePartition;
 use broker::wire::messages::{MetadataRequest, MetadataResponse, TopicName};
 use broker::wire::{ErrorCode, NO_ERROR, StrBytes};
 
-use super::backoff::Backoff;
 use super::errors::means_stale_metadata;
+use crate::config::Backoff;
 use crate::seed::ChaCha8Rng;
 
 /// How long Metadata requests may fail before the client returns to `bootstrap.servers`

@@ -4,8 +4,6 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `config.rs` | [`ProducerConfig`], [`ConsumerConfig`], [`AdminConfig`]: Kafka's names and defaults |
-//! | `backoff.rs` | [`Backoff`]: exponential with jitter (KIP-580) |
 //! | `network.rs` | [`Network`]: connections, correlation ids, timeouts |
 //! | `metadata.rs` | [`Metadata`]: brokers, topics, leaders; epochs never decrease (KIP-320) |
 //! | `cluster.rs` | [`Cluster`]: connections plus metadata, used by all clients |
@@ -20,9 +18,7 @@
 //! ApiVersions negotiation, compression.
 
 mod admin;
-mod backoff;
 mod cluster;
-mod config;
 mod consumer;
 mod errors;
 mod group;
@@ -33,10 +29,9 @@ mod streams;
 #[cfg(test)]
 pub(crate) mod testing;
 
+pub use crate::config::{AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
 pub use admin::{Admin, AdminStep, AdminTask, ConfigOwner, NewTopic, Operator};
-pub use backoff::Backoff;
 pub use cluster::{Answer, Cluster, ClusterSettings};
-pub use config::{AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
 pub use consumer::{Consumer, Polled};
 pub use errors::{means_stale_metadata, refused_before_append};
 pub use group::{Assignor, GroupConsumer, GroupMember, GroupMetadata};

@@ -19,7 +19,7 @@ use broker::wire::{ApiKey, Request, Response, StrBytes, decode_response, encode_
 use bytes::Bytes;
 use rand::Rng;
 
-use super::backoff::Backoff;
+use crate::config::Backoff;
 use crate::history::HistoryEvent;
 use crate::host::Outputs;
 use crate::seed::ChaCha8Rng;

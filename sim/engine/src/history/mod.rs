@@ -41,6 +41,7 @@ use broker::log::Record;
 use broker::time::{Duration, Instant};
 use broker::wire::ErrorCode;
 
+pub use crate::config::Acks;
 pub use in_flight::InFlightRecords;
 pub use standing::{STANDING, Standing};
 pub use stream::{StreamEvent, raw, task_name};
@@ -96,17 +97,6 @@ impl Value {
     pub fn n(self) -> u64 {
         self.0 & ((1 << Self::COUNTER_BITS) - 1)
     }
-}
-
-/// The producer's `acks` setting: what an acknowledgement guarantees.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Acks {
-    /// `acks=0`: no guarantee.
-    None,
-    /// `acks=1`: the leader had the record.
-    Leader,
-    /// `acks=all`: all in-sync replicas had the record.
-    All,
 }
 
 /// The reason why a consumer's position changed other than by reading.

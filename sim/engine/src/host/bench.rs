@@ -17,7 +17,7 @@ use crate::seed::Seed;
 use crate::trace::Fact;
 use crate::world::{
     Boot, ClockSpec, Control, DiskSpec, HostSpec, LatencyDist, Machine, NetSpec, Observer, Outputs, Program,
-    WorldSpec,
+    StartError, WorldSpec,
 };
 
 /// Machines in the ring.
@@ -105,7 +105,7 @@ struct RingProgram {
 }
 
 impl Program for RingProgram {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let connection = ConnectionId::outgoing(0);
         boot.out.effects.push(Effect::Connect { connection, to: self.next.clone() });
         Ok(Box::new(RingMachine { connection, sends: self.sends }))

@@ -13,7 +13,6 @@ use super::points::ObservedEvent;
 use super::rolling::Rolling;
 use super::trigger::{TriggerInput, Watch};
 use super::{Bindings, Change, ClusterView, PhaseRecord, heal, resolve};
-use crate::client::ProducerConfig;
 use crate::plan::{FaultScope, HostId, Plan, PlannedPhase, PlannedPoint, PlannedTrigger, usual_range};
 use crate::trace::{Fact, WorldFact};
 use crate::world::Control;
@@ -763,7 +762,7 @@ fn longest_work(plan: &Plan) -> Duration {
 
 fn longest_delivery(plan: &Plan) -> Duration {
     // An invalid config was already rejected when the producer's program was built.
-    let configs = plan.producers.iter().filter_map(|one| ProducerConfig::from_map(&one.config).ok());
+    let configs = plan.producers.iter().map(|one| one.config.typed());
     configs.map(|config| config.delivery_timeout).max().unwrap_or(Duration::ZERO)
 }
 

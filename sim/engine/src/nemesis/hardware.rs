@@ -1,6 +1,5 @@
 //! Faults of disks and clocks.
 
-use broker::config::BrokerConfig;
 use broker::log::LogDir;
 use scenarios::model::{ClockFault, DiskFault, DiskMode, Micros};
 
@@ -80,7 +79,7 @@ fn impairment(fault: &DiskFault) -> (Option<DiskImpairment>, &'static str) {
 
 /// Returns the broker's log directory with this path.
 fn log_dir(plan: &Plan, host: HostId, path: &str) -> Option<LogDir> {
-    let config = BrokerConfig::from_map(&plan.hosts[host.0 as usize].config).ok()?;
+    let config = plan.hosts[host.0 as usize].config.typed();
     config.effective_log_dirs().iter().position(|own| own == path).map(|place| LogDir(place as u32))
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use broker::collections::{sort, tree};
-use broker::config::{BrokerConfig, ConfigError, TopicConfig};
+use broker::config::{ConfigError, TopicConfig};
 use broker::defects::Defect;
 use broker::ids::NodeId;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
@@ -20,6 +20,7 @@ use super::{
     FaultScope, HostId, HostKind, Plan, PlannedConsumer, PlannedDisk, PlannedFault, PlannedHost, PlannedLink,
     PlannedMember, PlannedNetwork, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger, chaos,
 };
+use crate::config::{Configs, FromConfigMap};
 use crate::seed::{ChaCha8Rng, Seed};
 
 /// The node id of the first dedicated controller. Source: ours.
@@ -185,7 +186,7 @@ impl Plan {
     fn check_cordons(&self) -> Result<(), PlanError> {
         let is_closed = |host: &&PlannedHost| {
             let Some(cordoned) = host.config.get("cordoned.log.dirs") else { return false };
-            let config = broker::config::BrokerConfig::from_map(&host.config).unwrap_or_default();
+            let config = host.config.typed();
             cordoned == "*"
                 || config.effective_log_dirs().iter().all(|dir| config.cordoned_log_dirs.contains(dir))
         };
@@ -248,22 +249,20 @@ fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
         let rack =
             cluster.racks.iter().find(|(_, members)| members.contains(&id)).map(|(name, _)| name.clone());
         let kind = HostKind::Node { node_id: NodeId(id as i32), is_broker: true, is_controller };
-        hosts.push(PlannedHost { name: format!("broker-{id}"), kind, rack, config });
+        let name = format!("broker-{id}");
+        hosts.push(PlannedHost { config: parse_configs(&name, config)?, name, kind, rack });
     }
     let observers = draw(&cluster.observers, &mut seed.stream("plan/cluster/observers"));
     let nodes_of_their_own = if mode == Mode::Isolated { 0 } else { controllers }..controllers + observers;
     for k in nodes_of_their_own {
         let node_id = NodeId(FIRST_CONTROLLER_ID + k as i32);
         let kind = HostKind::Node { node_id, is_broker: false, is_controller: true };
-        let config = scenario.controller_config.clone();
-        hosts.push(PlannedHost { name: format!("controller-{k}"), kind, rack: None, config });
-    }
-    for host in &hosts {
-        BrokerConfig::from_map(&host.config)
-            .map_err(|source| PlanError::Config { place: host.name.clone(), source })?;
+        let name = format!("controller-{k}");
+        let config = parse_configs(&name, scenario.controller_config.clone())?;
+        hosts.push(PlannedHost { name, kind, rack: None, config });
     }
     if scenario.cluster.features.get(ELIGIBLE_LEADER_REPLICAS).is_none_or(|level| *level > 0) {
-        share_min_isr(&mut hosts);
+        share_min_isr(&mut hosts)?;
     }
     let count = hosts.len() as u32;
     Ok(Nodes {
@@ -275,16 +274,27 @@ fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
 
 /// With eligible leader replicas, the cluster is formatted with a cluster-wide `min.insync.replicas` taken
 /// from its controller's config, which overrides the configs of other nodes (KIP-966).
-fn share_min_isr(hosts: &mut [PlannedHost]) {
+fn share_min_isr(hosts: &mut [PlannedHost]) -> Result<(), PlanError> {
     let name = "min.insync.replicas";
     let is_controller = |host: &&PlannedHost| matches!(host.kind, HostKind::Node { is_controller: true, .. });
     let shared = hosts.iter().find(is_controller).and_then(|host| host.config.get(name)).cloned();
-    for host in hosts {
+    for host in hosts.iter_mut().filter(|host| host.config.get(name) != shared.as_ref()) {
+        let mut values = ConfigMap::clone(&host.config);
         match &shared {
-            Some(value) => host.config.insert(name.to_owned(), value.clone()),
-            None => host.config.remove(name),
+            Some(value) => values.insert(name.to_owned(), value.clone()),
+            None => values.remove(name),
         };
+        host.config = parse_configs(&host.name, values)?;
     }
+    Ok(())
+}
+
+/// Parses the configs of the node or client with this name.
+pub(super) fn parse_configs<T: FromConfigMap>(
+    name: &str,
+    values: ConfigMap,
+) -> Result<Configs<T>, PlanError> {
+    Configs::parse(values).map_err(|source| PlanError::Config { place: name.to_owned(), source })
 }
 
 fn topics(scenario: &Scenario, brokers: u32, seed: Seed) -> Result<Vec<PlannedTopic>, PlanError> {
@@ -315,7 +325,7 @@ fn planned_topic(topic: &Topic, brokers: u32, seed: Seed) -> Result<PlannedTopic
 
 pub(super) fn push_client(hosts: &mut Vec<PlannedHost>, name: String) -> HostId {
     let kind = HostKind::Client { name: name.clone() };
-    hosts.push(PlannedHost { name, kind, rack: None, config: ConfigMap::new() });
+    hosts.push(PlannedHost { name, kind, rack: None, config: Configs::defaults().clone() });
     HostId(hosts.len() as u32 - 1)
 }
 
@@ -339,16 +349,22 @@ fn producers(
         for n in 0..count {
             let name = format!("{}-{n}", table.name);
             let host = push_client(hosts, name.clone());
-            all.push(producer(table, &name, host, all.len() as u32 + 1, seed));
+            all.push(producer(table, &name, host, all.len() as u32 + 1, seed)?);
         }
     }
     Ok(all)
 }
 
-fn producer(table: &Producer, name: &str, host: HostId, number: u32, seed: Seed) -> PlannedProducer {
+fn producer(
+    table: &Producer,
+    name: &str,
+    host: HostId,
+    number: u32,
+    seed: Seed,
+) -> Result<PlannedProducer, PlanError> {
     // The rate is in thousandths of a record per second.
     let rate = draw(&table.rate, &mut seed.stream(&format!("plan/client/{name}/rate"))).0;
-    PlannedProducer {
+    Ok(PlannedProducer {
         host,
         number,
         topic: table.topic.clone(),
@@ -360,8 +376,8 @@ fn producer(table: &Producer, name: &str, host: HostId, number: u32, seed: Seed)
         resends: table.resends,
         tombstones: table.tombstones,
         timestamps: table.timestamps.clone(),
-        config: table.client.producer_config(&table.config),
-    }
+        config: parse_configs(name, table.client.producer_config(&table.config))?,
+    })
 }
 
 fn consumers(
@@ -378,7 +394,7 @@ fn consumers(
                 host: push_client(hosts, format!("{}-{n}", table.name)),
                 topic: table.topic.clone(),
                 partitions: table.partitions.clone(),
-                config: table.config.clone(),
+                config: parse_configs(&table.name, table.config.clone())?,
                 is_verifier: false,
             });
         }
@@ -405,7 +421,7 @@ fn consumers(
                 host: push_client(hosts, format!("verifier-{}", topic.name)),
                 topic: topic.name.clone(),
                 partitions: None,
-                config,
+                config: parse_configs("verifier", config)?,
                 is_verifier: true,
             });
         }
@@ -424,13 +440,13 @@ fn members(
             known_topic(scenario, &group.id, topic)?;
         }
         let count = draw(&group.members, &mut seed.stream(&format!("plan/client/{}/count", group.id)));
-        all.extend((0..count).map(|n| {
+        for n in 0..count {
             let is_classic = n < group.classic_members;
             let mut config = group.client.member_config(&group.config);
             if is_classic {
                 config.insert("group.protocol".to_owned(), "classic".to_owned());
             }
-            PlannedMember {
+            all.push(PlannedMember {
                 host: push_client(hosts, format!("{}-{n}", group.id)),
                 group: group.id.clone(),
                 topics: group.subscriptions.get(n as usize).unwrap_or(&group.topics).clone(),
@@ -440,9 +456,9 @@ fn members(
                 processing: group.processing(),
                 transform: None,
                 stream: None,
-                config,
-            }
-        }));
+                config: parse_configs(&group.id, config)?,
+            });
+        }
     }
     Ok(all)
 }
@@ -587,17 +603,17 @@ fn clients_lag_us(
     consumers: &[PlannedConsumer],
     members: &[PlannedMember],
 ) -> u64 {
-    let readers = consumers.iter().map(|one| &one.config).chain(members.iter().map(|one| &one.config));
-    let writers = producers.iter().map(|one| &one.config);
+    let readers = consumers.iter().map(|one| &*one.config).chain(members.iter().map(|one| &*one.config));
+    let writers = producers.iter().map(|one| &*one.config);
     let writers = writers.chain(scenario.transforms.iter().map(|table| &table.config));
     let noticed = adds_partitions(scenario).then(|| longest_ms(readers, MAX_AGE));
     let is_deleted = operations(scenario).any(|operation| operation.deleted_topic().is_some());
     let given_up = is_deleted.then(|| longest_ms(writers, DELIVERY_TIMEOUT));
     let is_classic = |config: &&ConfigMap| config.get("group.protocol").is_none_or(|name| name == "classic");
-    let joining = members.iter().map(|one| &one.config).filter(is_classic);
+    let joining = members.iter().map(|one| &*one.config).filter(is_classic);
     let joined = loses_answers(scenario).then(|| longest_ms(joining, MAX_POLL_INTERVAL));
     // A member that dies while joining is waited for in addition to its previous incarnation.
-    let forgotten = 2 * longest_ms(members.iter().map(|one| &one.config), SESSION);
+    let forgotten = 2 * longest_ms(members.iter().map(|one| &*one.config), SESSION);
     noticed.max(given_up).max(joined).unwrap_or(0).max(forgotten).saturating_mul(1_000)
 }
 

@@ -13,6 +13,7 @@ use scenarios::model::{
 use serde::{Deserialize, Serialize};
 
 use super::{HostId, HostKind, PlannedFault};
+use crate::config::{Configs, ConsumerConfig, MemberConfig, ProducerConfig};
 use crate::seed::Seed;
 
 /// The complete description of a run. Equal plans give identical runs.
@@ -94,7 +95,7 @@ pub struct PlannedHost {
     /// `broker.rack`.
     pub rack: Option<String>,
     /// Broker and controller configs that the scenario sets; empty for clients.
-    pub config: ConfigMap,
+    pub config: Configs<BrokerConfig>,
 }
 
 /// One topic of a plan.
@@ -175,7 +176,7 @@ pub struct PlannedProducer {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub resends: bool,
     /// Producer configs.
-    pub config: ConfigMap,
+    pub config: Configs<ProducerConfig>,
 }
 
 /// One consumer of a plan that belongs to no group.
@@ -188,7 +189,7 @@ pub struct PlannedConsumer {
     /// The partitions that it reads; `None`: all.
     pub partitions: Option<Vec<u32>>,
     /// Consumer configs.
-    pub config: ConfigMap,
+    pub config: Configs<ConsumerConfig>,
     /// Whether the plan added this consumer so that reads are checked although the scenario has no suitable
     /// one.
     pub is_verifier: bool,
@@ -221,7 +222,7 @@ pub struct PlannedMember {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stream: Option<super::PlannedStream>,
     /// Consumer configs.
-    pub config: ConfigMap,
+    pub config: Configs<MemberConfig>,
 }
 
 impl PlannedMember {
@@ -328,18 +329,18 @@ impl Plan {
     }
 
     /// Returns the configuration of the first broker.
-    pub fn first_broker(&self) -> BrokerConfig {
-        self.config_of_first(&self.brokers())
+    pub fn first_broker(&self) -> &BrokerConfig {
+        self.config_of_first(|kind| matches!(kind, HostKind::Node { is_broker: true, .. }))
     }
 
     /// Returns the configuration of the first controller, which provides the topic defaults.
-    pub fn first_controller(&self) -> BrokerConfig {
-        self.config_of_first(&self.controllers())
+    pub fn first_controller(&self) -> &BrokerConfig {
+        self.config_of_first(|kind| matches!(kind, HostKind::Node { is_controller: true, .. }))
     }
 
-    fn config_of_first(&self, nodes: &[HostId]) -> BrokerConfig {
-        let host = nodes.first().and_then(|host| self.hosts.get(host.0 as usize));
-        host.and_then(|host| BrokerConfig::from_map(&host.config).ok()).unwrap_or_default()
+    fn config_of_first(&self, has_role: fn(&HostKind) -> bool) -> &BrokerConfig {
+        let host = self.hosts.iter().find(|host| has_role(&host.kind));
+        host.map_or(Configs::defaults(), |host| &host.config).typed()
     }
 
     /// Returns the initial voters of the metadata quorum.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use streams::format::Codec;
 use streams::topology::{Topic, Topology};
 
-use super::draw::{PlanError, place, push_client};
+use super::draw::{PlanError, parse_configs, place, push_client};
 use super::sample::draw;
 use super::{Plan, PlannedHost, PlannedMember, PlannedTopic};
 use crate::seed::{ChaCha8Rng, Seed};
@@ -113,7 +113,7 @@ impl Site<'_> {
                     processing: None,
                     transform: None,
                     stream: Some(stream),
-                    config: config(table),
+                    config: parse_configs(&table.name, config(table))?,
                 });
             }
         }

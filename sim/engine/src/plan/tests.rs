@@ -212,7 +212,7 @@ fn hosts_have_names_and_places() {
     assert_eq!(plan.node(broker::ids::NodeId(3001)), Some(HostId(4)));
     assert_eq!(plan.racks["a"], [HostId(0), HostId(1)]);
     assert_eq!(plan.hosts[1].rack.as_deref(), Some("a"));
-    assert_eq!(plan.hosts[4].config, ConfigMap::new());
+    assert_eq!(*plan.hosts[4].config, ConfigMap::new());
 }
 
 /// Consumers need not read new partitions before their metadata is refreshed; the plan's own verifier
@@ -281,7 +281,11 @@ fn the_settle_timeout_covers_unanswered_join_group_requests() {
     assert_eq!(settle(CrashMode::Process, &[("session.timeout.ms", "10000")]), 80);
     assert_eq!(settle(CrashMode::Power, &[]), 360, "max.poll.interval.ms is five minutes");
     assert_eq!(settle(CrashMode::Power, &[("max.poll.interval.ms", "20000")]), 150);
-    assert_eq!(settle(CrashMode::Power, &[("group.protocol", "consumer")]), 150, "heartbeats detect the lost connection");
+    assert_eq!(
+        settle(CrashMode::Power, &[("group.protocol", "consumer")]),
+        150,
+        "heartbeats detect the lost connection"
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use scenarios::model::{Distribution, Ppm, Processing, Scenario};
 
-use super::draw::{PlanError, known_topic, push_client};
+use super::draw::{PlanError, known_topic, parse_configs, push_client};
 use super::sample::draw;
 use super::{PlannedHost, PlannedMember, PlannedTransform};
 use crate::seed::Seed;
@@ -46,7 +46,7 @@ pub(super) fn transforms(
                     transactional_id,
                 }),
                 stream: None,
-                config,
+                config: parse_configs(&table.name, config)?,
             });
         }
     }

@@ -8,6 +8,7 @@ use broker::time::Instant;
 
 use crate::client::{Consumer, ConsumerConfig};
 use crate::host::{Boot, Machine, Outputs, Program};
+use crate::world::StartError;
 
 /// The program of a consumer machine. It keeps reading when asked to shut down, because a run drains its
 /// producers and then waits for consumers to catch up.
@@ -28,7 +29,7 @@ pub struct ConsumeLoad {
 }
 
 impl Program for ConsumeLoad {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let (config, topic) = (self.config.clone(), self.topic.clone());
         let mut consumer =
             Consumer::new(config, &self.name, &self.bootstrap, topic, self.partitions.clone(), boot.seed);

@@ -17,6 +17,7 @@ use super::{ConsumeLoad, Gauge, Keys, ProduceLoad, Setup};
 use crate::client::{AdminConfig, ConsumerConfig, NewTopic, OffsetReset, ProducerConfig};
 use crate::history::{HistoryEvent, Value};
 use crate::host::{Boot, Machine, Outputs, Program};
+use crate::world::StartError;
 
 const LATENCY: Duration = Duration::from_millis(1);
 const NODES: i32 = 3;
@@ -26,7 +27,7 @@ struct NodeProgram(i32);
 struct NodeMachine(Node);
 
 impl Program for NodeProgram {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let config = NodeConfig {
             delays: Default::default(),
             node_id: NodeId(self.0),
@@ -44,7 +45,7 @@ impl Program for NodeProgram {
             defects: DefectSet::none(),
         };
         let node = Node::boot(config, boot.disk, boot.now, boot.seed, &mut boot.out.effects);
-        Ok(Box::new(NodeMachine(node.map_err(|error| error.to_string())?)))
+        Ok(Box::new(NodeMachine(node?)))
     }
 }
 

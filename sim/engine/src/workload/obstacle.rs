@@ -4,7 +4,7 @@ use broker::config::BrokerConfig;
 use broker::time::Duration;
 
 use super::reach::reader_obstacle;
-use crate::client::{ConsumerConfig, OffsetReset, ProducerConfig};
+use crate::client::{ConsumerConfig, OffsetReset};
 use crate::plan::{Plan, PlannedMember, usual_range};
 
 /// Returns the config that keeps a group from ever getting past its first records, and a remedy. Returns
@@ -16,7 +16,7 @@ pub fn obstacle(plan: &Plan, group: &str) -> Option<(String, String)> {
         .map(|member| {
             missing_coordinator(member, &broker, brokers)
                 .or_else(|| of_member(member, &broker))
-                .or_else(|| reader_obstacle(plan, member.host, &member.config))
+                .or_else(|| reader_obstacle(plan, member.host, &member.config.typed().consumer))
         })
         .collect();
     all?.into_iter().next()
@@ -39,7 +39,7 @@ fn missing_coordinator(
 }
 
 fn of_member(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, String)> {
-    let config = ConsumerConfig::from_map(&member.config).ok()?;
+    let config = &member.config.typed().consumer;
     // No other client commits offsets for this group.
     if config.auto_offset_reset == OffsetReset::None {
         return Some(("auto.offset.reset=none".to_owned(), "auto.offset.reset=earliest".to_owned()));
@@ -83,7 +83,7 @@ fn refused_session(config: &ConsumerConfig, broker: &BrokerConfig) -> Option<(St
 /// Detects a transaction timeout above the brokers' maximum, with which no transaction begins
 /// (INVALID_TRANSACTION_TIMEOUT).
 fn refused_transaction(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, String)> {
-    let asked = ProducerConfig::from_map(&member.config).ok()?.transaction_timeout.as_millis();
+    let asked = member.config.typed().producer.transaction_timeout.as_millis();
     let allowed = broker.transaction_max_timeout_ms;
     (asked > allowed as u128).then(|| {
         let reason = format!("transaction.timeout.ms={asked} is above transaction.max.timeout.ms={allowed}");
@@ -96,8 +96,8 @@ fn refused_transaction(member: &PlannedMember, broker: &BrokerConfig) -> Option<
 /// of a single record still succeed.
 fn outlasted_transaction(member: &PlannedMember) -> Option<(String, String)> {
     let (least, most) = usual_range(&member.processing.as_ref()?.time);
-    let timeout = ProducerConfig::from_map(&member.config).ok()?.transaction_timeout;
-    let is_alone = ConsumerConfig::from_map(&member.config).ok()?.max_poll_records == 1;
+    let timeout = member.config.typed().producer.transaction_timeout;
+    let is_alone = member.config.typed().consumer.max_poll_records == 1;
     (Duration::from_micros(least) > timeout && !is_alone).then(|| {
         let (limit, work) = (timeout.as_millis(), whole(least));
         let reason = format!("transaction.timeout.ms={limit} is less than the work on one poll ({work}s)");
@@ -134,7 +134,7 @@ mod tests {
             processing: Some(Processing { time, in_background, backlog: None, failures: Ppm(0) }),
             transform: None,
             stream: None,
-            config: config.into(),
+            config: crate::config::Configs::parse(config.into()).unwrap(),
         }
     }
 
@@ -171,7 +171,7 @@ mod tests {
         copy.transform = Some(PlannedTransform { keys: None, number: 0, to, transactional_id });
         let wanted = "transaction.timeout.ms=60000 is above transaction.max.timeout.ms=10000";
         assert_eq!(reason(&copy).as_deref(), Some(wanted));
-        copy.config.insert("transaction.timeout.ms".to_owned(), "10000".to_owned());
+        copy.config = copy.config.with("transaction.timeout.ms", "10000").unwrap();
         assert_eq!(reason(&copy), None);
     }
 
@@ -187,7 +187,7 @@ mod tests {
         assert_eq!(reason(&copy).as_deref(), Some(wanted));
         let with = |name: &str, value: &str| {
             let mut copy = copy.clone();
-            copy.config.insert(name.to_owned(), value.to_owned());
+            copy.config = copy.config.with(name, value).unwrap();
             reason(&copy)
         };
         assert_eq!(with("transaction.timeout.ms", "100000"), None);
@@ -207,8 +207,8 @@ mod tests {
             ("consumer", 5_999, None),
         ] {
             let mut member = member("earliest", 300_000, 1, false);
-            member.config.insert("group.protocol".to_owned(), protocol.to_owned());
-            member.config.insert("session.timeout.ms".to_owned(), session_ms.to_string());
+            member.config = member.config.with("group.protocol", protocol).unwrap();
+            member.config = member.config.with("session.timeout.ms", &session_ms.to_string()).unwrap();
             let told = of_member(&member, &BrokerConfig::default()).map(|(reason, _)| reason);
             assert_eq!(told.as_deref(), wanted, "{protocol} {session_ms}");
         }

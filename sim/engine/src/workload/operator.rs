@@ -5,6 +5,7 @@ use broker::time::Instant;
 
 use crate::client::{AdminConfig, NewTopic, Operator};
 use crate::host::{Boot, Machine, Outputs, Program};
+use crate::world::StartError;
 
 /// The program of the operator's machine. It exists only in runs with administrative actions.
 #[derive(Debug, Clone)]
@@ -20,7 +21,7 @@ pub struct OperatorProgram {
 }
 
 impl Program for OperatorProgram {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let topics = self.topics.clone();
         let operator = Operator::new(self.config.clone(), &self.name, &self.bootstrap, topics, boot.seed);
         Ok(Box::new(OperatorMachine { operator }))

@@ -17,6 +17,7 @@ use crate::history::{HistoryEvent, Value};
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::plan::draw_value;
 use crate::seed::{ChaCha8Rng, Seed};
+use crate::world::StartError;
 
 /// The program of a producer machine.
 ///
@@ -70,10 +71,11 @@ impl ProduceLoad {
 }
 
 impl Program for ProduceLoad {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
-        let number = self
-            .producer_number(boot.incarnation)
-            .ok_or_else(|| format!("{}: no producer number left for boot {}", self.name, boot.incarnation))?;
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
+        let number = self.producer_number(boot.incarnation).ok_or_else(|| StartError::TooManyRestarts {
+            client: self.name.clone(),
+            incarnation: boot.incarnation,
+        })?;
         let mut producer =
             Producer::new(self.config.clone(), &self.name, &self.bootstrap, boot.seed, boot.now);
         producer.plant(&self.defects);

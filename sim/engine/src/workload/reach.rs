@@ -1,7 +1,6 @@
 //! Detects timeouts that expire before any response can arrive.
 
 use broker::time::Duration;
-use scenarios::model::ConfigMap;
 
 use crate::client::ConsumerConfig;
 use crate::plan::{HostId, Plan, PlannedLink, usual_range};
@@ -11,8 +10,7 @@ type Obstacle = (String, String);
 
 /// Returns the config that keeps a consumer from ever making progress, and a remedy: its request timeout is
 /// below the round trip to the nearest broker, or below the time that it lets brokers wait for more records.
-pub fn reader_obstacle(plan: &Plan, reader: HostId, config: &ConfigMap) -> Option<Obstacle> {
-    let config = ConsumerConfig::from_map(config).ok()?;
+pub fn reader_obstacle(plan: &Plan, reader: HostId, config: &ConsumerConfig) -> Option<Obstacle> {
     let (timeout, wait) = (config.request_timeout, config.fetch_max_wait);
     let way = trip(plan, reader, &plan.brokers()) * 2;
     if timeout <= way {
@@ -90,7 +88,8 @@ mod tests {
     fn a_consumer_request_timeout_must_cover_the_response_time() {
         let told = |latency_ms, config: &[(&str, &str)]| {
             let config = config.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
-            reader_obstacle(&plan(latency_ms), HostId(0), &config).map(|(reason, _)| reason)
+            reader_obstacle(&plan(latency_ms), HostId(0), &ConsumerConfig::from_map(&config).unwrap())
+                .map(|(reason, _)| reason)
         };
         assert_eq!(told(100, &[("request.timeout.ms", "201")]), None);
         let wanted = "request.timeout.ms=200 expires before a response can arrive (200 ms)";

@@ -6,6 +6,7 @@ use broker::time::Instant;
 use super::gauge::Gauge;
 use crate::client::{Admin, AdminConfig, NewTopic};
 use crate::host::{Boot, Machine, Outputs, Program};
+use crate::world::StartError;
 
 /// The program of the machine that creates topics. [`Setup::gauge`] says when they exist and have leaders.
 #[derive(Debug, Clone)]
@@ -25,7 +26,7 @@ pub struct Setup {
 }
 
 impl Program for Setup {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let topics = self.topics.clone();
         let mut admin =
             Admin::new(self.config.clone(), &self.name, &self.bootstrap, self.brokers, topics, boot.seed);

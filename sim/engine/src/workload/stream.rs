@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::client::{Application, GroupMember, StreamThread};
 use crate::history::Value;
 use crate::host::{Boot, Machine, Program};
+use crate::world::StartError;
 
 /// The program of a machine with a [`StreamThread`]. Its disk has the state directory.
 #[derive(Debug, Clone)]
@@ -18,9 +19,12 @@ pub struct StreamLoad {
 }
 
 impl Program for StreamLoad {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let number = Value::producer_number(self.number, boot.incarnation).ok_or_else(|| {
-            format!("{}: no producer number left for boot {}", self.member.client_id, boot.incarnation)
+            StartError::TooManyRestarts {
+                client: self.member.client_id.clone(),
+                incarnation: boot.incarnation,
+            }
         })?;
         Ok(Box::new(StreamThread::boot(self.application.clone(), self.member.clone(), number, boot)))
     }

@@ -8,6 +8,7 @@ use super::application::Application;
 use crate::client::{ConsumerConfig, GroupConsumer, GroupMember};
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::seed::Seed;
+use crate::world::StartError;
 
 /// The program of a group member's machine. On shutdown it finishes processing, leaves the group and halts.
 #[derive(Debug, Clone)]
@@ -23,7 +24,7 @@ pub struct SubscribeLoad {
 }
 
 impl Program for SubscribeLoad {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let rng = Seed(boot.seed).stream("application");
         let mut application = Application::new(self.processing.clone(), !self.config.enable_auto_commit, rng);
         let mut consumer =

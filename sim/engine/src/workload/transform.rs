@@ -16,6 +16,7 @@ use crate::history::{HistoryEvent, Value};
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::plan::sample;
 use crate::seed::{ChaCha8Rng, Seed};
+use crate::world::StartError;
 
 /// The producer's connections are numbered from here, above those of the consumer.
 const PRODUCER_CONNECTIONS: u64 = 1 << 60;
@@ -58,10 +59,11 @@ pub struct TransformLoad {
 }
 
 impl Program for TransformLoad {
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String> {
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let name = &self.member.client_id;
-        let number = Value::producer_number(self.number, boot.incarnation)
-            .ok_or_else(|| format!("{name}: no producer number left for boot {}", boot.incarnation))?;
+        let number = Value::producer_number(self.number, boot.incarnation).ok_or_else(|| {
+            StartError::TooManyRestarts { client: name.clone(), incarnation: boot.incarnation }
+        })?;
         let producer = Producer::new(self.producer.clone(), name, &self.bootstrap, boot.seed, boot.now);
         let mut producer = producer.in_transactions(&self.transactional_id, self.transaction_version);
         producer.number_connections_from(PRODUCER_CONNECTIONS);

@@ -39,12 +39,26 @@ pub struct Boot<'a> {
     pub out: &'a mut Outputs,
 }
 
+/// The reason why the process of a simulated host cannot start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// A Kafka node cannot open its logs.
+    #[error(transparent)]
+    Node(#[from] broker::node::BootError),
+    /// A producer has restarted so often that its records would no longer get unique ids.
+    #[error("{client}: no producer number left for boot {incarnation}")]
+    TooManyRestarts { client: String, incarnation: u32 },
+    /// The host only stands for external clients.
+    #[error("nothing runs here")]
+    NoProgram,
+}
+
 /// A factory that creates one machine per incarnation.
 pub trait Program: Send {
     /// Boots an incarnation.
     ///
     /// # Errors
     ///
-    /// Returns a message that explains why the machine cannot start.
-    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, String>;
+    /// Fails if the machine cannot start.
+    fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError>;
 }

@@ -36,7 +36,7 @@ pub use self::control::{
 pub use self::core::EndReason;
 pub use self::disk::{DiskBackend, Kept};
 pub use self::latency::LatencyDist;
-pub use self::machine::{Boot, Machine, Outputs, Program};
+pub use self::machine::{Boot, Machine, Outputs, Program, StartError};
 pub use self::spec::{ClockSpec, DiskSpec, HostSpec, LinkSpec, NetSpec, Timing, WorldSpec};
 pub use crate::trace::HostState;
 pub use net::Traffic;

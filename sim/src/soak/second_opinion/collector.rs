@@ -14,7 +14,6 @@ use broker::ids::{Offset, TopicId, TopicPartition};
 use broker::trace::{MetadataFact, Observation};
 
 use super::keys::{KeyId, Keys};
-use crate::client::ConsumerConfig;
 use crate::history::{HistoryEvent, Value};
 use crate::plan::{HostId, Plan};
 use crate::trace::{Fact, TraceEvent, WorldFact};
@@ -90,10 +89,9 @@ impl Collector {
     pub fn new(plan: &Plan) -> Collector {
         let named = plan.hosts.iter().map(|host| Process { name: host.name.clone(), ..Process::default() });
         let mut processes: Vec<Process> = named.collect();
-        let consumers = plan.consumers.iter().map(|consumer| (consumer.host, &consumer.config, true));
-        let members = plan.members.iter().map(|member| (member.host, &member.config, false));
+        let consumers = plan.consumers.iter().map(|consumer| (consumer.host, consumer.config.typed(), true));
+        let members = plan.members.iter().map(|member| (member.host, &member.config.typed().consumer, false));
         for (host, config, is_standalone) in consumers.chain(members) {
-            let config = ConsumerConfig::from_map(config).unwrap_or_default();
             let process = &mut processes[host.0 as usize];
             process.is_read_committed = config.is_read_committed;
             process.reads_everything = is_standalone && config.skips().is_none();

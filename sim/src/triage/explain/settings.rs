@@ -69,7 +69,7 @@ impl Settings {
     }
 
     fn of_topic(&mut self, table: &str, topic: &PlannedTopic, plan: &Plan) {
-        let Ok(now) = TopicConfig::over(&plan.first_controller(), &topic.config) else { return };
+        let Ok(now) = TopicConfig::over(plan.first_controller(), &topic.config) else { return };
         if i64::from(now.min_insync_replicas) < i64::from(topic.replication_factor) {
             self.config(table, "min.insync.replicas", now.min_insync_replicas + 1);
         } else if now.min_insync_replicas > 1 {

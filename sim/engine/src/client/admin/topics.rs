@@ -17,10 +17,10 @@ use broker::wire::messages::create_topics_request::{
 use broker::wire::messages::{BrokerId, CreateTopicsRequest, TopicName};
 use broker::wire::{ErrorCode, Response, StrBytes};
 
-use crate::client::backoff::Backoff;
 use crate::client::cluster::{Cluster, ClusterSettings};
-use crate::client::config::AdminConfig;
 use crate::client::network::{Lost, NetworkSettings};
+use crate::config::AdminConfig;
+use crate::config::Backoff;
 use crate::host::Outputs;
 use crate::seed::{ChaCha8Rng, Seed};
 

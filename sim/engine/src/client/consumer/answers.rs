@@ -12,10 +12,10 @@ use super::aborted::aborted_in;
 use super::fetcher::{About, Consumer};
 use super::position::{Position, Stage};
 use super::reader::Fetched;
-use crate::client::config::OffsetReset;
 use crate::client::errors::means_stale_metadata;
 use crate::client::metadata::LeaderHint;
 use crate::client::network::Lost;
+use crate::config::OffsetReset;
 use crate::history::{HistoryEvent, PositionReason};
 use crate::host::Outputs;
 

@@ -4,7 +4,7 @@ use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 
 use super::fetcher::Consumer;
 use super::position::{Position, Stage};
-use crate::client::config::OffsetReset;
+use crate::config::OffsetReset;
 use crate::history::{HistoryEvent, PositionReason};
 use crate::host::Outputs;
 

@@ -19,10 +19,10 @@ use broker::wire::messages::{
 
 use super::fetches::NodeFetchState;
 use super::position::{Leader, Position, Stage};
-use crate::client::backoff::Backoff;
 use crate::client::cluster::{Cluster, ClusterSettings};
-use crate::client::config::{ConsumerConfig, OffsetReset};
 use crate::client::network::NetworkSettings;
+use crate::config::Backoff;
+use crate::config::{ConsumerConfig, OffsetReset};
 use crate::history::{HistoryEvent, PositionReason};
 use crate::host::Outputs;
 use crate::seed::{ChaCha8Rng, Seed};

@@ -46,11 +46,7 @@ fn offsets(cluster: &mut Fake, asked: &Asked, error: i16, offset: i64) {
 fn fetch(asked: &Asked) -> FetchPartition {
     match &asked.request {
         Request::Fetch(request) => {
-            assert_eq!(
-                (request.session_id, request.session_epoch),
-                (0, 0),
-                "no fetch session is expected"
-            );
+            assert_eq!((request.session_id, request.session_epoch), (0, 0), "no fetch session is expected");
             assert_eq!(request.topics[0].topic_id, TOPIC_ID);
             request.topics[0].partitions[0].clone()
         }

@@ -16,8 +16,8 @@ use super::membership::{Membership, Stage};
 use super::metadata::GroupMetadata;
 use super::offsets::Offsets;
 use crate::client::cluster::Answer;
-use crate::client::config::{ConsumerConfig, GroupProtocol};
 use crate::client::consumer::{Consumer, Polled};
+use crate::config::{ConsumerConfig, GroupProtocol};
 use crate::history::HistoryEvent;
 use crate::host::Outputs;
 

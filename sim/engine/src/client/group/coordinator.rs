@@ -11,10 +11,10 @@ use broker::wire::{ErrorCode, NO_ERROR, Request, Response};
 
 use super::consumer::GroupMember;
 use super::subscription::text;
-use crate::client::backoff::Backoff;
 use crate::client::cluster::{Answer, Cluster, ClusterSettings};
-use crate::client::config::ConsumerConfig;
 use crate::client::network::{Lost, NetworkSettings};
+use crate::config::Backoff;
+use crate::config::ConsumerConfig;
 use crate::host::Outputs;
 use crate::seed::{ChaCha8Rng, Seed};
 

@@ -20,7 +20,7 @@ use super::coordinator::{Ask, Coordinator};
 use super::custom::Custom;
 use super::remote::Remote;
 use super::subscription::{Share, subscription, text};
-use crate::client::config::ConsumerConfig;
+use crate::config::ConsumerConfig;
 use crate::host::Outputs;
 
 /// The margin added to the rebalance timeout for a JoinGroup request (`JOIN_GROUP_TIMEOUT_LAPSE`).

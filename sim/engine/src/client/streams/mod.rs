@@ -3,7 +3,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `config.rs` | [`StreamsConfig`], [`Application`]: the configuration shared by all instances |
+//! | `config.rs` | [`Application`]: the configuration shared by all instances |
 //! | `thread.rs` | [`StreamThread`]: the poll, process and commit loop |
 //! | `tasks.rs` | the instance's tasks and their state transitions |
 //! | `inputs.rs` | input buffers, which tasks consume in timestamp order |
@@ -29,5 +29,6 @@ mod state;
 mod tasks;
 mod thread;
 
-pub use config::{Application, StreamsConfig};
+pub use crate::config::StreamsConfig;
+pub use config::Application;
 pub use thread::StreamThread;

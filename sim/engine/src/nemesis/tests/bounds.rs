@@ -196,7 +196,7 @@ fn reads_of_a_former_member_do_not_count_for_settling() {
         processing,
         transform,
         stream: None,
-        config,
+        config: crate::config::Configs::parse(config).unwrap(),
     };
     let mut fixture = Fixture::planned(Vec::new(), |plan| plan.members = vec![planned]);
     let (log, leader) = (log(0), None);

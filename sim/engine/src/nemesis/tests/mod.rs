@@ -112,8 +112,12 @@ impl Fixture {
         let mut plan = Plan::draw_scenario(&scenario(), "", Seed(1)).unwrap();
         if faults.iter().any(|fault| matches!(fault.verb, Verb::Operate { .. })) {
             let kind = HostKind::Client { name: "operator".into() };
-            let operator =
-                PlannedHost { name: "operator".into(), kind, rack: None, config: ConfigMap::new() };
+            let operator = PlannedHost {
+                name: "operator".into(),
+                kind,
+                rack: None,
+                config: crate::config::Configs::defaults().clone(),
+            };
             plan.operator = Some(HostId(plan.hosts.len() as u32));
             plan.hosts.push(operator);
         }

@@ -268,7 +268,11 @@ mod tests {
         let way = (0, 1, TrafficClass::Client);
         assert_eq!(links.carry(0, way, 100), Some(100_100), "a byte takes a millisecond");
         assert_eq!(links.carry(50_000, way, 100), Some(150_100), "after the one before");
-        assert_eq!(links.carry(0, (1, 0, TrafficClass::Client), 100), Some(100), "the other direction has no bandwidth limit");
+        assert_eq!(
+            links.carry(0, (1, 0, TrafficClass::Client), 100),
+            Some(100),
+            "the other direction has no bandwidth limit"
+        );
         links.heal(id);
         assert_eq!(links.carry(1_000_000, way, 100), Some(200));
     }

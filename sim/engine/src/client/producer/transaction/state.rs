@@ -9,10 +9,10 @@ use broker::time::{Duration, Instant};
 use broker::wire::ErrorCode;
 use broker::wire::messages::TransactionalId;
 
-use crate::client::backoff::Backoff;
 use crate::client::group::GroupMetadata;
 use crate::client::network::LEADERS_ADD_VERSION;
 use crate::client::producer::sender::text;
+use crate::config::Backoff;
 use crate::seed::ChaCha8Rng;
 
 /// The state of a transactional producer, as its application sees it.

@@ -248,7 +248,11 @@ fn offsets_of_a_deleted_topic_time_out_after_max_block() {
     let mut asked = asked_for_offsets(&mut cluster);
     for _ in 0..2 {
         answer_offsets(&mut cluster, &asked, ErrorCode::UnknownTopicOrPartition.code());
-        assert_eq!(cluster.client.transaction(), Some(TransactionStage::Committing), "the request is retried");
+        assert_eq!(
+            cluster.client.transaction(),
+            Some(TransactionStage::Committing),
+            "the request is retried"
+        );
         cluster.pass_ms(400);
         asked = cluster.next();
     }

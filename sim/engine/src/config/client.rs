@@ -11,9 +11,18 @@ use broker::settings;
 use broker::time::Duration;
 use scenarios::catalogue::by_duration;
 
-use super::backoff::Backoff;
-use super::group::Assignor;
-use crate::history::Acks;
+use super::{Assignor, Backoff};
+
+/// The producer's `acks` setting: what an acknowledgement guarantees.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Acks {
+    /// `acks=0`: no guarantee.
+    None,
+    /// `acks=1`: the leader had the record.
+    Leader,
+    /// `acks=all`: all in-sync replicas had the record.
+    All,
+}
 
 settings! {
     /// Settings of a producer.

@@ -1,0 +1,13 @@
+//! Typed client configs with Kafka's names and defaults, and [`Configs`], which holds them in a plan.
+
+mod assignor;
+mod backoff;
+mod client;
+mod parsed;
+mod streams;
+
+pub use assignor::Assignor;
+pub use backoff::Backoff;
+pub use client::{Acks, AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
+pub use parsed::{Configs, FromConfigMap, MemberConfig};
+pub use streams::StreamsConfig;
