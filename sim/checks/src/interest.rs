@@ -1,7 +1,7 @@
 //! The kinds of events that a check subscribes to, so that each event is dispatched only to the checks that
 //! need it.
 
-use broker::trace::Observation;
+use broker::trace::{AppendRole, Observation};
 use engine::history::HistoryEvent;
 use engine::trace::{Fact, WorldFact};
 
@@ -19,12 +19,15 @@ macro_rules! kinds {
 
 kinds! {
     LOG_OPENED = 0: "A log was opened, created or deleted.",
-    APPENDED = 1: "A batch was appended.",
+    LEADER_APPENDED = 1: "The leader of a partition appended a batch.",
+    FOLLOWER_APPENDED = 26: "A follower of a partition appended a batch.",
+    QUORUM_APPENDED = 27: "A node appended a batch to the metadata log.",
     TRUNCATED = 2: "A log was truncated.",
     LOG_START = 3: "A log start offset advanced.",
     PRODUCER_STATES = 4: "A broker reported its producer state.",
     FLUSHED = 5: "A log was flushed to disk.",
-    HIGH_WATERMARK = 6: "A high watermark moved.",
+    PARTITION_HIGH_WATERMARK = 6: "The high watermark of a partition's replica moved.",
+    QUORUM_HIGH_WATERMARK = 28: "A node's high watermark in the metadata log moved.",
     BECAME_LEADER = 7: "A broker became the leader of a partition.",
     BECAME_FOLLOWER = 8: "A broker became a follower of a partition.",
     FETCHER = 9: "A broker started or stopped fetching a partition from another broker.",
@@ -67,6 +70,13 @@ impl Interest {
     pub const NOTHING: Interest = Interest(0);
     /// The set of all event kinds.
     pub const ALL: Interest = Interest(u64::MAX);
+    /// Any replica of a partition appended a batch.
+    pub const PARTITION_APPENDED: Interest = Interest::LEADER_APPENDED.and(Interest::FOLLOWER_APPENDED);
+    /// A batch was appended to any log.
+    pub const APPENDED: Interest = Interest::PARTITION_APPENDED.and(Interest::QUORUM_APPENDED);
+    /// The high watermark of any log moved.
+    pub const HIGH_WATERMARK: Interest =
+        Interest::PARTITION_HIGH_WATERMARK.and(Interest::QUORUM_HIGH_WATERMARK);
     /// The maximum number of event kinds.
     pub const KINDS: usize = 64;
 
@@ -111,7 +121,9 @@ impl Interest {
             Observation::LogOpened { .. }
             | Observation::LogCreated { .. }
             | Observation::LogDeleted { .. } => Interest::LOG_OPENED,
-            Observation::Appended { .. } => Interest::APPENDED,
+            Observation::Appended { log, .. } if log.is_metadata() => Interest::QUORUM_APPENDED,
+            Observation::Appended { role: AppendRole::Follower, .. } => Interest::FOLLOWER_APPENDED,
+            Observation::Appended { .. } => Interest::LEADER_APPENDED,
             Observation::Truncated { .. } => Interest::TRUNCATED,
             Observation::SegmentsExpired { .. } | Observation::LogStartAdvanced { .. } => Interest::LOG_START,
             Observation::CleaningBegan { .. }
@@ -119,7 +131,8 @@ impl Interest {
             | Observation::Cleaning { .. } => Interest::CLEANING,
             Observation::ProducerStates { .. } => Interest::PRODUCER_STATES,
             Observation::Flushed { .. } => Interest::FLUSHED,
-            Observation::HighWatermark { .. } => Interest::HIGH_WATERMARK,
+            Observation::HighWatermark { log, .. } if log.is_metadata() => Interest::QUORUM_HIGH_WATERMARK,
+            Observation::HighWatermark { .. } => Interest::PARTITION_HIGH_WATERMARK,
             Observation::BecameLeader { .. } => Interest::BECAME_LEADER,
             Observation::BecameFollower { .. } => Interest::BECAME_FOLLOWER,
             Observation::FetcherChanged { .. } => Interest::FETCHER,

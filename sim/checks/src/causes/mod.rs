@@ -116,6 +116,13 @@ impl Causes {
         {
             return;
         }
+        self.run_detectors(seen);
+    }
+
+    /// Passes an event to every detector. Not inlined, so that skipping a routine event stays cheap.
+    #[inline(never)]
+    fn run_detectors(&mut self, seen: Observed<'_>) {
+        let (Observed { event, step, model }, taints) = (seen, &mut self.taints);
         let leaderless =
             step.partition.as_ref().and_then(|change| blocked::without_leader(change.log, model));
         leaderless.into_iter().for_each(|taint| taints.add_momentary(taint));

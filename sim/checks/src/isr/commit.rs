@@ -111,7 +111,7 @@ fn ids(nodes: &[NodeId]) -> Vec<i32> {
 
 impl Check for QuorumSuperset {
     fn interest(&self) -> Interest {
-        Interest::HIGH_WATERMARK
+        Interest::PARTITION_HIGH_WATERMARK
             .and(Interest::METADATA)
             .and(Interest::BECAME_LEADER)
             .and(Interest::BECAME_FOLLOWER)
@@ -186,7 +186,7 @@ fn planned_min_isr(log: &LogModel, model: &Model) -> i32 {
 
 impl Check for HighWatermarkOnQuorum {
     fn interest(&self) -> Interest {
-        Interest::HIGH_WATERMARK
+        Interest::PARTITION_HIGH_WATERMARK
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {

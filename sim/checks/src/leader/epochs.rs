@@ -191,7 +191,7 @@ pub struct OneLeader {
 
 impl Check for OneLeader {
     fn interest(&self) -> Interest {
-        Interest::APPENDED.and(Interest::BECAME_LEADER)
+        Interest::LEADER_APPENDED.and(Interest::BECAME_LEADER)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {

@@ -79,7 +79,7 @@ fn appends(fetcher: &Fetcher, role: AppendRole) -> Option<String> {
 impl Check for FetcherState {
     fn interest(&self) -> Interest {
         Interest::FETCHER
-            .and(Interest::APPENDED)
+            .and(Interest::PARTITION_APPENDED)
             .and(Interest::BECAME_LEADER)
             .and(Interest::BECAME_FOLLOWER)
             .and(Interest::STARTED)

@@ -163,7 +163,7 @@ pub struct OffsetsNeverReused;
 
 impl Check for OffsetsNeverReused {
     fn interest(&self) -> Interest {
-        Interest::APPENDED
+        Interest::LEADER_APPENDED
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {

@@ -170,6 +170,9 @@ impl Chain {
         if offset == self.start {
             return Some(self.seed);
         }
+        if let Some(last) = self.links.last().filter(|last| last.end() == offset) {
+            return Some(last.hash);
+        }
         let index = self.count_while(|link| link.end() < offset);
         self.links.get(index).filter(|link| link.end() == offset).map(|link| link.hash)
     }

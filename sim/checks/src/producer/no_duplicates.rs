@@ -231,7 +231,7 @@ impl Check for NoDuplicates {
     }
 
     fn interest(&self) -> Interest {
-        Interest::APPENDED
+        Interest::PARTITION_APPENDED
             .and(Interest::TRUNCATED)
             .and(Interest::LOG_OPENED)
             .and(Interest::SENT)

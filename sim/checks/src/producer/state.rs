@@ -149,7 +149,7 @@ fn describe(state: &ProducerFact) -> String {
 
 impl Check for ProducerStateIsFold {
     fn interest(&self) -> Interest {
-        Interest::APPENDED
+        Interest::PARTITION_APPENDED
             .and(Interest::TRUNCATED)
             .and(Interest::LOG_OPENED)
             .and(Interest::LOG_START)
@@ -286,7 +286,7 @@ impl ProducerIdUnique {
 
 impl Check for ProducerIdUnique {
     fn interest(&self) -> Interest {
-        Interest::METADATA.and(Interest::APPENDED).and(Interest::ACKED)
+        Interest::METADATA.and(Interest::LEADER_APPENDED).and(Interest::ACKED)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {

@@ -41,7 +41,7 @@ fn has_synced(log: &LogModel, voter: HostId, leader: &Replica, border: Offset) -
 
 impl Check for QuorumLogMatching {
     fn interest(&self) -> Interest {
-        Interest::APPENDED
+        Interest::QUORUM_APPENDED
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
@@ -73,7 +73,7 @@ pub struct QuorumCommitOnMajority {
 
 impl Check for QuorumCommitOnMajority {
     fn interest(&self) -> Interest {
-        Interest::HIGH_WATERMARK
+        Interest::QUORUM_HIGH_WATERMARK
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
@@ -143,7 +143,7 @@ pub struct CommitInOwnEpoch;
 
 impl Check for CommitInOwnEpoch {
     fn interest(&self) -> Interest {
-        Interest::HIGH_WATERMARK
+        Interest::QUORUM_HIGH_WATERMARK
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {

@@ -55,7 +55,7 @@ fn wrong(
 
 impl Check for QuorumCommitDurable {
     fn interest(&self) -> Interest {
-        Interest::HIGH_WATERMARK
+        Interest::QUORUM_HIGH_WATERMARK
             .and(Interest::QUORUM_ROLE)
             .and(Interest::LOG_OPENED)
             .and(Interest::TRUNCATED)
@@ -122,7 +122,7 @@ impl Check for QuorumHighWatermarkMonotone {
     }
 
     fn interest(&self) -> Interest {
-        Interest::HIGH_WATERMARK
+        Interest::QUORUM_HIGH_WATERMARK
             .and(Interest::METADATA)
             .and(Interest::METADATA_APPLIED)
             .and(Interest::STARTED)

@@ -70,7 +70,7 @@ impl QuorumElectionSafety {
 
 impl Check for QuorumElectionSafety {
     fn interest(&self) -> Interest {
-        Interest::QUORUM_ROLE.and(Interest::QUORUM_STATE).and(Interest::APPENDED)
+        Interest::QUORUM_ROLE.and(Interest::QUORUM_STATE).and(Interest::QUORUM_APPENDED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
