@@ -32,6 +32,30 @@
 //! `coordinator`; `node` → `replica` → `log` → disk). Information travels upward only as returned events that
 //! the node forwards, which keeps the order of effects explicit. Coordinators access logs only through the
 //! replica manager.
+//!
+//! # Example
+//!
+//! The only voter of a quorum becomes the active controller. The caller supplies the time and completes the
+//! disk syncs.
+//!
+//! ```
+//! use broker::io::{Effect, Effects, Input};
+//! use broker::trace::Observation::ControllerActive;
+//! use broker::{disk::MemoryDisk, ids::NodeId, node::Node, testing, time::Instant};
+//!
+//! let (mut disk, mut out, mut now) = (MemoryDisk::new(), Effects::default(), Instant::ZERO);
+//! let config = testing::quorum_config(NodeId(0), &[NodeId(0)]);
+//! let mut node = Node::boot(config, &mut disk, now, 1, &mut out).unwrap();
+//! for _ in 0..20 {
+//!     for token in disk.complete_all() {
+//!         node.step(now, Input::DiskSynced { token, result: Ok(()) }, &mut disk, &mut out);
+//!     }
+//!     now = node.next_deadline().map_or(now, |deadline| deadline.max(now));
+//!     node.step(now, Input::TimerDue, &mut disk, &mut out);
+//! }
+//! let is_active = |effect: &Effect| matches!(effect, Effect::Observe(ControllerActive { active: true, .. }));
+//! assert!(out.list.iter().any(is_active));
+//! ```
 
 pub mod assert;
 pub mod collections;

@@ -20,6 +20,20 @@
 //! | `walk/` | converts the spanned tree to the typed scenario |
 //! | `overrides.rs` | variants and `--set` |
 //! | [`draft`] | programmatic editing of a scenario file |
+//!
+//! # Example
+//!
+//! Parse a scenario with the simulator's [`Language`]. A misspelled key gets a suggestion.
+//!
+//! ```
+//! use sim::language::LANGUAGE;
+//!
+//! let text = "format = 1\nname = 'example'\n[[topic]]\nname = 'orders'\npartitions = 3";
+//! assert_eq!(LANGUAGE.parse("example.toml", text).unwrap().scenario.topics[0].name, "orders");
+//!
+//! let errors = LANGUAGE.parse("example.toml", &text.replace("partitions", "partitons")).unwrap_err();
+//! assert!(errors.render_plain(100).contains("`partitions`"));
+//! ```
 
 pub mod catalogue;
 pub mod diagnostic;

@@ -280,3 +280,15 @@ fn misplaced_kafka_configs_and_report_names_get_a_hint() {
         assert!(told.contains(help), "{told}");
     }
 }
+
+#[test]
+fn params_are_substituted_in_groups_and_transforms() {
+    let scenario = scenario(
+        "params = { n = 4 }
+         topic = [{ name = 'in' }, { name = 'out' }]
+         group = [{ id = 'g', topics = ['in'], members = '${n}' }]
+         transform = [{ name = 't', from = 'in', to = 'out', members = '${n}' }]",
+    );
+    assert_eq!(scenario.groups[0].members, Value::Fixed(4));
+    assert_eq!(scenario.transforms[0].members, Value::Fixed(4));
+}

@@ -29,6 +29,24 @@
 //! | [`drive`] | runs a scenario's clients against a real cluster |
 //! | [`bench`](mod@bench) | benchmarks, measured per CPU-second |
 //! | [`cli`] | the command line |
+//!
+//! # Example
+//!
+//! Parse a scenario, build its plan for a seed, and run it with all checks.
+//!
+//! ```
+//! use sim::run::{RunOptions, Stage, simulate};
+//! use sim::{language::LANGUAGE, plan::Plan, seed::Seed};
+//!
+//! let text = "
+//!     format = 1
+//!     name = 'example'
+//!     topic = [{ name = 'orders', replication_factor = 3 }]
+//!     producer = [{ topic = 'orders', records = 10 }]";
+//! let plan = Plan::draw(&LANGUAGE.parse("example.toml", text).unwrap(), Seed(1)).unwrap();
+//! let outcome = simulate(&plan, &Stage::kafka(), RunOptions::default());
+//! assert_eq!(outcome.conclusion.verdict, reports::model::Verdict::Pass);
+//! ```
 
 /// Prints to standard error and ignores write errors (`2>&1 | head`, a full disk), on which the standard
 /// macro would panic. The exit code still reports the result.

@@ -26,6 +26,21 @@
 //!
 //! To add an anomaly, add its row in `catalogue.rs`, its check, a failing history and a near miss in
 //! `tests/pairs.rs`, and its row in the docs.
+//!
+//! # Example
+//!
+//! A record is acknowledged at offset 0, and a consumer receives it at offsets 0 and 1.
+//!
+//! ```
+//! let lines = br#"{"p":1,"ty":"invoke","f":"send","mops":[["send","orders/0",null,42]]}
+//! {"p":1,"ty":"ok","f":"send","mops":[["send","orders/0",0,42]]}
+//! {"p":2,"ty":"invoke","f":"poll"}
+//! {"p":2,"ty":"ok","f":"poll","mops":[["poll",{"orders/0":[[0,42],[1,42]]}]]}
+//! "#;
+//! let history = anomaly::read(lines, false).unwrap();
+//! let report = anomaly::check_history(&history, "example");
+//! assert!(report.counts.iter().any(|count| count.anomaly == "duplicate"));
+//! ```
 
 mod catalogue;
 mod cycles;

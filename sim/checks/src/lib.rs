@@ -42,6 +42,36 @@
 //! | `table.rs` | a map from offsets to records, at eight bytes per entry |
 //! | `fixture.rs` | `TraceBuilder`: hand-written traces for tests |
 //! | `architecture.rs` | tests of the dependencies between these modules |
+//!
+//! # Example
+//!
+//! A check subscribes to kinds of events, and reports what contradicts its property. This one requires that
+//! a truncation never extends a log.
+//!
+//! ```
+//! use broker::trace::Observation::Truncated;
+//! use checks::{Check, Findings, Interest, Model, Step, Violation};
+//! use engine::trace::{Fact, TraceEvent};
+//!
+//! struct TruncationShortens;
+//!
+//! impl Check for TruncationShortens {
+//!     fn interest(&self) -> Interest {
+//!         Interest::TRUNCATED
+//!     }
+//!
+//!     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+//!         let Fact::Node(Truncated { log, from, to, .. }) = &event.fact else { return };
+//!         found.compared(1);
+//!         if to > from {
+//!             let summary = format!("{log} is truncated to offset {to}, expected at most {from}");
+//!             found.violation(Violation::seen_at(event, model, step.log, summary));
+//!         }
+//!     }
+//! }
+//!
+//! assert_eq!(TruncationShortens.interest().numbers().count(), 1);
+//! ```
 
 mod anomaly;
 #[cfg(test)]
@@ -75,6 +105,7 @@ mod transaction;
 mod witness;
 
 pub use catalogue::{CHECKS, CheckKind, CheckRow};
+pub use causes::{CAUSES, CauseRow};
 pub use checker::{Check, CheckResults, Checker};
 pub use config::{
     CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, HeldLogs, HeldRecord, NotIdempotent,

@@ -22,6 +22,21 @@
 //! | [`client`] | producer, consumer and admin clients as state machines |
 //! | [`workload`] | the applications that drive the clients |
 //! | [`nemesis`] | fault injection: which fault fires, when, and on which target |
+//!
+//! # Example
+//!
+//! Each user of randomness has its own named stream, so a change to one does not affect the others. The top
+//! page of the crate `kafkasim` shows a whole run.
+//!
+//! ```
+//! use engine::seed::Seed;
+//! use rand::RngCore;
+//!
+//! let first = |seed: Seed, name| seed.stream(name).next_u64();
+//! assert_eq!(first(Seed(1), "network"), first(Seed(1), "network"));
+//! assert_ne!(first(Seed(1), "network"), first(Seed(1), "disk"));
+//! assert_ne!(first(Seed(1), "network"), first(Seed(2), "network"));
+//! ```
 
 #[cfg(not(madsim))]
 compile_error!(

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::args::Format;
 use super::screen::Screen;
 use super::{Exit, Failure, select};
-use crate::check::{CHECKS, CheckKind};
+use crate::check::{CAUSES, CHECKS, CheckKind};
 use crate::client::StreamsConfig;
 use crate::language::LANGUAGE;
 use crate::nemesis::POINTS;
@@ -41,6 +41,8 @@ enum Listable {
     Scenarios,
     /// The properties that are checked, with their sources.
     Checks,
+    /// The behaviours of Kafka that can explain an anomaly, for `[expect] accept`.
+    Causes,
     /// The faults that a scenario can inject, and their triggers.
     Faults,
     /// The node events that can trigger a fault (`on`).
@@ -58,6 +60,7 @@ pub fn list(args: &ListArgs, screen: &Screen) -> Result<Exit, Failure> {
     match args.table {
         Listable::Scenarios => show("scenarios", &scenario_rows()?, args.format, screen),
         Listable::Checks => show("checks", &check_rows(), args.format, screen),
+        Listable::Causes => show("causes", &cause_rows(), args.format, screen),
         Listable::Faults => show("faults", &fault_rows(), args.format, screen),
         Listable::Points => show("points", &point_rows(), args.format, screen),
         Listable::Defects => show("defects", &defect_rows(), args.format, screen),
@@ -93,6 +96,34 @@ fn show<T: Row>(name: &str, rows: &[T], format: Format, screen: &Screen) -> Resu
         text.push('\n');
     }
     screen.print(&text)
+}
+
+#[derive(Debug, Serialize)]
+struct CauseRow {
+    name: &'static str,
+    recorded_when: &'static str,
+    explains: &'static str,
+}
+
+fn cause_rows() -> Vec<CauseRow> {
+    CAUSES
+        .iter()
+        .map(|row| CauseRow {
+            name: row.kind.name(),
+            recorded_when: row.recorded_when,
+            explains: row.explains,
+        })
+        .collect()
+}
+
+impl Row for CauseRow {
+    fn cells(&self) -> Vec<String> {
+        vec![self.name.into()]
+    }
+
+    fn about(&self) -> String {
+        self.recorded_when.into()
+    }
 }
 
 #[derive(Debug, Serialize)]

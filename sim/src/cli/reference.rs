@@ -12,7 +12,13 @@ const UPDATE: &str = "UPDATE_SCHEMAS=1 cargo test -p sim --lib reference_pages";
 #[test]
 fn the_reference_pages_are_current() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference");
-    for (name, body) in [("cli", cli()), ("faults", faults()), ("checks", checks()), ("configs", configs())] {
+    for (name, body) in [
+        ("cli", cli()),
+        ("faults", faults()),
+        ("checks", checks()),
+        ("causes", causes()),
+        ("configs", configs()),
+    ] {
         let path = dir.join(format!("{name}.md"));
         let page = format!("<!-- Generated; do not edit. To update: {UPDATE} -->\n\n{body}");
         if std::env::var_os("UPDATE_SCHEMAS").is_some() {
@@ -108,6 +114,18 @@ fn checks() -> String {
      had time to settle.\n\n"
         .to_owned()
         + &table(["name", "kind", "property", "source"], rows)
+}
+
+fn causes() -> String {
+    let rows = crate::check::CAUSES.iter().map(|row| {
+        [&code(row.kind.name()), row.recorded_when, row.scope, row.closes, row.explains, row.source]
+            .map(str::to_owned)
+    });
+    "# Causes\n\nA cause is a documented behaviour of Kafka that can explain an anomaly; see\n\
+     [Verdicts and causes](../concepts/verdicts-and-causes.md). \"Never\" means that only its scope limits a\n\
+     cause. \"Same event\" means that it explains only anomalies of the event that recorded it.\n\n"
+        .to_owned()
+        + &table(["cause", "recorded when", "scope", "closes", "can explain", "source"], rows)
 }
 
 fn configs() -> String {

@@ -22,6 +22,23 @@
 //! | [`driver`] | runs a whole topology without a cluster |
 //! | [`assignor`] | assigns tasks to instances |
 //! | [`plain`] | the checker's reference evaluator, which uses no processors and no stores |
+//!
+//! # Example
+//!
+//! Sum the amounts of each key, without a cluster.
+//!
+//! ```
+//! use streams::{driver::Driver, format::Raw, sql, topology::Topology};
+//!
+//! let query = "CREATE STREAM orders (id STRING KEY, amount BIGINT);
+//!              SELECT id, SUM(amount) FROM orders GROUP BY id;";
+//! let topology = Topology::new("totals", sql::compile(query, &[]).unwrap());
+//! let (mut driver, orders) = (Driver::new(&topology), topology.find("orders").unwrap());
+//! let order = || Raw { key: Some("a".into()), value: Some(r#"{"amount":5}"#.into()), timestamp: 0 };
+//! driver.pipe(orders, order());
+//! let (_, total) = driver.pipe(orders, order()).pop().unwrap();
+//! assert_eq!(total.value.fields().last().unwrap().int(), Some(10));
+//! ```
 
 pub mod assignor;
 pub mod driver;

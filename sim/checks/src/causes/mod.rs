@@ -11,6 +11,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `cause.rs`, `table.rs`, `text.rs` | the causes, the anomalies that each may explain, and their text |
+//! | `catalogue.rs` | the description of each cause for users |
 //! | `taint.rs` | instances of causes, and `explain` |
 //! | `planned.rs` | causes that follow from client settings alone |
 //! | `budget.rs`, `forks.rs` | which losses of committed records are allowed, and the discarded branches |
@@ -27,6 +28,7 @@
 
 mod blocked;
 mod budget;
+mod catalogue;
 mod cause;
 mod coordinators;
 mod deletions;
@@ -52,6 +54,7 @@ use engine::history::HistoryEvent;
 use engine::trace::Blocked;
 use engine::trace::{Fact, TraceEvent};
 
+pub use catalogue::{CAUSES, CauseRow};
 pub use cause::Cause;
 
 pub use taint::{Explained, Taint, Taints};
