@@ -1,9 +1,10 @@
-//! Our codec as a filter: what it understands of frames and batches, and what it writes of them itself.
-//! `sim/interop/codec` is at the other end and compares both with another codec.
+//! Decodes and re-encodes the frames and batches on standard input with the broker's codec.
+//! `sim/interop/codec` runs this program and compares its output with that of another codec.
 //!
-//! A case is a line, and so is its answer: fields between tabs, bytes in hexadecimal, messages as `Debug` writes them.
+//! Each input line gives one output line. Fields are separated by tabs, bytes are hexadecimal, and messages
+//! are in `Debug` format.
 //!
-//! | case | answer |
+//! | input | output |
 //! |---|---|
 //! | `apis` | key, smallest and largest version of every API |
 //! | `request FRAME` | the message, and the frame encoded again |
@@ -11,7 +12,7 @@
 //! | `stamp BATCH` | its header, and the batch as a leader of epoch 7 keeps it at offset 1000 |
 //! | `records BATCH` | its records, and a batch built from them |
 //!
-//! What is not understood is answered with `error` and the reason.
+//! Input that cannot be decoded gives `error` and the reason.
 
 use std::error::Error;
 use std::io::{BufRead, Write};
@@ -70,7 +71,7 @@ fn apis() -> String {
     format!("{:?}", ranges.collect::<Vec<_>>())
 }
 
-/// Exactly one batch.
+/// Parses bytes that must hold exactly one record batch.
 fn checked(batch: &str) -> Result<Batch, Box<dyn Error>> {
     let bytes = from_hex(batch)?;
     let batch = Batch::parse(&bytes)?;

@@ -17,14 +17,14 @@ pub struct Draft {
     root: Node,
 }
 
-/// A node of a draft: a table, a key or a list element.
+/// A table, key or list element of an editable scenario file ([`Draft`]).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
-    /// The part's dotted path.
+    /// The dotted path of this table, key or element in the scenario file, such as `fault.2.for`.
     pub path: String,
     /// The part's value, as one line of TOML.
     pub value: String,
-    /// Whether the part contains no other parts.
+    /// Whether the value is a scalar, an empty table or an empty list.
     pub is_leaf: bool,
     /// The child index at each level from the root to this part.
     place: Vec<usize>,
@@ -44,7 +44,7 @@ impl Part {
 }
 
 impl Draft {
-    /// Creates a draft of a scenario, with its variant, overrides and parameters applied.
+    /// Creates an editable copy of a scenario file, with its variant, overrides and parameters applied.
     pub fn of(parsed: &Parsed) -> Draft {
         let mut root = parsed.tree();
         flatten_configs(&mut root);
@@ -68,7 +68,7 @@ impl Draft {
         parts
     }
 
-    /// Returns the part at a path.
+    /// Returns the table, key or list element at a dotted path, such as `fault.2.for`.
     pub fn get(&self, path: &str) -> Option<Part> {
         let place = place(&self.root, path)?;
         let node = place.iter().fold(&self.root, |node, at| children(node)[*at].1);
@@ -147,7 +147,7 @@ fn child_mut(node: &mut Node, at: usize) -> &mut Node {
     match &mut node.value {
         Val::Array(items) => &mut items[at],
         Val::Table(table) => &mut table.entries[at].node,
-        _ => unreachable!("a place leads through lists and tables"),
+        _ => unreachable!("an index path passes only through lists and tables"),
     }
 }
 

@@ -16,11 +16,12 @@ use crate::model::{ConfigMap, Stream};
 pub struct Language {
     /// The checks that `[checks]` and `[expect]` may name, in report order.
     pub checks: Vec<CheckName>,
-    /// The anomalies and causes that `[expect] accept` may name.
+    /// The anomalies (such as `lost`) and the causes of anomalies that a scenario may tolerate with
+    /// `[expect] accept`.
     pub anomalies: Vec<&'static str>,
-    /// The coverage goals that `[expect] reach` may name.
+    /// The event counters (such as `crashes`) on which a scenario may set a goal with `[expect] reach`.
     pub goals: Vec<&'static str>,
-    /// The defects that can be injected, in order of museum id.
+    /// The known bugs that a scenario can enable, sorted by id (such as `R01`).
     pub defects: Vec<DefectName>,
     /// The names and keys of the APIs that `hold` and `drop` may name. All of Kafka's APIs are listed,
     /// implemented or not: a fault on a message that is never sent is unfired rather than invalid.
@@ -28,7 +29,8 @@ pub struct Language {
     /// The injection points: the node events on which `on` can trigger a fault, each with a one-line
     /// description.
     pub points: &'static [(&'static str, &'static str)],
-    /// The injection points that random faults use unless `[swarm] points` names others.
+    /// The node events, mostly role changes, that random faults may wait for unless `[swarm] points` names
+    /// others.
     pub turning_points: &'static [&'static str],
     /// The cluster features (KIP-584), each with its valid initial levels.
     pub features: Vec<(&'static str, RangeInclusive<i16>)>,
@@ -75,11 +77,11 @@ impl PartialEq for SqlReader {
 pub struct CheckName {
     /// The check's id.
     pub id: &'static str,
-    /// The check's bounds, each with its name and whether it is a duration (otherwise a count).
+    /// The check's configurable limits, each with its name and whether it is a duration (otherwise a count).
     pub bounds: &'static [(&'static str, bool)],
 }
 
-/// A defect that can be injected (`defects = ["R01"]`).
+/// A known bug that a scenario can enable (`defects = ["R01"]`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DefectName {
     /// The defect's id in the museum of historic Kafka bugs.
@@ -94,7 +96,7 @@ impl Language {
         self.checks.iter().find(|check| check.id == id)
     }
 
-    /// Returns the defect with this museum id or name.
+    /// Returns the known bug with this id (such as `R01`) or name.
     pub fn defect(&self, id_or_name: &str) -> Option<&DefectName> {
         self.defects.iter().find(|defect| defect.id == id_or_name || defect.name == id_or_name)
     }

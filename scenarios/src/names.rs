@@ -6,7 +6,7 @@ pub const CHECKS_NOT_YET: &[&str] = &["partition-order", "duplicates"];
 /// Returns every implemented fault type of `[[fault]]`, with a one-line description.
 pub fn verbs() -> impl Iterator<Item = (&'static str, &'static str)> {
     let verbs = crate::spec::FAULT.keys.iter().filter(|key| key.verb.is_some());
-    verbs.map(|key| (key.name, key.doc.trim_start_matches("Verb: ")))
+    verbs.map(|key| (key.name, key.doc.trim_start_matches("Action: ")))
 }
 
 /// Returns every implemented trigger of `[[fault]]`, with a one-line description.

@@ -41,7 +41,7 @@ pub(super) enum Election {
 /// The set of replicas from which a leader was elected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Origin {
-    /// The leader is in the ISR.
+    /// The elected leader was in the ISR, so the election is clean.
     Isr,
     /// The leader is in the ELR. It has all acknowledged records and becomes the only ISR member.
     Eligible,
@@ -67,9 +67,9 @@ pub(super) struct PartitionChange<'a> {
     elr_enabled: bool,
     /// A replica that may have lost the tail of its log in an unclean shutdown.
     lost: Option<NodeId>,
-    /// Defect R12b: the last known leader is elected even if it cannot lead.
+    /// Whether the last known leader is elected even if it cannot lead (injected bug R12b, KAFKA-19522).
     trusts_last_leader: bool,
-    /// Defect R12: a replica that may have lost the tail of its log stays in the ELR.
+    /// Whether a replica stays in the ELR after an unclean shutdown (injected bug R12).
     trusts_lost: bool,
     /// Replicas whose log directories are offline. They cannot lead (KIP-858).
     offline: Vec<NodeId>,

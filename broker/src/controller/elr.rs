@@ -14,8 +14,8 @@ use crate::metadata::{
     ELIGIBLE_LEADER_REPLICAS, MetadataRecord, PartitionChangeRecord, PartitionRegistration,
 };
 
-/// Returns whether ELR is enabled. Without it the last member of an ISR stays in the ISR, whatever fault it
-/// suffers (R10).
+/// Returns whether ELR is enabled. Without it the last member of an ISR stays in the ISR, even after an
+/// unclean shutdown. Injected bug R10 disables ELR.
 pub(super) fn is_enabled(view: View<'_>) -> bool {
     let level = view.image.features.get(ELIGIBLE_LEADER_REPLICAS).copied().unwrap_or(0);
     level >= 1 && !view.defects.has(Defect::LastReplicaStanding)

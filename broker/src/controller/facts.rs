@@ -64,7 +64,7 @@ pub(super) fn apply(
     }
 }
 
-/// The state from before a record is applied that is needed to build its event.
+/// The metadata from before a record is applied, which is needed to build the record's trace event.
 struct Before {
     is_new_registration: bool,
     topic: Option<String>,

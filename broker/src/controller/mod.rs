@@ -69,7 +69,7 @@ use crate::metadata::{MetadataImage, MetadataRecord};
 use crate::wire::Response;
 
 /// The inputs for handling a request: the uncommitted metadata image, the static config, and the enabled
-/// defects (reintroduced historic bugs).
+/// defects (deliberately reintroduced Kafka bugs).
 #[derive(Debug, Clone, Copy)]
 struct View<'a> {
     image: &'a MetadataImage,

@@ -22,8 +22,8 @@ pub struct Controller {
     seed: u64,
     committed: MetadataImage,
     term: Option<Term>,
-    /// Used only by defect K12: the last term's image including its uncommitted records, plus everything
-    /// committed since.
+    /// Used only by injected bug K12: the metadata image from when this controller was last active, including
+    /// its uncommitted records, plus everything committed since.
     unreverted: Option<MetadataImage>,
 }
 

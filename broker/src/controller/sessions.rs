@@ -87,8 +87,8 @@ impl Sessions {
         self.expiry.schedule(broker, now + self.timeout);
     }
 
-    /// Returns the metadata offset that completes the broker's controlled shutdown, or `None` if it has not
-    /// requested one in this term.
+    /// Returns the metadata offset that all active brokers must reach before this broker may shut down, or
+    /// `None` if it has not requested a controlled shutdown since this controller became active.
     pub(super) fn shutdown_offset(&self, broker: NodeId) -> Option<Offset> {
         self.contacts.get(&broker)?.shutdown_offset
     }

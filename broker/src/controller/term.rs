@@ -67,9 +67,10 @@ fn next_unclean(settings: &BrokerConfig, now: Instant) -> Instant {
 }
 
 impl Term {
-    /// Begins a term on top of the committed image and writes a first batch, which establishes the log's end
-    /// offset. The cluster's first term writes the initial feature levels, and later terms write a no-op
-    /// record. All broker sessions are reset (CTL-3). Fails if the node is no longer the quorum leader.
+    /// Begins a term (one period as the active controller) on top of the committed image and writes a first
+    /// batch, which establishes the log's end offset. The cluster's first term writes the initial feature
+    /// levels, and later terms write a no-op record. All broker sessions are reset (CTL-3). Fails if the node
+    /// is no longer the quorum leader.
     pub(super) fn begin(
         config: &NodeConfig,
         seed: u64,
@@ -109,7 +110,7 @@ impl Term {
         })
     }
 
-    /// Returns the quorum epoch of this term.
+    /// Returns the KRaft leader epoch in which this controller is active.
     pub(super) fn epoch(&self) -> LeaderEpoch {
         self.epoch
     }
@@ -167,9 +168,9 @@ impl Term {
         Ok(())
     }
 
-    /// Writes a decision's records and sends its response once they are committed. A decision without records
-    /// may have read uncommitted state, so its response also waits (`QuorumController.ControllerWriteEvent`).
-    /// Returns false if the write was rejected.
+    /// Writes the records that a request produced and sends its response once they are committed. A request
+    /// without records may have read uncommitted state, so its response also waits
+    /// (`QuorumController.ControllerWriteEvent`). Returns false if the write was rejected.
     fn write_and_respond(
         &mut self,
         to: ReplyTo,

@@ -15,7 +15,8 @@ struct Waiter<W> {
     who: W,
 }
 
-/// The state of one loaded partition, and the operations that wait for its records to be committed.
+/// A coordinator's state for one loaded partition of its internal topic, and the operations that wait for its
+/// records to be committed.
 #[derive(Debug)]
 pub struct Active<S: Shard, W> {
     /// The coordinator epoch: the leader epoch in which this broker leads the partition.
@@ -58,7 +59,7 @@ impl<S: Shard, W> Active<S, W> {
         self.open.push_back((end, entry));
     }
 
-    /// Discards all state, as if the log were empty (defect G02).
+    /// Discards all state, as if the log were empty. Used only by injected bug G02.
     pub(super) fn forget(&mut self, blank: &S) {
         (self.written, self.committed) = (blank.clone(), blank.clone());
         self.open.clear();

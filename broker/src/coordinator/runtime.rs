@@ -208,8 +208,8 @@ impl<S: Shard, W> Runtime<S, W> {
     }
 }
 
-/// Replays the rest of a partition's log. With `only_last`, replays only the last batch of each read (defect
-/// G03).
+/// Replays the rest of a partition's log. With `only_last`, replays only the last batch of each read
+/// (injected bug G03).
 fn load<S: Shard, W>(
     shard: &mut Active<S, W>,
     partition: i32,

@@ -12,7 +12,7 @@ use crate::wire::{ErrorCode, NO_ERROR};
 struct Deletion {
     to: ReplyTo,
     results: Vec<DeletableGroupResult>,
-    /// The number of groups that have no result yet.
+    /// The number of groups in the DeleteGroups request that have no result yet.
     left: usize,
 }
 

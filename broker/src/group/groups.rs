@@ -26,7 +26,7 @@ use crate::wire::{ErrorCode, Response};
 /// An operation to complete once its records are committed.
 #[derive(Debug)]
 pub(super) enum PendingOperation {
-    /// No operation is waiting.
+    /// A write for which no request waits.
     NoResponse,
     /// A client request. The response is `done` on success; on failure `failed` turns it into an error
     /// response.
@@ -35,7 +35,7 @@ pub(super) enum PendingOperation {
     Members { group: Arc<str>, generation: i32 },
     /// The JoinGroup request of a static member that rejoined with member id `id`, replacing `before`.
     Returned { group: Arc<str>, id: Arc<str>, before: Arc<str> },
-    /// Events to emit to observers.
+    /// Trace events to emit once the records are committed.
     Facts(Vec<Observation>),
     /// One group of a DeleteGroups request. See [`Deletions`].
     Deleted { deletion: u64, place: usize },
@@ -324,7 +324,7 @@ impl Groups {
         }
     }
 
-    /// Emits events once all records written so far are committed, without a timeout.
+    /// Emits trace events once all records written so far are committed, without a timeout.
     pub fn state(&mut self, coordinator_partition: i32, facts: Vec<Observation>, scope: &mut Scope<'_>) {
         if !facts.is_empty() {
             self.write_within(

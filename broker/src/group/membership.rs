@@ -188,8 +188,8 @@ pub(super) fn leave_group(
     }
 }
 
-/// Returns the id of a classic group that this broker coordinates and that has ever had members. Fails with
-/// INVALID_GROUP_ID, NOT_COORDINATOR or UNKNOWN_MEMBER_ID.
+/// Returns the id of a classic group that this broker coordinates. Fails with INVALID_GROUP_ID,
+/// NOT_COORDINATOR or UNKNOWN_MEMBER_ID.
 fn find(groups: &Groups, group: &str, scope: &Scope<'_>) -> Result<Arc<str>, ErrorCode> {
     if group.is_empty() {
         return Err(ErrorCode::InvalidGroupId);

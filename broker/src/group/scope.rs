@@ -18,7 +18,7 @@ pub struct Scope<'a> {
     pub image: &'a MetadataImage,
     /// The current time.
     pub now: Instant,
-    /// The outbox for responses and events.
+    /// The buffer for outgoing responses and trace events.
     pub out: &'a mut Outbox,
 }
 

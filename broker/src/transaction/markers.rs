@@ -53,9 +53,10 @@ pub(super) struct Markers {
     decided: VecMap<Arc<str>, PreparedTransaction>,
     channels: VecMap<NodeId, Channel>,
     last_call: u64,
-    /// Whether anything other than the metadata has changed since the last send.
+    /// Whether a transaction was prepared or a WriteTxnMarkers request completed since markers were last
+    /// sent.
     has_news: bool,
-    /// The metadata offset at the last send.
+    /// The metadata log offset that was applied when markers were last sent.
     seen: Offset,
 }
 

@@ -12,7 +12,7 @@ use crate::ids::{ProducerEpoch, ProducerId, TopicPartition};
 use crate::records::{self, coded, coordinator_records, record};
 
 coordinator_records! {
-    /// The only kind of record in the log.
+    /// The serialized form of a `__transaction_state` record.
     enum Stored {
         /// The state of a transactional id (`TransactionLogKey`).
         Transaction { id: Arc<str> } = 0 => StoredTransaction, plain 0;

@@ -29,7 +29,7 @@ pub struct Scope<'a> {
     pub image: &'a MetadataImage,
     /// The current time.
     pub now: Instant,
-    /// The outbox for responses, requests and events.
+    /// The buffer for outgoing responses, requests and trace events.
     pub out: &'a mut Outbox,
 }
 
@@ -154,8 +154,8 @@ impl TransactionCoordinator {
     ///
     /// # Errors
     ///
-    /// An error from [`TransactionCoordinator::coordinator_partition`], or CONCURRENT_TRANSACTIONS while a change is not yet
-    /// committed (TXN-2).
+    /// An error from [`TransactionCoordinator::coordinator_partition`], or CONCURRENT_TRANSACTIONS while a
+    /// state change is not yet committed (TXN-2).
     pub(super) fn find(
         &self,
         id: &str,
@@ -266,8 +266,8 @@ impl TransactionCoordinator {
         });
     }
 
-    /// Returns whether there is marker work to do for prepared transactions. Check this after every input to
-    /// the node.
+    /// Returns whether there may be transaction markers to send, or prepared transactions to complete. Check
+    /// this after every input to the node.
     pub fn has_markers(&self, image: &MetadataImage, now: Instant) -> bool {
         self.markers.is_due(image, now)
     }

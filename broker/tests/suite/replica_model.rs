@@ -11,8 +11,8 @@ use crate::replica_cluster::{Model, TOPIC};
 
 const STEPS: usize = 1000;
 
-/// Runs a walk without defects, then stops injecting faults. All replicas must rejoin the ISR, and a record
-/// must be acknowledged.
+/// Runs random requests and faults with no injected bug, then stops injecting faults. All replicas must
+/// rejoin the ISR, and a record must be acknowledged.
 fn heals(seed: u64) -> Result<(), String> {
     let mut model = Model::new(seed, DefectSet::none());
     for _ in 0..STEPS {
@@ -48,7 +48,8 @@ fn heals(seed: u64) -> Result<(), String> {
     Ok(())
 }
 
-/// Runs one walk. Returns the number of acknowledged records, or a description of the violation.
+/// Runs one seeded sequence of random requests and faults. Returns the number of acknowledged records, or a
+/// description of the violation.
 fn walk(seed: u64, defects: DefectSet) -> Result<usize, String> {
     let mut model = Model::new(seed, defects);
     for step in 0..STEPS {
@@ -74,7 +75,7 @@ fn the_cluster_heals_once_faults_stop() {
     }
 }
 
-/// Returns the violation from the first seed in `seeds` whose walk detects the defect.
+/// Returns the violation from the first seed in `seeds` whose random run detects the injected bug.
 fn found_within(mut seeds: std::ops::Range<u64>, defect: Defect) -> Option<String> {
     seeds.find_map(|seed| walk(seed, DefectSet::of([defect])).err())
 }

@@ -27,15 +27,15 @@ use crate::names::nearest;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Section {
-    /// `[broker.config]` and `[[broker.override]]`.
+    /// The configs of brokers: `[broker.config]` and `[[broker.override]]` in a scenario file.
     Broker,
-    /// `[controller.config]`.
+    /// The configs of controllers: `[controller.config]` in a scenario file.
     Controller,
-    /// `[topic.config]`.
+    /// The configs of a topic: `[topic.config]` in a scenario file.
     Topic,
-    /// `[producer.config]`.
+    /// The configs of a producer: `[producer.config]` in a scenario file.
     Producer,
-    /// `[consumer.config]`.
+    /// The configs of a consumer: `[consumer.config]` in a scenario file.
     Consumer,
     /// `[transform.config]`: configs of consumers and of producers.
     Transform,
@@ -44,7 +44,8 @@ pub enum Section {
 }
 
 impl Section {
-    /// The sections that have their own set of config names.
+    /// The kinds of component that Kafka documents configs for. Transforms and streams reuse those of
+    /// clients.
     pub const ALL: [Section; 5] =
         [Section::Broker, Section::Controller, Section::Topic, Section::Producer, Section::Consumer];
 
@@ -96,7 +97,8 @@ pub enum Effect {
     Served,
     /// The config is accepted, with a warning that it has no effect.
     NoEffect,
-    /// The config is derived from the scenario's layout. The text names the key to use instead.
+    /// A scenario cannot set the config, because another key determines it, as `[cluster] racks` does
+    /// `broker.rack`. Holds that key.
     OwnedByLayout(&'static str),
 }
 
@@ -104,11 +106,11 @@ pub enum Effect {
 /// ignores those that do not apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reader {
-    /// Brokers only.
+    /// Only brokers use the config.
     Brokers,
-    /// Controllers only.
+    /// Only controllers use the config.
     Controllers,
-    /// All nodes.
+    /// Both brokers and controllers use the config.
     Both,
 }
 
@@ -157,7 +159,7 @@ impl Configs {
         )
     }
 
-    /// Returns every config of the section, sorted by name.
+    /// Returns every config of one kind of component, sorted by name.
     pub fn of(&self, section: Section) -> &[ConfigSpec] {
         self.0.get(&section).map_or(&[], Vec::as_slice)
     }

@@ -34,7 +34,8 @@ table! {
 }
 
 impl Swarm {
-    /// Returns the default limits with these injection points.
+    /// Returns the default limits of random faults, with equal weights for the node events in `points` that a
+    /// fault may wait for.
     pub fn waiting_for(points: &[&str]) -> Self {
         let points = points.iter().map(|point| ((*point).to_owned(), 1)).collect();
         Swarm { points, ..Swarm::default() }
@@ -157,7 +158,7 @@ pub enum ChaosShape {
     Halves,
     /// Isolates one target from all other hosts, in one random direction only.
     OneWay,
-    /// One random node reaches both random halves of the rest.
+    /// Splits the nodes into two random halves, except for one node that still reaches both.
     Bridge,
     /// Every node reaches only its two neighbours.
     Ring,

@@ -51,7 +51,7 @@ const MACHINES: &[&str] = &["jvm", "instant"];
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MachineProfile {
-    /// The durations of Apache Kafka on Linux.
+    /// Booting, shutting down and reconnecting take as long as for Apache Kafka on Linux.
     Jvm,
     /// Minimal durations, so that more happens in a run and scripted faults are more predictable.
     Instant,

@@ -11,11 +11,11 @@ use super::{Micros, PartitionRef, Point, Target};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Condition {
-    /// `a && b && ...`
+    /// Holds if all of the conditions hold: `a && b`.
     And(Vec<Condition>),
     /// `a || b || ...`
     Or(Vec<Condition>),
-    /// `!a`
+    /// Holds if the inner condition does not: `!a`.
     Not(Box<Condition>),
     /// `left op right`. The parser checks that the two sides have comparable types. With wildcards or a
     /// target of several nodes, the comparison must hold for each.
@@ -96,9 +96,9 @@ pub enum Operand {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Measure {
-    /// `isr_size(orders/0)`: integer.
+    /// `isr_size(orders/0)`: the number of replicas in the partition's ISR.
     IsrSize(PartitionRef),
-    /// `isr(orders/0)`: set of broker ids.
+    /// `isr(orders/0)`: the broker ids in the partition's ISR.
     Isr(PartitionRef),
     /// `elr(orders/0)`: set of broker ids, the eligible leader replicas (KIP-966).
     Elr(PartitionRef),
@@ -162,7 +162,7 @@ impl NodeState {
 }
 
 impl Condition {
-    /// Calls `visit` for every measure in the condition.
+    /// Calls `visit` for every cluster value that the condition reads, such as `isr_size(orders/0)`.
     pub fn measures(&self, visit: &mut dyn FnMut(&Measure)) {
         match self {
             Condition::And(parts) | Condition::Or(parts) => {

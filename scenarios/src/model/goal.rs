@@ -18,12 +18,12 @@ pub struct ChecksConfig {
 }
 
 impl ChecksConfig {
-    /// Returns the level of this check.
+    /// Returns whether a violation of this check is an error or a warning, or the check is off.
     pub fn level(&self, check: &str) -> Level {
         self.checks.get(check).map_or(self.default, |config| config.level)
     }
 
-    /// Returns a bound of this check, if the file sets it.
+    /// Returns a configurable limit of this check, such as `settle_within`, if the file sets it.
     pub fn bound(&self, check: &str, bound: &str) -> Option<Bound> {
         self.checks.get(check)?.bounds.get(bound).copied()
     }
@@ -32,7 +32,7 @@ impl ChecksConfig {
 /// The configuration of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckConfig {
-    /// The check's level. Default error.
+    /// The consequence of a violation of this check. By default it fails the run.
     pub level: Level,
     /// The check's bounds by name, such as `settle_within` of `liveness`. Unset bounds have the check's
     /// defaults.
@@ -56,11 +56,11 @@ pub enum Level {
     Off,
 }
 
-/// A bound of a check.
+/// The value of a check's configurable limit, such as the time allowed for recovery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Bound {
-    /// A count.
+    /// A limit of a check that is a number, not a duration.
     Count(u64),
     /// A duration in microseconds.
     Duration(Micros),
@@ -107,7 +107,7 @@ pub enum ExpectedVerdict {
     Violation,
     /// The named check finds a loss that the configuration permits.
     PermittedLoss,
-    /// The run is inconclusive.
+    /// The run proves nothing, for example because a fault never fired.
     Inconclusive,
 }
 

@@ -98,7 +98,7 @@ pub struct Scenario {
     pub defects: Vec<String>,
     /// `[params]` as text, after overrides. They have already been substituted everywhere. Default: none.
     pub params: BTreeMap<String, String>,
-    /// `[cluster]`.
+    /// The number and layout of brokers and controllers: the `[cluster]` table.
     pub cluster: Cluster,
     /// `[broker.config]`: applies to every broker. Only what the file sets.
     pub broker_config: ConfigMap,
@@ -108,9 +108,9 @@ pub struct Scenario {
     pub controller_config: ConfigMap,
     /// `[[topic]]`, in file order. Names are unique.
     pub topics: Vec<Topic>,
-    /// `[network]` and `[[network.link]]`.
+    /// The behaviour of the network without faults: the `[network]` and `[[network.link]]` tables.
     pub network: Network,
-    /// `[disk]`.
+    /// The behaviour of the disks without faults: the `[disk]` table.
     pub disk: Disk,
     /// `[[producer]]`, in file order. Names are unique among all clients.
     pub producers: Vec<Producer>,
@@ -118,10 +118,12 @@ pub struct Scenario {
     pub consumers: Vec<Consumer>,
     /// `[[group]]`, in file order. Ids are unique among all clients.
     pub groups: Vec<Group>,
-    /// `[[transform]]`, in file order. Names are unique among all clients, and so are their groups.
+    /// The transactional read-process-write applications (`[[transform]]`), in file order. Names are unique
+    /// among all clients, and so are their groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub transforms: Vec<Transform>,
-    /// `[[stream]]`, in file order. Names are unique among all clients and groups.
+    /// The Kafka Streams applications (`[[stream]]`), in file order. Names are unique among all clients and
+    /// groups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub streams: Vec<Stream>,
     /// Every topic that the stream applications use, declared or not, with its largest possible initial
@@ -132,15 +134,16 @@ pub struct Scenario {
     pub phases: Vec<Phase>,
     /// `[[fault]]`, in file order, which is also the firing order of simultaneous faults. Ids are unique.
     pub faults: Vec<Fault>,
-    /// `[swarm]`. Default: every chaos kind enabled, unscaled, quorum kept.
+    /// The limits on random faults: the `[swarm]` table. By default every configured fault type is enabled at
+    /// its own rate, and a majority of controllers stays up.
     pub swarm: Swarm,
-    /// `[chaos.*]`. Default: none.
+    /// The randomly injected faults: the `[chaos.*]` tables. Default: none.
     pub chaos: Chaos,
-    /// `[checks]`. Default: every check at `error`.
+    /// The severity and limits of each check: the `[checks]` table. Default: every check at `error`.
     pub checks: ChecksConfig,
-    /// `[expect]`. Default: `pass`.
+    /// The expected result of a run: the `[expect]` table. Default: `pass`.
     pub expect: Expect,
-    /// `[[variant]]`, in file order. Names are unique.
+    /// The named sets of overrides of this scenario (`[[variant]]`), in file order. Names are unique.
     pub variants: Vec<Variant>,
     /// `[sweep]`: the configurations that `kafkasim sweep` compares.
     pub sweep: Sweep,

@@ -145,7 +145,7 @@ pub enum ElectionKind {
 pub enum Replicas {
     /// These broker ids, the preferred leader first.
     Listed(Vec<u32>),
-    /// The members of a target, in order of id.
+    /// The brokers that a target expression matches, in order of id.
     Target(Target),
 }
 

@@ -15,7 +15,8 @@ pub struct Phase {
     pub kind: PhaseKind,
     /// The condition on which the phase ends.
     pub end: PhaseEnd,
-    /// The faults that are healed when the phase begins. Default: all in `settle`, none elsewhere.
+    /// The faults that are undone when the phase begins. Default: all in `settle` (the final recovery phase),
+    /// none elsewhere.
     pub heal: Option<Heal>,
     /// The span of the table; `None` for a default phase.
     pub span: Option<Span>,

@@ -83,7 +83,8 @@ impl Target {
         }
     }
 
-    /// Returns whether the members are known from the file alone, without roles, bindings or random choice.
+    /// Returns whether the matching hosts are known before the run: the expression has no role such as
+    /// `leader(...)`, no `$name` and no random choice.
     pub fn is_static(&self) -> bool {
         let mut is_static = true;
         self.walk(&mut |target| {

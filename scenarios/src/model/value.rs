@@ -47,7 +47,7 @@ impl fmt::Display for Micros {
 /// A byte range in the source text of the scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Span {
-    /// First byte.
+    /// The offset of the first byte in the scenario's text.
     pub start: usize,
     /// One past the last byte.
     pub end: usize,

@@ -65,110 +65,110 @@ pub(crate) const VERBS: &[KeySpec] = &[
     verb(
         "crash",
         Kind::TargetOr(&CRASH.spec),
-        "Verb: the process dies, the machine loses power, or its disk is replaced.",
+        "Action: the process dies, the machine loses power, or its disk is replaced.",
         |walk, node| walk.target_or_table(node, &CRASH),
     ),
-    verb("restart", Kind::Target, "Verb: machines that are down boot.", |walk, node| {
+    verb("restart", Kind::Target, "Action: machines that are down boot.", |walk, node| {
         walk.target(node).map(|target| Verb::Restart { target })
     }),
     verb(
         "shutdown",
         Kind::TargetOr(&SHUTDOWN.spec),
-        "Verb: a controlled shutdown: leaders move away first.",
+        "Action: a controlled shutdown: leaders move away first.",
         |walk, node| walk.target_or_table(node, &SHUTDOWN),
     ),
     verb(
         "rolling_restart",
         Kind::Table(&ROLLING_RESTART.spec),
-        "Verb: nodes stop and boot again, one after another.",
+        "Action: nodes stop and boot again, one after another.",
         |walk, node| walk.table(node, &ROLLING_RESTART),
     ),
     verb(
         "pause",
         Kind::TargetOr(&PAUSE.spec),
-        "Verb: the process is suspended and keeps its memory.",
+        "Action: the process is suspended and keeps its memory.",
         |walk, node| walk.target_or_table(node, &PAUSE),
     ),
     verb(
         "partition",
         Kind::Table(&PARTITION),
-        "Verb: the network is partitioned, in one or both directions, for all traffic or one class.",
+        "Action: the network is partitioned, in one or both directions, for all traffic or one class.",
         |walk, node| walk.partition_verb(node),
     ),
     verb(
         "link",
         Kind::Table(&LINK),
-        "Verb: links get extra latency, loss or a bandwidth limit.",
+        "Action: links get extra latency, loss or a bandwidth limit.",
         |walk, node| walk.link(node),
     ),
     verb(
         "reset",
         Kind::TargetOr(&RESET),
-        "Verb: connections are reset; both ends are notified.",
+        "Action: connections are reset; both ends are notified.",
         |walk, node| walk.reset_scope(&RESET, node).map(|scope| Verb::Reset { scope }),
     ),
     verb(
         "half_open",
         Kind::TargetOr(&HALF_OPEN),
-        "Verb: one end drops its connections and the other is not notified.",
+        "Action: one end drops its connections and the other is not notified.",
         |walk, node| walk.reset_scope(&HALF_OPEN, node).map(|scope| Verb::HalfOpen { scope }),
     ),
     verb(
         "hold",
         Kind::Table(&HOLD.spec),
-        "Verb: matching messages and those behind them are held, then delivered in order.",
+        "Action: matching messages and those behind them are held, then delivered in order.",
         |walk, node| walk.messages(node, &HOLD).map(|(what, bind)| Verb::Hold { what, bind }),
     ),
     verb(
         "drop",
         Kind::Table(&DROP.spec),
-        "Verb: the connection is reset instead of delivering a message of a kind.",
+        "Action: the connection is reset instead of delivering a message of a kind.",
         |walk, node| walk.messages(node, &DROP).map(|(what, bind)| Verb::Drop { what, bind }),
     ),
     verb(
         "metadata_lag",
         Kind::TargetOr(&METADATA_LAG.spec),
-        "Verb: brokers keep running but receive no metadata updates.",
+        "Action: brokers keep running but receive no metadata updates.",
         |walk, node| walk.target_or_table(node, &METADATA_LAG),
     ),
     verb(
         "fence",
         Kind::TargetOr(&FENCE.spec),
-        "Verb: heartbeats are blocked, so the controller fences brokers that still run and fetch.",
+        "Action: heartbeats are blocked, so the controller fences brokers that still run and fetch.",
         |walk, node| walk.target_or_table(node, &FENCE),
     ),
     verb(
         "heal",
         Kind::Ids,
-        "Verb: active faults are undone: \"all\", or those with the given ids.",
+        "Action: active faults are undone: \"all\", or those with the given ids.",
         |walk, node| walk.heal(node).map(|heal| Verb::Heal { heal }),
     ),
-    verb("elect", Kind::Table(&ELECT.spec), "Verb: an operator requests a leader election.", |walk, node| {
+    verb("elect", Kind::Table(&ELECT.spec), "Action: an operator requests a leader election.", |walk, node| {
         walk.operate(node, &ELECT)
     }),
     verb(
         "move_leader",
         Kind::Table(&MOVE_LEADER.spec),
-        "Verb: an operator makes a broker the leader of a partition.",
+        "Action: an operator makes a broker the leader of a partition.",
         |walk, node| walk.operate(node, &MOVE_LEADER),
     ),
-    verb("reassign", Kind::Table(&REASSIGN.spec), "Verb: an operator moves replicas.", |walk, node| {
+    verb("reassign", Kind::Table(&REASSIGN.spec), "Action: an operator moves replicas.", |walk, node| {
         walk.operate(node, &REASSIGN)
     }),
-    verb("alter", Kind::Table(&ALTER), "Verb: an operator changes configs.", |walk, node| walk.alter(node)),
+    verb("alter", Kind::Table(&ALTER), "Action: an operator changes configs.", |walk, node| walk.alter(node)),
     verb(
         "admin",
         Kind::Table(&ADMIN),
-        "Verb: an operator deletes, re-creates or extends topics, deletes records, changes features or voters.",
+        "Action: an operator changes topics, quotas, features or voters, or deletes records.",
         |walk, node| walk.admin(node),
     ),
     verb(
         "disk",
         Kind::Table(&DISK_FAULT.spec),
-        "Verb: a disk is slow, stalls, is full, fails, ignores syncs or is corrupted.",
+        "Action: a disk is slow, stalls, is full, fails, ignores syncs or is corrupted.",
         |walk, node| walk.table(node, &DISK_FAULT).map(Verb::Disk),
     ),
-    verb("clock", Kind::Table(&CLOCK_FAULT.spec), "Verb: a clock jumps, drifts or freezes.", |walk, node| {
+    verb("clock", Kind::Table(&CLOCK_FAULT.spec), "Action: a clock jumps, drifts or freezes.", |walk, node| {
         walk.table(node, &CLOCK_FAULT).map(Verb::Clock)
     }),
     not_yet("kill_client"),
@@ -439,7 +439,7 @@ pub enum PartitionShape {
     Ring { ring: Target },
 }
 
-/// The two sides of `halves`.
+/// The two sides of a network partition that splits the hosts in two.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Halves {
@@ -483,7 +483,7 @@ pub enum LinkScope {
     Node { target: Target },
 }
 
-/// The faults that a heal undoes.
+/// The active faults to undo, in a `heal` action or at the start of a phase.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Heal {

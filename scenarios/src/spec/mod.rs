@@ -90,9 +90,9 @@ pub(crate) enum Kind {
     Seed,
     Target,
     TwoTargets,
-    /// A target, or a list of two.
+    /// A target expression such as `"broker(0)"`, or a list of two of them.
     TargetOrTwo,
-    /// A target, or this table.
+    /// A target expression such as `"broker(0)"`, or a table with the given keys.
     TargetOr(&'static TableSpec),
     /// A target, or a list of broker ids.
     TargetOrInts,
@@ -101,19 +101,19 @@ pub(crate) enum Kind {
     /// An offset, or -1.
     Offset,
     Condition,
-    /// `"Fetch response"`.
+    /// A Kafka API and a direction, such as `"Fetch response"`.
     Message,
-    /// The name of an injection point.
+    /// The name of an injection point: a place in the code at which a fault can be triggered.
     Point,
     /// A list of targets.
     Targets,
-    /// `"1Mbit"`.
+    /// A bandwidth per second, such as `"1Mbit"`.
     Bandwidth,
     Ints,
     IntLists,
     /// A word, or a list of ids.
     Ids,
-    /// Words with weights, or one of them.
+    /// A weighted random choice among these keywords, such as `{ a = 3, b = 1 }`, or a single keyword.
     Weights(&'static [&'static str]),
     TargetWeights,
     /// Kinds of messages with weights, or one of them.
@@ -121,7 +121,7 @@ pub(crate) enum Kind {
     /// Names of injection points with weights, or one of them.
     PointWeights,
     MaxDown,
-    /// `">= 5"` or a list of them.
+    /// A comparison with a constant, such as `">= 5"`, or a list of comparisons.
     Comparisons,
     Table(&'static TableSpec),
     Tables(&'static TableSpec),

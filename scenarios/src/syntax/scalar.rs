@@ -38,7 +38,7 @@ pub(crate) const UNITS: &[(&str, u64)] =
 pub(crate) fn duration(text: &str) -> Result<Micros, String> {
     let text = text.trim();
     if text.starts_with('-') {
-        return Err("a duration is not negative".to_owned());
+        return Err("a duration cannot be negative".to_owned());
     }
     let unit_at = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, unit) = (&text[..unit_at], text[unit_at..].trim_start());

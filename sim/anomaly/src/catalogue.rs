@@ -34,7 +34,7 @@ pub(super) enum Source {
     Jepsen,
     /// Elle's additional name for a cycle, reported only in Jepsen-compatible mode.
     Elle,
-    /// Defined by this project.
+    /// An anomaly that kafkasim defines and Jepsen does not.
     Ours,
 }
 

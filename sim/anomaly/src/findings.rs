@@ -9,10 +9,11 @@ use super::catalogue::{Anomaly, Source};
 use super::model::{History, Outcome};
 use super::order::Access;
 
-/// The maximum number of findings per anomaly and severity that get a witness. All are counted.
+/// The maximum number of findings per anomaly and severity that are reported with the operations that
+/// demonstrate them. All are counted.
 const WITNESSED: u64 = 1_000;
 
-/// One line of a witness.
+/// One operation in the evidence that is reported for an anomaly.
 #[derive(Debug, Clone)]
 pub enum Step {
     /// An operation sent or read a record.
@@ -24,7 +25,7 @@ pub enum Step {
 /// A minimal set of operations that demonstrates an anomaly, and its details as JSON.
 pub type Witness = (Vec<Step>, Value);
 
-/// Builds a witness that consists only of sends and reads.
+/// Builds the evidence for an anomaly from the sends and reads that demonstrate it.
 pub fn witness(told: impl IntoIterator<Item = Access>, detail: Value) -> Witness {
     (told.into_iter().map(Step::Access).collect(), detail)
 }
@@ -44,7 +45,8 @@ pub struct Findings<'a> {
     history: &'a History,
     counts: BTreeMap<(Severity, Anomaly), u64>,
     list: Vec<HistoryAnomaly>,
-    /// The record outcomes (`lost`, `doubled`, `reordered`) that the findings so far indicate for each key.
+    /// The record outcomes (`lost`, `doubled`, `reordered`) that the findings so far indicate for each
+    /// partition.
     shown: BTreeSet<(usize, &'static str)>,
 }
 
@@ -58,8 +60,8 @@ impl<'a> Findings<'a> {
         self.add(anomaly, Severity::Error, Some(key), witness);
     }
 
-    /// Records a finding. Its severity is lowered if the user tolerates the anomaly or a setting of its key
-    /// permits it.
+    /// Records a finding. Its severity is lowered if the user tolerates the anomaly or a config of its
+    /// partition (`key`) permits it.
     pub fn add(
         &mut self,
         anomaly: Anomaly,
@@ -130,7 +132,7 @@ impl<'a> Findings<'a> {
         (event.index, HistoryStep { line, process, outcome: outcome.to_owned(), what })
     }
 
-    /// Returns the counts and the witnessed findings, both in report order.
+    /// Returns the count of each anomaly and the findings that have evidence, both in report order.
     pub fn finish(mut self) -> (Vec<AnomalyCount>, Vec<HistoryAnomaly>) {
         self.list.sort_by(|a, b| (&a.anomaly, &a.ops).cmp(&(&b.anomaly, &b.ops)));
         let counts = self.counts.into_iter().map(|((severity, anomaly), count)| AnomalyCount {

@@ -25,7 +25,7 @@ struct Progress {
     reached: Option<Mark>,
     /// For each process, its last seek and the group's highest position at that time.
     seeks: AHashMap<Name, Mark>,
-    /// For each sighting of a record, the first operation that received it.
+    /// For each observed pair of record and offset, the first operation that received it.
     delivered: AHashMap<u32, usize>,
 }
 

@@ -23,7 +23,7 @@ pub struct History {
     pub(super) faults: u64,
     /// Whether the recorder reports each partition's final log end offset in [`Key::log_end`].
     pub(super) reports_log_ends: bool,
-    /// Whether the header announced an end line that is missing.
+    /// Whether the history file is incomplete: its header announces a final `end` line, which is missing.
     pub(super) is_cut_off: bool,
     /// Problems reported by the recorder that make the result inconclusive.
     pub(super) unsure: Vec<String>,
@@ -134,11 +134,11 @@ pub(super) struct Op {
     /// The records sent, as indices into [`History::sightings`]. They are 32-bit because there are millions.
     pub sends: Vec<u32>,
     pub reads: Vec<u32>,
-    /// The sorted keys that are assigned or subscribed to. For other operations, the keys rebalanced while it
-    /// ran.
+    /// The sorted partitions that are assigned or subscribed to. For other operations, the partitions
+    /// rebalanced while it ran.
     pub keys: Vec<usize>,
     pub seeks_to_beginning: bool,
-    /// The offset committed or seeked to, for each key.
+    /// The offset committed or seeked to, for each partition.
     pub offsets: Vec<(usize, Offset)>,
     pub group: Option<Name>,
     pub generation: Option<i64>,
@@ -154,7 +154,7 @@ impl Op {
         matches!(self.function, Function::Send | Function::Poll | Function::Txn)
     }
 
-    /// Returns whether the operation may have changed the keys that its process reads.
+    /// Returns whether the operation may have changed the partitions that its client reads.
     pub fn reassigns(&self) -> bool {
         matches!(self.function, Function::Assign | Function::Subscribe) && self.outcome != Outcome::Fail
     }
@@ -203,7 +203,7 @@ impl History {
         }
     }
 
-    /// Formats a sighting like `7 at orders/0@12`.
+    /// Formats an observed record's value, partition and offset, like `7 at orders/0@12`.
     pub(super) fn describe(&self, seen: Sighting) -> String {
         let (value, key) = (self.text(self.records[seen.record].value), &self.keys[seen.key].name);
         seen.offset.map_or_else(|| format!("{value} in {key}"), |offset| format!("{value} at {key}@{offset}"))

@@ -31,10 +31,10 @@ impl Access {
 #[derive(Debug)]
 pub struct Slot {
     pub offset: Offset,
-    /// Each record observed at this offset, with its first observation. The first entry represents the
-    /// offset.
+    /// Each record observed at this offset, with its first observation. Several entries mean that clients
+    /// disagree, and ordering checks then use the first.
     pub claims: Vec<Access>,
-    /// The number of earlier slots whose record every consumer must receive.
+    /// The number of lower observed offsets in this partition whose record every consumer must receive.
     pub owed_before: usize,
 }
 
@@ -45,20 +45,22 @@ pub struct RecordInfo {
     pub writer: Option<Access>,
     /// The first read of the record, preferring one that ended `ok`.
     pub reader: Option<Access>,
-    /// Each index at which the record was observed, ascending, with its position among that slot's claims.
+    /// Each position in the reconstructed log at which the record was observed, ascending, with the record's
+    /// index among those observed at that offset.
     pub places: Vec<(usize, usize)>,
 }
 
 /// The partition logs reconstructed from a history.
 pub struct Order<'a> {
     pub history: &'a History,
-    /// The log of each key.
+    /// The observed offsets of each partition, in ascending order.
     pub logs: Vec<Vec<Slot>>,
     /// The writer, reader and positions of each record.
     pub record_infos: Vec<RecordInfo>,
     /// For each record, whether an operation that ended `ok` read it.
     pub is_read: Vec<bool>,
-    /// For each record, the last index that it represents.
+    /// For each record, its position in its partition's reconstructed log: the last observed offset at which
+    /// it is listed first.
     pub index: Vec<Option<usize>>,
     /// For each operation, whether it took effect: it ended `ok`, or its outcome is unknown and one of its
     /// records was read.
@@ -87,7 +89,8 @@ impl<'a> Order<'a> {
         self.record_infos[record].writer.filter(|writer| self.is_committed[writer.op])
     }
 
-    /// Returns a sighting's offset, or else the offset at which other operations saw the record.
+    /// Returns the offset that was reported with this send or read, or else the offset at which other
+    /// operations saw the record.
     pub fn offset(&self, seen: Sighting) -> Option<Offset> {
         seen.offset.or_else(|| Some(self.logs[seen.key][self.index[seen.record]?].offset))
     }
@@ -118,7 +121,8 @@ impl<'a> Order<'a> {
         op.is_ok() || (op.outcome == Outcome::Info && !self.history.is_read_early(op) && is_proved())
     }
 
-    /// Returns each sighting from a read or a committed send once, ordered by key and offset.
+    /// Returns each distinct pair of record and offset from a read or a committed send, ordered by partition
+    /// and offset.
     fn claims(&self) -> Vec<Access> {
         let history = self.history;
         let (mut claims, mut is_claimed) = (Vec::new(), vec![false; history.sightings.len()]);

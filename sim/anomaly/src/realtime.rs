@@ -14,11 +14,11 @@ use super::order::{Access, Order};
 /// The state established by the operations completed before an event.
 struct Past<'a> {
     order: &'a Order<'a>,
-    /// For each key, the acknowledged record with the highest offset.
+    /// For each partition, the acknowledged record with the highest offset.
     highest: Vec<Option<(Offset, Access)>>,
-    /// For each process, the keys that it is assigned or subscribed to.
+    /// For each client process, the partitions that it is assigned or subscribed to.
     assigned: AHashMap<Name, &'a [usize]>,
-    /// For each process and key, the next offset to read.
+    /// For each client process and partition, the next offset to read.
     positions: AHashMap<(Name, usize), Offset>,
 }
 

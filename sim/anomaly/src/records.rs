@@ -208,7 +208,8 @@ fn phantoms(order: &Order<'_>, found: &mut Findings<'_>) {
     }
 }
 
-/// Returns the send of each value. It is `None` for a value sent to several keys, whose origin is ambiguous.
+/// Returns the send of each value. It is `None` for a value sent to several partitions, whose origin is
+/// ambiguous.
 fn only_senders(order: &Order<'_>) -> AHashMap<Name, Option<Access>> {
     let mut senders = AHashMap::new();
     for writer in order.record_infos.iter().filter_map(|info| info.writer) {

@@ -14,14 +14,14 @@ use super::order::{Access, Order};
 /// The maximum number of skipped values listed in a finding.
 const SKIPPED_MAX: usize = 100;
 
-/// The positions of one process, by key.
+/// The read and send positions of one client process, by partition.
 #[derive(Default)]
 struct Cursors {
     read: AHashMap<usize, Access>,
     sent: AHashMap<usize, Access>,
     /// The first record that a failed operation read, which must be read again.
     aborted: AHashMap<usize, Access>,
-    /// The offset that the process seeked to, until it next reads that key.
+    /// The offset that the process seeked to, until it next reads that partition.
     sought: AHashMap<usize, Offset>,
 }
 
@@ -30,7 +30,7 @@ struct Walk<'a, 'b> {
     found: &'a mut Findings<'b>,
     /// The severity of a consumer's position changing between two operations.
     moved: Severity,
-    /// For each key, the last record so far in the current operation.
+    /// For each partition, the last record sent or read so far in the current operation.
     last: Vec<Option<Sighting>>,
 }
 
@@ -139,8 +139,8 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Calls `odd` for consecutive records of one key in `list` that are not adjacent in the log. Returns the
-    /// first and last record of each key.
+    /// Calls `odd` for consecutive records of one partition in `list` that are not adjacent in the log.
+    /// Returns the first and last record of each key.
     fn within(&mut self, list: &[u32], odd: impl Fn(&mut Self, [Sighting; 2])) -> Vec<[Sighting; 2]> {
         let (order, mut ends) = (self.order, Vec::new());
         for seen in order.history.seen(list) {
@@ -155,7 +155,8 @@ impl Walk<'_, '_> {
         ends
     }
 
-    /// Returns the log indices of two records, or `None` if either is unknown.
+    /// Returns the positions of two records in their partition's reconstructed log, or `None` if either is
+    /// unknown.
     fn indices(&self, [one, other]: [Access; 2]) -> Option<(usize, usize)> {
         self.order.index[one.seen.record].zip(self.order.index[other.seen.record])
     }

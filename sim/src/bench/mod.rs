@@ -3,14 +3,14 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `figures.rs` | [`FIGURES`]: every benchmark with its definition, threshold and measurement |
-//! | `scenes.rs` | the scenarios that are measured |
+//! | `benchmarks.rs` | [`FIGURES`]: every benchmark with its definition, threshold and measurement |
+//! | `workloads.rs` | the scenarios that are measured |
 //! | `storage.rs` | the log cleaner and log recovery, without a cluster |
 //! | `history.rs` | the history on which `kafkasim check` is measured |
 //! | `memory.rs` | peak memory of a run, measured in a child process |
 //! | `stopwatch.rs` | [`Stopwatch`]: wall and CPU time |
 //!
-//! To add a benchmark, add a function and a row in `figures.rs`.
+//! To add a benchmark, add a function and a row in `benchmarks.rs`.
 
 mod figures;
 mod history;
@@ -31,7 +31,7 @@ pub enum BenchError {
     BenchScenario {
         /// The name of the benchmark scenario.
         name: &'static str,
-        /// The error message.
+        /// The reason that the benchmark scenario is invalid or failed.
         why: String,
     },
     /// No benchmark scenario has this name.

@@ -67,7 +67,8 @@ const THEN: &str = ", then ";
 /// The label of the row in `certify`'s result that runs the scenario without an added fault.
 const AS_WRITTEN: &str = "the file's faults as written";
 
-/// The index of a certificate line, and one fault with one target. `None` runs the unmodified scenario.
+/// A unit of work of `certify`: the index of its result row, and the fault and target to inject at every
+/// distinct state. `None` runs the unmodified scenario.
 type Task = (usize, Option<EnumerationQuery>);
 
 /// Runs all tasks, prints the certificate and compares it with the one of `--expect`.

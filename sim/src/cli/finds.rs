@@ -40,8 +40,8 @@ impl Findings {
         Findings { permitted_word: permitted_word.to_owned(), ..Findings::default() }
     }
 
-    /// Records a run and returns what is new in it. `name` returns the name under which it can be
-    /// reproduced.
+    /// Counts a run and returns whether it is the first with its failure (`find`) or with one of its
+    /// permitted anomalies. `name` returns the name under which it can be reproduced.
     pub fn add(&mut self, find: Option<&Find>, permitted: &[String], name: impl Fn() -> String) -> Novelty {
         self.runs += 1;
         self.harmed += u64::from(!permitted.is_empty());

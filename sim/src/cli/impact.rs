@@ -53,7 +53,7 @@ impl Measure {
 #[derive(Debug, Clone)]
 pub struct Impact {
     seed: u64,
-    /// The measures that are above zero.
+    /// The run's anomaly counts and unavailability durations, omitting those that are zero.
     values: BTreeMap<Measure, u64>,
 }
 

@@ -17,14 +17,14 @@
 //! | `source.rs` | resolves a report or a scenario to the run to repeat |
 //! | `built_in.rs` | the shipped scenarios, embedded in the binary |
 //! | `until.rs` | parses simulated times and event numbers |
-//! | `work.rs` | runs plans on workers and writes their reports |
+//! | `batch.rs` | runs plans on workers and writes their reports |
 //! | `impact.rs` | `run --seeds`: the summary of anomalies and unavailability |
 //! | `publish.rs` | outputs a suite's report: terminal, HTML, JUnit, GitHub |
 //! | `regress.rs` | `shrink --save` and `suite --regressions` |
 //! | `soak.rs` | `explore` without a scenario |
-//! | `finds.rs` | counts and saves the distinct failures of a search |
-//! | `tally.rs` | aggregates the runs of one line of a certificate |
-//! | `moment.rs` | `replay --at`: the cluster's state at one time |
+//! | `findings.rs` | counts and saves the distinct failures of a search |
+//! | `certificate_line.rs` | aggregates the runs of one line of a certificate |
+//! | `cluster_state.rs` | `replay --at`: the cluster's state at one time |
 //! | `page.rs` | `--html`: writes and opens HTML reports |
 //! | `progress.rs` | progress on standard error |
 //! | `screen.rs` | standard output and colors |

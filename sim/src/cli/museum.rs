@@ -65,7 +65,7 @@ const EXPLORE_LIMIT_US: u64 = 60_000_000;
 /// The distance between the first seeds of two campaigns, so that they share no seed.
 const SEEDS_APART: u64 = 1_000_000;
 
-/// Tests the selected defects and prints the results.
+/// Enables each selected known bug, verifies that a check detects it, and prints the results.
 pub fn museum(args: &MuseumArgs, screen: &Screen) -> Result<Exit, Failure> {
     let is_wanted = |defect: &Defect| match &args.only {
         None => true,

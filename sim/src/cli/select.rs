@@ -177,7 +177,7 @@ pub fn own_seed(origin: &Origin) -> u64 {
     origin.parsed.scenario.seed.unwrap_or(DEFAULT_SEED)
 }
 
-/// Builds the plan for a scenario and a seed.
+/// Builds the plan of a run: the scenario with all its random values sampled from the seed.
 pub fn plan(origin: &Origin, seed: u64) -> Result<Plan, Failure> {
     Plan::draw(&origin.parsed, Seed(seed)).map_err(|error| Failure::plan(&origin.path, &error))
 }

@@ -23,7 +23,7 @@ impl RunSource {
     }
 }
 
-/// A run with a violation or a permitted anomaly.
+/// A run with a violation, or with an anomaly (such as data loss) that its configuration permits.
 pub struct FailingRun {
     pub origin: Origin,
     pub outcome: Outcome,
@@ -31,8 +31,8 @@ pub struct FailingRun {
 }
 
 impl FailingRun {
-    /// Repeats the run and selects its symptom. If it has none, the inner error is a message that says
-    /// that there is nothing to `action`.
+    /// Repeats the run and selects one of its violations or permitted anomalies. If it has none, the inner
+    /// error is a message that says that there is nothing to `action`.
     pub fn find(args: &SymptomArgs, action: &str) -> Result<Result<FailingRun, String>, Failure> {
         if let Some(check) = args.check.as_ref().filter(|check| LANGUAGE.check(check).is_none()) {
             let message = format!("--check {check}: unknown check; see `kafkasim list checks`");

@@ -49,11 +49,11 @@ const ENVELOPE: [&str; 8] = ["topic", "key", "value", "timestamp", "partition", 
 
 /// One record of a file.
 struct Line {
-    /// `file:line`.
+    /// The location of the input record, as `file:line`.
     place: String,
     topic: String,
     raw: Raw,
-    /// The highest timestamp of its file so far.
+    /// The highest record timestamp in the input file up to this record, in milliseconds.
     time: i64,
 }
 

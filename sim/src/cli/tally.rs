@@ -9,10 +9,12 @@ use super::{Failure, finds};
 use crate::explore::{EnumerationQuery, InjectionPoints, Leaf, SearchSpace};
 use crate::seed::Seed;
 
-/// The runs of one task, and the statistics of its injection points.
+/// The runs in which `certify` injected one fault into one target, and statistics on the times at which it
+/// did.
 pub type Tried = (Vec<Leaf>, InjectionPoints);
 
-/// A certificate line under construction, with the worst run for each measure.
+/// Builds the row of one fault type in the result of `certify`, and keeps the worst run for each kind of
+/// anomaly.
 #[derive(Default)]
 pub struct Tally {
     line: CertificateLine,
@@ -27,7 +29,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// Creates the tally of a fault type that has `count` targets.
+    /// Starts the `certify` result line of a fault type that has `count` targets.
     pub fn new(name: &str, count: usize, is_own: bool) -> Tally {
         let line =
             CertificateLine { trouble: name.to_owned(), is_complete: true, ..CertificateLine::default() };
@@ -38,13 +40,14 @@ impl Tally {
         tally
     }
 
-    /// Marks the line as incomplete. The first reason is kept.
+    /// Records that the fault type was not tested exhaustively, and why. The first reason is kept.
     pub fn mark_incomplete(&mut self, why: &str) {
         self.line.is_complete = false;
         self.line.gap.get_or_insert_with(|| why.to_owned());
     }
 
-    /// Adds the runs of a task. `query` is `None` for the unmodified scenario.
+    /// Adds the runs in which the fault was injected into one target. `query` is `None` for the unmodified
+    /// scenario.
     pub fn add(&mut self, query: Option<&EnumerationQuery>, (leaves, moments): Tried) {
         // Runs with fewer actions did not get the fault: the last run, and those that only delayed
         // metadata.

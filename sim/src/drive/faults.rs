@@ -6,13 +6,14 @@ use scenarios::model::{Heal, Verb};
 use super::resolver::{Memory, Resolver, Victim};
 use crate::plan::{FaultScope, Plan, PlannedFault, PlannedTrigger, below};
 
-/// A fault action: one injection of a fault, or its undoing.
+/// One injection of a fault into a real cluster, or its undoing.
 #[derive(Debug, Clone)]
 pub struct FaultAction {
     /// The fault's index in the plan.
     pub fault: usize,
     pub is_undo: bool,
-    /// The matches of the fault's first target. `others` holds the matches of its other targets.
+    /// The nodes and clients that the fault affects. `others` holds those on the other side of a network
+    /// fault.
     pub victims: VecSet<Victim>,
     pub others: VecSet<Victim>,
 }

@@ -7,8 +7,8 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `site.rs` | [`Site`]: the cluster, and the topics that the run creates in it |
-//! | `refusals.rs` | [`refusals`]: the parts of a plan that need a simulated cluster |
+//! | `target_cluster.rs` | [`Site`]: the cluster, and the topics that the run creates in it |
+//! | `unsupported.rs` | [`refusals`]: the parts of a plan that need a simulated cluster |
 //! | `run.rs` | [`drive`]: phases, healing and the final read |
 //! | `clients.rs`, `connection.rs` | the client state machines and their sockets |
 //! | `recorder.rs` | writes the clients' results as history lines |

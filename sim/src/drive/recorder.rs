@@ -16,7 +16,7 @@ use crate::history::{HistoryEvent, PositionReason, Value};
 #[derive(Default)]
 struct Process {
     generation: Option<i32>,
-    /// The sends of its open transaction.
+    /// The records sent in the client's open transaction; `None` outside a transaction.
     transaction: Option<BTreeMap<Value, (TopicPartition, Option<Offset>)>>,
     /// The number of non-transactional sends in flight.
     in_flight: usize,

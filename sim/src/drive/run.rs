@@ -39,7 +39,7 @@ pub enum DriveError {
     /// The cluster does not respond, or rejects a request.
     #[error(transparent)]
     Remote(#[from] RemoteError),
-    /// The scenario does not fit the cluster.
+    /// The scenario needs more brokers than the cluster has, or has an invalid client config.
     #[error("{0}")]
     Misfit(String),
     /// The history file cannot be written.

@@ -27,8 +27,8 @@ const OF_CLUSTER: i8 = 3;
 const OF_FILE: i8 = 4;
 const DEFAULT: i8 = 5;
 
-/// Adds a running cluster's brokers, quorum, topics and groups to a survey that was filled from client and
-/// controller files. `wanted` lists the topics to include; empty means all.
+/// Adds a running cluster's brokers, quorum, topics and groups to a cluster description that was filled from
+/// client and controller files. `wanted` lists the topics to include; empty means all.
 ///
 /// # Errors
 ///

@@ -20,8 +20,9 @@ struct Hints {
     has_combined_file: bool,
 }
 
-/// Builds a survey from the files (name and text) of brokers, controllers, producers and consumers. `brokers`
-/// is the broker count, if the user gave one. Brokers without a file get the first broker's configs.
+/// Builds a cluster description from the files (name and text) of brokers, controllers, producers and
+/// consumers. `brokers` is the broker count, if the user gave one. Brokers without a file get the first
+/// broker's configs.
 ///
 /// # Errors
 ///

@@ -6,17 +6,18 @@ use broker::config::BrokerConfig;
 use super::Survey;
 use super::write::word;
 
-/// One variant of the scenario.
+/// A variant of the scenario that `init` generates, which adds one common failure such as a leader crash.
 pub struct Question {
-    /// The variant's name, for `--variant`.
+    /// The variant's name, as in `SCENARIO@NAME`.
     pub name: &'static str,
-    /// The question that the variant answers, as a sentence.
+    /// The title shown to the user, such as "What if a whole rack loses power?".
     pub asks: &'static str,
     /// The variant's faults, each as the contents of a TOML inline table.
     pub(super) faults: Vec<String>,
 }
 
-/// Returns the variants for a completed survey. Their times are derived from the cluster's timeouts.
+/// Returns the fault variants of the scenario that `init` generates for a real cluster. Their times are
+/// derived from the cluster's timeouts.
 pub fn questions(survey: &Survey) -> [Question; 5] {
     let seconds = |name: &str| {
         let default = || BrokerConfig::ROWS.iter().find(|row| row.name == name)?.default.parse().ok();

@@ -8,14 +8,15 @@ use serde_json::json;
 use super::{Survey, questions};
 use crate::remote::in_scenario_order;
 
-/// Returns the scenario file for a completed survey.
+/// Returns the text of a scenario file that models the described real cluster.
 pub fn scenario(survey: &Survey, name: &str) -> String {
     let ids = in_scenario_order(survey.brokers.keys().copied(), &survey.voters);
     let mut out =
-        "# Written by `kafkasim init`. As it is nothing breaks; each variant asks one question.\n".to_owned();
+        "# Written by `kafkasim init`. The scenario has no faults; each variant adds a failure.\n".to_owned();
     out.extend(survey.remarks().iter().map(|remark| format!("# - {remark}\n")));
     out += &format!("format = 1\nname = \"{}\"\ntime_limit = \"1h\"\n", word(name));
-    out += "# That the followers are still in the ISR is the point of slow-followers.\nallow = [\"partition_shorter_than_lag\"]\n";
+    out += "# The variant slow-followers deliberately keeps the followers in the ISR.\n";
+    out += "allow = [\"partition_shorter_than_lag\"]\n";
     out += &(cluster(survey, &ids) + &topics(survey, &ids) + &clients(survey));
     for question in questions(survey) {
         let faults: String = question.faults.iter().map(|fault| format!("  {{ {fault} }},\n")).collect();

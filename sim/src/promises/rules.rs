@@ -32,7 +32,7 @@ pub(super) struct Rule<F> {
     pub source: &'static str,
 }
 
-/// A rule that a configuration breaks.
+/// A risk in a configuration: its possible effect, the setting responsible and the remedy.
 #[derive(Debug, Clone)]
 pub(super) struct Broken {
     pub otherwise: String,
@@ -67,7 +67,8 @@ impl Settings for Quorum {
     }
 }
 
-/// Returns the rules that apply to a failure mode and that the settings break.
+/// Returns the risks that the settings have under one failure mode, one for each rule that finds an unsafe
+/// setting.
 pub(super) fn broken<F: Settings>(rules: &[Rule<F>], settings: &F, ordeal: FailureMode) -> Vec<Broken> {
     let applicable = rules.iter().filter(|rule| rule.modes.contains(&ordeal));
     let broken = applicable.filter_map(|rule| {
@@ -84,7 +85,7 @@ const ONE_MACHINE: &[FailureMode] = &[BrokerCrash, PowerLossOfOne, LostDisk];
 /// The failures that terminate at least one process.
 const CRASHES: &[FailureMode] = &[BrokerCrash, SeveralCrashes, PowerLossOfOne, PowerLossOfAll, LostDisk];
 
-/// The rules for producers and replication.
+/// The rules that detect producer and replication settings that put a guarantee at risk.
 pub(super) const LOGS: &[Rule<Log>] = &[
     Rule {
         modes: &[BrokerCrash, SeveralCrashes, PowerLossOfOne, PowerLossOfAll, LostDisk, Retry],
@@ -205,7 +206,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
     },
 ];
 
-/// The rules for consumer groups.
+/// The rules that detect consumer group settings that put a guarantee at risk.
 pub(super) const GROUPS: &[Rule<Group>] = &[
     Rule {
         modes: &[Rebalance],
@@ -288,7 +289,7 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
     },
 ];
 
-/// The rules for the controller quorum.
+/// The rules that detect controller quorum settings that put a guarantee at risk.
 pub(super) const QUORUM: &[Rule<Quorum>] = &[
     Rule {
         modes: &[LostDisk],

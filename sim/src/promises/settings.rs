@@ -147,7 +147,8 @@ impl Log {
 pub(super) struct Group {
     /// The consumer config of the members.
     pub config: ConsumerConfig,
-    /// The setting that keeps the members from ever completing a record, and its remedy.
+    /// The setting that keeps the members from ever finishing a record, such as a `max.poll.interval.ms`
+    /// below the processing time, and its remedy.
     pub obstacle: Option<(String, String)>,
     /// Whether the members have a `group.instance.id`.
     pub is_static: bool,

@@ -73,7 +73,7 @@ impl Remote {
             MetadataRequest::default().with_topics(topics.map(|all| all.iter().map(topic).collect()));
         match self.ask(request.with_allow_auto_topic_creation(false))? {
             Response::Metadata(metadata) if !metadata.brokers.is_empty() => Ok(*metadata),
-            _ => Err(RemoteError::Refused("to name a broker".into(), "wait until it has started".into())),
+            _ => Err(RemoteError::Refused("to list brokers".into(), "wait until it has started".into())),
         }
     }
 

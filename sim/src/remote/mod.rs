@@ -3,7 +3,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `link.rs` | [`Link`]: one connection, and the API versions that its broker supports |
-//! | `dialect.rs` | [`Dialect`]: converts messages for older brokers |
+//! | `conversion.rs` | [`Dialect`]: converts messages for older brokers |
 //! | `cluster.rs` | [`Remote`]: requests that any broker can serve |
 //!
 //! TLS and SASL are deliberately not supported.

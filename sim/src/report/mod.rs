@@ -1,7 +1,7 @@
 //! Converts the outcome of a run ([`crate::run::Outcome`]) to its report ([`reports::Report`]).
 //!
-//! This module makes no decisions. Every field is a function of the outcome and the origin, so the same
-//! build, scenario and seed always give the same report.
+//! This module makes no decisions. Every field is a function of the outcome and the scenario file, so the
+//! same build, scenario and seed always give the same report.
 //!
 //! | file | contents |
 //! |---|---|

@@ -17,8 +17,8 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// Creates the origin of a parsed scenario. Its path is made relative to `directory`, so that no report
-    /// contains an absolute path.
+    /// Pairs a parsed scenario with the path of its file. Its path is made relative to `directory`, so that
+    /// no report contains an absolute path.
     pub fn new(parsed: Parsed, directory: &Path) -> Origin {
         let path = relative(Path::new(&parsed.file_name), directory);
         Origin { parsed, path, until: None }

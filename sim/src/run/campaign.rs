@@ -6,7 +6,7 @@ use crate::check::{CheckResults, Finding};
 use crate::plan::Plan;
 use broker::collections::sort_by_key;
 
-/// The result of a campaign: consecutive seeds that are run until one fails.
+/// The result of running consecutive seeds until one violates a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Campaign {
     /// The number of seeds that were run.
@@ -48,8 +48,8 @@ fn first_violated(check_results: &CheckResults) -> Option<String> {
     violated.min_by_key(event).map(|finding| finding.check.to_owned())
 }
 
-/// Returns the median effort of the campaigns (the upper one for an even count). A campaign that never failed
-/// counts as the longest. Returns `None` if the median campaign never failed or there are no campaigns.
+/// Returns the median (the upper one for an even count). `None` stands for a search that found no failure,
+/// and counts as the largest value. Returns `None` if that is the median or there are no values.
 pub fn median<T: Ord + Copy>(efforts: impl IntoIterator<Item = Option<T>>) -> Option<T> {
     let mut efforts: Vec<Option<T>> = efforts.into_iter().collect();
     sort_by_key(&mut efforts, |effort| (effort.is_none(), *effort));

@@ -19,8 +19,8 @@ pub trait RunChecker: Send {
     fn has_violation(&self) -> bool {
         false
     }
-    /// Returns what the settle phase need not wait for: what is blocked permanently, and what is blocked
-    /// temporarily.
+    /// Returns the partitions and clients that cannot make progress for a known reason, so that the run's
+    /// final recovery phase need not wait for them: first those blocked permanently, then temporarily.
     fn blocked(&self) -> [Blocked; 2] {
         Default::default()
     }
@@ -32,18 +32,19 @@ pub trait RunChecker: Send {
 /// How the run ended, for the checks that run at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ending {
-    /// Whether the cluster settled in time.
+    /// Whether the cluster recovered and the clients caught up within the run's final (settle) phase.
     pub is_settled: bool,
-    /// Whether the cluster failed to settle for a permitted cause, or because the run ended early.
+    /// Whether a failure to recover by the end of the run is explained: by a cause that the configuration
+    /// permits, or because the run ended early.
     pub is_unsettled_by_cause: bool,
     /// Whether every client that is not blocked had finished writing and reading.
     pub is_drained: bool,
-    /// The start of the settle phase; `None` if the run never reached it, or ended while clients were still
-    /// making progress.
+    /// The start of the settle phase, in which all faults are undone and the cluster must recover; `None` if
+    /// the run never reached it, or ended while clients were still making progress.
     pub settle_started: Option<Instant>,
     /// The simulated time at which the run ended.
     pub at: Instant,
-    /// A description of what kept the cluster from settling, or else of why the run ended.
+    /// A description of what kept the cluster from recovering, or else of why the run ended.
     pub reason: String,
     /// The records in the leaders' logs.
     pub logs: Arc<HeldLogs>,

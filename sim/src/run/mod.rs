@@ -14,9 +14,9 @@
 //! | `checking.rs` | [`RunChecker`]: the interface between a run and its checker |
 //! | `checker.rs` | [`KafkaChecker`]: connects the checker of the `checks` crate to a run |
 //! | `producers.rs` | the producers' settings, as the checker needs them |
-//! | `remains.rs` | reads the leaders' logs at the end of the run |
-//! | `pace.rs` | whether the network is fast enough for the cluster's timeouts |
-//! | `tally.rs` | [`Tally`]: statistics on faults, panics and clients |
+//! | `final_logs.rs` | reads the leaders' logs at the end of the run |
+//! | `network_limits.rs` | whether the network is fast enough for the cluster's timeouts |
+//! | `statistics.rs` | [`Tally`]: statistics on faults, panics and clients |
 //! | `outcome.rs` | [`Outcome`]: all the data that a report is built from |
 //! | `verdict.rs` | [`check_run`]: compares results with expectations; exit codes |
 //! | `world_spec.rs` | builds the simulated world for a plan |

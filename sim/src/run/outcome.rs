@@ -16,11 +16,11 @@ use crate::world::Traffic;
 pub struct Outcome {
     /// The plan that was run.
     pub plan: Plan,
-    /// A digest of all events.
+    /// A hash of all events of the run. Identical runs have the same fingerprint.
     pub fingerprint: String,
-    /// The number of events in the fingerprint.
+    /// The number of events in the run, all of which are hashed into `fingerprint`.
     pub events: u64,
-    /// Intermediate digests, taken at regular event intervals.
+    /// Hashes of all events so far, taken at regular intervals to locate where two runs diverge.
     pub checkpoints: Vec<Checkpoint>,
     /// Why the run ended.
     pub end_reason: EndReason,
@@ -28,15 +28,16 @@ pub struct Outcome {
     pub failure: Option<String>,
     /// The simulated time at which the run ended.
     pub at: Instant,
-    /// The number of inputs delivered to machines.
+    /// The number of inputs (frames, timers, connection and disk events) delivered to nodes and clients.
     pub inputs: u64,
-    /// The number of those inputs that were network frames.
+    /// The number of network frames delivered to nodes and clients.
     pub frames: u64,
     /// The traffic between each pair of machines that communicated.
     pub traffic: Vec<Traffic>,
     /// The phases of the run, in order.
     pub phases: Vec<PhaseRecord>,
-    /// The reasons the cluster has not settled, one line each; empty if it has.
+    /// The reasons that the cluster had not recovered or clients had not caught up when the run ended, one
+    /// line each.
     pub unsettled: Vec<String>,
     /// The faults that never fired.
     pub unfired: Vec<UnfiredFault>,
@@ -60,8 +61,8 @@ pub struct Outcome {
 const OF_PRODUCERS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
 
 impl Outcome {
-    /// Returns the permitted losses found by checks of level `error`, deduplicated, each with the check that
-    /// found it.
+    /// Returns the anomalies that the configuration permits, as found by checks of level `error`,
+    /// deduplicated, each with the check that found it.
     pub fn losses(&self) -> Vec<(&str, &PermittedLoss)> {
         let findings = self.check_results.findings.iter().filter(|finding| finding.level == Level::Error);
         let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));

@@ -16,9 +16,9 @@ use crate::world::{Control, Observer};
 /// The point at which a run is stopped early.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Until {
-    /// After the event with this number.
+    /// Stops the run after the event with this sequence number.
     Event(u64),
-    /// At this simulated time.
+    /// Stops the run at this simulated time.
     Time(Instant),
 }
 
@@ -108,8 +108,8 @@ impl Recorder {
         Recorder { strategy: Some(strategy), ..self }
     }
 
-    /// Adds a branch point. A single fault is disabled from the start, because it may be due in the same step
-    /// as the branch point's event.
+    /// Sets the event after which the run continues with another seed or fewer faults. A single omitted fault
+    /// is disabled from the start, because it may be due in the same step as the branch point's event.
     pub fn taking(mut self, branch_point: Option<BranchPoint>) -> Recorder {
         if let Some(BranchPoint { left_out: one @ LeftOut::Fault(_), .. }) = branch_point {
             self.director.left_out = one;

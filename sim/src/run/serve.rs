@@ -88,7 +88,7 @@ struct NoProgram;
 
 impl Program for NoProgram {
     fn boot(&self, _: Boot<'_>) -> Result<Box<dyn crate::world::Machine>, String> {
-        Err("nothing runs here".to_owned())
+        Err("the host of external clients has no program".to_owned())
     }
 }
 

@@ -31,7 +31,7 @@ pub struct RunOptions {
     pub until_violation: bool,
     /// Disables all faults, to show that a scenario's verdict depends on them.
     pub inert_faults: bool,
-    /// A branch point from which the run continues differently.
+    /// The event after which the run continues with another seed or fewer faults.
     pub branch_point: Option<BranchPoint>,
     /// The wall-clock time after which the run is stopped, so that a livelock cannot hang a suite.
     pub wall_watchdog: Duration,
@@ -66,7 +66,8 @@ impl Stage<'_> {
     }
 }
 
-/// Runs a plan to its end, or to where the options stop it.
+/// Simulates and checks a plan (a scenario with its random values sampled) to its end, or to where the
+/// options stop it.
 pub fn simulate(plan: &Plan, stage: &Stage<'_>, options: RunOptions) -> Outcome {
     replay(plan, stage, options, None).0
 }
@@ -168,7 +169,7 @@ fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Opti
         host::EndReason::Ended if recorder.director.hit_time_limit() => (EndReason::TimeLimit, None),
         host::EndReason::Ended if recorder.was_cut => (EndReason::Asked, None),
         host::EndReason::Ended => (EndReason::Settled, None),
-        host::EndReason::Quiet => (EndReason::Fatal, Some("no event will ever come".to_owned())),
+        host::EndReason::Quiet => (EndReason::Fatal, Some("the event queue is empty".to_owned())),
         host::EndReason::EventBudget => (EndReason::EventBudget, None),
         host::EndReason::WallWatchdog => (EndReason::WallWatchdog, None),
         host::EndReason::Failed { message } => (EndReason::Fatal, Some(message.clone())),

@@ -7,7 +7,7 @@ use crate::plan::{HostId, Plan};
 use crate::trace::Fact;
 use crate::world::Control;
 
-/// A search strategy: decides during a run how the run continues.
+/// Observes a run and adds faults to it while it is in progress, in order to find failures.
 pub trait SearchStrategy: Send {
     /// Observes one event. The cluster view has already been updated with it.
     fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, fact: &Fact);

@@ -41,7 +41,7 @@ pub struct Tally {
     /// The total time for which applications were blocked in `send`.
     pub blocked: Duration,
     in_flight: VecMap<HostId, InFlightRecords>,
-    /// The records with an unknown outcome.
+    /// The records whose producer does not know whether they were written.
     unknown: Vec<Value>,
 }
 

@@ -13,7 +13,7 @@ pub struct Evidence<'a> {
     pub expect: &'a Expect,
     /// The checks that the scenario names. They must have been exercised.
     pub named_checks: &'a [String],
-    /// The checker's findings.
+    /// The result of each check.
     pub findings: &'a [Finding],
     /// The faults that never fired.
     pub unfired: &'a [UnfiredFault],
@@ -25,7 +25,7 @@ pub struct Evidence<'a> {
     pub panics: &'a [Panic],
     /// Why the run ended.
     pub end_reason: EndReason,
-    /// The first reason the cluster had not settled when the run ended.
+    /// The first reason that the cluster had not recovered or clients had not caught up when the run ended.
     pub unsettled: Option<&'a str>,
     /// Whether the simulator itself failed.
     pub is_internal_error: bool,
@@ -42,7 +42,8 @@ pub struct Conclusion {
     pub exit_code: u8,
     /// The reasons the run is not a plain pass, one message each.
     pub reasons: Vec<String>,
-    /// Whether the only problem is that an expected finding is absent. Another seed may produce it.
+    /// Whether the only problem is that the violation or loss that the scenario expects did not occur.
+    /// Another seed may produce it.
     pub is_absence: bool,
 }
 
@@ -55,7 +56,7 @@ const UNEXPECTED: u8 = 1;
 /// Exit code for an inconclusive run.
 const INCONCLUSIVE: u8 = 2;
 
-/// Returns the exit code of an outcome.
+/// Returns the process exit code: 0 if the verdict is as expected, 1 if not, 2 if the run is inconclusive.
 pub fn exit_code(outcome: Outcome) -> u8 {
     match outcome {
         Outcome::AsExpected => 0,
@@ -107,7 +108,7 @@ pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
         Verdict::Inconclusive
     } else if !permitted.is_empty() {
         reasons.extend(
-            permitted.iter().map(|finding| describe(finding, "finds what the configuration permits")),
+            permitted.iter().map(|finding| describe(finding, "found a permitted anomaly")),
         );
         Verdict::PermittedLoss
     } else {
@@ -225,7 +226,7 @@ fn compare(
     }
     match expect.count.iter().find(|wanted| !wanted.holds(named.count)) {
         Some(wanted) => {
-            reasons.push(format!("{check} was expected to count {wanted}, and counts {}", named.count));
+            reasons.push(format!("{check}: expected a count {wanted}, but it is {}", named.count));
             (Outcome::Unexpected, false)
         }
         None => (Outcome::AsExpected, false),

@@ -31,7 +31,7 @@ pub struct Head {
     pub plan_digest: String,
     /// The shard, or `None` for the whole suite.
     pub shard: Option<Shard>,
-    /// The keys of this shard's runs, sorted.
+    /// The identifiers (`scenario[@variant]/seed-N`) of this shard's runs, sorted.
     pub keys: Vec<String>,
 }
 
@@ -48,7 +48,7 @@ impl Head {
 /// The journal entry of one finished run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// The run's result.
+    /// The run's verdict and summary, as listed in `suite.json`.
     pub item: SuiteItem,
     /// The run's wall-clock time in microseconds; `None` if the result was reused from an earlier suite.
     pub wall_us: Option<u64>,

@@ -100,7 +100,7 @@ impl Part {
         let is_legal = |one: &Shard| (1..=one.count).contains(&one.index) && one.count <= shard::COUNT_MAX;
         let Some(shard) = head.shard.filter(|one| is_legal(one) && head.keys.iter().all(stays_inside)) else {
             let sentence =
-                format!("{}:1 does not say which shard it is: run that shard again", path.display());
+                format!("{}:1 is not a valid shard header: run that shard again", path.display());
             return Err(SuiteError::Holes(vec![sentence]));
         };
         entries.retain(|key, _| head.keys.binary_search(key).is_ok());

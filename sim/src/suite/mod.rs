@@ -17,7 +17,7 @@
 //! | `shard.rs` | parses `3/16` from the command line or a job scheduler; balances work across shards |
 //! | `times.rs` | [`Times`]: how long each scenario took last time |
 //! | `journal.rs` | [`Journal`]: the finished runs; survives `kill -9` |
-//! | `earlier.rs` | [`Earlier`]: reusable results of an earlier run of the suite |
+//! | `previous.rs` | [`Earlier`]: reusable results of an earlier run of the suite |
 //! | `item.rs` | the summary of each run, and the suite's verdict |
 //! | `merge.rs` | [`merge`](fn@merge): merges shards, or reports what is missing |
 

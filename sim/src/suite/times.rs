@@ -21,7 +21,7 @@ pub struct Times {
 }
 
 impl Times {
-    /// Reads the times from a file.
+    /// Reads each scenario's mean wall-clock duration from a `times.json` file.
     ///
     /// # Errors
     ///
@@ -41,7 +41,7 @@ impl Times {
         Ok(Times { known, usual_us })
     }
 
-    /// Reads the times that the previous suite left in `out`, if any.
+    /// Reads the scenario durations that the previous suite left in `out`, if any.
     ///
     /// # Errors
     ///
@@ -56,7 +56,8 @@ impl Times {
         self.known.get(scenario_of(key)).copied().unwrap_or(self.usual_us).max(1)
     }
 
-    /// Updates the times from the entries that actually ran, and writes them to `out`.
+    /// Updates each scenario's mean wall-clock duration from the entries that actually ran, and writes them
+    /// to `out`.
     ///
     /// # Errors
     ///

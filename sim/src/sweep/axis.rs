@@ -5,8 +5,8 @@ use scenarios::model::Scenario;
 
 use super::SweepError;
 
-/// Returns the axes of the scenario file, followed by those of `set` (paths with comma-separated values). An
-/// axis in `set` replaces the file's axis of the same path.
+/// Returns the settings that a sweep varies (its axes): those of the scenario file, followed by those of
+/// `set` (paths with comma-separated values). An axis in `set` replaces the file's axis of the same path.
 ///
 /// # Errors
 ///
@@ -22,7 +22,7 @@ pub fn axes(scenario: &Scenario, set: &[(String, String)]) -> Result<Vec<Axis>, 
         }
         if values.iter().enumerate().any(|(place, value)| value.is_empty() || values[..place].contains(value))
         {
-            return refused("a value is empty or there twice; expected A,B,C");
+            return refused("a value is empty or duplicated; expected A,B,C");
         }
         match axes.iter_mut().find(|axis| axis.path == *path) {
             Some(axis) => axis.values = values,

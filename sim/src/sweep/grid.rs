@@ -31,7 +31,7 @@ pub struct Grid {
     name: String,
     axes: Vec<Axis>,
     seeds: Vec<u64>,
-    /// All cells, without measurements.
+    /// Every combination of settings that the sweep compares, without measurements.
     cells: Vec<Cell>,
     /// The valid cells in shuffled order, each with its index in `cells`.
     legal: Vec<(usize, Origin)>,
@@ -88,7 +88,8 @@ impl Grid {
         self.legal.len() * self.seeds.len()
     }
 
-    /// Returns the cell number, scenario and seed of the run with this 0-based index.
+    /// Returns the number of the cell (combination of settings), the scenario and the seed of the run with
+    /// this 0-based index.
     pub fn run(&self, index: usize) -> (u64, &Origin, u64) {
         let (place, origin) = &self.legal[index % self.legal.len()];
         (self.cells[*place].number, origin, self.seeds[index / self.legal.len()])

@@ -8,8 +8,8 @@ use reports::model::{Cell, CellState, Measure, Spread, Unit};
 const SAME_PARTS: u64 = 20;
 const SAME_UNAVAILABLE_US: u64 = 100_000;
 
-/// Marks each dominated cell with an undominated cell that beats it. The latter must be undominated because
-/// comparison within a margin can form cycles.
+/// Marks each Pareto-dominated configuration of a sweep with an undominated one that beats it. The latter
+/// must be undominated because comparison within a margin can form cycles.
 pub(super) fn mark(cells: &mut [Cell], measures: &[Measure]) {
     let measured = || cells.iter().filter(|cell| cell.state == CellState::Measured);
     let front: Vec<Cell> =

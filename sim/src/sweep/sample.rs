@@ -10,7 +10,7 @@ use crate::report::{Origin, report};
 use crate::run::{Outcome, RunOptions, Stage, simulate};
 use crate::seed::Seed;
 
-/// The result of one run of one cell.
+/// The measurements from running one seed with one of a sweep's combinations of settings.
 #[derive(Debug, Clone, Default)]
 pub struct Sample {
     /// The exit code for this run alone. It is 0 for any permitted anomaly.

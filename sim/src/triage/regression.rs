@@ -10,7 +10,8 @@ use crate::plan::{Plan, PlanError};
 use crate::run::Outcome;
 use crate::seed::Seed;
 
-/// Returns the file of a regression scenario with this name. It passes as long as the symptom reproduces.
+/// Returns the file of a regression scenario with this name. It passes as long as the shrunk failure
+/// reproduces.
 pub fn regression(shrinker: &Shrinker, name: &str) -> String {
     let mut case = shrinker.best.clone();
     let (check, verdict) = (case.symptom.check, case.symptom.verdict());
@@ -42,12 +43,12 @@ pub fn regression(shrinker: &Shrinker, name: &str) -> String {
 pub enum RegressionStatus {
     /// The scenario expects no failure, and has none.
     Holds,
-    /// The scenario reproduces its symptom on its own seed.
+    /// The scenario reproduces its expected failure on its own seed.
     Shows,
-    /// The scenario no longer reproduces its symptom on its own seed, but does on this one.
+    /// The scenario no longer reproduces its expected failure on its own seed, but does on this one.
     Moved(Seed),
-    /// None of [`RegressionStatus::SEEDS`] seeds reproduces the symptom and nothing is violated: the bug is fixed, or
-    /// the scenario now misses it.
+    /// None of [`RegressionStatus::SEEDS`] seeds reproduces the expected failure and nothing is violated: the
+    /// bug is fixed, or the scenario now misses it.
     Gone,
     /// The scenario fails in another way or is inconclusive, for this reason.
     Broken(String),

@@ -8,10 +8,11 @@ use scenarios::model::{Level, Scenario};
 use crate::check::{CHECKS, CheckKind, ExplainQuery, Finding, PermittedLoss, Violation};
 use crate::run::Outcome;
 
-/// One violation or permitted anomaly of a run.
+/// One thing that went wrong in a run: a violated check, or an anomaly (such as data loss) that the
+/// configuration permits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Symptom {
-    /// The check that reported the symptom.
+    /// The id of the check that reported the violation or anomaly.
     pub check: &'static str,
     pub(super) seen: Seen,
 }
@@ -37,8 +38,8 @@ impl Symptom {
         all
     }
 
-    /// Returns a scenario's main symptom: the one that its `about` describes, else the expected one, else the
-    /// most significant.
+    /// Returns a run's main violation or anomaly: the one that the scenario's `about` describes, else the
+    /// expected one, else the most significant.
     pub fn main(scenario: &Scenario, outcome: &Outcome) -> Option<Symptom> {
         let is_expected = |one: &Symptom| scenario.expect.check.as_deref() == Some(one.check);
         let rank =
@@ -85,7 +86,7 @@ impl Symptom {
         })
     }
 
-    /// Returns the verdict that this symptom gives a run.
+    /// Returns the verdict of a run that has this violation or permitted anomaly.
     pub fn verdict(&self) -> Verdict {
         if self.anomaly().is_some() { Verdict::PermittedLoss } else { Verdict::Violation }
     }

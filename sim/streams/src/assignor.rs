@@ -15,7 +15,8 @@ pub type TaskId = (u32, u32);
 /// An instance's local state by task: the sum of the task's changelog offsets, or [`RUNNING`].
 pub type Progress = BTreeMap<TaskId, i64>;
 
-/// The progress value of a task that the instance is currently running.
+/// The sentinel that an instance reports instead of a changelog offset sum for a task that it is running, and
+/// so has no lag for.
 pub const RUNNING: i64 = i64::MAX;
 
 /// The task assignor, with the configs that affect it.

@@ -70,12 +70,12 @@ pub fn key_of(columns: &[Expr], key: &Key, row: &Value) -> Value {
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Slot {
     Is(Type),
-    /// Any type, as long as it is the same for all such slots. Integers mixed with doubles are converted to
-    /// doubles.
+    /// Any type, as long as all parameters and results declared this way have the same one. Integers mixed
+    /// with doubles are converted to doubles.
     Same,
     /// Like [`Slot::Same`], but the type must be numeric.
     Number,
-    /// Any number of further arguments of the preceding slot's type.
+    /// Any number of further arguments of the preceding parameter's type.
     More,
 }
 

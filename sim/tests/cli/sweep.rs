@@ -84,7 +84,7 @@ fn invalid_input_is_rejected_before_anything_is_written() {
     let dir = directory(&[("tiny.toml", TINY), ("matrix.toml", &matrix)]);
     for (rest, code, why) in [
         ("tiny.toml", 64, "nothing is varied"),
-        ("tiny.toml --set cluster.brokers=3,,4", 64, "empty or there twice"),
+        ("tiny.toml --set cluster.brokers=3,,4", 64, "empty or duplicated"),
         ("tiny.toml --set cluster.brokers=3 --set cluster.brokers=4", 64, "set twice"),
         ("tiny.toml --set cluster.brokers=3 --time soon", 64, "expected a time"),
         ("tiny.toml --set cluster.brokers=3 --seeds 0..18446744073709551615", 64, "name fewer"),

@@ -58,9 +58,9 @@ pub struct GroupContext<'a> {
     pub initial_delay: Duration,
     /// The coordinator's timers.
     pub timers: &'a mut TimerQueue<GroupTimer>,
-    /// The outbox for responses and events.
+    /// The buffer for outgoing responses and trace events.
     pub out: &'a mut Outbox,
-    /// The injected defects.
+    /// The known Kafka bugs that are deliberately enabled in this run.
     pub defects: &'a DefectSet,
 }
 
@@ -68,7 +68,7 @@ pub struct GroupContext<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub enum Store {
-    /// Nothing needs to be persisted.
+    /// The group's metadata need not be written to `__consumer_offsets`.
     No,
     /// The group became empty. No request waits for the write.
     State,

@@ -25,12 +25,12 @@ fn named<'a>(
     })
 }
 
-/// Converts partitions to log ids, omitting topics that do not exist.
+/// Converts partitions to the log ids that identify them in trace events, omitting topics that do not exist.
 fn logs<'a>(partitions: impl Iterator<Item = &'a PartitionKey>, image: &'a MetadataImage) -> Vec<LogId> {
     named(partitions, image).map(|(topic, partition)| LogId { partition, topic_id: topic.id }).collect()
 }
 
-/// Returns the events for `records`, which must already have been applied to `group`.
+/// Returns the trace events for `records`, which must already have been applied to `group`.
 pub fn facts(
     id: &Arc<str>,
     group: &ConsumerGroup,
@@ -66,13 +66,13 @@ pub fn facts(
     facts
 }
 
-/// Returns an event with the group's complete membership, for observers that may have missed updates. For an
-/// empty group it resets what they know.
+/// Returns a trace event with the group's complete membership, for observers that may have missed updates.
+/// For an empty group it resets what they know.
 pub fn everything(id: &Arc<str>, group: &ConsumerGroup, image: &MetadataImage) -> Observation {
     members(id, group, group.members.keys(), true, image)
 }
 
-/// Returns the event for a heartbeat accepted in `epoch`, or none if `epoch` is the join epoch or the
+/// Returns the trace event for a heartbeat accepted in `epoch`, or none if `epoch` is the join epoch or the
 /// member's `current` epoch.
 pub fn accepted_heartbeat(id: &Arc<str>, member: &Arc<str>, epoch: i32, current: i32) -> Vec<Observation> {
     if epoch == JOIN_EPOCH || epoch == current {
@@ -81,8 +81,8 @@ pub fn accepted_heartbeat(id: &Arc<str>, member: &Arc<str>, epoch: i32, current:
     vec![Observation::HeartbeatInOtherEpoch { group: id.clone(), member: member.clone(), epoch }]
 }
 
-/// Returns the event for a downgrade in which the members in `gone` are removed and the others continue as a
-/// classic group.
+/// Returns the trace event for a downgrade in which the members in `gone` are removed and the others continue
+/// as a classic group.
 pub fn without(id: &Arc<str>, group: &ConsumerGroup, gone: &[Arc<str>]) -> Observation {
     let gone =
         gone.iter().map(|member| MemberFact { member: member.clone(), epoch: None, partitions: Vec::new() });

@@ -87,7 +87,7 @@ pub struct CurrentAssignment {
     pub epoch: i32,
     /// The previous member epoch, which a member that missed the last response still sends.
     pub previous_epoch: i32,
-    /// The reconciliation state.
+    /// The member's progress towards its target assignment.
     pub state: MemberState,
     /// The partitions that the member may consume.
     pub assigned: Assignment,

@@ -57,7 +57,7 @@ impl Quota {
 struct StickyAssignor<'a> {
     members: &'a [Candidate<'a>],
     shares: Vec<TaskAssignment>,
-    /// The members of each process.
+    /// The indices of the members (stream threads) of each application process.
     threads: VecMap<&'a str, Vec<usize>>,
     /// The processes, ordered from least to most recently given a task.
     queue: Vec<&'a str>,

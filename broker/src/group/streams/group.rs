@@ -159,7 +159,7 @@ impl StreamsGroup {
         (member.current.epoch == epoch).then_some(()).ok_or(ErrorCode::StaleMemberEpoch)
     }
 
-    /// Returns the events for `records`, which must already have been applied. They are the events of a
+    /// Returns the trace events for `records`, which must already have been applied. They are the events of a
     /// consumer group whose members own the input partitions of their active tasks.
     pub fn facts(&self, id: &Arc<str>, records: &[StreamsRecord], image: &MetadataImage) -> Vec<Observation> {
         if records.contains(&StreamsRecord::Group { value: None }) {
@@ -185,8 +185,8 @@ impl StreamsGroup {
         facts
     }
 
-    /// Returns an event with the group's complete membership, for observers that may have missed updates. For
-    /// an empty group it resets what they know.
+    /// Returns a trace event with the group's complete membership, for observers that may have missed
+    /// updates. For an empty group it resets what they know.
     pub fn everything(&self, id: &Arc<str>) -> Observation {
         self.members_event(id, self.members.keys(), true)
     }

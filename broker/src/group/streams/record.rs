@@ -93,7 +93,7 @@ pub struct CurrentTasks {
     pub epoch: i32,
     /// The previous member epoch, which a member that missed the last response still sends.
     pub previous_epoch: i32,
-    /// The reconciliation state.
+    /// The member's progress towards its target assignment.
     pub state: MemberState,
     /// The tasks assigned to the member.
     pub assigned: TaskAssignment,

@@ -33,7 +33,7 @@ fn a_cluster_boots_and_every_broker_is_unfenced() {
     for (brokers, controllers) in [(1, 1), (3, 3), (3, 1)] {
         let mut cluster = booted(brokers, controllers);
         let Some(Response::Metadata(response)) = cluster.ask(NodeId(0), metadata("none")) else {
-            panic!("broker 0 answers");
+            panic!("broker 0 responds");
         };
         assert_eq!(response.brokers.len() as i32, brokers, "{brokers} brokers, {controllers} controllers");
     }
@@ -46,7 +46,7 @@ fn a_record_that_is_acknowledged_is_replicated_and_read_back() {
     cluster.run_for(SECOND);
     let leader = leader_of(&mut cluster, NodeId(1), "orders").expect("a leader");
     let topic_id = cluster.topic_id(NodeId(1), "orders");
-    let response = cluster.ask(leader, produce(topic_id, -1, b"hello")).expect("an answer");
+    let response = cluster.ask(leader, produce(topic_id, -1, b"hello")).expect("a response");
     let Response::Produce(response) = response else { panic!("Produce") };
     let partition = &response.responses[0].partition_responses[0];
     assert_eq!((partition.error_code, partition.base_offset), (0, 0));
@@ -92,7 +92,7 @@ fn the_cluster_survives_the_crash_of_the_active_controller() {
     cluster.crash(active);
     cluster.run_for(SECOND * 5);
     let other = NodeId((0..3).find(|id| NodeId(*id) != active).expect("three brokers"));
-    cluster.ask(other, create_topic("late", 2, 1)).expect("an answer");
+    cluster.ask(other, create_topic("late", 2, 1)).expect("a response");
     cluster.run_for(SECOND);
     assert!(leader_of(&mut cluster, other, "late").is_some());
     assert_ne!(cluster.active_controller(), Some(active));
@@ -104,7 +104,7 @@ fn producer_ids_are_unique_over_brokers() {
     let mut seen = Vec::new();
     for broker in [0, 1, 2, 0] {
         let Some(Response::InitProducerId(response)) = cluster.ask(NodeId(broker), init_producer_id()) else {
-            panic!("broker {broker} answers")
+            panic!("broker {broker} responds")
         };
         assert_eq!(response.error_code, 0);
         seen.push(response.producer_id.0);
@@ -147,7 +147,7 @@ fn a_partition_is_reassigned_to_newly_added_brokers() {
     let Some(Response::AlterPartitionReassignments(answer)) =
         cluster.ask(NodeId(0), reassign("orders", &[a.0, b.0]))
     else {
-        panic!("an answer")
+        panic!("a response")
     };
     assert_eq!(answer.responses[0].partitions[0].error_code, 0);
     cluster.run_for(SECOND * 5);
@@ -163,6 +163,6 @@ fn a_partition_is_reassigned_to_newly_added_brokers() {
 fn acknowledged(cluster: &mut Cluster, leader: NodeId, topic_id: broker::ids::TopicId) -> i16 {
     match cluster.ask(leader, produce(topic_id, -1, b"x")) {
         Some(Response::Produce(response)) => response.responses[0].partition_responses[0].error_code,
-        other => panic!("no answer to a produce: {other:?}"),
+        other => panic!("no response to a produce: {other:?}"),
     }
 }

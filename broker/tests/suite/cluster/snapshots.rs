@@ -26,7 +26,7 @@ fn create(cluster: &mut Cluster, topics: std::ops::Range<usize>) {
         let Some(Response::CreateTopics(created)) =
             cluster.ask(NodeId(0), create_topic(&format!("topic-{number}"), 3, 2))
         else {
-            panic!("an answer");
+            panic!("a response");
         };
         assert_eq!(created.topics[0].error_code, 0);
         cluster.run_for(SECOND);

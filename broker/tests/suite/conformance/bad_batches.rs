@@ -97,7 +97,7 @@ fn table() -> Vec<(&'static str, Bytes, ErrorCode)> {
         ("a body that is no record", with_body(0, 1, &[0xff; 20]), ErrorCode::InvalidRecord),
         ("a control batch", records(1).control().build(), ErrorCode::InvalidRecord),
         (
-            "a transaction that nobody began",
+            "a transaction that never began",
             records(1).producer(1, 0, 0).transactional().build(),
             ErrorCode::TransactionalIdAuthorizationFailed,
         ),
@@ -174,7 +174,7 @@ fn one_bad_batch_does_not_affect_other_partitions() {
     let mut seen = Vec::new();
     for broker in 0..3 {
         let Some(Response::Produce(r)) = bench.ask(NodeId(broker), Listener::Client, &request, 13) else {
-            panic!("an answer")
+            panic!("a response")
         };
         seen.push(r.responses[0].partition_responses.iter().map(|p| p.error_code).collect::<Vec<_>>());
     }
@@ -205,7 +205,7 @@ fn readable_end(bench: &mut Bench) -> i64 {
     let mut offset = 0;
     while offset < end {
         let Some(Response::Fetch(r)) = bench.cluster.ask(leader, net::fetch(topic_id, offset)) else {
-            panic!("no answer to a fetch from {offset}")
+            panic!("no response to a fetch from {offset}")
         };
         let data = &r.responses[0].partitions[0];
         assert_eq!(data.error_code, 0, "fetch from {offset}");

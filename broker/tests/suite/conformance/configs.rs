@@ -11,7 +11,7 @@ use broker::wire::{ErrorCode, Request, Response};
 use super::samples::*;
 
 fn ask(bench: &mut Bench, node: NodeId, request: &Request, version: i16) -> Response {
-    bench.ask(node, Listener::Client, request, version).expect("an answer")
+    bench.ask(node, Listener::Client, request, version).expect("a response")
 }
 
 fn described(bench: &mut Bench, node: NodeId, kind: i8, name: &str, version: i16) -> DescribeConfigsResult {

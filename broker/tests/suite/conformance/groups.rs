@@ -130,7 +130,7 @@ fn coordinator(bench: &mut Bench) -> NodeId {
     for _ in 0..50 {
         let target = bench.target(Listener::Client);
         let Some(Response::FindCoordinator(found)) = bench.ask(target, Listener::Client, &request, 6) else {
-            panic!("no answer")
+            panic!("no response")
         };
         if found.coordinators[0].error_code == NO_ERROR {
             return NodeId(found.coordinators[0].node_id.0);
@@ -203,7 +203,7 @@ fn invalid_group_requests_get_kafkas_error_and_change_nothing() {
     let mut bench = Bench::new();
     let node = coordinator(&mut bench);
     let mut ask = |request: Request, version| bench.ask(node, Listener::Client, &request, version);
-    let Some(Response::JoinGroup(member)) = ask(join("", 3).into(), 3) else { panic!("no answer") };
+    let Some(Response::JoinGroup(member)) = ask(join("", 3).into(), 3) else { panic!("no response") };
     let (id, generation) = (member.member_id.clone(), member.generation_id);
     let ours =
         |offset| commit(offset).with_member_id(id.clone()).with_generation_id_or_member_epoch(generation);
@@ -248,10 +248,10 @@ fn invalid_group_requests_get_kafkas_error_and_change_nothing() {
     for (what, request, version, wanted) in refused {
         assert_eq!(ask(request, version).map(|answer| error_of(&answer)), Some(wanted.code()), "{what}");
     }
-    let Some(Response::OffsetFetch(told)) = ask(fetch(8).into(), 8) else { panic!("no answer") };
+    let Some(Response::OffsetFetch(told)) = ask(fetch(8).into(), 8) else { panic!("no response") };
     assert_eq!(told.groups[0].topics[0].partitions[0].committed_offset, 7);
     let Some(Response::DescribeGroups(told)) = ask(sample(ApiKey::DescribeGroups, 5), 5) else {
-        panic!("no answer")
+        panic!("no response")
     };
     assert_eq!((told.groups[0].group_state.as_str(), told.groups[0].members.len()), ("Stable", 1));
 }

@@ -285,7 +285,7 @@ fn an_unknown_version_closes_the_connection_except_for_api_versions() {
                     assert!(answer.is_none() && bench.cluster.closed.contains(&connection), "{api_key:?}");
                     continue;
                 }
-                let answer = answer.expect("ApiVersions is answered in any version (KIP-511)");
+                let answer = answer.expect("ApiVersions responds in any version (KIP-511)");
                 let decoded = wire::decode_response(ApiKey::ApiVersions, 0, answer).expect("the v0 layout");
                 let (7, Response::ApiVersions(response)) = decoded else { panic!("the same correlation id") };
                 assert_eq!(response.error_code, wire::ErrorCode::UnsupportedVersion.code());

@@ -23,7 +23,7 @@ fn limited(key: &str, bytes_per_second: f64) -> Bench {
 
 fn set(bench: &mut Bench, entity: &[(&str, Option<&str>)], key: &str, bytes_per_second: f64) {
     let request = alter_client_quota(entity, &[(key, bytes_per_second)]);
-    let response = bench.ask(bench.follower, Listener::Client, &request, 1).expect("an answer");
+    let response = bench.ask(bench.follower, Listener::Client, &request, 1).expect("a response");
     assert_eq!(super::versions::error_of(&response), 0, "{response:?}");
     bench.cluster.run_for(Duration::from_secs(1));
 }
@@ -52,7 +52,7 @@ fn a_producer_over_its_quota_is_throttled_and_muted_but_loses_nothing() {
     let mut bench = limited("producer_byte_rate", 1_000.0);
     let connection = bench.cluster.dial(bench.leader, Listener::Client);
     assert_eq!(produce(&mut bench, connection, 8_000), Some((0, 0)), "ten seconds' worth may come at once");
-    let (throttled, offset) = produce(&mut bench, connection, 7_000).expect("an answer at once");
+    let (throttled, offset) = produce(&mut bench, connection, 7_000).expect("a response at once");
     assert!((5_000..6_000).contains(&throttled) && offset == 1, "{throttled} ms, offset {offset}");
     assert_eq!(produce(&mut bench, connection, 10), None, "it is not read");
     bench.cluster.run_for(Duration::from_secs(4));
@@ -77,7 +77,7 @@ fn ask_for(bench: &mut Bench, connection: ConnectionId, offset: i64) {
 }
 
 fn fetched(bench: &mut Bench, connection: ConnectionId) -> FetchResponse {
-    let answer = bench.cluster.answer(connection, Duration::from_secs(30)).expect("an answer");
+    let answer = bench.cluster.answer(connection, Duration::from_secs(30)).expect("a response");
     match wire::decode_response(ApiKey::Fetch, 17, answer) {
         Ok((_, Response::Fetch(answer))) => *answer,
         other => panic!("{other:?}"),

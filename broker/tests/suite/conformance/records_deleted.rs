@@ -132,9 +132,9 @@ fn kip_516_a_broker_that_missed_a_topics_re_creation_deletes_the_old_log() {
     let (leader, follower) = (bench.leader, bench.follower);
     bench.cluster.crash(follower);
     bench.cluster.run_for(Duration::from_secs(12));
-    bench.ask(leader, Listener::Client, &delete_topics(TOPIC, 6), 6).expect("an answer");
+    bench.ask(leader, Listener::Client, &delete_topics(TOPIC, 6), 6).expect("a response");
     bench.cluster.run_for(Duration::from_secs(1));
-    bench.ask(leader, Listener::Client, &create_topics(TOPIC, 1), 7).expect("an answer");
+    bench.ask(leader, Listener::Client, &create_topics(TOPIC, 1), 7).expect("a response");
     bench.cluster.run_for(Duration::from_secs(1));
     bench.topic_id = bench.cluster.topic_id(leader, TOPIC);
     bench.refresh(leader);

@@ -225,7 +225,7 @@ fn of_voters() -> Vec<Case> {
 fn seen(bench: &mut Bench) -> Vec<String> {
     let leader = bench.leader;
     let mut ask = |request: Request, version| {
-        bench.ask(leader, Listener::Client, &request, version).expect("an answer")
+        bench.ask(leader, Listener::Client, &request, version).expect("a response")
     };
     let Response::Metadata(all) = ask(MetadataRequest::default().with_topics(None).into(), 12) else {
         panic!()

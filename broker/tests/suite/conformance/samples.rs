@@ -47,7 +47,7 @@ impl Bench {
     /// Refreshes the partition's leader from the metadata of broker `asked`.
     pub fn refresh(&mut self, asked: NodeId) {
         let Some(Response::Metadata(response)) = self.cluster.ask(asked, metadata(TOPIC)) else {
-            panic!("{asked} answers")
+            panic!("{asked} responds")
         };
         let leader = response.topics[0].partitions[0].leader_id.0;
         assert!(leader >= 0, "a leader");
@@ -90,7 +90,7 @@ impl Bench {
                 let partition = &response.responses[0].partition_responses[0];
                 (partition.error_code, partition.base_offset)
             }
-            other => panic!("no answer to a produce: {other:?}"),
+            other => panic!("no response to a produce: {other:?}"),
         }
     }
 
@@ -100,7 +100,7 @@ impl Bench {
         self.made += 1;
         let topic = format!("made-{}", self.made);
         let made = self.cluster.ask(NodeId(0), create_topic(&topic, 3, 2));
-        let Some(Response::CreateTopics(made)) = made else { panic!("no answer: {made:?}") };
+        let Some(Response::CreateTopics(made)) = made else { panic!("no response: {made:?}") };
         assert_eq!(made.topics[0].error_code, 0, "{:?}", made.topics[0].error_message);
         self.cluster.run_for(Duration::from_secs(1));
         let Some(Response::Metadata(response)) = self.cluster.ask(NodeId(0), metadata(&topic)) else {
@@ -110,12 +110,12 @@ impl Bench {
         let leader = NodeId(topic.partitions[0].leader_id.0);
         let request = produce_request(topic.topic_id, 13, -1, batch());
         let Some(Response::Produce(response)) = self.ask(leader, Listener::Client, &request, 13) else {
-            panic!("no answer to a produce")
+            panic!("no response to a produce")
         };
         assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
         let request = net::fetch(topic.topic_id, 0);
         let Some(Response::Fetch(response)) = self.ask(leader, Listener::Client, &request, 13) else {
-            panic!("no answer to a fetch")
+            panic!("no response to a fetch")
         };
         assert_eq!(net::values(response.responses[0].partitions[0].records.clone()), [b"value"]);
     }

@@ -98,7 +98,7 @@ fn coordinator(bench: &mut Bench, name: &str) -> NodeId {
     for _ in 0..50 {
         let target = bench.target(Listener::Client);
         let Some(Response::FindCoordinator(found)) = bench.ask(target, Listener::Client, &request, 3) else {
-            panic!("no answer")
+            panic!("no response")
         };
         if found.error_code == NO_ERROR {
             return NodeId(found.node_id.0);
@@ -138,7 +138,7 @@ fn a_write_after_the_transaction_ended_is_rejected() {
         let name = format!("late-{version}");
         let (node, leader) = (coordinator(&mut bench, &name), bench.leader);
         let mut ask = |node, request: Request, version: i16| {
-            let answer = bench.ask(node, Listener::Client, &request, version).expect("an answer");
+            let answer = bench.ask(node, Listener::Client, &request, version).expect("a response");
             bench.cluster.run_for(Duration::from_millis(50));
             answer
         };
@@ -163,7 +163,7 @@ fn a_transaction_is_decided_in_every_version() {
         let name = format!("t-{version}");
         let node = coordinator(&mut bench, &name);
         let mut ask = |request: Request, newest: i16| {
-            let answer = bench.ask(node, Listener::Client, &request, version.min(newest)).expect("an answer");
+            let answer = bench.ask(node, Listener::Client, &request, version.min(newest)).expect("a response");
             bench.cluster.run_for(Duration::from_millis(50));
             answer
         };

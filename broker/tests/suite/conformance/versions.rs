@@ -153,7 +153,7 @@ fn every_api_in_every_version_is_answered_on_every_listener_that_offers_it() {
             let request = sample(&bench, listener, api_key, version);
             let target = bench.target(listener);
             let Some(response) = bench.ask(target, listener, &request, version) else {
-                panic!("{api_key:?} v{version} on {listener:?} has no answer")
+                panic!("{api_key:?} v{version} on {listener:?} has no response")
             };
             let code = expected(listener, api_key, version).map_or(0, |error| error.code());
             assert_eq!(error_of(&response), code, "{api_key:?} v{version} on {listener:?}: {response:?}");
@@ -250,7 +250,7 @@ fn produce_refuses_other_acks_and_unknown_topics() {
     assert_eq!(code(&mut bench, nobody, 13), Some(ErrorCode::UnknownTopicId.code()));
     let follower = bench.follower;
     let request = produce_request(bench.topic_id, 13, -1, batch());
-    let Some(response) = bench.ask(follower, Listener::Client, &request, 13) else { panic!("an answer") };
+    let Some(response) = bench.ask(follower, Listener::Client, &request, 13) else { panic!("a response") };
     assert_eq!(error_of(&response), ErrorCode::NotLeaderOrFollower.code());
 }
 
@@ -265,7 +265,7 @@ fn error_responses_encode_in_every_version() {
         }
         let request = sample(&bench, Listener::Client, api_key, version);
         let follower = bench.follower;
-        let response = bench.ask(follower, Listener::Client, &request, version).expect("an answer");
+        let response = bench.ask(follower, Listener::Client, &request, version).expect("a response");
         let code = match api_key {
             // Consumers may read from followers since version 11 (KIP-392).
             ApiKey::Fetch if version >= 11 => 0,
@@ -405,7 +405,7 @@ fn topics_are_created_and_deleted_in_every_version_by_name_and_by_id() {
         };
         let (target, delete) = (bench.target(listener), by_id(bench.topic_id));
         for code in [0, ErrorCode::UnknownTopicId.code()] {
-            let response = bench.ask(target, listener, &delete, 6).expect("an answer");
+            let response = bench.ask(target, listener, &delete, 6).expect("a response");
             assert_eq!(error_of(&response), code);
             bench.cluster.run_for(broker::time::Duration::from_secs(1));
         }
@@ -441,7 +441,7 @@ fn describe_cluster_names_brokers_and_refuses_controller_endpoints() {
         assert_eq!((r.error_code, r.brokers.len(), r.cluster_id.as_str()), (0, 3, CLUSTER_ID));
         if version >= 1 {
             let request = DescribeClusterRequest::default().with_endpoint_type(2).into();
-            let response = bench.ask(NodeId(0), Listener::Client, &request, version).expect("an answer");
+            let response = bench.ask(NodeId(0), Listener::Client, &request, version).expect("a response");
             assert_eq!(error_of(&response), ErrorCode::MismatchedEndpointType.code());
         }
     }

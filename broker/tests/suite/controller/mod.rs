@@ -308,7 +308,7 @@ stories! {
     configs,
 }
 
-/// The random walk's view of a broker: which incarnation is running.
+/// A broker in a randomized controller test: which incarnation is running.
 #[derive(Clone, Copy, Default)]
 struct Walker {
     incarnation: u128,
@@ -444,7 +444,7 @@ fn random_walks_keep_the_invariants() {
     assert!(eligible > 50 && empty > 20, "{eligible} {empty}");
 }
 
-/// Two walks with the same choices write the same log.
+/// Two randomized runs with the same random choices write the same metadata log.
 #[test]
 fn a_walk_replays() {
     let walk = || {

@@ -143,7 +143,7 @@ fn changes(world: &mut World) {
         }
         world.run_for(Duration::from_secs(10));
         let answer = world.operator_responses[told..].last().cloned().flatten();
-        let code = match answer.expect("an answer") {
+        let code = match answer.expect("a response") {
             Response::AddRaftVoter(r) => r.error_code,
             Response::RemoveRaftVoter(r) => r.error_code,
             other => panic!("{other:?}"),

@@ -110,7 +110,7 @@ impl World {
                 Outgoing::Reply { to, response } => {
                     let frame = wire::encode_response(&response, to.api_version, 1).unwrap();
                     let (_, response) = wire::decode_response(to.api_key, to.api_version, frame).unwrap();
-                    assert!(self.calls.reply(to, response), "one answer per request");
+                    assert!(self.calls.reply(to, response), "one response per request");
                 }
                 Outgoing::Halt { reason } => panic!("node {node} halts: {reason}"),
                 other => panic!("node {node} does {other:?}"),

@@ -72,7 +72,7 @@ impl Node {
     }
 
     pub fn ask(&mut self, request: impl Into<Request>) -> Response {
-        self.cluster.ask(NODE, request.into()).expect("an answer")
+        self.cluster.ask(NODE, request.into()).expect("a response")
     }
 
     /// Executes an operation and returns its result in the wording of the test case files.

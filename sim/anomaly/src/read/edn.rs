@@ -69,7 +69,7 @@ impl<'a> Edn<'a> {
         is_next
     }
 
-    /// Parses the next value onto the tape. A discarded value (`#_`) adds nothing.
+    /// Parses the next EDN value and appends its tokens to `tape`. A discarded value (`#_`) adds nothing.
     pub fn value(&mut self, tape: &mut Tape, depth: usize) -> Result<(), EdnError> {
         if depth > DEPTH_MAX {
             return Err(EdnError::Depth);

@@ -69,7 +69,7 @@ pub struct Reader {
     clock: Option<(i64, usize)>,
     /// The invoked operations that are not complete yet, by process and call id.
     open: AHashMap<(Name, Option<Name>), usize>,
-    /// The number of client and nemesis lines so far.
+    /// The number of history lines read so far that describe a client operation or an injected fault.
     count: i64,
     /// Unknown operation types, each with the first line on which it occurs.
     unknown_functions: BTreeMap<String, usize>,

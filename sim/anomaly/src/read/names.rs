@@ -21,7 +21,8 @@ pub struct Names {
     /// The record index of each value. There is one small map per key, since few keys are in use at a time.
     records: Vec<AHashMap<Name, usize>>,
     sightings: Vec<AHashMap<(Name, Option<Offset>), u32>>,
-    /// For each sighting, the sighting of the same key that last followed it in a poll, or itself.
+    /// A lookup cache: for each observed pair of record and offset, the index of the pair that last followed
+    /// it in a poll of the same partition, or its own index.
     successors: Vec<u32>,
 }
 
@@ -41,7 +42,8 @@ impl Names {
         Ok(Name::Text(self.history.texts.len() - 1))
     }
 
-    /// Interns a key. `7` and `"7"` are the same key, because JSON map keys are always strings.
+    /// Returns the index of a key (Jepsen's term for a partition), adding it if it is new. `7` and `"7"` are
+    /// the same key, because JSON map keys are always strings.
     pub fn key(&mut self, item: Item<'_>) -> Result<usize, &'static str> {
         let plain = item.text().filter(|text| *text == "0" || !text.starts_with(['0', '+']));
         let name = match plain.and_then(|text| text.parse().ok()) {
@@ -117,8 +119,8 @@ impl Names {
         Ok(())
     }
 
-    /// Returns the sighting that previously followed `last`, if it matches `record`. Consumers read the same
-    /// sequences, so this usually avoids a hash lookup.
+    /// Returns the index of the observed record that previously followed `last`, if it matches `record`.
+    /// Consumers read the same sequences, so this usually avoids a hash lookup.
     fn successor(&self, last: u32, record: Item<'_>) -> Option<u32> {
         let (offset, value) = record.numbers()?;
         let number = self.successors[last as usize];

@@ -3,7 +3,8 @@
 
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
-/// A token on the tape. A list or map holds the number of tokens inside it, which follow it.
+/// A token of a parsed JSON or EDN value. A list or map holds the number of tokens inside it, which follow
+/// it.
 #[derive(Debug, Clone, Copy)]
 pub enum Token {
     Nil,
@@ -52,7 +53,7 @@ impl Tape {
     }
 }
 
-/// A value on a tape.
+/// A parsed JSON or EDN value: a position in the flat token list of a [`Tape`].
 #[derive(Debug, Clone, Copy)]
 pub struct Item<'a> {
     tape: &'a Tape,

@@ -38,7 +38,7 @@ pub struct Process {
 pub struct Write {
     pub process: usize,
     pub is_transaction: bool,
-    /// Indices into [`Collector::sends`].
+    /// The records of this send or transaction, as indices into [`Collector::sends`].
     pub sends: Vec<usize>,
     /// `None` if the client never learned the outcome.
     pub is_ok: Option<bool>,
@@ -50,7 +50,7 @@ pub struct Send {
     pub value: Value,
     pub key: KeyId,
     pub offset: Option<Offset>,
-    /// An index into [`Collector::writes`].
+    /// The send or transaction that contains this record, as an index into [`Collector::writes`].
     pub write: usize,
 }
 
@@ -77,7 +77,7 @@ pub struct Collector {
     pub processes: Vec<Process>,
     pub writes: Vec<Write>,
     pub sends: Vec<Send>,
-    /// Indices into `sends`.
+    /// The index into `sends` of each produced record, by its unique value.
     pub by_value: BTreeMap<Value, usize>,
     pub entries: Vec<Entry>,
     /// For each host, its running incarnation, as an index into `processes`.

@@ -6,7 +6,7 @@ use broker::ids::{LogId, Offset, TopicId, TopicPartition};
 
 use crate::plan::HostId;
 
-/// An index into [`Keys::all`].
+/// Identifies a partition of one incarnation of a topic, as an index into [`Keys::all`].
 pub type KeyId = usize;
 
 /// One partition of one incarnation of a topic.

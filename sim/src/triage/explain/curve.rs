@@ -12,7 +12,8 @@ use crate::trace::{Fact, TraceEvent, WorldFact};
 /// bisected.
 const PARTS: u64 = 6;
 
-/// Returns the failure curve and, if it rises, the event at which it rises most.
+/// Measures how often reruns fail, depending on the event after which they diverge from the failing run.
+/// Returns that curve and, if it rises, the event at which it rises most.
 pub(super) fn measure(context: &ExplainContext<'_>) -> Option<(Vec<CurvePoint>, Option<Turn>)> {
     let trace = context.trace();
     let mut curve = Curve { context, failed: VecMap::new() };

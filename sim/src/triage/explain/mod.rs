@@ -34,9 +34,10 @@ const NOTICED_US: u64 = 2_000_000;
 
 /// Options for how much work an explanation does. Only `runs` affects the result.
 pub struct Effort<'a> {
-    /// The number of continuations for each point in time, setting and fault.
+    /// The number of continuations (reruns that diverge randomly after a given event) for each point in time,
+    /// setting and fault that is examined.
     pub runs: u32,
-    /// The number of continuations that run in parallel.
+    /// The number of simulations that run in parallel.
     pub workers: usize,
     /// Once this is set no new run starts.
     pub interrupted: &'a AtomicBool,
@@ -44,7 +45,8 @@ pub struct Effort<'a> {
     pub progress: &'a (dyn Fn(&str) + Sync),
 }
 
-/// Explains a symptom of a run that was [`traced`](super::traced). Returns `None` if interrupted.
+/// Finds the events, faults and settings behind a violation or permitted anomaly of a
+/// [`traced`](super::traced) run. Returns `None` if interrupted.
 pub fn explain(
     origin: &Origin,
     outcome: &Outcome,
@@ -82,7 +84,7 @@ struct ExplainContext<'a> {
     effort: &'a Effort<'a>,
 }
 
-/// The results of the continuations from one event.
+/// The results of the reruns that match the failing run up to one event and then diverge randomly.
 struct Tally {
     failed: u32,
     /// The number of non-failing continuations that are inconclusive: a fault never fired, or they did not
@@ -162,7 +164,7 @@ impl ExplainContext<'_> {
     }
 }
 
-/// Runs the n-th continuation of a plan after an event.
+/// Reruns a plan unchanged up to an event, and from there with the n-th set of other random choices.
 fn continuation(plan: &Plan, after: u64, left_out: LeftOut, n: usize) -> Outcome {
     let seed = Seed(plan.seed.derive(&format!("continuation/{n}")));
     let options =

@@ -15,7 +15,7 @@ pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<WhatIf>> {
     let mut rows = Vec::new();
     for firing in context.firings().iter().filter(|firing| firing.n == 1) {
         let change = match firing.kind.as_str() {
-            "heal" | "restart" => format!("not before the end of the run: {}", firing.what),
+            "heal" | "restart" => format!("delayed to the end of the run: {}", firing.what),
             _ => format!("without {}", firing.what),
         };
         (context.effort.progress)(&change);

@@ -12,7 +12,8 @@ use crate::run::Outcome;
 use crate::seed::Seed;
 use crate::triage::{Symptom, quoted};
 
-/// The size of a case. Fewer faults are always smaller, whatever the number of events.
+/// The size of a failing run, which shrinking minimizes. Fewer faults are always smaller, whatever the number
+/// of events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Size {
     /// The number of faults that fired.
@@ -21,7 +22,7 @@ pub struct Size {
     pub events: u64,
 }
 
-/// A scenario, its run, and the symptom in that run.
+/// A candidate during shrinking: a scenario, its run, and the failure that the run reproduces.
 #[derive(Clone)]
 pub(in crate::triage) struct Case {
     pub draft: Draft,
@@ -88,7 +89,7 @@ pub(super) fn warnings(parsed: &Parsed) -> VecSet<&'static str> {
     parsed.warnings.diagnostics.iter().map(|one| one.code.trim_start_matches("scn::")).collect()
 }
 
-/// A set of changes that are applied together.
+/// Changes to a scenario file that the shrinker tries together.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Edit {
     changes: Vec<(String, Change)>,
@@ -104,7 +105,7 @@ enum Change {
     Remove,
 }
 
-/// The goal of an edit, which decides whether it is accepted.
+/// What a shrinking edit of a scenario must achieve to be kept.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) enum Aim {
     /// The file becomes simpler, which is worth a few more events.
@@ -113,7 +114,7 @@ pub(super) enum Aim {
     /// Only the run becomes shorter. It must save more events than a simpler file may add, or the two goals
     /// would undo each other.
     Shorter,
-    /// The symptom occurs after fewer faults.
+    /// The edit is kept if the failure occurs after fewer faults.
     Sooner,
 }
 

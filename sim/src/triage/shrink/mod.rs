@@ -36,7 +36,7 @@ pub(super) const OTHER_SEEDS: RangeInclusive<u64> = 1..=5;
 /// A callback that is called before each run. It may inspect the progress, and returns whether to continue.
 type Watcher<'a> = &'a mut dyn FnMut(&Shrinker) -> bool;
 
-/// The shrinker. It holds the smallest scenario so far that reproduces a symptom.
+/// Minimizes a scenario. Holds the smallest one so far that reproduces a given violation or anomaly.
 pub struct Shrinker {
     /// The size of the original scenario.
     pub original: Size,
@@ -50,7 +50,7 @@ pub struct Shrinker {
     pub(super) seeds: Vec<Seed>,
     /// New violations found while shrinking that the original does not have: the first for each check.
     others: VecMap<&'static str, Case>,
-    /// The checks that the original violates.
+    /// The checks that the scenario violated before shrinking.
     known: VecSet<&'static str>,
     /// The digests of the plans that have been run.
     tried: VecSet<String>,
@@ -108,7 +108,7 @@ impl Shrinker {
         self.best.size()
     }
 
-    /// Returns the symptom as the smallest scenario so far shows it.
+    /// Returns the violation or anomaly being reproduced, as it occurs in the smallest scenario so far.
     pub fn symptom(&self) -> &Symptom {
         &self.best.symptom
     }

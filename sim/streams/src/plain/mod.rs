@@ -28,7 +28,7 @@ pub struct Entry {
     pub record: Record,
     /// Whether the application itself wrote the record.
     pub is_own: bool,
-    /// Whether a task started reading between the previous record and this one.
+    /// Whether a task (re)started between the previous record and this one, which resets its stream time.
     pub is_first: bool,
 }
 
@@ -50,14 +50,15 @@ pub enum DifferenceCause {
     Scattered,
 }
 
-/// One mismatch between a topic's contents and the reference result.
+/// One mismatch between an output topic and a direct evaluation of the SQL query that writes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
     pub topic: TopicId,
-    /// The number of extra contributing records, negative if some are missing. It is 0 if the count is right
-    /// or unknown.
+    /// The number of records that the output contains or has aggregated, minus the expected number: positive
+    /// for duplicates, negative for losses. It is 0 if the count is right or unknown.
     pub surplus: i64,
-    /// Whether the input is an unwindowed stream, so that reprocessing records can only add contributions.
+    /// Whether the input is an unwindowed stream, so that reprocessing records can make the output count too
+    /// many records but never too few.
     pub only_grows: bool,
     pub cause: Option<DifferenceCause>,
     /// The key of the affected row or record, if the difference concerns one.
@@ -69,7 +70,7 @@ pub struct Difference {
     pub what: String,
 }
 
-/// The result of comparing a relation with the reference result.
+/// The result of comparing an output stream or table with a direct evaluation of its SQL query.
 #[derive(Debug, Clone, Default)]
 pub struct Comparison {
     /// The number of rows and records compared.
@@ -77,8 +78,8 @@ pub struct Comparison {
     pub differences: Vec<Difference>,
 }
 
-/// Compares a relation's topic with the reference result of the queries that write it. All input must have
-/// been processed.
+/// Compares the output topic of a stream or table with the result of evaluating its queries directly over
+/// their whole input. All input must have been processed.
 pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison {
     let mut comparer = Comparer { topology, logs, found: Comparison::default() };
     let (script, mut events) = (&topology.script, Vec::new());
@@ -138,7 +139,8 @@ fn scattered_keys(log: &[Vec<Entry>]) -> impl Iterator<Item = &Value> {
     keys.filter(move |(n, key)| !key.is_null() && *homes.entry(*key).or_insert(*n) != *n).map(|(_, key)| key)
 }
 
-/// How often a record appears in a stream, and how often it must, should and may appear.
+/// The count of a record in an output stream, with its bounds: the minimum (`must`), the minimum if no input
+/// was late (`should`) and the maximum (`may`).
 #[derive(Default)]
 struct Tally {
     found: i64,

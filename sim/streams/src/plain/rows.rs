@@ -11,7 +11,7 @@ use crate::value::{Record, Value};
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Need {
     Must,
-    /// The row is required unless a record was late.
+    /// The row must be in the query's output, unless an input record arrived after the grace period.
     Should,
     May,
 }
@@ -27,7 +27,7 @@ impl Choice {
         Choice { options: [record].into(), need }
     }
 
-    /// Transforms each option. If `change` drops one of them, the whole choice becomes optional.
+    /// Transforms each alternative row. If `change` drops one of them, the query may also emit no row.
     pub fn map(self, change: impl Fn(Record) -> Option<Record>) -> Choice {
         let options: Vec<Option<Record>> = self.options.into_iter().map(change).collect();
         let need = if options.contains(&None) { Need::May } else { self.need };

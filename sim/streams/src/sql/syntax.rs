@@ -42,11 +42,11 @@ pub(super) enum Statement {
     Derive(Head, Select),
     Insert(Ident, Select),
     Select(At<Select>),
-    /// A statement with no effect, because it sets what is already the case.
+    /// A statement with no effect, namely `SET 'auto.offset.reset' = 'earliest'`, which is the default.
     NoOp,
 }
 
-/// `CREATE STREAM name ... WITH (...)`.
+/// The name, kind and `WITH` properties of a `CREATE STREAM` or `CREATE TABLE` statement.
 pub(super) struct Head {
     pub name: Ident,
     pub is_table: bool,

@@ -77,7 +77,7 @@ impl StreamJoin<'_> {
         context.write(own, Record { key: record.key.within((at, number)), ..record });
     }
 
-    /// Returns how much later than a record of this side its match may be.
+    /// Returns how many milliseconds after a record of this join side a matching record may be.
     fn reach(&self, side: usize) -> Millis {
         [self.within.after, self.within.before][side]
     }
