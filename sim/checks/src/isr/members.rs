@@ -178,7 +178,7 @@ impl Check for IsrShrinks {
     }
 
     fn interest(&self) -> Interest {
-        Interest::APPENDED
+        Interest::PARTITION_APPENDED
             .and(Interest::METADATA)
             .and(Interest::BECAME_LEADER)
             .and(Interest::ISR_PROPOSED)

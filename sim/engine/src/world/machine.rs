@@ -49,7 +49,7 @@ pub enum StartError {
     #[error("{client}: no producer number left for boot {incarnation}")]
     TooManyRestarts { client: String, incarnation: u32 },
     /// The host only stands for external clients.
-    #[error("nothing runs here")]
+    #[error("the host of external clients has no program")]
     NoProgram,
 }
 
