@@ -12,7 +12,7 @@ use crate::model::{
 ///
 /// The methods are not generic, so that serde's large code for a report is compiled once, in this crate.
 pub trait Document: Serialize + DeserializeOwned {
-    /// Name and major version, e.g. `kafkasim.report/1`.
+    /// Name and major version, e.g. `kafkasim.report/2`.
     const SCHEMA: &'static str;
     /// The file name of the document in its output directory.
     const FILE_NAME: &'static str;
@@ -46,16 +46,16 @@ macro_rules! documents {
 }
 
 documents! {
-    Report: "kafkasim.report/1" in "report.json",
-    SuiteReport: "kafkasim.suite/1" in "suite.json",
-    SweepReport: "kafkasim.sweep/1" in "sweep.json",
-    RunMeta: "kafkasim.run-meta/1" in "run-meta.json",
-    BenchReport: "kafkasim.bench/1" in "bench.json",
-    MuseumReport: "kafkasim.museum/1" in "museum.json",
-    HistoryReport: "kafkasim.history-report/1" in "history-report.json",
-    Certificate: "kafkasim.certificate/1" in "certificate.json",
-    Explanation: "kafkasim.explanation/1" in "explanation.json",
-    RunDiff: "kafkasim.diff/1" in "diff.json",
+    Report: "kafkasim.report/2" in "report.json",
+    SuiteReport: "kafkasim.suite/2" in "suite.json",
+    SweepReport: "kafkasim.sweep/2" in "sweep.json",
+    RunMeta: "kafkasim.run-meta/2" in "run-meta.json",
+    BenchReport: "kafkasim.bench/2" in "bench.json",
+    MuseumReport: "kafkasim.museum/2" in "museum.json",
+    HistoryReport: "kafkasim.history-report/2" in "history-report.json",
+    Certificate: "kafkasim.certificate/2" in "certificate.json",
+    Explanation: "kafkasim.explanation/2" in "explanation.json",
+    RunDiff: "kafkasim.diff/2" in "diff.json",
 }
 
 /// The error for a text that is not the expected document.
@@ -69,7 +69,7 @@ pub enum ReadError {
         /// The parse error, with line and column.
         source: serde_json::Error,
     },
-    /// The text is a different kind of document, or has a different major version.
+    /// The text is a different kind of document, or has an unsupported major version.
     #[error("expected a {expected} document, found `{found}`")]
     OtherSchema {
         /// The expected schema name.
@@ -90,7 +90,8 @@ pub fn to_canonical_json<T: Serialize>(value: &T) -> String {
     text
 }
 
-/// Reads a document and verifies its schema name. Unknown fields are ignored.
+/// Reads a document and verifies its schema name. A version 1 document is upgraded to version 2. Unknown
+/// fields are ignored.
 ///
 /// # Errors
 ///
@@ -103,8 +104,13 @@ pub fn read<T: Document>(text: &str) -> Result<T, ReadError> {
     }
     let malformed = |source| ReadError::Malformed { expected: T::SCHEMA, source };
     let head: Head = serde_json::from_str(text).map_err(malformed)?;
-    if head.schema != T::SCHEMA {
+    if head.schema == T::SCHEMA {
+        return T::from_json(text).map_err(malformed);
+    }
+    if head.schema != T::SCHEMA.replace("/2", "/1") {
         return Err(ReadError::OtherSchema { expected: T::SCHEMA, found: head.schema });
     }
-    T::from_json(text).map_err(malformed)
+    let mut document = serde_json::from_str(text).map_err(malformed)?;
+    crate::upgrade::from_version_1(&mut document, T::SCHEMA);
+    T::from_json(&document.to_string()).map_err(malformed)
 }

@@ -1,9 +1,13 @@
 //! The output of kafkasim: versioned JSON documents, and their rendering as text and HTML.
 //!
-//! The types in [`model`] define the published formats, such as `kafkasim.report/1`. The simulator fills them
+//! The types in [`model`] define the published formats, such as `kafkasim.report/2`. The simulator fills them
 //! in, and every other output is a pure function of them: this crate never reads a clock, the environment or
 //! the terminal. It depends on no other crate of the workspace, so a program that reads reports needs only
 //! this crate or the committed JSON Schemas.
+//!
+//! A document always serializes to the same bytes, so two runs can be compared by digest. Values that depend
+//! on the machine, such as wall-clock time, are kept apart in [`RunMeta`]. [`json::read`] upgrades documents
+//! of schema version 1, so all other code sees only the current version.
 //!
 //! | module | contents |
 //! |---|---|
@@ -18,6 +22,8 @@
 //! | [`schema`] | the JSON Schemas of the documents, committed under `schema/` |
 //!
 //! # Example
+//!
+//! Write the report of a suite whose only run has no result, read it back, and render it for the terminal:
 //!
 //! ```
 //! use reports::model::{Seed, SuiteItem, Tool};
@@ -40,6 +46,7 @@ pub mod render;
 pub mod schema;
 pub mod stats;
 pub mod time;
+mod upgrade;
 pub mod write;
 
 pub use model::{BenchReport, Report, RunMeta, SuiteReport};

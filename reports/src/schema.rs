@@ -3,7 +3,7 @@
 /// A committed schema: the name that `kafkasim schema NAME` takes, and its text.
 #[derive(Debug, Clone, Copy)]
 pub struct CommittedSchema {
-    /// The short name, e.g. `report` for `kafkasim.report/1`.
+    /// The short name, e.g. `report` for `kafkasim.report/2`.
     pub name: &'static str,
     /// The schema as JSON, with a newline at the end.
     pub text: &'static str,
@@ -11,16 +11,16 @@ pub struct CommittedSchema {
 
 /// All schemas of this crate.
 pub const SCHEMAS: [CommittedSchema; 10] = [
-    CommittedSchema { name: "report", text: include_str!("../schema/report.v1.json") },
-    CommittedSchema { name: "suite", text: include_str!("../schema/suite.v1.json") },
-    CommittedSchema { name: "sweep", text: include_str!("../schema/sweep.v1.json") },
-    CommittedSchema { name: "run-meta", text: include_str!("../schema/run-meta.v1.json") },
-    CommittedSchema { name: "bench", text: include_str!("../schema/bench.v1.json") },
-    CommittedSchema { name: "museum", text: include_str!("../schema/museum.v1.json") },
-    CommittedSchema { name: "history-report", text: include_str!("../schema/history-report.v1.json") },
-    CommittedSchema { name: "certificate", text: include_str!("../schema/certificate.v1.json") },
-    CommittedSchema { name: "explanation", text: include_str!("../schema/explanation.v1.json") },
-    CommittedSchema { name: "diff", text: include_str!("../schema/diff.v1.json") },
+    CommittedSchema { name: "report", text: include_str!("../schema/report.v2.json") },
+    CommittedSchema { name: "suite", text: include_str!("../schema/suite.v2.json") },
+    CommittedSchema { name: "sweep", text: include_str!("../schema/sweep.v2.json") },
+    CommittedSchema { name: "run-meta", text: include_str!("../schema/run-meta.v2.json") },
+    CommittedSchema { name: "bench", text: include_str!("../schema/bench.v2.json") },
+    CommittedSchema { name: "museum", text: include_str!("../schema/museum.v2.json") },
+    CommittedSchema { name: "history-report", text: include_str!("../schema/history-report.v2.json") },
+    CommittedSchema { name: "certificate", text: include_str!("../schema/certificate.v2.json") },
+    CommittedSchema { name: "explanation", text: include_str!("../schema/explanation.v2.json") },
+    CommittedSchema { name: "diff", text: include_str!("../schema/diff.v2.json") },
 ];
 
 #[cfg(test)]
@@ -74,7 +74,7 @@ mod tests {
         ];
         for (committed, fresh) in SCHEMAS.iter().zip(fresh) {
             if std::env::var_os("UPDATE_SCHEMAS").is_some() {
-                let file = format!("{}/schema/{}.v1.json", env!("CARGO_MANIFEST_DIR"), committed.name);
+                let file = format!("{}/schema/{}.v2.json", env!("CARGO_MANIFEST_DIR"), committed.name);
                 std::fs::write(file, fresh).unwrap();
             } else {
                 let remedy = "UPDATE_SCHEMAS=1 cargo test -p reports schemas";

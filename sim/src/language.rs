@@ -24,9 +24,9 @@ use crate::nemesis::{POINTS, TURNING_POINTS};
 pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
     checks: CHECKS.iter().map(|row| CheckName { id: row.name, bounds: row.bounds }).collect(),
     anomalies: Anomaly::ALL
-        .map(Anomaly::word)
+        .map(Anomaly::name)
         .into_iter()
-        .chain(["duplicated"])
+        .chain(["doubled"])
         .chain(CauseKind::ALL.iter().map(|cause| cause.name()))
         .collect(),
     goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
@@ -233,7 +233,7 @@ mod tests {
             let parsed = LANGUAGE.parse("a.toml", &format!("{head}[expect]\naccept = ['{word}']\n"));
             parsed.unwrap_or_else(|report| panic!("{report}")).scenario.expect.accept
         };
-        assert!(accepted("duplicated").contains(Anomaly::Doubled.word()));
+        assert!(accepted("duplicated").contains(Anomaly::Duplicated.name()));
         assert_eq!(accepted("duplicated"), accepted("doubled"));
     }
 

@@ -227,7 +227,7 @@ fn acks_all_prevents_the_loss_of_acks_1_on_any_number_of_workers() {
     let effect = |change: &str| why.settings.iter().find(|row| row.change == change).map(|row| row.effect);
     assert_eq!(effect("with acks=all"), Some(Effect::Prevents));
     assert_eq!(effect("with min.insync.replicas=3"), Some(Effect::None));
-    assert_eq!(why.turn.as_ref().unwrap().step.what, "process crash of broker-0");
+    assert_eq!(why.critical_event.as_ref().unwrap().step.description, "process crash of broker-0");
     assert_eq!(why, explained("recipes/P01-acks-one", 3));
 }
 
@@ -253,7 +253,7 @@ fn six_lines_name_the_mechanism_of_an_injected_defect() {
     ] {
         let why = explained(&format!("museum/{piece}"), 2);
         assert!(
-            why.lines.len() <= 6 && why.lines.iter().any(|line| line.what.contains(mechanism)),
+            why.events.len() <= 6 && why.events.iter().any(|line| line.description.contains(mechanism)),
             "{why:#?}"
         );
         let fixed = &why.settings[0];

@@ -1,22 +1,22 @@
-//! Performance figures: `kafkasim.bench/1`.
+//! Performance figures: `kafkasim.bench/2`.
 
 use serde::{Deserialize, Serialize};
 
-/// The measurements of `kafkasim bench`.
+/// The simulator's own performance, as measured by `kafkasim dev bench`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct BenchReport {
-    /// Always `kafkasim.bench/1`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.bench/1")))]
+    /// Always `kafkasim.bench/2`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.bench/2")))]
     pub schema: String,
-    /// The figures, in the order in which they were measured.
-    pub figures: Vec<Figure>,
+    /// The benchmark results, in the order in which they were measured.
+    pub measurements: Vec<Measurement>,
 }
 
 /// One benchmark measurement.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Figure {
+pub struct Measurement {
     /// The stable name of the measurement, e.g. `failover_seeds_per_cpu_min`.
     pub name: String,
     /// The value, rounded down to whole units.
@@ -26,13 +26,13 @@ pub struct Figure {
     /// What exactly was measured.
     pub definition: String,
     /// The threshold that the value must meet; null if there is none.
-    pub bar: Option<Bar>,
+    pub threshold: Option<Threshold>,
 }
 
 /// A performance threshold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Bar {
+pub struct Threshold {
     /// Whether the threshold is a minimum or a maximum.
     pub limit: Limit,
     /// The threshold, in the unit of the measurement.
@@ -44,25 +44,25 @@ pub struct Bar {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Limit {
-    /// More is better.
+    /// The measurement must be at least the threshold.
     AtLeast,
-    /// Less is better.
+    /// The measurement must be at most the threshold.
     AtMost,
 }
 
 impl BenchReport {
     /// Creates a report from the given measurements.
-    pub fn new(figures: Vec<Figure>) -> BenchReport {
-        BenchReport { schema: <Self as crate::json::Document>::SCHEMA.to_owned(), figures }
+    pub fn new(measurements: Vec<Measurement>) -> BenchReport {
+        BenchReport { schema: <Self as crate::json::Document>::SCHEMA.to_owned(), measurements }
     }
 }
 
-impl Figure {
+impl Measurement {
     /// Returns whether the value meets its threshold, or `None` if it has none.
-    pub fn reaches_bar(&self) -> Option<bool> {
-        self.bar.map(|bar| match bar.limit {
-            Limit::AtLeast => self.value >= bar.value,
-            Limit::AtMost => self.value <= bar.value,
+    pub fn meets_threshold(&self) -> Option<bool> {
+        self.threshold.map(|threshold| match threshold.limit {
+            Limit::AtLeast => self.value >= threshold.value,
+            Limit::AtMost => self.value <= threshold.value,
         })
     }
 }
@@ -73,12 +73,15 @@ mod tests {
 
     #[test]
     fn a_threshold_is_a_minimum_or_a_maximum() {
-        let figure =
-            |value, limit| Figure { value, bar: Some(Bar { limit, value: 10 }), ..Figure::default() };
-        assert_eq!(figure(10, Limit::AtLeast).reaches_bar(), Some(true));
-        assert_eq!(figure(9, Limit::AtLeast).reaches_bar(), Some(false));
-        assert_eq!(figure(10, Limit::AtMost).reaches_bar(), Some(true));
-        assert_eq!(figure(11, Limit::AtMost).reaches_bar(), Some(false));
-        assert_eq!(Figure::default().reaches_bar(), None);
+        let measurement = |value, limit| Measurement {
+            value,
+            threshold: Some(Threshold { limit, value: 10 }),
+            ..Measurement::default()
+        };
+        assert_eq!(measurement(10, Limit::AtLeast).meets_threshold(), Some(true));
+        assert_eq!(measurement(9, Limit::AtLeast).meets_threshold(), Some(false));
+        assert_eq!(measurement(10, Limit::AtMost).meets_threshold(), Some(true));
+        assert_eq!(measurement(11, Limit::AtMost).meets_threshold(), Some(false));
+        assert_eq!(Measurement::default().meets_threshold(), None);
     }
 }

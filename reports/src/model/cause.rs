@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 macro_rules! causes {
     ($($variant:ident = $name:literal, $about:literal;)+) => {
-        /// A documented behaviour of Kafka that can explain an anomaly. `docs/concepts/verdicts-and-causes.md` gives the scope of
-        /// each.
+        /// A documented behaviour of Kafka that can explain an anomaly.
+        /// `docs/concepts/verdicts-and-causes.md` gives the scope of each.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[cfg_attr(test, derive(schemars::JsonSchema))]
         #[serde(rename_all = "kebab-case")]

@@ -16,20 +16,21 @@ pub struct Check {
     pub level: CheckLevel,
     /// The result of the check.
     pub result: CheckResult,
-    /// The total number of violations (records, elections and so on), even if the witness shows only a few.
+    /// The total number of violations (records, elections and so on), including those that `witness` omits.
     pub count: u64,
     /// The number of items, such as records or elections, that the check examined.
     pub examined: u64,
     /// How often the check's condition was evaluated. If 0, the result is vacuous or not applicable, never
     /// held.
     pub evaluations: u64,
-    /// How many anomalies a recorded cause explained, the harmless ones included.
+    /// The number of anomalies, harmless ones included, that a documented behaviour of Kafka explains, such
+    /// as an unclean leader election.
     #[serde(default)]
     pub explained: u64,
-    /// The causes that explained those anomalies.
+    /// The documented behaviours of Kafka that explain the anomalies that this check found.
     #[serde(default)]
     pub causes: Vec<CauseKind>,
-    /// The comparisons that the check had to skip.
+    /// The cases that the check could not verify, counted by reason.
     #[serde(default)]
     pub skipped: Vec<Skipped>,
     /// A one-sentence summary of the result; null if there is nothing to report.
@@ -38,13 +39,13 @@ pub struct Check {
     pub witness: Option<Witness>,
 }
 
-/// Comparisons that a check skipped for one reason.
+/// The cases, such as records or offsets, that a check could not verify for one reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Skipped {
-    /// The number of skipped comparisons.
+    /// The number of cases that the check could not verify.
     pub count: u64,
-    /// The reason for skipping them, as a clause.
+    /// The reason why the check could not verify these cases.
     pub reason: String,
 }
 
@@ -74,7 +75,7 @@ pub enum CheckResult {
     NotApplicable,
     /// The check applies but was never evaluated, so it proves nothing.
     Vacuous,
-    /// The check found anomalies, and a recorded cause explains each of them.
+    /// The check found anomalies, but the configuration permits each of them, e.g. a loss with `acks=1`.
     PermittedLoss,
 }
 
@@ -94,35 +95,35 @@ impl fmt::Display for CheckResult {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Witness {
-    /// The partition concerned, as `topic/index`.
+    /// The partition on which the check was violated, as `topic/index`.
     pub partition: Option<String>,
-    /// First and last offset concerned.
+    /// The first and the last affected offset, inclusive.
     pub offsets: Option<[Offset; 2]>,
     /// A sample of the affected record keys.
     pub keys_sample: Vec<String>,
-    /// The events, oldest first.
+    /// The events that show the violation, oldest first.
     pub steps: Vec<Step>,
     /// The source of the violated rule, e.g. `KIP-101; KAFKA-4623`.
     pub spec: Option<String>,
-    /// The event at which the violation became inevitable (state checks).
+    /// The id of the event at which the violation became inevitable, for checks of the nodes' internal state.
     pub first_bad_event: Option<u64>,
-    /// The event at which a client could observe the violation.
+    /// The id of the event at which a client could observe the violation.
     pub final_bad_event: Option<u64>,
 }
 
-/// One event of a witness. `replay --until EVENT` stops at its event id.
+/// One event of a run, as listed in the evidence for a violation, an explanation or a diff.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Step {
-    /// Event id.
+    /// The event's sequence number in the run, as `replay --until` takes it.
     pub event: u64,
     /// The simulated time of the event, in microseconds.
     pub t_us: u64,
     /// The node on which the event happened, e.g. `broker-0`.
     pub node: String,
     /// A description of the event.
-    pub what: String,
-    /// The offset concerned.
+    pub description: String,
+    /// The log offset that the event is about, if any.
     pub offset: Option<Offset>,
     /// The leader epoch at the time of the event.
     pub leader_epoch: Option<i32>,
@@ -136,13 +137,13 @@ pub struct Step {
 
 impl Step {
     /// Creates a step without offsets or epochs.
-    pub fn new(event: u64, t_us: u64, node: &str, what: &str) -> Step {
-        let (node, what) = (node.to_owned(), what.to_owned());
+    pub fn new(event: u64, t_us: u64, node: &str, description: &str) -> Step {
+        let (node, description) = (node.to_owned(), description.to_owned());
         Step {
             event,
             t_us,
             node,
-            what,
+            description,
             offset: None,
             leader_epoch: None,
             partition_epoch: None,
@@ -161,7 +162,7 @@ pub enum Anomaly {
     #[default]
     Lost,
     /// Records are duplicated in the log.
-    Doubled,
+    Duplicated,
     /// Records of one producer or one key are stored or consumed in a different order than they were sent.
     Reordered,
     /// Acknowledged records are in the log, but a group will never consume them.
@@ -178,7 +179,7 @@ impl Anomaly {
     /// All kinds of anomaly, most severe first.
     pub const ALL: [Anomaly; 7] = [
         Anomaly::Lost,
-        Anomaly::Doubled,
+        Anomaly::Duplicated,
         Anomaly::Reordered,
         Anomaly::Unread,
         Anomaly::Aborted,
@@ -187,10 +188,10 @@ impl Anomaly {
     ];
 
     /// Returns the name used in JSON and in a parsed `[expect] accept` list.
-    pub fn word(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Anomaly::Lost => "lost",
-            Anomaly::Doubled => "doubled",
+            Anomaly::Duplicated => "duplicated",
             Anomaly::Reordered => "reordered",
             Anomaly::Unread => "unread",
             Anomaly::Aborted => "aborted",
@@ -200,28 +201,27 @@ impl Anomaly {
     }
 }
 
-/// Formats the name shown to users. It differs from the JSON value only for `Doubled`, which is `duplicated`.
 impl fmt::Display for Anomaly {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(if *self == Anomaly::Doubled { "duplicated" } else { self.word() })
+        f.pad(self.name())
     }
 }
 
 /// An anomaly that the configuration permits, such as lost, duplicated or reordered records.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct PermittedLoss {
+pub struct PermittedAnomaly {
     /// The kind of anomaly.
     #[serde(default)]
     pub anomaly: Anomaly,
-    /// The cause that explains it; null in reports of older versions.
+    /// The documented behaviour of Kafka that explains the anomaly; null in early version 1 reports.
     #[serde(default)]
     pub cause: Option<CauseKind>,
     /// The partition, as `topic/index`.
     pub partition: String,
-    /// First and last offset concerned.
+    /// The first and the last affected offset, inclusive.
     pub offsets: [Offset; 2],
-    /// Number of records concerned.
+    /// The number of affected records.
     pub count: u64,
     /// The setting or condition that permits the anomaly, e.g. `unclean.leader.election.enable=true`.
     pub reason: String,
@@ -229,21 +229,21 @@ pub struct PermittedLoss {
     #[serde(default)]
     pub prevented_by: Option<String>,
     /// The faults and events that led to the anomaly.
-    pub responsible: Vec<Responsible>,
+    pub responsible: Vec<ResponsibleEvent>,
 }
 
-/// One cause of a permitted loss: a fault, or an event that followed from one.
+/// An event that led to a permitted anomaly: a fault, or a consequence such as an unclean election.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Responsible {
-    /// The fault injection, as `id#n`; null if the event is not itself a fault, e.g. an unclean election.
+pub struct ResponsibleEvent {
+    /// The fault's id and occurrence, e.g. `crash#1`; null if the event is not itself a fault.
     pub fault: Option<String>,
-    /// Event id.
+    /// The event's sequence number in the run, as `replay --until` takes it.
     pub event: u64,
     /// The simulated time of the event, in microseconds.
     pub t_us: u64,
     /// A description of the event.
-    pub what: String,
+    pub description: String,
 }
 
 /// A panic inside a node, which counts as a violation.

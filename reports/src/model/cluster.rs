@@ -15,7 +15,8 @@ use serde::{Deserialize, Serialize};
 pub struct Failover {
     /// The partition, as `topic/index`.
     pub partition: String,
-    /// The fault that caused the failover, as `id#n`; null if the cluster moved the leadership on its own.
+    /// The id and occurrence of the fault that caused the failover, e.g. `crash#1`; null if the cluster moved
+    /// the leadership on its own.
     pub cause: Option<String>,
     /// The broker id of the old leader.
     pub old_leader: Option<i32>,
@@ -70,10 +71,10 @@ pub struct Availability {
     /// The longest simulated time for which consumers without a group received nothing although records had
     /// been sent.
     #[serde(default)]
-    pub unread_us: u64,
-    /// The reason for `unread_us`, if it was an open transaction.
+    pub unreadable_us: u64,
+    /// A description of the open transaction that blocked consumers for `unreadable_us`, if one did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unread_because: Option<String>,
+    pub unreadable_reason: Option<String>,
     /// The periods in which the partition was unavailable for writes.
     pub windows: Vec<Window>,
 }
@@ -87,7 +88,7 @@ pub struct Window {
     /// The end of the period, exclusive.
     pub to_us: u64,
     /// The reason for the unavailability.
-    pub why: String,
+    pub reason: String,
 }
 
 /// One committed change of a partition's in-sync replicas.
@@ -109,7 +110,7 @@ pub struct IsrChange {
     pub event: Option<u64>,
 }
 
-/// Elections of the run.
+/// The KRaft quorum and partition leader elections of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Elections {
@@ -133,6 +134,6 @@ pub struct ControllerElection {
     pub leader: i32,
     /// The leader's host name in the scenario.
     pub node: String,
-    /// The event id.
+    /// The sequence number of the election among the run's events.
     pub event: Option<u64>,
 }

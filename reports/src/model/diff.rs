@@ -1,4 +1,4 @@
-//! A comparison of two runs: `kafkasim.diff/1`.
+//! A comparison of two runs: `kafkasim.diff/2`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,24 +11,24 @@ use crate::time::seconds;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RunDiff {
-    /// Always `kafkasim.diff/1`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.diff/1")))]
+    /// Always `kafkasim.diff/2`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.diff/2")))]
     pub schema: String,
     /// The keys of the two runs, as `scenario[@variant]/seed-N`.
     pub runs: [String; 2],
-    /// Whether the runs have the same fingerprint.
+    /// Whether the runs have identical events, according to the hash over all of them.
     pub has_same_events: bool,
     /// Whether both runs could be replayed. If a report comes from a different build or scenario file, events
     /// are not compared.
     pub is_replayed: bool,
     /// The inputs that differ: the seed, scenario values by path, and the version.
-    pub causes: Vec<Difference>,
+    pub inputs: Vec<Difference>,
     /// The first pair of events that differ in any way. An element is null if that run had already ended.
     pub first_event: Option<[Option<Step>; 2]>,
     /// The first pair of major events after startup (faults, elections, ISR changes) that differ in more than
     /// their time.
-    pub first_turn: Option<[Option<Step>; 2]>,
-    /// The results that differ.
+    pub first_major_event: Option<[Option<Step>; 2]>,
+    /// The results that differ between the runs, such as the verdict or the number of lost records.
     pub results: Vec<Difference>,
 }
 
@@ -44,7 +44,7 @@ impl RunDiff {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Difference {
     /// The name of the value.
-    pub what: String,
+    pub name: String,
     /// The value in each run; null if that run has none.
     pub values: [Option<String>; 2],
 }
@@ -58,20 +58,20 @@ impl Difference {
         let names =
             sides.into_iter().flatten().map(|(name, _)| name).filter(|name| seen.insert(name.clone()));
         let all =
-            names.map(|what| Difference { values: maps.each_ref().map(|map| map.get(&what).cloned()), what });
+            names.map(|name| Difference { values: maps.each_ref().map(|map| map.get(&name).cloned()), name });
         all.filter(|one| one.values[0] != one.values[1]).collect()
     }
 }
 
 impl Report {
     /// Returns the main results of the run as names and values, most important first.
-    pub fn figures(&self) -> Vec<(String, String)> {
-        let mut figures = vec![("verdict".to_owned(), self.verdict.to_string())];
-        figures
+    pub fn main_results(&self) -> Vec<(String, String)> {
+        let mut results = vec![("verdict".to_owned(), self.verdict.to_string())];
+        results
             .extend(self.violated().map(|check| (check.name.clone(), format!("violated ({})", check.count))));
         for anomaly in Anomaly::ALL {
-            let losses = self.permitted_losses.iter().filter(|loss| loss.anomaly == anomaly);
-            figures.push((
+            let losses = self.permitted_anomalies.iter().filter(|loss| loss.anomaly == anomaly);
+            results.push((
                 format!("records {anomaly}, permitted"),
                 losses.map(|loss| loss.count).sum::<u64>().to_string(),
             ));
@@ -83,7 +83,7 @@ impl Report {
             ("records written", self.clients.produced.to_string()),
             ("records acknowledged", self.clients.acked.to_string()),
             ("writes unavailable", longest(|one| one.unwritable_us)),
-            ("reads unavailable", longest(|one| one.unread_us)),
+            ("reads unavailable", longest(|one| one.unreadable_us)),
             ("faults", self.faults.len().to_string()),
             ("failovers", self.failovers.len().to_string()),
             ("unclean elections", self.elections.partition_unclean.to_string()),
@@ -95,7 +95,7 @@ impl Report {
             ),
             ("simulated time", seconds(self.time.end_us)),
         ];
-        figures.extend(plain.map(|(name, value)| (name.to_owned(), value)));
-        figures
+        results.extend(plain.map(|(name, value)| (name.to_owned(), value)));
+        results
     }
 }

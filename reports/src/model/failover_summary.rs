@@ -47,9 +47,9 @@ pub struct FailoverSummary {
 }
 
 impl Failover {
-    /// Returns the time from the fault to `moment`, or from the election if there was no fault.
-    pub fn until(&self, moment: Option<u64>) -> Option<u64> {
-        moment?.checked_sub(self.fault_us.or(self.elected_us)?)
+    /// Returns the time from the fault to `stage_us`, or from the election if there was no fault.
+    pub fn until(&self, stage_us: Option<u64>) -> Option<u64> {
+        stage_us?.checked_sub(self.fault_us.or(self.elected_us)?)
     }
 }
 

@@ -10,23 +10,23 @@ use serde::{Deserialize, Serialize};
 pub struct Fault {
     /// The fault's `id` in the scenario.
     pub id: String,
-    /// The number of this injection of the fault, starting at 1. The rest of the report refers to it as
-    /// `id#n`.
-    pub n: u64,
+    /// The number of this injection of the fault, starting at 1. The rest of the report refers to the second
+    /// injection of the fault `crash` as `crash#2`.
+    pub occurrence: u64,
     /// The fault type, e.g. `crash`, `partition` or `pause`.
     pub kind: String,
     /// The mode of the fault type, e.g. `process` or `power`.
     pub mode: Option<String>,
     /// A description of the fault, e.g. `power loss of broker-1`.
     #[serde(default)]
-    pub what: String,
-    /// The trigger as written in the scenario.
+    pub description: String,
+    /// The time or condition that triggers the fault, as written in the scenario.
     pub trigger: Option<String>,
     /// The time at which the fault was injected.
     pub fired_at_us: u64,
     /// The time at which the fault ended; null if it has no end or had not ended.
     pub healed_at_us: Option<u64>,
-    /// The affected nodes, after roles were resolved.
+    /// The names of the affected nodes, after targets such as `leader(orders/0)` were resolved.
     pub targets: Vec<String>,
     /// The event id of the injection.
     pub event: u64,
@@ -41,7 +41,7 @@ pub struct UnfiredFault {
     pub id: String,
     /// The fault type.
     pub kind: String,
-    /// The trigger as written in the scenario.
+    /// The time or condition that triggers the fault, as written in the scenario.
     pub trigger: Option<String>,
     /// The reason why the fault had no effect.
     pub reason: UnfiredReason,
@@ -61,7 +61,7 @@ pub enum UnfiredReason {
     /// The fault fired but affected nothing, e.g. no message was dropped and no unsynced data was lost.
     NoEffect,
     /// The cluster rejected the admin request, or accepted one that it was expected to reject.
-    Refused,
+    Rejected,
     /// The admin operation was still in progress when the run ended.
     Unfinished,
 }
@@ -72,7 +72,7 @@ impl fmt::Display for UnfiredReason {
             UnfiredReason::ConditionUnmet => "condition-unmet",
             UnfiredReason::NoTarget => "no-target",
             UnfiredReason::NoEffect => "no-effect",
-            UnfiredReason::Refused => "refused",
+            UnfiredReason::Rejected => "rejected",
             UnfiredReason::Unfinished => "unfinished",
         })
     }
@@ -81,13 +81,13 @@ impl fmt::Display for UnfiredReason {
 /// A goal of the scenario: something that must have happened for the run to prove anything.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Reach {
-    /// The name of the counter that the goal is about.
+pub struct Goal {
+    /// The counter that the scenario sets a condition on, e.g. `leader_changes`.
     pub name: String,
     /// The condition on the counter, e.g. `>= 1`.
-    pub want: String,
+    pub condition: String,
     /// The value of the counter at the end of the run.
-    pub got: u64,
-    /// Whether the condition holds.
-    pub ok: bool,
+    pub actual: u64,
+    /// Whether the counter met the condition at the end of the run.
+    pub reached: bool,
 }

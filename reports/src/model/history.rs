@@ -1,4 +1,4 @@
-//! The result of checking a client history: `kafkasim.history-report/1`.
+//! The result of checking a client history: `kafkasim.history-report/2`.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,14 +8,14 @@ use super::Verdict;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct HistoryReport {
-    /// Always `kafkasim.history-report/1`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.history-report/1")))]
+    /// Always `kafkasim.history-report/2`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.history-report/2")))]
     pub schema: String,
     /// The history file that was checked.
     pub history: String,
     /// The verdict for the whole history.
     pub verdict: Verdict,
-    /// The number of invocations and completions.
+    /// The number of history entries that start or complete a client operation.
     pub events: u64,
     /// The number of records sent.
     pub sends: u64,
@@ -26,7 +26,7 @@ pub struct HistoryReport {
     /// The number of lines that record the start or end of a fault.
     pub faults: u64,
     /// The reasons why the verdict is uncertain, one sentence each.
-    pub unsure: Vec<String>,
+    pub uncertainties: Vec<String>,
     /// The number of anomalies of each name and severity, most severe first.
     pub counts: Vec<AnomalyCount>,
     /// The first 1,000 anomalies of each row of `counts`, sorted by name and operations.
@@ -43,7 +43,7 @@ pub enum Severity {
     /// A setting declared in the history permits the anomaly.
     Permitted,
     /// The anomaly may be an artefact of an incomplete history.
-    Unsure,
+    Uncertain,
     /// The history has nothing to check.
     Vacuous,
     /// Kafka does not guarantee the absence of the anomaly, or the user accepts it.
@@ -63,7 +63,7 @@ pub struct AnomalyCount {
     /// The number of occurrences.
     pub count: u64,
     /// A description of the anomaly.
-    pub meaning: String,
+    pub description: String,
 }
 
 /// One anomaly found in a history.
@@ -72,7 +72,7 @@ pub struct AnomalyCount {
 pub struct HistoryAnomaly {
     /// The stable name of the anomaly.
     pub anomaly: String,
-    /// The partition; null for a cycle.
+    /// The affected partition; null for a dependency cycle between transactions.
     pub key: Option<String>,
     /// The effect of the anomaly on the verdict.
     pub severity: Severity,
@@ -82,14 +82,14 @@ pub struct HistoryAnomaly {
     pub ops: Vec<i64>,
     /// The values and offsets involved, as written in the history, under Jepsen's field names.
     pub detail: serde_json::Value,
-    /// The index of the last event that the witness needs. Showing that something never happened needs the
-    /// whole history.
+    /// The index of the last history entry that is needed to show the anomaly. Showing that something never
+    /// happened needs the whole history.
     pub min_prefix: i64,
-    /// The relevant parts of those operations.
+    /// The client operations that show the anomaly, reduced to their relevant parts.
     pub witness: Vec<HistoryStep>,
 }
 
-/// One operation of a witness.
+/// One client operation in the evidence for an anomaly.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct HistoryStep {
@@ -100,5 +100,5 @@ pub struct HistoryStep {
     /// The outcome of the operation: `ok`, `fail` or `info` (unknown).
     pub outcome: String,
     /// A description of the operation.
-    pub what: String,
+    pub description: String,
 }

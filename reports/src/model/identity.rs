@@ -28,7 +28,7 @@ impl Tool {
     }
 }
 
-/// The scenario file and the choices made for this run.
+/// The scenario file of a run, with the selected variant and the `--set` overrides.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Scenario {
@@ -41,7 +41,7 @@ pub struct Scenario {
     /// The `[[variant]]` that ran, if one was chosen.
     pub variant: Option<String>,
     /// `--set PATH=VALUE` overrides, as text.
-    pub params: BTreeMap<String, String>,
+    pub overrides: BTreeMap<String, String>,
     /// Digest of the scenario after variant and overrides.
     pub resolved_digest: String,
 }
@@ -57,7 +57,7 @@ pub struct Expected {
     /// The kinds of permitted anomaly that do not affect the verdict.
     #[serde(default)]
     pub accept: Vec<Anomaly>,
-    /// The causes whose anomalies, of any kind, do not affect the verdict.
+    /// The behaviours of Kafka, such as `retention`, whose anomalies do not affect the verdict.
     #[serde(default)]
     pub accept_causes: Vec<super::CauseKind>,
     /// Whether the run can pass although a fault had no effect.
@@ -72,9 +72,7 @@ pub struct Reproduce {
     /// The command that runs the same scenario with the same seed.
     pub command: String,
     /// The command that replays up to the main finding with a debug trace; null if there is no finding.
-    pub window: Option<String>,
-    /// Path of the saved plan, when one was written.
-    pub plan: Option<String>,
+    pub trace_command: Option<String>,
 }
 
 /// A rolling hash over every delivered frame, disk completion, timer and observation. Runs with equal
@@ -93,11 +91,11 @@ pub struct Fingerprint {
     pub checkpoints: Vec<Checkpoint>,
 }
 
-/// The fingerprint at one event.
+/// An intermediate value of the rolling hash over a run's events.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Checkpoint {
-    /// Event id.
+    /// The sequence number of the last event that the hash covers.
     pub event: u64,
     /// Simulated time of the event.
     pub t_us: u64,
@@ -115,7 +113,7 @@ pub struct TimeSpan {
     pub phases: Vec<Phase>,
 }
 
-/// One phase: `start`, `run` or `settle`.
+/// One phase of a run, such as `start`, `run` or `settle` (recovery after all faults are healed).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Phase {

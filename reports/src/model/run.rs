@@ -1,4 +1,4 @@
-//! The report of one run: `kafkasim.report/1`.
+//! The report of one run: `kafkasim.report/2`.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Availability, Check, CheckResult, Clients, Config, Coverage, Elections, EndReason, Expected, Failover,
-    FailoverSummary, Fault, Fingerprint, Group, IsrChange, Outcome, Panic, PermittedLoss, Promise, Reach,
+    FailoverSummary, Fault, Fingerprint, Goal, Group, Guarantee, IsrChange, Outcome, Panic, PermittedAnomaly,
     Reproduce, Scenario, Seed, TimeSpan, Tool, UnfiredFault, Verdict,
 };
 
@@ -14,16 +14,16 @@ use super::{
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Report {
-    /// Always `kafkasim.report/1`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.report/1")))]
+    /// Always `kafkasim.report/2`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.report/2")))]
     pub schema: String,
     /// The build that wrote the report.
     pub tool: Tool,
-    /// The scenario.
+    /// The scenario file, with the variant and overrides of this run.
     pub scenario: Scenario,
-    /// The seed.
+    /// The seed from which all randomness of the run derives.
     pub seed: Seed,
-    /// The digest of the plan generated from the scenario and the seed.
+    /// The digest of the plan: the scenario with each of its random values fixed by the seed.
     pub plan_digest: String,
     /// The verdict, regardless of what the scenario expects.
     pub verdict: Verdict,
@@ -51,15 +51,16 @@ pub struct Report {
     pub faults: Vec<Fault>,
     /// The faults that did not have their intended effect.
     pub unfired_faults: Vec<UnfiredFault>,
-    /// Goals of the scenario.
-    pub reach: Vec<Reach>,
+    /// The scenario's conditions on what must happen in the run, e.g. at least one leader change, with
+    /// results.
+    pub goals: Vec<Goal>,
     /// Every check, in the order of `kafkasim list checks`.
     pub checks: Vec<Check>,
     /// Anomalies that the configuration allows: losses, duplicates and the others.
-    pub permitted_losses: Vec<PermittedLoss>,
+    pub permitted_anomalies: Vec<PermittedAnomaly>,
     /// The guarantees of the configuration, regardless of what happened in this run.
     #[serde(default)]
-    pub promises: Vec<Promise>,
+    pub guarantees: Vec<Guarantee>,
     /// Panics of nodes.
     pub panics: Vec<Panic>,
     /// The partition leader changes, in chronological order.
@@ -80,7 +81,7 @@ pub struct Report {
     pub streams: BTreeMap<String, super::Stream>,
     /// The totals over all producers.
     pub clients: Clients,
-    /// The coverage probes that the run hit and missed.
+    /// Which kinds of event, such as crashes or ISR shrinks, occurred in the run. Each kind has a counter.
     pub coverage: Coverage,
     /// The configs without effect, and the digest of the defaults.
     pub config: Config,
@@ -92,13 +93,13 @@ impl Report {
     /// Returns whether a pass was expected, but the run had a permitted anomaly that the scenario does not
     /// accept.
     pub fn is_permitted(&self) -> bool {
-        let came = (self.verdict, self.outcome) == (Verdict::PermittedLoss, Outcome::Unexpected);
-        came && self.expected.verdict == Verdict::Pass
+        let is_unaccepted = (self.verdict, self.outcome) == (Verdict::PermittedLoss, Outcome::Unexpected);
+        is_unaccepted && self.expected.verdict == Verdict::Pass
     }
 
     /// Creates a report without results. It is inconclusive, with exit code 2, so that it cannot pass if a
     /// field is never filled in.
-    pub fn unjudged(tool: Tool, scenario: Scenario, seed: Seed, expected: Expected) -> Report {
+    pub fn without_results(tool: Tool, scenario: Scenario, seed: Seed, expected: Expected) -> Report {
         Report {
             schema: <Self as crate::json::Document>::SCHEMA.to_owned(),
             tool,
@@ -117,10 +118,10 @@ impl Report {
             defects: Vec::new(),
             faults: Vec::new(),
             unfired_faults: Vec::new(),
-            reach: Vec::new(),
+            goals: Vec::new(),
             checks: Vec::new(),
-            permitted_losses: Vec::new(),
-            promises: Vec::new(),
+            permitted_anomalies: Vec::new(),
+            guarantees: Vec::new(),
             panics: Vec::new(),
             failovers: Vec::new(),
             failover_summary: FailoverSummary::default(),
@@ -137,7 +138,7 @@ impl Report {
     }
 
     /// Computes `failover_summary`. Call it after setting `failovers`, `availability` and `isr_changes`.
-    pub fn sum_up(&mut self) {
+    pub fn summarize_failovers(&mut self) {
         self.failover_summary = FailoverSummary::of(&self.failovers, &self.availability, &self.isr_changes);
     }
 

@@ -1,4 +1,4 @@
-//! Machine-dependent data about a run, kept separate from its report: `kafkasim.run-meta/1`.
+//! Machine-dependent data about a run, kept separate from its report: `kafkasim.run-meta/2`.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RunMeta {
-    /// Always `kafkasim.run-meta/1`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.run-meta/1")))]
+    /// Always `kafkasim.run-meta/2`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.run-meta/2")))]
     pub schema: String,
     /// Wall time of the run.
     pub wall_us: u64,

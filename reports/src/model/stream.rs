@@ -7,15 +7,15 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Stream {
     /// The task migrations, in chronological order.
-    pub takeovers: Vec<Takeover>,
+    pub task_migrations: Vec<TaskMigration>,
     /// The results of the application's pull queries at the end of the run.
-    pub answers: Vec<Answer>,
+    pub query_results: Vec<QueryResult>,
 }
 
 /// A task migration: a stream task resumes after it was lost or revoked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Takeover {
+pub struct TaskMigration {
     /// The task id, as sub-topology and partition, e.g. `1_0`.
     pub task: String,
     /// The instance that ran the task before.
@@ -26,7 +26,7 @@ pub struct Takeover {
     pub t_us: u64,
     /// The time for which the task was unavailable, since the previous instance revoked it, crashed or
     /// paused.
-    pub stood_still_us: u64,
+    pub unavailable_us: u64,
     /// The part of the unavailability between the task's assignment and its resumption.
     pub restore_us: u64,
     /// The number of records restored from the task's changelogs.
@@ -36,7 +36,7 @@ pub struct Takeover {
 /// The result of a pull query (`SELECT`) on a table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Answer {
+pub struct QueryResult {
     /// The query as written in the scenario.
     pub query: String,
     /// The column names.

@@ -1,4 +1,4 @@
-//! The report of a suite: `kafkasim.suite/1`.
+//! The report of a suite: `kafkasim.suite/2`.
 
 use std::fmt;
 
@@ -14,8 +14,8 @@ const EXIT_INTERNAL: u8 = 70;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct SuiteReport {
-    /// Always `kafkasim.suite/1`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.suite/1")))]
+    /// Always `kafkasim.suite/2`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.suite/2")))]
     pub schema: String,
     /// The build that wrote the report.
     pub tool: Tool,
@@ -35,7 +35,7 @@ pub struct SuiteReport {
     pub items: Vec<SuiteItem>,
 }
 
-/// One shard of a suite.
+/// One of the parts into which `suite --shard M/N` splits the runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Shard {
@@ -57,7 +57,7 @@ impl fmt::Display for Shard {
 pub struct SuiteCounts {
     /// The number of all runs.
     pub total: u64,
-    /// The number of runs that ended as expected or are marked `forgiven`.
+    /// The number of runs that ended as expected or are marked `found_by_other_seed`.
     pub as_expected: u64,
     /// The number of runs with an unexpected verdict.
     pub unexpected: u64,
@@ -66,7 +66,7 @@ pub struct SuiteCounts {
     /// The number of seeds that gave two different runs (exit code 3).
     pub nondeterministic: u64,
     /// The number of runs with an internal error (exit code 70).
-    pub internal: u64,
+    pub internal_errors: u64,
 }
 
 /// One run of a suite.
@@ -79,7 +79,7 @@ pub struct SuiteItem {
     pub scenario: String,
     /// The variant, if one ran.
     pub variant: Option<String>,
-    /// The seed.
+    /// The random seed of the run.
     pub seed: Seed,
     /// The result of comparing the verdict with the expectation.
     pub outcome: Outcome,
@@ -94,11 +94,11 @@ pub struct SuiteItem {
     /// Whether the run does not fail the suite, because the scenario has `seeds = "some"` and another seed
     /// shows the expected finding. In a shard this is provisional, and the merge decides.
     #[serde(default)]
-    pub forgiven: bool,
-    /// Whether the run's only failure is that it lacks a finding that `seeds = "some"` requires of at least
-    /// one seed.
+    pub found_by_other_seed: bool,
+    /// Whether the run's only failure is that it lacks the expected violation or anomaly, which the scenario
+    /// requires of just one seed (`seeds = "some"`).
     #[serde(default)]
-    pub forgivable: bool,
+    pub lacks_expected_finding: bool,
     /// The failover statistics of the run.
     #[serde(default)]
     pub failovers: RunFailovers,
@@ -110,19 +110,19 @@ pub struct SuiteItem {
     pub input_digest: Option<String>,
     /// The failure details; null if the exit code is 0.
     #[serde(default)]
-    pub complaint: Option<Box<Complaint>>,
+    pub failure: Option<Box<FailureDetails>>,
 }
 
 /// The failure details that a CI system shows for a run with an unexpected result.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Complaint {
+pub struct FailureDetails {
     /// The scenario file, relative to the working directory.
     pub file: String,
     /// The relevant line of the file, starting at 1: the fault that had no effect, or else the expectation,
     /// or else the name.
     pub line: u64,
-    /// The verdict word and its reason, on one line.
+    /// The result, such as `FAIL`, and its reason, on one line.
     pub headline: String,
     /// The first lines of the result, as the terminal shows them.
     pub text: String,
@@ -130,7 +130,7 @@ pub struct Complaint {
     pub command: String,
 }
 
-impl fmt::Display for Complaint {
+impl fmt::Display for FailureDetails {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}\n\n{}", self.text, self.command)
     }
@@ -140,7 +140,7 @@ impl fmt::Display for Complaint {
 /// exit code and the outcome, and is not serialized.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ItemKind {
-    /// Internal error.
+    /// The simulator itself failed (exit code 70).
     Internal,
     /// The same seed gave two different runs.
     Nondeterministic,
@@ -174,12 +174,12 @@ impl SuiteItem {
             verdict: Verdict::Inconclusive,
             permitted: false,
             exit_code: 2,
-            forgiven: false,
-            forgivable: false,
+            found_by_other_seed: false,
+            lacks_expected_finding: false,
             failovers: RunFailovers::default(),
             report_digest: None,
             input_digest: None,
-            complaint: None,
+            failure: None,
         }
     }
 
@@ -194,7 +194,7 @@ impl SuiteItem {
             (EXIT_INTERNAL, _) => ItemKind::Internal,
             (EXIT_NONDETERMINISM, _) => ItemKind::Nondeterministic,
             (_, Outcome::AsExpected) => ItemKind::AsExpected,
-            _ if self.forgiven => ItemKind::AsExpected,
+            _ if self.found_by_other_seed => ItemKind::AsExpected,
             (_, Outcome::Unexpected) => ItemKind::Unexpected,
             (_, Outcome::Inconclusive) => ItemKind::Inconclusive,
         }
@@ -226,7 +226,7 @@ impl SuiteCounts {
 
     fn of_kind(&mut self, kind: ItemKind) -> &mut u64 {
         match kind {
-            ItemKind::Internal => &mut self.internal,
+            ItemKind::Internal => &mut self.internal_errors,
             ItemKind::Nondeterministic => &mut self.nondeterministic,
             ItemKind::Unexpected => &mut self.unexpected,
             ItemKind::Inconclusive => &mut self.inconclusive,
@@ -302,7 +302,7 @@ mod tests {
             unexpected: 1,
             inconclusive: 1,
             nondeterministic: 1,
-            internal: 1,
+            internal_errors: 1,
         };
         assert_eq!(counts, want);
     }

@@ -1,4 +1,4 @@
-//! A comparison of configurations on the same seeds: `kafkasim.sweep/1`.
+//! A comparison of configurations on the same seeds: `kafkasim.sweep/2`.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use crate::stats::Quantiles;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct SweepReport {
-    /// Always `kafkasim.sweep/1`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.sweep/1")))]
+    /// Always `kafkasim.sweep/2`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.sweep/2")))]
     pub schema: String,
     /// The build that wrote the report.
     pub tool: Tool,
@@ -21,17 +21,17 @@ pub struct SweepReport {
     pub scenario: String,
     /// The settings that are varied.
     pub axes: Vec<Axis>,
-    /// The seeds of every cell that ran.
+    /// The seeds on which each configuration was run.
     pub seeds: Vec<Seed>,
     /// Whether all requested seeds and cells were run; false if the time budget ended the sweep early.
     pub complete: bool,
     /// The quantities that are measured in each run.
     pub measures: Vec<Measure>,
-    /// Every combination of values; the last axis changes fastest.
+    /// The compared configurations: every combination of the settings' values. The last axis changes fastest.
     pub cells: Vec<Cell>,
 }
 
-/// One setting and its values.
+/// One setting that a sweep varies, and its values.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Axis {
@@ -63,7 +63,7 @@ pub enum Unit {
     /// Records affected by an anomaly. Cells are compared by the sum over seeds, so that a rare loss counts.
     Records,
     /// Unavailability in simulated microseconds, compared by median and 99th percentile.
-    StandstillUs,
+    UnavailableUs,
     /// Latency in simulated microseconds, compared by median.
     LatencyUs,
     /// Records per simulated minute, compared by median.
@@ -77,13 +77,13 @@ impl Unit {
     pub fn statistics(self) -> &'static [Statistic] {
         match self {
             Unit::Records => &[Statistic::Sum],
-            Unit::StandstillUs => &[Statistic::Median, Statistic::P99],
+            Unit::UnavailableUs => &[Statistic::Median, Statistic::P99],
             Unit::LatencyUs | Unit::PerMinute | Unit::Count => &[Statistic::Median],
         }
     }
 }
 
-/// A statistic of a [`Spread`].
+/// A statistic of a [`Distribution`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Statistic {
     /// The sum over all seeds.
@@ -100,24 +100,24 @@ pub enum Statistic {
 pub struct Cell {
     /// The number of the cell, starting at 1.
     pub number: u64,
-    /// The cell's value on each axis.
+    /// The value of each varied setting in this configuration, in the order of `axes`.
     pub values: Vec<String>,
     /// Whether the cell was measured successfully.
     pub state: CellState,
-    /// The reason why the cell is refused, inconclusive or violated.
+    /// The reason why the cell is invalid, inconclusive or violated.
     pub reason: Option<String>,
     /// The number of a Pareto-optimal cell that dominates this one: better in one measure, worse in none, and
     /// with at least the same guarantees.
-    pub beaten_by: Option<u64>,
+    pub dominated_by: Option<u64>,
     /// The guarantees that the configuration does not give, as `subject: failure mode`, sorted.
-    pub not_promised: Vec<String>,
+    pub at_risk: Vec<String>,
     /// The measurements by name. A measure without a value in any run is absent.
-    pub figures: BTreeMap<String, Spread>,
+    pub measurements: BTreeMap<String, Distribution>,
     /// The command that reruns the cell's worst seed; null if none ran.
     pub command: Option<String>,
 }
 
-/// The state of a cell. Only `measured` cells are compared.
+/// Whether one configuration (cell) of a sweep could be measured. Only `measured` cells are compared.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -126,7 +126,7 @@ pub enum CellState {
     #[default]
     Skipped,
     /// The cell's values are not a valid configuration.
-    Refused,
+    Invalid,
     /// Every seed injected all its faults and ran to completion.
     Measured,
     /// At least one seed was inconclusive.
@@ -135,10 +135,10 @@ pub enum CellState {
     Violated,
 }
 
-/// The values of one measure in one cell, over all seeds.
+/// The values of one measured quantity for one configuration, over all seeds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Spread {
+pub struct Distribution {
     /// The sum over all seeds.
     pub sum: u64,
     /// The quantiles over all seeds.
@@ -147,11 +147,11 @@ pub struct Spread {
     pub by_seed: Vec<Option<u64>>,
 }
 
-impl Spread {
+impl Distribution {
     /// Computes the statistics of the values. Returns `None` if no seed has a value.
-    pub fn of(by_seed: Vec<Option<u64>>) -> Option<Spread> {
+    pub fn of(by_seed: Vec<Option<u64>>) -> Option<Distribution> {
         let mut known: Vec<u64> = by_seed.iter().flatten().copied().collect();
-        Some(Spread { quantiles: Quantiles::of(&mut known)?, sum: known.iter().sum(), by_seed })
+        Some(Distribution { quantiles: Quantiles::of(&mut known)?, sum: known.iter().sum(), by_seed })
     }
 
     /// Returns one statistic.

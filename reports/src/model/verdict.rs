@@ -43,14 +43,14 @@ pub enum EndReason {
     Settled,
     /// The scenario's `time_limit` of simulated time was reached before the cluster settled.
     TimeLimit,
-    /// The event budget was used up: likely a livelock.
+    /// The run exceeded the maximum number of simulation events, which suggests a livelock.
     EventBudget,
     /// The wall-clock watchdog stopped the run. This is the only end reason that depends on the machine.
     WallWatchdog,
     /// A node panicked.
     Panic,
     /// The run reached the time or event given by `--until`.
-    Asked,
+    StopRequested,
     /// The simulation could not continue.
     Fatal,
 }
@@ -84,7 +84,7 @@ impl fmt::Display for EndReason {
             EndReason::EventBudget => "event-budget",
             EndReason::WallWatchdog => "wall-watchdog",
             EndReason::Panic => "panic",
-            EndReason::Asked => "asked",
+            EndReason::StopRequested => "stop-requested",
             EndReason::Fatal => "fatal",
         })
     }
@@ -108,7 +108,7 @@ mod tests {
             EndReason::EventBudget,
             EndReason::WallWatchdog,
             EndReason::Panic,
-            EndReason::Asked,
+            EndReason::StopRequested,
             EndReason::Fatal,
         ] {
             assert_eq!(serde_json::to_string(&end).unwrap(), format!("\"{end}\""));

@@ -61,10 +61,10 @@ function command(label, text) {
 }
 
 /** Creates the page header: the verdict word, its reason and details of the run. */
-function header(word, sentence, facts) {
+function header(word, summary, details) {
   return make('header', {},
-    make('h1', {}, make('span', { class: `verdict ${word.toLowerCase().replace(/\W+/g, '-')}` }, word), ` ${sentence}`),
-    make('p', { class: 'facts' }, facts.filter(Boolean).map(fact => make('span', {}, fact))));
+    make('h1', {}, make('span', { class: `verdict ${word.toLowerCase().replace(/\W+/g, '-')}` }, word), ` ${summary}`),
+    make('p', { class: 'details' }, details.filter(Boolean).map(detail => make('span', {}, detail))));
 }
 
 /** Returns about `count` round axis ticks between `from` and `to`. */

@@ -2,14 +2,14 @@
 
 use serde::Serialize;
 
-use crate::model::{CheckLevel, Report, Responsible, Step};
+use crate::model::{CheckLevel, Report, ResponsibleEvent, Step};
 use crate::render::{style::Tone, timeline, verdict, witness};
 
 /// A violation, a panic or a permitted anomaly.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct Finding {
     kind: Kind,
-    /// The name of the check, `panic of NODE`, or `permitted`.
+    /// The title of the finding: the name of the violated check, `panic of NODE`, or `permitted`.
     name: String,
     /// A one-sentence summary.
     text: String,
@@ -20,7 +20,7 @@ pub(super) struct Finding {
     /// The event at which the finding was observed.
     event: u64,
     t_us: u64,
-    steps: Vec<Cause>,
+    steps: Vec<FindingEvent>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -29,17 +29,17 @@ enum Kind {
     /// A violation that fails the run.
     Violated,
     /// A violation that does not affect the verdict.
-    Noted,
+    Warning,
     Permitted,
 }
 
 /// One event that led to a finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-struct Cause {
+struct FindingEvent {
     event: u64,
     t_us: u64,
     node: String,
-    what: String,
+    description: String,
 }
 
 /// An entry in the page's list of faults, elections and ISR changes.
@@ -48,12 +48,12 @@ pub(super) struct ClusterEvent {
     event: Option<u64>,
     t_us: u64,
     node: String,
-    what: String,
+    description: String,
     is_bad: bool,
 }
 
 /// Returns the findings of a run, most severe first.
-pub(super) fn of(report: &Report) -> Vec<Finding> {
+pub(super) fn collect(report: &Report) -> Vec<Finding> {
     let panics = report.panics.iter().map(|panic| Finding {
         kind: Kind::Violated,
         name: format!("panic of {}", panic.node),
@@ -68,14 +68,14 @@ pub(super) fn of(report: &Report) -> Vec<Finding> {
 }
 
 fn violated(report: &Report) -> impl Iterator<Item = Finding> {
-    witness::in_order(report).into_iter().map(|check| {
+    witness::violated_by_importance(report).into_iter().map(|check| {
         let witness = check.witness.clone().unwrap_or_default();
         let seen = witness.final_bad_event.or(witness.first_bad_event);
         let shown = witness.steps.iter().find(|step| Some(step.event) == seen).or(witness.steps.last());
         Finding {
-            kind: if check.level == CheckLevel::Error { Kind::Violated } else { Kind::Noted },
+            kind: if check.level == CheckLevel::Error { Kind::Violated } else { Kind::Warning },
             name: check.name.clone(),
-            text: verdict::sentence(check),
+            text: verdict::check_summary(check),
             event: shown.map_or(report.fingerprint.events, |step| step.event),
             t_us: shown.map_or(report.time.end_us, |step| step.t_us),
             partition: witness.partition,
@@ -85,13 +85,18 @@ fn violated(report: &Report) -> impl Iterator<Item = Finding> {
     })
 }
 
-fn of_step(step: &Step) -> Cause {
-    Cause { event: step.event, t_us: step.t_us, node: step.node.clone(), what: step.what.clone() }
+fn of_step(step: &Step) -> FindingEvent {
+    FindingEvent {
+        event: step.event,
+        t_us: step.t_us,
+        node: step.node.clone(),
+        description: step.description.clone(),
+    }
 }
 
 fn permitted(report: &Report) -> impl Iterator<Item = Finding> {
-    verdict::sums(report).into_iter().map(|sum| {
-        let mut steps: Vec<Cause> = sum.causes.iter().map(|cause| of_cause(cause)).collect();
+    verdict::anomaly_totals(report).into_iter().map(|sum| {
+        let mut steps: Vec<FindingEvent> = sum.causes.iter().map(|cause| of_cause(cause)).collect();
         steps.sort_by_key(|step| step.event);
         steps.dedup();
         let last = steps.last();
@@ -108,23 +113,29 @@ fn permitted(report: &Report) -> impl Iterator<Item = Finding> {
     })
 }
 
-fn of_cause(cause: &Responsible) -> Cause {
+fn of_cause(cause: &ResponsibleEvent) -> FindingEvent {
     // Unless the event is a fault, its description starts with the node name and a colon.
-    let parts = cause.what.split_once(": ").filter(|(node, _)| cause.fault.is_none() && !node.contains(' '));
-    let (node, what) = parts.unwrap_or(("fault", &cause.what));
-    Cause { event: cause.event, t_us: cause.t_us, node: node.to_owned(), what: what.to_owned() }
+    let parts =
+        cause.description.split_once(": ").filter(|(node, _)| cause.fault.is_none() && !node.contains(' '));
+    let (node, description) = parts.unwrap_or(("fault", &cause.description));
+    FindingEvent {
+        event: cause.event,
+        t_us: cause.t_us,
+        node: node.to_owned(),
+        description: description.to_owned(),
+    }
 }
 
 /// Returns the faults, elections and ISR changes in chronological order, and the number of omitted entries.
-pub(super) fn happenings(report: &Report) -> (Vec<ClusterEvent>, usize) {
+pub(super) fn cluster_events(report: &Report) -> (Vec<ClusterEvent>, usize) {
     /// The maximum number of entries on the page.
     const LIMIT: usize = 400;
-    let (entries, omitted) = timeline::of(report, LIMIT);
+    let (entries, omitted) = timeline::entries(report, LIMIT);
     let convert = |entry: timeline::Entry| ClusterEvent {
         event: entry.event,
         t_us: entry.t_us,
         node: entry.node,
-        what: entry.what,
+        description: entry.description,
         is_bad: entry.tone == Tone::Bad,
     };
     (entries.into_iter().map(convert).collect(), omitted)

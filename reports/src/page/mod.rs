@@ -13,7 +13,7 @@
 //! | `run.js` | the page of a run |
 //! | `tracks.js` | decoding of the recording |
 //! | `timeline.js` | the chart of machines, faults and offsets over time |
-//! | `moment.js` | the cluster state at the selected time |
+//! | `cluster_state.js` | the cluster state at the selected time |
 //! | `suite.js` | the page of a suite |
 //! | `sweep.js` | the page of a sweep: a heat map, and a dot for each seed |
 
@@ -24,7 +24,9 @@ mod recording;
 use serde::Serialize;
 
 pub use perfetto::perfetto;
-pub use recording::{Committed, Line, Machine, Moments, Partition, Reader, Recording, Replica, State, Track};
+pub use recording::{
+    Consumer, Machine, Partition, PartitionState, Recording, Replica, State, TimeAxis, TraceLine, Track,
+};
 
 use self::findings::{ClusterEvent, Finding};
 use crate::model::{Explanation, Report, Step, SuiteReport, SweepReport};
@@ -33,15 +35,15 @@ use crate::render::{self, Style};
 /// The data embedded in the page of a run.
 #[derive(Serialize)]
 struct RunData<'a> {
-    /// The verdict word, e.g. `PASS` or `EXPECTED LOSS`.
-    word: &'a str,
+    /// The verdict label, e.g. `PASS` or `EXPECTED LOSS`.
+    verdict: &'a str,
     /// The reason for the verdict.
-    sentence: &'a str,
+    summary: &'a str,
     /// The description of the scenario.
     about: &'a str,
-    why: Option<Why<'a>>,
+    explanation: Option<ExplanationData<'a>>,
     findings: Vec<Finding>,
-    happenings: Vec<ClusterEvent>,
+    cluster_events: Vec<ClusterEvent>,
     /// The number of less important cluster events that are omitted.
     omitted: usize,
     report: &'a Report,
@@ -50,25 +52,27 @@ struct RunData<'a> {
 
 /// The result of `kafkasim explain`, as shown on the page.
 #[derive(Serialize)]
-struct Why<'a> {
-    lines: &'a [Step],
+struct ExplanationData<'a> {
+    events: &'a [Step],
     experiments: String,
 }
 
 /// Renders the page of a run. `about` is the scenario's description. The same arguments give the same bytes.
 pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Option<&Explanation>) -> String {
     let style = Style { has_details: true, width: 100, colour: false };
-    let why = explanation
-        .map(|one| Why { lines: &one.lines, experiments: render::explanation::experiments(one, &style) });
-    let (word, _, sentence) = render::verdict::first_line(report);
-    let (happenings, omitted) = findings::happenings(report);
+    let explanation = explanation.map(|one| ExplanationData {
+        events: &one.events,
+        experiments: render::explanation::experiments(one, &style),
+    });
+    let (verdict, _, summary) = render::verdict::first_line(report);
+    let (cluster_events, omitted) = findings::cluster_events(report);
     let data = RunData {
-        word,
-        sentence: &sentence,
+        verdict,
+        summary: &summary,
         about,
-        why,
-        findings: findings::of(report),
-        happenings,
+        explanation,
+        findings: findings::collect(report),
+        cluster_events,
         omitted,
         report,
         recording,
@@ -78,57 +82,62 @@ pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Opt
         include_str!("common.js"),
         include_str!("tracks.js"),
         include_str!("timeline.js"),
-        include_str!("moment.js"),
+        include_str!("cluster_state.js"),
         include_str!("run.js"),
     ];
-    page(&format!("{word}: {}", report.key()), &data, &text, &scripts)
+    page(&format!("{verdict}: {}", report.key()), &data, &text, &scripts)
 }
 
 /// Renders the page of a suite. `out` is the directory of its reports, for replay commands.
 pub fn suite(suite: &SuiteReport, out: &str) -> String {
     #[derive(Serialize)]
     struct SuiteData<'a> {
-        word: &'a str,
-        sentence: &'a str,
+        verdict: &'a str,
+        summary: &'a str,
         suite: &'a SuiteReport,
         out: &'a str,
     }
     let text = render::suite(suite, out, &Style { has_details: true, width: 100, colour: false });
     let first = text.lines().next().unwrap_or_default();
-    let (word, sentence) = first.split_once("  ").unwrap_or((first, ""));
-    let data = SuiteData { word, sentence, suite, out };
-    page(&format!("{word}: {sentence}"), &data, &text, &[include_str!("common.js"), include_str!("suite.js")])
+    let (verdict, summary) = first.split_once("  ").unwrap_or((first, ""));
+    let data = SuiteData { verdict, summary, suite, out };
+    page(
+        &format!("{verdict}: {summary}"),
+        &data,
+        &text,
+        &[include_str!("common.js"), include_str!("suite.js")],
+    )
 }
 
 /// Renders the page of a sweep. `about` is the scenario's description.
 pub fn sweep(sweep: &SweepReport, about: &str) -> String {
-    use render::sweep::{Column, facts, figures, first_line, labels, remark};
+    use render::sweep::{Column, first_line, labels, measure_columns, remark, run_details};
     #[derive(Serialize)]
     struct SweepData<'a> {
-        word: &'a str,
-        sentence: &'a str,
+        verdict: &'a str,
+        summary: &'a str,
         about: &'a str,
-        facts: Vec<String>,
+        details: Vec<String>,
         labels: Vec<&'a str>,
         columns: Vec<Column<'a>>,
         remarks: Vec<String>,
         sweep: &'a SweepReport,
     }
-    let (word, _, sentence) = first_line(sweep);
+    let (verdict, _, summary) = first_line(sweep);
     let (labels, remarks) = (labels(&sweep.axes), sweep.cells.iter().map(remark).collect());
     let data = SweepData {
-        word,
-        sentence: &sentence,
+        verdict,
+        summary: &summary,
         about,
-        facts: facts(sweep),
+        details: run_details(sweep),
         labels,
-        columns: figures(sweep),
+        columns: measure_columns(sweep),
         remarks,
         sweep,
     };
     let text = render::sweep(sweep, &Style { has_details: true, width: 100, colour: false });
     page(
-        &format!("{word}: {}", sweep.scenario),
+        &format!("{verdict}: {}", sweep.scenario),
         &data,
         &text,
         &[include_str!("common.js"), include_str!("sweep.js")],

@@ -49,8 +49,8 @@ pub fn perfetto(report: &Report, recording: &Recording) -> String {
     let writer = Writer { recording, end_us: report.time.end_us };
     let mut events = vec![named("process_name", WORLD, 0, "faults")];
     events.extend(faults(report));
-    for (place, machine) in (0..).zip(&recording.machines) {
-        events.extend(writer.machine(process(place), machine));
+    for (index, machine) in (0..).zip(&recording.machines) {
+        events.extend(writer.machine(process(index), machine));
     }
     let own = recording.partitions.iter().filter(|partition| !partition.name.starts_with("__"));
     for (thread, partition) in (2..).zip(own) {
@@ -59,7 +59,7 @@ pub fn perfetto(report: &Report, recording: &Recording) -> String {
     }
     events.extend(recording.lines.iter().map(|line| Event {
         ph: "i",
-        name: line.what.clone(),
+        name: line.description.clone(),
         cat: "line",
         pid: line.machine.map_or(WORLD, process),
         ts: writer.time(line.at),
@@ -70,9 +70,9 @@ pub fn perfetto(report: &Report, recording: &Recording) -> String {
 }
 
 /// Returns the metadata event that names a process or thread.
-fn named(what: &str, pid: u32, tid: u32, name: &str) -> Event {
+fn named(kind: &str, pid: u32, tid: u32, name: &str) -> Event {
     let args = BTreeMap::from([("name", Value::from(name))]);
-    Event { ph: "M", name: what.to_owned(), cat: "name", pid, tid, args, ..Event::default() }
+    Event { ph: "M", name: kind.to_owned(), cat: "name", pid, tid, args, ..Event::default() }
 }
 
 /// Returns the faults as async spans, because they may overlap.
@@ -80,7 +80,7 @@ fn faults(report: &Report) -> impl Iterator<Item = Event> {
     (1..).zip(&report.faults).flat_map(|(id, fault)| {
         let event = |ph, ts| Event {
             ph,
-            name: fault.what.clone(),
+            name: fault.description.clone(),
             cat: "fault",
             pid: WORLD,
             ts,
@@ -97,8 +97,8 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    fn time(&self, moment: u32) -> u64 {
-        self.recording.moments.get(moment).map_or(self.end_us, |(_, t_us)| t_us)
+    fn time(&self, point: u32) -> u64 {
+        self.recording.time_axis.get(point).map_or(self.end_us, |(_, t_us)| t_us)
     }
 
     fn slice(&self, (pid, tid): (u32, u32), (from, to): (u32, Option<u32>), name: String) -> Event {
@@ -119,12 +119,12 @@ impl Writer<'_> {
         let mut events =
             vec![named("process_name", pid, 0, &machine.name), named("thread_name", pid, 1, "state")];
         let changes: Vec<(u32, i64)> = machine.state.changes().collect();
-        for (place, (from, state)) in changes.iter().enumerate() {
-            let to = changes.get(place + 1).map(|(to, _)| *to);
-            events.push(self.slice((pid, 1), (*from, to), State::word(*state).to_owned()));
+        for (index, (from, state)) in changes.iter().enumerate() {
+            let to = changes.get(index + 1).map(|(to, _)| *to);
+            events.push(self.slice((pid, 1), (*from, to), State::name(*state).to_owned()));
         }
         let clients =
-            [("acknowledged", &machine.acked), ("in flight", &machine.waiting), ("read", &machine.read)];
+            [("acknowledged", &machine.acked), ("in flight", &machine.in_flight), ("read", &machine.read)];
         events.extend(clients.into_iter().flat_map(|(name, track)| self.counter(pid, name, track)));
         events
     }
@@ -132,10 +132,10 @@ impl Writer<'_> {
     /// Returns a slice for each state of a partition, on a thread of its leader's process.
     fn roles(&self, tid: u32, partition: &Partition) -> Vec<Event> {
         let mut events = Vec::new();
-        for (place, committed) in partition.committed.iter().enumerate() {
-            let is_it = |machine: &Machine| machine.node.is_some() && machine.node == committed.leader;
-            let Some(leader) = self.recording.machines.iter().position(is_it) else { continue };
-            let (pid, to) = (process(leader as u32), partition.committed.get(place + 1).map(|next| next.at));
+        for (index, committed) in partition.committed.iter().enumerate() {
+            let is_match = |machine: &Machine| machine.node.is_some() && machine.node == committed.leader;
+            let Some(leader) = self.recording.machines.iter().position(is_match) else { continue };
+            let (pid, to) = (process(leader as u32), partition.committed.get(index + 1).map(|next| next.at));
             events.push(named("thread_name", pid, tid, &partition.name));
             let name = format!("leader in epoch {}, ISR {:?}", committed.leader_epoch, committed.isr);
             events.push(self.slice((pid, tid), (committed.at, to), name));
@@ -153,12 +153,12 @@ impl Writer<'_> {
     }
 
     fn counter(&self, pid: u32, name: &str, track: &Track) -> Vec<Event> {
-        let event = |(moment, value): (u32, i64)| Event {
+        let event = |(point, value): (u32, i64)| Event {
             ph: "C",
             name: name.to_owned(),
             cat: "records",
             pid,
-            ts: self.time(moment),
+            ts: self.time(point),
             args: BTreeMap::from([("records", Value::from(value.max(0)))]),
             ..Event::default()
         };

@@ -2,12 +2,12 @@
 
 use serde::{Serialize, Serializer};
 
-/// The time series of a run. A *moment* is an index into [`Recording::moments`], and is the time axis of each
-/// [`Track`].
+/// The time series of a run. Each [`Track`] gives its times as *points*, which are indices into
+/// [`Recording::time_axis`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Recording {
     /// The events at which any series changed.
-    pub moments: Moments,
+    pub time_axis: TimeAxis,
     /// All machines in plan order: brokers, dedicated controllers, then clients.
     pub machines: Vec<Machine>,
     /// The index of the active controller in `machines`, or -1 if there is none.
@@ -15,24 +15,25 @@ pub struct Recording {
     /// Every partition that has a log, by name.
     pub partitions: Vec<Partition>,
     /// The trace lines, in chronological order.
-    pub lines: Vec<Line>,
+    pub lines: Vec<TraceLine>,
 }
 
-/// The ids and times of the events at which a series changed. An event's index in this list is its moment.
+/// The ids and times of the events at which a series changed. An event's index in this list is called a
+/// point.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Moments {
-    #[serde(serialize_with = "differences")]
+pub struct TimeAxis {
+    #[serde(serialize_with = "delta_encoded")]
     event: Vec<i64>,
-    #[serde(serialize_with = "differences")]
+    #[serde(serialize_with = "delta_encoded")]
     t_us: Vec<i64>,
 }
 
-/// A time series: the moments at which a value changed, and its new values.
+/// A time series: the time-axis points at which a value changed, and its new values.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Track {
-    #[serde(serialize_with = "differences")]
+    #[serde(serialize_with = "delta_encoded")]
     at: Vec<i64>,
-    #[serde(serialize_with = "differences")]
+    #[serde(serialize_with = "delta_encoded")]
     value: Vec<i64>,
 }
 
@@ -51,7 +52,7 @@ pub enum State {
 
 impl State {
     /// Returns the name of the state that a [`Track`] stores as `number`.
-    pub fn word(number: i64) -> &'static str {
+    pub fn name(number: i64) -> &'static str {
         ["down", "paused", "fenced", "running"].get(number as usize).copied().unwrap_or("unknown")
     }
 }
@@ -72,7 +73,7 @@ pub struct Machine {
     /// The cumulative number of records acknowledged to this client.
     pub acked: Track,
     /// The number of records in flight: sent, but neither acknowledged nor failed.
-    pub waiting: Track,
+    pub in_flight: Track,
     /// The cumulative number of records that this client consumed.
     pub read: Track,
 }
@@ -83,19 +84,19 @@ pub struct Partition {
     /// The name, as `topic/index`.
     pub name: String,
     /// The partition states committed in the metadata log, in chronological order.
-    pub committed: Vec<Committed>,
+    pub committed: Vec<PartitionState>,
     /// The replica logs, in order of creation.
     pub replicas: Vec<Replica>,
     /// The offset after the last record that was ever acknowledged.
     pub acked: Track,
     /// The positions of the partition's consumers.
-    pub readers: Vec<Reader>,
+    pub consumers: Vec<Consumer>,
 }
 
 /// A partition state that was committed in the metadata log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Committed {
-    /// The moment of the commit.
+pub struct PartitionState {
+    /// The time-axis point of the commit.
     pub at: u32,
     /// The node id of the leader; null if there is none.
     pub leader: Option<i32>,
@@ -126,7 +127,7 @@ pub struct Replica {
 
 /// The position of one consumer in a partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Reader {
+pub struct Consumer {
     /// The index of the client in [`Recording::machines`].
     pub machine: u32,
     /// The next offset that the client will consume.
@@ -135,18 +136,18 @@ pub struct Reader {
 
 /// One trace line.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Line {
-    /// The moment of the event.
+pub struct TraceLine {
+    /// The time-axis point of the event.
     pub at: u32,
     /// The index of the machine in [`Recording::machines`]; null if the event belongs to no machine.
     pub machine: Option<u32>,
     /// A description of the event.
-    pub what: String,
+    pub description: String,
 }
 
-impl Moments {
-    /// Returns the moment of `event`, appending a new one unless it is the latest event.
-    pub fn of(&mut self, event: u64, t_us: u64) -> u32 {
+impl TimeAxis {
+    /// Returns the time-axis point of `event`, appending a new one unless it is the latest event.
+    pub fn record(&mut self, event: u64, t_us: u64) -> u32 {
         let event = event as i64;
         if self.event.last() != Some(&event) {
             self.event.push(event);
@@ -155,23 +156,23 @@ impl Moments {
         self.event.len() as u32 - 1
     }
 
-    /// Returns the number of moments.
+    /// Returns the number of time-axis points.
     pub fn count(&self) -> u32 {
         self.event.len() as u32
     }
 
-    /// Returns the event id and the time of a moment.
-    pub fn get(&self, moment: u32) -> Option<(u64, u64)> {
-        let place = moment as usize;
-        Some((*self.event.get(place)? as u64, *self.t_us.get(place)? as u64))
+    /// Returns the event id and the time of a time-axis point.
+    pub fn get(&self, point: u32) -> Option<(u64, u64)> {
+        let index = point as usize;
+        Some((*self.event.get(index)? as u64, *self.t_us.get(index)? as u64))
     }
 
-    /// Returns the last moment at or before the given time.
+    /// Returns the last time-axis point at or before the given time.
     pub fn at_time(&self, t_us: u64) -> u32 {
         last_before(&self.t_us, t_us as i64)
     }
 
-    /// Returns the last moment at or before the given event.
+    /// Returns the last time-axis point at or before the given event.
     pub fn at_event(&self, event: u64) -> u32 {
         last_before(&self.event, event as i64)
     }
@@ -183,26 +184,26 @@ fn last_before(values: &[i64], limit: i64) -> u32 {
 }
 
 impl Recording {
-    /// Returns the moment of the first trace line after `moment`, or `moment` if there is none.
-    pub fn next_line(&self, moment: u32) -> u32 {
-        let next = self.lines.partition_point(|line| line.at <= moment);
-        self.lines.get(next).map_or(moment, |line| line.at)
+    /// Returns the time-axis point of the first trace line after `point`, or `point` if there is none.
+    pub fn next_line(&self, point: u32) -> u32 {
+        let next = self.lines.partition_point(|line| line.at <= point);
+        self.lines.get(next).map_or(point, |line| line.at)
     }
 
-    /// Returns the moment of the last trace line before `moment`, or `moment` if there is none.
-    pub fn line_before(&self, moment: u32) -> u32 {
-        let after = self.lines.partition_point(|line| line.at < moment);
-        after.checked_sub(1).map_or(moment, |place| self.lines[place].at)
+    /// Returns the time-axis point of the last trace line before `point`, or `point` if there is none.
+    pub fn line_before(&self, point: u32) -> u32 {
+        let after = self.lines.partition_point(|line| line.at < point);
+        after.checked_sub(1).map_or(point, |index| self.lines[index].at)
     }
 }
 
 impl Track {
-    /// Records a new value. `moment` is called only if the value changes.
-    pub fn set(&mut self, value: i64, moment: impl FnOnce() -> u32) {
+    /// Records a new value. `point` is called only if the value changes.
+    pub fn set(&mut self, value: i64, point: impl FnOnce() -> u32) {
         if self.value.last() == Some(&value) {
             return;
         }
-        let at = i64::from(moment());
+        let at = i64::from(point());
         if self.at.last() == Some(&at) {
             self.value.pop();
             self.at.pop();
@@ -212,8 +213,8 @@ impl Track {
     }
 
     /// Adds `more` to the current value.
-    pub fn add(&mut self, more: i64, moment: impl FnOnce() -> u32) {
-        self.set(self.last() + more, moment);
+    pub fn add(&mut self, more: i64, point: impl FnOnce() -> u32) {
+        self.set(self.last() + more, point);
     }
 
     /// Returns the latest value, or 0 if it was never set.
@@ -221,28 +222,28 @@ impl Track {
         self.value.last().copied().unwrap_or(0)
     }
 
-    /// Returns each change as its moment and the new value.
+    /// Returns each change as its time-axis point and the new value.
     pub fn changes(&self) -> impl Iterator<Item = (u32, i64)> {
         self.at.iter().map(|at| *at as u32).zip(self.value.iter().copied())
     }
 
-    /// Returns the value at `moment`, or `None` if it was not yet set.
-    pub fn get(&self, moment: u32) -> Option<i64> {
-        let after = self.at.partition_point(|at| *at <= i64::from(moment));
-        after.checked_sub(1).map(|place| self.value[place])
+    /// Returns the value at `point`, or `None` if it was not yet set.
+    pub fn get(&self, point: u32) -> Option<i64> {
+        let after = self.at.partition_point(|at| *at <= i64::from(point));
+        after.checked_sub(1).map(|index| self.value[index])
     }
 }
 
 impl Partition {
-    /// Returns the partition state that was committed at `moment`.
-    pub fn committed_at(&self, moment: u32) -> Option<&Committed> {
-        let after = self.committed.partition_point(|committed| committed.at <= moment);
-        after.checked_sub(1).map(|place| &self.committed[place])
+    /// Returns the partition state that was committed at `point`.
+    pub fn committed_at(&self, point: u32) -> Option<&PartitionState> {
+        let after = self.committed.partition_point(|committed| committed.at <= point);
+        after.checked_sub(1).map(|index| &self.committed[index])
     }
 }
 
 /// Serializes values with delta encoding, which takes about a fifth of the space.
-fn differences<S: Serializer>(values: &[i64], serializer: S) -> Result<S::Ok, S::Error> {
+fn delta_encoded<S: Serializer>(values: &[i64], serializer: S) -> Result<S::Ok, S::Error> {
     let before = std::iter::once(&0).chain(values);
     serializer.collect_seq(values.iter().zip(before).map(|(value, before)| value - before))
 }
@@ -253,15 +254,15 @@ mod tests {
 
     #[test]
     fn only_changes_are_kept() {
-        let mut moments = Moments::default();
+        let mut time_axis = TimeAxis::default();
         let mut track = Track::default();
         for (event, value) in [(7, 3), (9, 3), (9, 5), (12, 4), (12, 6)] {
-            track.set(value, || moments.of(event, event * 10));
+            track.set(value, || time_axis.record(event, event * 10));
         }
-        assert_eq!(moments.count(), 3);
-        assert_eq!([0, 1, 2, 9].map(|moment| track.get(moment)), [Some(3), Some(5), Some(6), Some(6)]);
-        assert_eq!((moments.get(1), moments.get(3)), (Some((9, 90)), None));
-        assert_eq!((moments.at_time(119), moments.at_event(12), moments.at_time(5)), (1, 2, 0));
+        assert_eq!(time_axis.count(), 3);
+        assert_eq!([0, 1, 2, 9].map(|point| track.get(point)), [Some(3), Some(5), Some(6), Some(6)]);
+        assert_eq!((time_axis.get(1), time_axis.get(3)), (Some((9, 90)), None));
+        assert_eq!((time_axis.at_time(119), time_axis.at_event(12), time_axis.at_time(5)), (1, 2, 0));
         assert_eq!(serde_json::to_string(&track).unwrap(), r#"{"at":[0,1,1],"value":[3,2,1]}"#);
     }
 }

@@ -7,18 +7,18 @@ class Run {
     Object.assign(this, data);
     this.recording = read(data.recording);
     const { machines, partitions, lines } = this.recording;
-    const isBusy = machine => !machine.acked.isEmpty || !machine.read.isEmpty || machine.waiting.value.some(count => count > 0);
+    const isBusy = machine => !machine.acked.isEmpty || !machine.read.isEmpty || machine.in_flight.value.some(count => count > 0);
     this.nodes = machines.filter(machine => !machine.isClient);
     this.clients = machines.filter(machine => machine.isClient && isBusy(machine));
     this.end = Math.max(this.report.time.end_us, 1);
     this.window = { from: 0, to: this.end };
-    this.lineMoments = Float64Array.from(lines, line => line.at);
+    this.linePoints = Float64Array.from(lines, line => line.at);
     const own = partitions.filter(partition => !partition.isInternal);
     const isOwn = name => own.some(partition => partition.name === name);
     const named = [...data.findings, ...this.report.failovers].map(one => one.partition).find(isOwn);
     this.partition = own.find(one => one.name === named) ?? busiest(own) ?? partitions[0];
-    const first = data.findings[0] ?? data.happenings[0];
-    this.cursor = { time: 0, moment: 0 };
+    const first = data.findings[0] ?? data.cluster_events[0];
+    this.cursor = { time: 0, point: 0 };
     this.timeline = new Timeline(this);
     this.controls = new Controls(this);
     this.tables = make('div', { class: 'tables' });
@@ -33,53 +33,53 @@ class Run {
   /** Moves the cursor to an event, or to the last event at the given time. */
   goTo({ event, time }) {
     const { recording } = this;
-    const moment = event ? lastNotAbove(recording.event, event) : lastNotAbove(recording.time, time);
-    this.cursor = { moment: Math.max(moment, 0), time: Math.min(time, this.end) };
+    const point = event ? lastNotAbove(recording.event, event) : lastNotAbove(recording.time, time);
+    this.cursor = { point: Math.max(point, 0), time: Math.min(time, this.end) };
     const { from, to } = this.window;
     if (this.cursor.time < from || this.cursor.time > to) this.zoom(1);
     this.timeline.drawCursor();
     this.controls.update();
-    this.tables.replaceChildren(...momentTables(this).filter(Boolean));
+    this.tables.replaceChildren(...clusterStateTables(this).filter(Boolean));
   }
 
   /** Moves the cursor to a finding and expands its events. */
-  explain(finding, place) {
-    const events = document.querySelector(`#finding-${place} details`);
+  showFinding(finding, index) {
+    const events = document.querySelector(`#finding-${index} details`);
     if (events) events.open = true;
     this.goTo({ event: finding.event, time: finding.t_us });
   }
 
-  goToMoment(moment) {
-    const place = Math.min(Math.max(moment, 0), this.recording.time.length - 1);
-    this.goTo({ event: this.recording.event[place], time: this.recording.time[place] });
+  goToPoint(point) {
+    const index = Math.min(Math.max(point, 0), this.recording.time.length - 1);
+    this.goTo({ event: this.recording.event[index], time: this.recording.time[index] });
   }
 
-  /** Returns the index of the last trace line at or before a moment, or -1 if there is none. */
-  lineAt(moment) {
-    return lastNotAbove(this.lineMoments, moment);
+  /** Returns the index of the last trace line at or before a point, or -1 if there is none. */
+  lineAt(point) {
+    return lastNotAbove(this.linePoints, point);
   }
 
   goToLine(by) {
-    const { moment } = this.cursor;
-    const now = this.lineAt(moment);
-    // Several lines may belong to one moment.
-    let place = by > 0 ? now + 1 : lastNotAbove(this.lineMoments, moment - 1);
-    place = Math.min(Math.max(place, 0), this.lineMoments.length - 1);
-    if (place >= 0) this.goToMoment(this.lineMoments[place]);
+    const { point } = this.cursor;
+    const now = this.lineAt(point);
+    // Several lines may belong to one point.
+    let index = by > 0 ? now + 1 : lastNotAbove(this.linePoints, point - 1);
+    index = Math.min(Math.max(index, 0), this.linePoints.length - 1);
+    if (index >= 0) this.goToPoint(this.linePoints[index]);
   }
 
   choose(partition) {
     this.partition = partition;
     this.timeline.draw();
-    this.goTo(this.cursor.moment > 0 ? { ...this.cursor, event: this.recording.event[this.cursor.moment] } : this.cursor);
+    this.goTo(this.cursor.point > 0 ? { ...this.cursor, event: this.recording.event[this.cursor.point] } : this.cursor);
   }
 
   /** Scales the time window around `middle`. A factor above 1 zooms out. */
   zoom(factor, middle = this.cursor.time) {
     const { from, to } = this.window;
     const length = Math.min(Math.max((to - from) * factor, 1000), this.end);
-    const share = middle >= from && middle <= to ? (middle - from) / (to - from) : 0.5;
-    const start = Math.min(Math.max(middle - share * length, 0), this.end - length);
+    const fraction = middle >= from && middle <= to ? (middle - from) / (to - from) : 0.5;
+    const start = Math.min(Math.max(middle - fraction * length, 0), this.end - length);
     this.window = { from: start, to: start + length };
     this.timeline.draw();
     this.controls.update();
@@ -100,23 +100,23 @@ class Controls {
       input: () => run.goTo({ time: Number(this.slider.value) }), keydown: event => this.key(event) });
     this.now = make('output', { class: 'now', 'aria-live': 'polite' });
     const button = (text, title, click) => make('button', { type: 'button', title, 'aria-label': title, click }, text);
-    const moment = by => () => run.goToMoment(run.cursor.moment + by);
+    const point = by => () => run.goToPoint(run.cursor.point + by);
     const partitions = run.recording.partitions.filter(one => one.committed.length > 0);
-    const options = partitions.map((one, place) => make('option', { value: place, selected: one === run.partition }, one.name));
+    const options = partitions.map((one, index) => make('option', { value: index, selected: one === run.partition }, one.name));
     this.partitions = make('select', { change: () => run.choose(partitions[this.partitions.value]) }, options);
-    const choice = (name, words) => {
+    const choice = (name, label) => {
       const box = make('input', { type: 'checkbox', change: () => {
         run[name] = box.checked;
         run.choose(run.partition);
       } });
-      return make('label', {}, box, ` ${words}`);
+      return make('label', {}, box, ` ${label}`);
     };
     this.element = make('div', { class: 'controls' },
       make('label', {}, 'partition ', this.partitions),
       make('span', { class: 'buttons' },
         button('«', 'previous trace line (shift ←)', () => run.goToLine(-1)),
-        button('‹', 'previous state change (←)', moment(-1)),
-        button('›', 'next state change (→)', moment(1)),
+        button('‹', 'previous state change (←)', point(-1)),
+        button('›', 'next state change (→)', point(1)),
         button('»', 'next trace line (shift →)', () => run.goToLine(1))),
       this.now,
       make('span', { class: 'buttons' },
@@ -133,54 +133,54 @@ class Controls {
     if (!by) return;
     event.preventDefault();
     if (event.shiftKey) this.run.goToLine(by);
-    else this.run.goToMoment(this.run.cursor.moment + by);
+    else this.run.goToPoint(this.run.cursor.point + by);
   }
 
   update() {
     const { cursor, window, recording } = this.run;
     [this.slider.min, this.slider.max] = [Math.floor(window.from), Math.ceil(window.to)];
     this.slider.value = cursor.time;
-    const words = `${seconds(cursor.time)}, event ${recording.event[cursor.moment] ?? 0}`;
-    this.slider.setAttribute('aria-valuetext', words);
-    this.now.textContent = words;
+    const label = `${seconds(cursor.time)}, event ${recording.event[cursor.point] ?? 0}`;
+    this.slider.setAttribute('aria-valuetext', label);
+    this.now.textContent = label;
     this.partitions.value = this.list.indexOf(this.run.partition);
   }
 }
 
 /** Lists events, each with a button that moves the cursor to it. */
 function eventList(run, events) {
-  const row = ({ event, t_us: time, node, what, is_bad: isBad }) => make('li', { class: isBad ? 'bad' : '' },
+  const row = ({ event, t_us: time, node, description, is_bad: isBad }) => make('li', { class: isBad ? 'bad' : '' },
     make('button', { type: 'button', class: 'plain', click: () => run.goTo({ event, time }) }, seconds(time)),
     make('span', { class: 'node' }, node),
-    make('span', {}, what));
+    make('span', {}, description));
   return make('ol', { class: 'events' }, events.map(row));
 }
 
-function whySection(run) {
-  if (!run.why) return null;
-  return make('section', { id: 'why' }, make('h2', {}, 'Why'), eventList(run, run.why.lines), make('pre', {}, run.why.experiments));
+function explanationSection(run) {
+  if (!run.explanation) return null;
+  return make('section', { id: 'why' }, make('h2', {}, 'Why'), eventList(run, run.explanation.events), make('pre', {}, run.explanation.experiments));
 }
 
 function findingsSection(run) {
   const { findings } = run;
   if (findings.length === 0) return null;
-  const words = { violated: 'violated', noted: 'violated, does not affect the verdict', permitted: 'permitted by the configuration' };
-  const entry = (finding, place) => make('article', { id: `finding-${place}`, class: `finding ${finding.kind}`, tabindex: -1 },
+  const labels = { violated: 'violated', warning: 'violated, does not affect the verdict', permitted: 'permitted by the configuration' };
+  const entry = (finding, index) => make('article', { id: `finding-${index}`, class: `finding ${finding.kind}`, tabindex: -1 },
     make('h3', {}, finding.text),
-    make('p', { class: 'facts' },
-      make('span', {}, words[finding.kind]),
+    make('p', { class: 'details' },
+      make('span', {}, labels[finding.kind]),
       finding.kind === 'permitted' ? null : make('span', {}, finding.name),
       finding.spec ? make('span', {}, finding.spec) : null),
-    finding.kind === 'noted' && place > 0
+    finding.kind === 'warning' && index > 0
       ? make('details', {}, make('summary', {}, counted(finding.steps.length, 'event')), eventList(run, finding.steps))
       : eventList(run, finding.steps));
   return make('section', {}, make('h2', {}, 'Findings'), findings.map(entry));
 }
 
-function happeningsSection(run) {
-  if (run.happenings.length === 0) return null;
+function clusterEventsSection(run) {
+  if (run.cluster_events.length === 0) return null;
   return make('section', {}, make('h2', {}, 'Cluster events'),
-    eventList(run, run.happenings.map(one => ({ ...one, event: null }))),
+    eventList(run, run.cluster_events.map(one => ({ ...one, event: null }))),
     run.omitted > 0 ? make('p', { class: 'note' }, `${counted(run.omitted, 'less important event')} omitted, see report.json`) : null);
 }
 
@@ -195,8 +195,8 @@ function failoversSection(run) {
     const start = failover.fault_us ?? failover.elected_us;
     const leaders = `${failover.old_leader ?? 'none'} → ${failover.new_leader ?? 'none'}${failover.unclean ? ', unclean' : ''}`;
     const go = make('button', { type: 'button', class: 'plain', click: () => run.goTo({ time: failover.elected_us ?? start }) }, failover.partition);
-    const after = moment => (failover[moment] === null || start === null ? '–' : seconds(Math.max(failover[moment] - start, 0)));
-    return [go, leaders, failover.cause ?? '–', ...FAILOVER.map(([, moment]) => after(moment)),
+    const after = stage => (failover[stage] === null || start === null ? '–' : seconds(Math.max(failover[stage] - start, 0)));
+    return [go, leaders, failover.cause ?? '–', ...FAILOVER.map(([, stage]) => after(stage)),
       failover.unavailable_us === null ? '–' : seconds(failover.unavailable_us)];
   };
   const titles = ['partition', 'leader', 'cause', ...FAILOVER.map(([name]) => name), 'writes unavailable'];
@@ -214,7 +214,7 @@ function checksSection({ report }) {
 }
 
 function legend() {
-  const bar = (kind, words) => make('span', {}, make('i', { class: kind }), words);
+  const bar = (kind, label) => make('span', {}, make('i', { class: kind }), label);
   return make('p', { class: 'legend' }, bar('leader', 'partition leader'), bar('in-sync', 'in the ISR'), bar('out-of-sync', 'out of sync'),
     bar('off', 'down, paused or fenced'), bar('controller', 'active controller'), bar('mark', 'high watermark'));
 }
@@ -223,17 +223,17 @@ function show(data) {
   const run = new Run(data);
   const { report } = run;
   const variant = report.scenario.variant ? `@${report.scenario.variant}` : '';
-  const again = report.reproduce;
+  const reproduce = report.reproduce;
   return [
-    header(data.word, data.sentence, [`${report.scenario.name}${variant}`, `seed ${report.seed}`, `${seconds(report.time.end_us)} simulated`]),
+    header(data.verdict, data.summary, [`${report.scenario.name}${variant}`, `seed ${report.seed}`, `${seconds(report.time.end_us)} simulated`]),
     data.about ? make('p', { class: 'about' }, data.about) : null,
     make('section', { class: 'run' }, make('h2', {}, 'Timeline'), run.controls.element, run.timeline.element, run.controls.slider, legend()),
     make('section', {}, make('h2', {}, 'Cluster state at the selected time'), run.tables),
-    whySection(run),
+    explanationSection(run),
     findingsSection(run),
-    happeningsSection(run),
+    clusterEventsSection(run),
     failoversSection(run),
-    again.command ? make('section', {}, make('h2', {}, 'Reproduce'), command('rerun', again.command), again.window ? command('trace', again.window) : null) : null,
+    reproduce.command ? make('section', {}, make('h2', {}, 'Reproduce'), command('rerun', reproduce.command), reproduce.trace_command ? command('trace', reproduce.trace_command) : null) : null,
     checksSection(run),
   ];
 }

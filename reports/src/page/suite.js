@@ -35,7 +35,7 @@ class Suite {
     const x = us => margin + us / longest * (width - margin - 120);
     const steps = roundSteps(0, longest, (width - margin) / 110);
     const total = measures.length * height;
-    const rows = measures.map(([name, field], place) => this.row(items, name, field, x, (place + 1) * height - 8, width));
+    const rows = measures.map(([name, field], position) => this.row(items, name, field, x, (position + 1) * height - 8, width));
     const svg = make('svg:svg', { class: 'dots', viewBox: `0 0 ${width} ${total + 24}`, height: total + 24, role: 'group', 'aria-label': 'failovers by seed' },
       steps.map(at => [make('svg:line', { class: 'grid', x1: x(at), x2: x(at), y1: 0, y2: total }),
         make('svg:text', { class: 'soft', x: x(at), y: total + 17, 'text-anchor': 'middle' }, roundSeconds(at, steps[1] ?? 1e6))]),
@@ -45,15 +45,15 @@ class Suite {
 
   row(items, name, field, x, y, width) {
     const known = items.filter(item => item.failovers[field] !== null).sort((a, b) => a.failovers[field] - b.failovers[field]);
-    const placeOf = item => Math.round(x(item.failovers[field]) / 5) * 5;
+    const positionOf = item => Math.round(x(item.failovers[field]) / 5) * 5;
     const stacks = new Map();
-    for (const place of known.map(placeOf)) stacks.set(place, (stacks.get(place) ?? 0) + 1);
+    for (const position of known.map(positionOf)) stacks.set(position, (stacks.get(position) ?? 0) + 1);
     const gap = Math.min(5, 38 / Math.max(...stacks.values(), 1));
     const dot = item => {
-      const place = placeOf(item);
-      const above = stacks.get(place) - 1;
-      stacks.set(place, above);
-      return make('svg:circle', { cx: place, cy: y - 4 - above * gap, r: 3.2, 'data-key': item.key, click: () => this.show(item) },
+      const position = positionOf(item);
+      const above = stacks.get(position) - 1;
+      stacks.set(position, above);
+      return make('svg:circle', { cx: position, cy: y - 4 - above * gap, r: 3.2, 'data-key': item.key, click: () => this.show(item) },
         make('svg:title', {}, `seed ${item.seed}: ${seconds(item.failovers[field])}`));
     };
     const middle = known[Math.floor((known.length - 1) / 2)]?.failovers[field];
@@ -71,31 +71,31 @@ class Suite {
     const times = MEASURES.filter(([, field]) => item.failovers[field] !== null)
       .map(([name, field]) => make('span', {}, `${name} ${seconds(item.failovers[field])}`));
     const page = `${item.key.replaceAll('/', '-')}.html`;
-    this.chosen.replaceChildren(make('article', { class: 'finding noted' },
+    this.chosen.replaceChildren(make('article', { class: 'finding warning' },
       make('h3', {}, `${nameOf(item)}, seed ${item.seed}`),
-      make('p', { class: 'facts' }, make('span', {}, outcomeOf(item)), times),
+      make('p', { class: 'details' }, make('span', {}, outcomeOf(item)), times),
       command('HTML page', `kafkasim replay ${quoted(`${this.out}/${item.key}/report.json`)} --html ${quoted(page)}`)));
   }
 
   /** Lists the runs that match the search, unexpected results first. */
   list() {
     const words = this.search.value.toLowerCase().split(/\s+/);
-    const isMeant = item => words.every(word => `${item.key} ${outcomeOf(item)}`.toLowerCase().includes(word));
-    const found = this.items.filter(isMeant);
-    found.sort((a, b) => isFine(a) - isFine(b));
+    const matches = item => words.every(word => `${item.key} ${outcomeOf(item)}`.toLowerCase().includes(word));
+    const found = this.items.filter(matches);
+    found.sort((a, b) => isAsExpected(a) - isAsExpected(b));
     const row = item => [make('button', { type: 'button', class: 'plain', click: () => { this.show(item); this.chosen.scrollIntoView({ block: 'center' }); } }, item.key),
-      make('span', { class: isFine(item) ? '' : 'result violated' }, outcomeOf(item)), item.failovers.count,
+      make('span', { class: isAsExpected(item) ? '' : 'result violated' }, outcomeOf(item)), item.failovers.count,
       item.failovers.unavailable_us === null ? '–' : seconds(item.failovers.unavailable_us)];
     const title = found.length > ROWS ? `${ROWS} of ${found.length} runs` : counted(found.length, 'run');
     this.runs.replaceChildren(table(title, ['run', 'outcome', 'failovers', 'writes unavailable'], found.slice(0, ROWS).map(row)));
   }
 }
 
-const isFine = item => item.outcome === 'as-expected' || item.forgiven;
+const isAsExpected = item => item.outcome === 'as-expected' || item.found_by_other_seed;
 
 function outcomeOf(item) {
   const word = item.outcome.replaceAll('-', ' ');
-  return `${item.verdict.replaceAll('-', ' ')}, ${item.forgiven ? 'shown by another seed' : word}`;
+  return `${item.verdict.replaceAll('-', ' ')}, ${item.found_by_other_seed ? 'shown by another seed' : word}`;
 }
 
 /** Quotes a word for the shell if necessary. */
@@ -110,7 +110,7 @@ function show(data) {
     make('div', { class: 'controls' }, make('label', {}, 'scenario ', suite.select), make('span', { class: 'note' }, 'each dot is the longest failover of one seed')),
     suite.picture);
   return [
-    header(data.word, data.sentence, []),
+    header(data.verdict, data.summary, []),
     failovers,
     suite.chosen,
     make('section', {}, make('h2', {}, 'Runs'), make('div', { class: 'controls' }, suite.search), suite.runs),

@@ -2,17 +2,17 @@
 function amount(value, unit) {
   if (unit === 'per-minute') return `${+(value / 60).toFixed(1)}/s`;
   if (unit === 'latency-us') return `${+(value / 1e3).toFixed(2)}ms`;
-  return unit === 'standstill-us' ? `${+(value / 1e6).toFixed(3)}s` : `${+value.toFixed(2)}`;
+  return unit === 'unavailable-us' ? `${+(value / 1e6).toFixed(3)}s` : `${+value.toFixed(2)}`;
 }
 
 /** A sweep, displayed one measure at a time. */
 class Sweep {
   constructor({ sweep, labels, columns, remarks }) {
     Object.assign(this, { sweep, labels, columns });
-    this.cells = sweep.cells.map((cell, place) => ({ ...cell, place, remark: remarks[place] }));
+    this.cells = sweep.cells.map((cell, index) => ({ ...cell, index, remark: remarks[index] }));
     const select = (names, chosen) => make('select', { change: () => this.draw() },
-      names.map((name, place) => make('option', { selected: place === chosen }, name)));
-    this.figure = select(columns.map(column => column.title), columns.findIndex(column => !column.is_even));
+      names.map((name, index) => make('option', { selected: index === chosen }, name)));
+    this.measure = select(columns.map(column => column.title), columns.findIndex(column => !column.is_constant));
     this.across = select(labels, sweep.axes.findLastIndex(axis => axis.values.length > 1));
     this.heat = make('div', { class: 'heat' });
     this.picture = make('div', { class: 'scroll', tabindex: 0 });
@@ -21,7 +21,7 @@ class Sweep {
   }
 
   draw() {
-    const column = this.columns[this.figure.selectedIndex];
+    const column = this.columns[this.measure.selectedIndex];
     if (!column) return;
     this.heat.replaceChildren(this.heatMap(column, this.across.selectedIndex));
     this.picture.replaceChildren(this.dots(column.measure));
@@ -31,12 +31,12 @@ class Sweep {
   heatMap(column, across) {
     const most = Math.max(...column.values, 1);
     const badness = value => (column.measure.unit === 'per-minute' ? most - value : value) / most;
-    const others = words => words.filter((_, axis) => axis !== across).join(' · ') || 'all';
+    const others = values => values.filter((_, axis) => axis !== across).join(' · ') || 'all';
     const field = cell => {
-      const value = column.values[cell.place];
+      const value = column.values[cell.index];
       const style = `--heat: ${value === null ? 0 : Math.round(badness(value) * 45)}%`;
-      return make('button', { type: 'button', class: cell.remark ? 'beaten' : '', style, 'data-cell': cell.number, click: () => this.show(cell) },
-        make('b', {}, column.texts[cell.place]), make('small', {}, [`cell ${cell.number}`, cell.remark].filter(Boolean).join(': ')));
+      return make('button', { type: 'button', class: cell.remark ? 'dominated' : '', style, 'data-cell': cell.number, click: () => this.show(cell) },
+        make('b', {}, column.texts[cell.index]), make('small', {}, [`cell ${cell.number}`, cell.remark].filter(Boolean).join(': ')));
     };
     const rows = new Map(this.cells.map(cell => [others(cell.values), []]));
     for (const cell of this.cells) rows.get(others(cell.values)).push(field(cell));
@@ -46,17 +46,17 @@ class Sweep {
 
   /** Draws a row for each cell, with a dot for each seed and a mark at the median. */
   dots({ name, unit, title }) {
-    const cells = this.cells.filter(cell => cell.figures[name]);
+    const cells = this.cells.filter(cell => cell.measurements[name]);
     const nameOf = cell => shortened(`${cell.number}: ${cell.values.join(' · ')}`, 48);
     const [width, height, margin] = [1150, 28, 20 + 7 * Math.max(...cells.map(cell => nameOf(cell).length))];
-    const [most, total] = [Math.max(...cells.map(cell => cell.figures[name].quantiles.max), 1), cells.length * height];
+    const [most, total] = [Math.max(...cells.map(cell => cell.measurements[name].quantiles.max), 1), cells.length * height];
     const x = value => margin + value / most * (width - margin - 40);
-    const row = (cell, place) => {
-      const [{ by_seed: values, quantiles }, y] = [cell.figures[name], (place + 0.5) * height];
+    const row = (cell, index) => {
+      const [{ by_seed: values, quantiles }, y] = [cell.measurements[name], (index + 0.5) * height];
       const dot = (value, n) => (value === null ? null
         : make('svg:circle', { cx: x(value), cy: y + (n % 5 - 2) * 3.5, r: 3.2, click: () => this.show(cell, this.sweep.seeds[n]) },
           make('svg:title', {}, `seed ${this.sweep.seeds[n]}: ${amount(value, unit)}`)));
-      return make('svg:g', { class: cell.remark ? 'beaten' : '' },
+      return make('svg:g', { class: cell.remark ? 'dominated' : '' },
         make('svg:text', { x: 0, y: y + 4 }, nameOf(cell)),
         make('svg:line', { class: 'grid', x1: margin, x2: width, y1: y, y2: y }),
         make('svg:line', { class: 'middle', x1: x(quantiles.p50), x2: x(quantiles.p50), y1: y - 12, y2: y + 12 }),
@@ -70,20 +70,20 @@ class Sweep {
 
   /** Shows the details of one cell and the command that reruns one of its seeds. */
   show(cell, seed) {
-    this.chosen.replaceChildren(make('article', { class: 'finding noted' },
+    this.chosen.replaceChildren(make('article', { class: 'finding warning' },
       make('h3', {}, `Cell ${cell.number}: ${cell.values.map((value, axis) => `${this.labels[axis]} = ${value}`).join(', ')}`),
       cell.reason && make('p', {}, cell.reason),
-      cell.not_promised.length > 0 ? make('p', { class: 'note' }, `At risk: ${cell.not_promised.join('; ')}`) : null,
-      cell.command && (seed ? command(`seed ${seed}`, cell.command.replace(/\d+$/, seed)) : command('worst seed', cell.command))));
+      cell.at_risk.length > 0 ? make('p', { class: 'note' }, `At risk: ${cell.at_risk.join('; ')}`) : null,
+      cell.command && (seed ? command(`seed ${seed}`, cell.command.replace(/:\d+(?= --|$)/, `:${seed}`)) : command('worst seed', cell.command))));
     this.chosen.scrollIntoView({ block: 'nearest' });
   }
 
   all() {
-    const columns = this.columns.filter(column => !column.is_even);
+    const columns = this.columns.filter(column => !column.is_constant);
     const row = cell => ({
       class: cell.remark ? 'faint' : '',
       cells: [make('button', { type: 'button', class: 'plain', click: () => this.show(cell) }, cell.number),
-        ...cell.values, ...columns.map(column => column.texts[cell.place]), cell.remark],
+        ...cell.values, ...columns.map(column => column.texts[cell.index]), cell.remark],
     });
     return table('Measures that differ. Record counts are sums over all seeds, other values are medians',
       ['cell', ...this.labels, ...columns.map(column => column.title), 'remark'], this.cells.map(row));
@@ -93,10 +93,10 @@ class Sweep {
 begin(data => {
   const sweep = new Sweep(data);
   return [
-    header(data.word, data.sentence, data.facts),
+    header(data.verdict, data.summary, data.details),
     data.about && make('p', { class: 'about' }, data.about),
     make('section', {}, make('h2', {}, 'Heat map'),
-      make('div', { class: 'controls' }, make('label', {}, 'measure ', sweep.figure), make('label', {}, 'columns ', sweep.across),
+      make('div', { class: 'controls' }, make('label', {}, 'measure ', sweep.measure), make('label', {}, 'columns ', sweep.across),
         make('span', { class: 'note' }, 'a stronger colour is worse; grey cells are dominated by another cell or were not measured')),
       sweep.heat),
     sweep.chosen,

@@ -17,7 +17,7 @@ class Timeline {
     new ResizeObserver(() => this.draw()).observe(this.element);
   }
 
-  /** Returns the description of the chart for screen readers. */
+  /** Returns the description of the chart for screen consumers. */
   summary() {
     const { report, recording } = this.run;
     const count = recording.machines.filter(machine => !machine.isClient).length;
@@ -32,8 +32,8 @@ class Timeline {
 
   timeAt(clientX) {
     const { from, to } = this.run.window;
-    const share = (clientX - this.svg.getBoundingClientRect().left - this.margin) / this.plotWidth;
-    return from + Math.min(Math.max(share, 0), 1) * (to - from);
+    const fraction = (clientX - this.svg.getBoundingClientRect().left - this.margin) / this.plotWidth;
+    return from + Math.min(Math.max(fraction, 0), 1) * (to - from);
   }
 
   drag(event) {
@@ -78,8 +78,8 @@ class Timeline {
     const x = this.x(this.run.cursor.time).toFixed(1);
     this.cursor.setAttribute('x1', x);
     this.cursor.setAttribute('x2', x);
-    for (const { element, track } of this.figures) {
-      const value = track.get(this.run.cursor.moment, -1);
+    for (const { element, track } of this.legend) {
+      const value = track.get(this.run.cursor.point, -1);
       element.textContent = value < 0 ? '–' : value;
     }
   }
@@ -106,21 +106,21 @@ class Timeline {
     return { kind: 'axis', name: 'time', height: AXIS, content: fit.map(text) };
   }
 
-  isSeen(from, to = from) {
+  isVisible(from, to = from) {
     return to >= this.run.window.from && from <= this.run.window.to;
   }
 
   /** Draws a marker for each finding, linked to its details. Markers at the same time are placed side by side. */
   findings() {
-    const seen = this.run.findings.map((finding, place) => ({ finding, place })).filter(({ finding }) => this.isSeen(finding.t_us));
+    const seen = this.run.findings.map((finding, index) => ({ finding, index })).filter(({ finding }) => this.isVisible(finding.t_us));
     if (this.run.findings.length === 0) return null;
     seen.sort((a, b) => a.finding.t_us - b.finding.t_us);
     let last = -Infinity;
-    const mark = ({ finding, place }) => {
+    const mark = ({ finding, index }) => {
       const x = last = Math.max(this.x(finding.t_us), last + 16);
       const shape = finding.kind === 'permitted' ? `M${x} 4l8 14h-16z` : `M${x} 3l8 8l-8 8l-8 -8z`;
-      return make('svg:a', { href: `#finding-${place}`, class: `mark ${finding.kind}`, role: 'button', 'aria-label': finding.text,
-        click: () => this.run.explain(finding, place) },
+      return make('svg:a', { href: `#finding-${index}`, class: `mark ${finding.kind}`, role: 'button', 'aria-label': finding.text,
+        click: () => this.run.showFinding(finding, index) },
       make('svg:path', { d: shape }), make('svg:title', {}, finding.text));
     };
     return { kind: 'findings', name: 'findings', height: LANE, content: seen.map(mark) };
@@ -129,35 +129,35 @@ class Timeline {
   /** Draws a bar for each fault, packed into as few rows as the labels allow. With many faults, labels are omitted. */
   faults() {
     const faults = this.run.report.faults.map(fault => ({ ...fault, end: fault.healed_at_us ?? fault.fired_at_us }))
-      .filter(fault => this.isSeen(fault.fired_at_us, fault.end));
-    const worded = this.packed(faults, true);
-    const rows = worded.length > FAULT_ROWS ? this.packed(faults, false) : worded;
-    return rows.map((row, place) => ({ kind: 'faults', name: place === 0 ? 'faults' : '', height: 22, content: row.bars }));
+      .filter(fault => this.isVisible(fault.fired_at_us, fault.end));
+    const labelled = this.packed(faults, true);
+    const rows = labelled.length > FAULT_ROWS ? this.packed(faults, false) : labelled;
+    return rows.map((row, index) => ({ kind: 'faults', name: index === 0 ? 'faults' : '', height: 22, content: row.bars }));
   }
 
-  packed(faults, hasWords) {
+  packed(faults, hasLabels) {
     const rows = [];
     const right = this.margin + this.plotWidth;
     for (const fault of faults) {
       const [from, to] = [this.x(fault.fired_at_us), this.x(fault.end)];
-      const words = hasWords ? shortened(fault.what || fault.kind, 48) : '';
-      const length = words.length * 6.4 + 12;
+      const label = hasLabels ? shortened(fault.description || fault.kind, 48) : '';
+      const length = label.length * 6.4 + 12;
       // The label starts in or after the bar, and moves left if it would pass the right edge.
       const start = Math.max(this.margin, Math.min(to - from < 24 ? to - 3 : from, right - length));
       let row = rows.find(one => one.end + 6 < start);
       if (!row) rows.push(row = { end: 0, bars: [] });
-      row.end = Math.max(to, hasWords ? start + length : from + 3);
-      row.bars.push(this.fault(fault, from, to, make('svg:text', { x: start + 7, y: 15 }, words)));
+      row.end = Math.max(to, hasLabels ? start + length : from + 3);
+      row.bars.push(this.fault(fault, from, to, make('svg:text', { x: start + 7, y: 15 }, label)));
     }
     return rows;
   }
 
-  fault(fault, from, to, words) {
+  fault(fault, from, to, label) {
     const end = fault.healed_at_us === null ? '' : ` to ${seconds(fault.end)}`;
     return make('svg:g', { class: 'fault', click: () => this.run.goTo({ time: fault.fired_at_us }) },
       make('svg:rect', { x: from, y: 3, width: Math.max(to - from, 3), height: 16, rx: 2 }),
-      words,
-      make('svg:title', {}, `${fault.what || fault.kind}, ${seconds(fault.fired_at_us)}${end}`));
+      label,
+      make('svg:title', {}, `${fault.description || fault.kind}, ${seconds(fault.fired_at_us)}${end}`));
   }
 
   machines() {
@@ -169,11 +169,11 @@ class Timeline {
     }));
   }
 
-  /** Returns `[x, width]` for a range of moments, or null if it is outside the time window. */
+  /** Returns `[x, width]` for a range of points, or null if it is outside the time window. */
   span(from, to) {
     const { time } = this.run.recording;
     const end = to < time.length ? time[to] : this.run.report.time.end_us;
-    if (!this.isSeen(time[from], end)) return null;
+    if (!this.isVisible(time[from], end)) return null;
     const x = this.x(time[from]);
     return [x, Math.max(this.x(end) - x, 0.5)];
   }
@@ -189,7 +189,7 @@ class Timeline {
   node(machine) {
     const { recording, partition } = this.run;
     const end = recording.time.length;
-    const [parts, words] = [[], []];
+    const [parts, labels] = [[], []];
     const colour = colourOf(machine);
     const states = [...machine.state.spans(end)].map(([from, to, state]) => ({ from, to, state: STATES[state] }));
     for (const { from, to, state } of states) {
@@ -204,16 +204,16 @@ class Timeline {
       const span = runs && runs.from <= from && this.span(from, Math.min(to, runs.to));
       const word = `epoch ${epoch}`;
       if (role === 'leader' && span && span[1] > word.length * 7 + 10) {
-        words.push(make('svg:text', { class: 'in-bar', x: span[0] + 7, y: 16 }, word));
+        labels.push(make('svg:text', { class: 'in-bar', x: span[0] + 7, y: 16 }, word));
       }
     }
     for (const { from, to, state } of states) {
       if (state !== 'running') parts.push(this.bar(`state ${state}`, from, to, [1, 22], `${machine.name}: ${state}`));
     }
-    for (const [from, to, place] of recording.controller.spans(end)) {
-      if (place === machine.place) parts.push(this.bar('controller', from, to, machine.is_broker ? [21, 2] : [9, 6], `${machine.name}: active controller`));
+    for (const [from, to, index] of recording.controller.spans(end)) {
+      if (index === machine.index) parts.push(this.bar('controller', from, to, machine.is_broker ? [21, 2] : [9, 6], `${machine.name}: active controller`));
     }
-    return [...parts, ...words];
+    return [...parts, ...labels];
   }
 
   /** Draws a client's row: a tick for each acknowledgement (top) and delivery (bottom). Gaps show unavailability. */
@@ -229,9 +229,9 @@ class Timeline {
   strokes(track, y, height) {
     const { time } = this.run.recording;
     let [path, last] = ['', -1];
-    for (const moment of track.at) {
-      if (!this.isSeen(time[moment])) continue;
-      const x = Math.floor(this.x(time[moment]));
+    for (const point of track.at) {
+      if (!this.isVisible(time[point])) continue;
+      const x = Math.floor(this.x(time[point]));
       if (x !== last) path += `M${x + 0.5} ${y}v${height}`;
       last = x;
     }
@@ -241,16 +241,16 @@ class Timeline {
   /** Draws each replica's log end offset and high watermark, the acknowledged offset, and the consumer positions. */
   offsets() {
     const { partition, recording } = this.run;
-    this.figures = [];
+    this.legend = [];
     if (!partition) return null;
     const shown = this.run.isLag ? lagOf(partition) : partition;
     const replicas = shown.replicas.map(({ machine, end, mark }) => ({ machine: recording.machines[machine], end, mark }));
-    const tracks = [...replicas.flatMap(replica => [replica.end, replica.mark]), ...shown.readers.map(reader => reader.position), shown.acked];
+    const tracks = [...replicas.flatMap(replica => [replica.end, replica.mark]), ...shown.consumers.map(consumer => consumer.position), shown.acked];
     const range = this.range(tracks);
     const figures = [
       ...replicas.map(({ machine, end }) => ({ name: machine.name, track: end, kind: 'end', colour: colourOf(machine) })),
       { name: 'acked', track: shown.acked, kind: 'acked-line' },
-      ...shown.readers.slice(0, CLIENTS).map(({ machine, position }) => ({ name: recording.machines[machine].name, track: position, kind: 'reader-line' })),
+      ...shown.consumers.slice(0, CLIENTS).map(({ machine, position }) => ({ name: recording.machines[machine].name, track: position, kind: 'consumer-line' })),
     ].filter(figure => !figure.track.isEmpty);
     const height = Math.max(OFFSETS, figures.length * 17 + 40);
     const y = value => height - 10 - (value - range.from) / (range.to - range.from) * (height - 24);
@@ -261,11 +261,11 @@ class Timeline {
       height,
       content: [
         this.scale(range, y),
-        shown.readers.map(reader => line(reader.position, 'line reader-line')),
+        shown.consumers.map(consumer => line(consumer.position, 'line consumer-line')),
         replicas.map(({ machine, mark }) => line(mark, 'line high-watermark', colourOf(machine))),
         replicas.map(({ machine, end }) => line(end, 'line end', colourOf(machine))),
         line(shown.acked, 'line acked-line'),
-        figures.map((figure, place) => this.figure(figure, 34 + place * 17)),
+        figures.map((figure, index) => this.figure(figure, 34 + index * 17)),
       ],
     };
   }
@@ -273,7 +273,7 @@ class Timeline {
   /** Draws one legend entry, with the value at the cursor. */
   figure({ name, track, kind, colour }, y) {
     const element = make('svg:text', { x: this.margin - 12, y, 'text-anchor': 'end' });
-    this.figures.push({ element, track });
+    this.legend.push({ element, track });
     return make('svg:g', { class: 'figure' },
       make('svg:path', { class: `line ${kind}`, d: `M0 ${y - 4}h12`, style: colour ? `--colour: ${colour}` : null }),
       make('svg:text', { x: 17, y }, shortened(name, (this.margin - 52) / 6.2), make('svg:title', {}, name)),
@@ -351,7 +351,7 @@ function lagOf(partition) {
   const lag = track => (track.isEmpty ? track : combined([track, longest], difference));
   return partition.lag = {
     replicas: partition.replicas.map(({ machine, end, mark }) => ({ machine, end: lag(end), mark: lag(mark) })),
-    readers: partition.readers.map(({ machine, position }) => ({ machine, position: lag(position) })),
+    consumers: partition.consumers.map(({ machine, position }) => ({ machine, position: lag(position) })),
     acked: lag(partition.acked),
   };
 }
@@ -359,9 +359,9 @@ function lagOf(partition) {
 /** Returns the roles of a node in a partition over time, as `{role, epoch, from, to}`. */
 function roles(partition, node, end) {
   const spans = [];
-  partition.committed.forEach((committed, place) => {
+  partition.committed.forEach((committed, index) => {
     const role = roleOf(committed, node);
-    const [epoch, from, to] = [committed.leader_epoch, committed.at, partition.committed[place + 1]?.at ?? end];
+    const [epoch, from, to] = [committed.leader_epoch, committed.at, partition.committed[index + 1]?.at ?? end];
     const last = spans.at(-1);
     if (last && last.to === from && last.role === role && last.epoch === epoch) last.to = to;
     else if (role) spans.push({ role, epoch, from, to });

@@ -1,5 +1,5 @@
 /** Decodes delta-encoded numbers. */
-function sums(differences) {
+function deltaDecoded(differences) {
   const values = new Float64Array(differences.length);
   let value = 0;
   for (let i = 0; i < differences.length; i += 1) values[i] = value += differences[i];
@@ -17,7 +17,7 @@ function lastNotAbove(values, limit) {
   return low - 1;
 }
 
-/** A time series: the moments at which a value changed, and its new values. */
+/** A time series: the points (indices into the time axis) at which a value changed, and its new values. */
 class Track {
   constructor(at, value) {
     this.at = at;
@@ -28,10 +28,10 @@ class Track {
     return this.at.length === 0;
   }
 
-  /** Returns the value at a moment, or `other` if it was not yet set. */
-  get(moment, other = 0) {
-    const place = lastNotAbove(this.at, moment);
-    return place < 0 ? other : this.value[place];
+  /** Returns the value at a point, or `other` if it was not yet set. */
+  get(point, other = 0) {
+    const index = lastNotAbove(this.at, point);
+    return index < 0 ? other : this.value[index];
   }
 
   /** Yields `[from, to, value]` for each period with a constant value. The last period ends at `end`. */
@@ -44,13 +44,13 @@ class Track {
 
 /** Combines several series into one. A series that has no value yet contributes -1. */
 function combined(tracks, combine) {
-  const moments = Float64Array.from(new Set(tracks.flatMap(track => [...track.at]))).sort();
-  const places = tracks.map(() => -1);
-  const valueAt = moment => (track, one) => {
-    while (places[one] + 1 < track.at.length && track.at[places[one] + 1] <= moment) places[one] += 1;
-    return places[one] < 0 ? -1 : track.value[places[one]];
+  const points = Float64Array.from(new Set(tracks.flatMap(track => [...track.at]))).sort();
+  const indices = tracks.map(() => -1);
+  const valueAt = point => (track, one) => {
+    while (indices[one] + 1 < track.at.length && track.at[indices[one] + 1] <= point) indices[one] += 1;
+    return indices[one] < 0 ? -1 : track.value[indices[one]];
   };
-  return new Track(moments, moments.map(moment => combine(tracks.map(valueAt(moment)))));
+  return new Track(points, points.map(point => combine(tracks.map(valueAt(point)))));
 }
 
 /** The names of the machine states, indexed by their number. */
@@ -58,15 +58,15 @@ const STATES = ['down', 'paused', 'fenced', 'running'];
 
 /** Decodes all series of a recording. */
 function read(recording) {
-  const track = ({ at, value }) => new Track(sums(at), sums(value));
-  const [event, time] = [sums(recording.moments.event), sums(recording.moments.t_us)];
-  const machines = recording.machines.map((machine, place) => ({
+  const track = ({ at, value }) => new Track(deltaDecoded(at), deltaDecoded(value));
+  const [event, time] = [deltaDecoded(recording.time_axis.event), deltaDecoded(recording.time_axis.t_us)];
+  const machines = recording.machines.map((machine, index) => ({
     ...machine,
-    place,
+    index,
     isClient: machine.node === null,
     state: track(machine.state),
     acked: track(machine.acked),
-    waiting: track(machine.waiting),
+    in_flight: track(machine.in_flight),
     read: track(machine.read),
   }));
   const partitions = recording.partitions.map(partition => ({
@@ -76,12 +76,12 @@ function read(recording) {
     replicas: partition.replicas
       .map(({ machine, end, high_watermark: mark }) => ({ machine, end: track(end), mark: track(mark) }))
       .sort((a, b) => a.machine - b.machine),
-    readers: partition.readers.map(({ machine, position }) => ({ machine, position: track(position) })),
+    consumers: partition.consumers.map(({ machine, position }) => ({ machine, position: track(position) })),
   }));
   return { event, time, machines, partitions, controller: track(recording.controller), lines: recording.lines };
 }
 
-/** Returns the partition state that was committed at a moment. */
-function committedAt(partition, moment) {
-  return partition.committed[lastNotAbove(partition.committed.map(one => one.at), moment)];
+/** Returns the partition state that was committed at a point. */
+function committedAt(partition, point) {
+  return partition.committed[lastNotAbove(partition.committed.map(one => one.at), point)];
 }

@@ -2,7 +2,7 @@
 
 use super::style::{Style, Tone, columns, counted, left, right};
 use super::verdict::describe_anomaly;
-use crate::model::{Anomaly, Certificate, CertificateLine};
+use crate::model::{Anomaly, Certificate, FaultTypeResult};
 use crate::time::seconds;
 
 const INTERNAL: &str = "committed offsets or internal records";
@@ -16,23 +16,23 @@ pub fn certificate(certificate: &Certificate, weaker: &[String], style: &Style) 
     };
     let mut text = format!("{}: {sentence}\n", style.paint(tone, word));
     text.extend(weaker.iter().map(|how| format!("  x {how}\n")));
-    let span_us = certificate.lines.iter().map(|line| line.span_us).max().unwrap_or(0);
-    let place = format!(
+    let span_us = certificate.results.iter().map(|line| line.span_us).max().unwrap_or(0);
+    let index = format!(
         "  {}   seed {}   each fault injected in every distinct cluster state\n  of the first {}, lasting {} or as the file says; later or longer faults may do more harm",
         certificate.scenario,
         certificate.seed,
         seconds(span_us),
-        seconds(certificate.outage_us)
+        seconds(certificate.fault_duration_us)
     );
-    text.push_str(&format!("{}\n\n", style.paint(Tone::Faint, &place)));
-    let names = certificate.lines.iter().map(|line| columns(&line.trouble));
+    text.push_str(&format!("{}\n\n", style.paint(Tone::Faint, &index)));
+    let names = certificate.results.iter().map(|line| columns(&line.fault_type));
     let width = names.max().unwrap_or(0);
-    for line in &certificate.lines {
+    for line in &certificate.results {
         let more = if line.is_complete { "" } else { "+" };
-        let tried = right(&format!("{}{more}", line.tried), 7);
+        let tried = right(&format!("{}{more}", line.runs), 7);
         let mut outcomes = outcomes(line, style).into_iter();
         let first = outcomes.next().unwrap_or_default();
-        text.push_str(&format!("  {}{tried}  {}\n", left(&line.trouble, width), first));
+        text.push_str(&format!("  {}{tried}  {}\n", left(&line.fault_type, width), first));
         for outcome in outcomes {
             text.push_str(&format!("  {}{}\n", " ".repeat(width + 9), outcome));
         }
@@ -41,11 +41,11 @@ pub fn certificate(certificate: &Certificate, weaker: &[String], style: &Style) 
         }
     }
     text.push_str(&format!("\n{}\n", style.paint(Tone::Faint, &shortcuts(certificate))));
-    let slowest = certificate.lines.iter().max_by_key(|line| line.standstill_us);
-    if let Some((line, file)) = slowest.and_then(|line| Some((line, line.slowest.as_ref()?))) {
+    let slowest = certificate.results.iter().max_by_key(|line| line.write_unavailable_us);
+    if let Some((line, file)) = slowest.and_then(|line| Some((line, line.longest_outage_file.as_ref()?))) {
         text.push_str(&format!(
             "  longest write outage, {}: kafkasim run {file}\n",
-            seconds(line.standstill_us)
+            seconds(line.write_unavailable_us)
         ));
     }
     text
@@ -53,32 +53,34 @@ pub fn certificate(certificate: &Certificate, weaker: &[String], style: &Style) 
 
 /// Describes the injection points and runs that were skipped or ended early as equivalent to earlier ones.
 fn shortcuts(certificate: &Certificate) -> String {
-    let sum = |of: fn(&CertificateLine) -> u64| certificate.lines.iter().map(of).sum::<u64>();
-    let (merged, joined) =
-        (counted(sum(|line| line.merged), "injection point"), counted(sum(|line| line.joined), "run"));
+    let sum = |of: fn(&FaultTypeResult) -> u64| certificate.results.iter().map(of).sum::<u64>();
+    let (merged, joined) = (
+        counted(sum(|line| line.skipped_points), "injection point"),
+        counted(sum(|line| line.converged_runs), "run"),
+    );
     let gaps = if certificate.is_complete() { "" } else { "; +: incomplete" };
     format!("  equivalent to earlier ones: {merged} skipped, {joined} ended early{gaps}")
 }
 
-/// Returns the verdict word, its tone and its reason, taken from the worst row.
+/// Returns the verdict label (such as `PASS`), its colour and its reason, taken from the worst row.
 fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
-    let lines = &certificate.lines;
+    let lines = &certificate.results;
     if lines.iter().any(|line| line.violation.is_some()) {
         return ("FAIL", Tone::Bad, "a check is violated".to_owned());
     }
-    let happens = |anomaly: &Anomaly| lines.iter().any(|line| line.harm.contains_key(anomaly));
+    let happens = |anomaly: &Anomaly| lines.iter().any(|line| line.anomalies.contains_key(anomaly));
     if let Some(worst) = Anomaly::ALL.into_iter().find(happens) {
         let effect = if worst == Anomaly::Unread { "left unconsumed" } else { describe_anomaly(worst, true) };
         return (
             "PERMITTED",
-            Tone::Doubt,
+            Tone::Warning,
             format!("records can be {effect}, and the configuration allows it"),
         );
     }
-    if lines.iter().any(|line| line.internal > 0) {
+    if lines.iter().any(|line| line.internal_records_lost > 0) {
         return (
             "PERMITTED",
-            Tone::Doubt,
+            Tone::Warning,
             format!("{INTERNAL} can be lost, and the configuration allows it"),
         );
     }
@@ -86,33 +88,35 @@ fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
         true => ("PASS", Tone::Good, "none of these faults loses, duplicates or reorders records".to_owned()),
         false => (
             "INCONCLUSIVE",
-            Tone::Doubt,
+            Tone::Warning,
             "no anomaly was found, but not all injection points were tried".to_owned(),
         ),
     }
 }
 
 /// Returns the outcomes of one fault type, one line each.
-fn outcomes(line: &CertificateLine, style: &Style) -> Vec<String> {
-    let violation = line.violation.iter().map(|what| style.paint(Tone::Bad, what));
-    let harm = line.harm.iter().map(|(anomaly, records)| {
+fn outcomes(line: &FaultTypeResult, style: &Style) -> Vec<String> {
+    let violation = line.violation.iter().map(|description| style.paint(Tone::Bad, description));
+    let anomalies = line.anomalies.iter().map(|(anomaly, records)| {
         style.paint(
-            Tone::Doubt,
+            Tone::Warning,
             &format!("up to {} {}", counted(*records, "record"), describe_anomaly(*anomaly, true)),
         )
     });
-    let mut all: Vec<String> = violation.chain(harm).collect();
-    if line.internal > 0 {
-        all.push(style.paint(Tone::Doubt, &format!("{INTERNAL} lost: up to {}", line.internal)));
+    let mut all: Vec<String> = violation.chain(anomalies).collect();
+    if line.internal_records_lost > 0 {
+        all.push(
+            style.paint(Tone::Warning, &format!("{INTERNAL} lost: up to {}", line.internal_records_lost)),
+        );
     }
-    if line.tried == 0 {
+    if line.runs == 0 {
         all.push("not tried".to_owned());
     } else if all.is_empty() {
         all.push("nothing lost".to_owned());
     }
-    all.extend(line.gap.iter().map(|gap| style.paint(Tone::Doubt, gap)));
-    if line.standstill_us > 0 {
-        all.push(format!("writes unavailable for up to {}", seconds(line.standstill_us)));
+    all.extend(line.incomplete_reason.iter().map(|gap| style.paint(Tone::Warning, gap)));
+    if line.write_unavailable_us > 0 {
+        all.push(format!("writes unavailable for up to {}", seconds(line.write_unavailable_us)));
     }
     all
 }
@@ -126,21 +130,21 @@ mod tests {
 
     #[test]
     fn the_worst_row_decides_the_verdict() {
-        let safe = CertificateLine {
-            trouble: "any 1 crash".to_owned(),
-            tried: 111,
-            merged: 500,
+        let safe = FaultTypeResult {
+            fault_type: "any 1 crash".to_owned(),
+            runs: 111,
+            skipped_points: 500,
             span_us: 2_000_000,
-            joined: 20,
+            converged_runs: 20,
             is_complete: true,
-            standstill_us: 8_460_938,
-            slowest: Some("out/slow.toml".to_owned()),
-            ..CertificateLine::default()
+            write_unavailable_us: 8_460_938,
+            longest_outage_file: Some("out/slow.toml".to_owned()),
+            ..FaultTypeResult::default()
         };
-        let lossy = CertificateLine {
-            trouble: "power loss of all machines".to_owned(),
-            tried: 37,
-            harm: BTreeMap::from([(Anomaly::Lost, 2)]),
+        let lossy = FaultTypeResult {
+            fault_type: "power loss of all machines".to_owned(),
+            runs: 37,
+            anomalies: BTreeMap::from([(Anomaly::Lost, 2)]),
             files: vec!["out/lost.toml".to_owned()],
             ..safe.clone()
         };
@@ -169,10 +173,11 @@ PERMITTED: records can be lost, and the configuration allows it
 ";
         assert_eq!(text(vec![safe.clone(), lossy.clone()]), wanted);
         assert!(
-            text(vec![CertificateLine { internal: 1, ..safe.clone() }]).starts_with("PERMITTED: committed")
+            text(vec![FaultTypeResult { internal_records_lost: 1, ..safe.clone() }])
+                .starts_with("PERMITTED: committed")
         );
-        let wrong = CertificateLine { violation: Some("two leaders".to_owned()), ..safe.clone() };
+        let wrong = FaultTypeResult { violation: Some("two leaders".to_owned()), ..safe.clone() };
         assert!(text(vec![lossy, wrong]).starts_with("FAIL: "));
-        assert!(text(vec![CertificateLine { is_complete: false, ..safe }]).starts_with("INCONCLUSIVE: "));
+        assert!(text(vec![FaultTypeResult { is_complete: false, ..safe }]).starts_with("INCONCLUSIVE: "));
     }
 }

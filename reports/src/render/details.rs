@@ -7,9 +7,9 @@ use crate::model::{Check, CheckResult, Report};
 use crate::time::seconds;
 
 /// Returns the `-v` sections in order. Sections without content are empty strings.
-pub(super) fn of(report: &Report, style: &Style) -> Vec<String> {
+pub(super) fn sections(report: &Report, style: &Style) -> Vec<String> {
     vec![
-        losses(report, style),
+        permitted_anomalies(report, style),
         unfired(report, style),
         goals(report, style),
         checks(&report.checks, style),
@@ -21,9 +21,9 @@ pub(super) fn of(report: &Report, style: &Style) -> Vec<String> {
     ]
 }
 
-fn losses(report: &Report, style: &Style) -> String {
+fn permitted_anomalies(report: &Report, style: &Style) -> String {
     let mut out = String::new();
-    for loss in &report.permitted_losses {
+    for loss in &report.permitted_anomalies {
         let [first, last] = loss.offsets;
         let text = format!(
             "{} offsets {first}..={last}: {} {}, permitted by {}",
@@ -32,11 +32,11 @@ fn losses(report: &Report, style: &Style) -> String {
             loss.anomaly,
             loss.reason
         );
-        out.push_str(&style.wrapped("  ", Tone::Doubt, &text));
+        out.push_str(&style.wrapped("  ", Tone::Warning, &text));
         for cause in &loss.responsible {
             let fault = cause.fault.as_ref().map(|id| format!(" ({id})")).unwrap_or_default();
             let first = format!("    {}  ", right(&seconds(cause.t_us), 10));
-            out.push_str(&style.wrapped(&first, Tone::Plain, &format!("{}{fault}", cause.what)));
+            out.push_str(&style.wrapped(&first, Tone::Plain, &format!("{}{fault}", cause.description)));
         }
     }
     titled("permitted anomalies and their causes", out, style)
@@ -46,7 +46,7 @@ fn unfired(report: &Report, style: &Style) -> String {
     let mut out = String::new();
     for fault in &report.unfired_faults {
         let first = format!("  {} ({})  ", printable(&fault.id), printable(&fault.kind));
-        out.push_str(&style.wrapped(&first, Tone::Doubt, &format!("{}: {}", fault.reason, fault.detail)));
+        out.push_str(&style.wrapped(&first, Tone::Warning, &format!("{}: {}", fault.reason, fault.detail)));
         if let Some(trigger) = &fault.trigger {
             out.push_str(&style.wrapped("    trigger  ", Tone::Faint, trigger));
         }
@@ -55,16 +55,16 @@ fn unfired(report: &Report, style: &Style) -> String {
 }
 
 fn goals(report: &Report, style: &Style) -> String {
-    let width = report.reach.iter().map(|goal| columns(&goal.name)).max().unwrap_or(0);
+    let width = report.goals.iter().map(|goal| columns(&goal.name)).max().unwrap_or(0);
     let mut out = String::new();
-    for goal in &report.reach {
-        let (word, tone) = if goal.ok { ("reached", Tone::Good) } else { ("missed ", Tone::Doubt) };
+    for goal in &report.goals {
+        let (word, tone) = if goal.reached { ("reached", Tone::Good) } else { ("missed ", Tone::Warning) };
         let name = left(&printable(&goal.name), width);
         out.push_str(&format!(
             "  {}  {name}  {}, got {}\n",
             style.paint(tone, word),
-            printable(&goal.want),
-            goal.got
+            printable(&goal.condition),
+            goal.actual
         ));
     }
     titled("goals", out, style)
@@ -94,7 +94,7 @@ fn checks(checks: &[Check], style: &Style) -> String {
         let tone = match check.result {
             CheckResult::Held => Tone::Good,
             CheckResult::Violated => Tone::Bad,
-            _ => Tone::Doubt,
+            _ => Tone::Warning,
         };
         out.push_str(&format!(
             "  {}  {}  {}  {}  {}  {}  {}\n",
@@ -124,7 +124,7 @@ fn latencies(report: &Report, style: &Style) -> String {
 
 fn warnings(report: &Report, style: &Style) -> String {
     let lines: Vec<String> =
-        report.warnings.iter().map(|text| style.wrapped("  ! ", Tone::Doubt, text)).collect();
+        report.warnings.iter().map(|text| style.wrapped("  ! ", Tone::Warning, text)).collect();
     lines.concat()
 }
 

@@ -18,25 +18,27 @@ pub fn diff(diff: &RunDiff, style: &Style) -> String {
     let [a, b] = diff.runs.each_ref().map(|key| printable(key));
     let mut out = format!("{}: {sentence}\n  A  {a}\n  B  {b}\n", style.paint(Tone::Strong, word));
     if !diff.is_replayed {
-        let why = "a report cannot be replayed (different build or changed scenario file), so only results are compared";
-        out += &style.wrapped("  ! ", Tone::Doubt, why);
+        let reason = "a report cannot be replayed (different build or changed scenario file), \
+                      so only results are compared";
+        out += &style.wrapped("  ! ", Tone::Warning, reason);
     }
-    out += &table("inputs, A -> B", &diff.causes, style);
+    out += &table("inputs, A -> B", &diff.inputs, style);
     out += &pair("the first event that differs", diff.first_event.as_ref(), style);
-    let turn = diff.first_turn.as_ref().filter(|_| diff.first_turn != diff.first_event);
-    out += &pair("the first fault, election or ISR change that differs", turn, style);
+    let critical_event =
+        diff.first_major_event.as_ref().filter(|_| diff.first_major_event != diff.first_event);
+    out += &pair("the first fault, election or ISR change that differs", critical_event, style);
     out + &table("results, A -> B", &diff.results, style)
 }
 
 fn table(title: &str, rows: &[Difference], style: &Style) -> String {
-    let Some(width) = rows.iter().take(ROWS).map(|row| columns(&row.what)).max() else {
+    let Some(width) = rows.iter().take(ROWS).map(|row| columns(&row.name)).max() else {
         return String::new();
     };
     let mut out = style.title(title);
     for row in rows.iter().take(ROWS) {
         let [a, b] = row.values.each_ref().map(|value| value.as_deref().unwrap_or("(none)"));
         out += &style.wrapped(
-            &format!("    {}  ", left(&printable(&row.what), width)),
+            &format!("    {}  ", left(&printable(&row.name), width)),
             Tone::Plain,
             &format!("{a} -> {b}"),
         );
@@ -57,7 +59,7 @@ fn pair(title: &str, steps: Option<&[Option<Step>; 2]>, style: &Style) -> String
     let line = |(side, step): (&str, &Option<Step>)| match step {
         Some(step) => {
             let first = format!("    {side} {:>6} {:>10}  ", step.event, time(step.t_us));
-            style.wrapped(&first, Tone::Plain, &format!("{}: {}", step.node, step.what))
+            style.wrapped(&first, Tone::Plain, &format!("{}: {}", step.node, step.description))
         }
         None => format!("    {side} has ended\n"),
     };

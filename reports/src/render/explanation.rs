@@ -1,13 +1,13 @@
 //! Renders the result of `kafkasim explain`.
 
 use super::style::{Style, Tone, columns, counted, left, printable};
-use crate::model::{Effect, Explanation, Turn, Verdict, WhatIf};
+use crate::model::{CriticalEvent, Effect, Experiment, Explanation, Verdict};
 use crate::time::seconds;
 
 /// Renders the first line for a permitted anomaly or a violation, regardless of what the scenario expects.
 pub fn headline(verdict: Verdict, sentence: &str, style: &Style) -> String {
     match verdict {
-        Verdict::PermittedLoss => style.headline("PERMITTED", Tone::Doubt, sentence),
+        Verdict::PermittedLoss => style.headline("PERMITTED", Tone::Warning, sentence),
         _ => style.headline("FAIL", Tone::Bad, sentence),
     }
 }
@@ -15,7 +15,7 @@ pub fn headline(verdict: Verdict, sentence: &str, style: &Style) -> String {
 /// Renders an explanation: the finding, its events, when it became inevitable, and what would have prevented
 /// it.
 pub fn explanation(explanation: &Explanation, style: &Style) -> String {
-    let Explanation { verdict, summary, check, lines, turn, replay, .. } = explanation;
+    let Explanation { verdict, summary, check, events: lines, critical_event, replay, .. } = explanation;
     let mut out = headline(*verdict, summary, style);
     out += &format!("  {}   {check}\n\n", printable(&explanation.scenario.run_key(explanation.seed)));
     let width = lines.iter().map(|line| columns(&line.node)).max().unwrap_or(0);
@@ -26,10 +26,10 @@ pub fn explanation(explanation: &Explanation, style: &Style) -> String {
             seconds(line.t_us),
             left(&printable(&line.node), width)
         );
-        out += &style.wrapped(&first, Tone::Plain, &line.what);
+        out += &style.wrapped(&first, Tone::Plain, &line.description);
     }
     out += &experiments(explanation, style);
-    if let Some(step) = turn.as_ref().map(|turn| &turn.step).or(lines.last()) {
+    if let Some(step) = critical_event.as_ref().map(|critical_event| &critical_event.step).or(lines.last()) {
         out += &format!("\n  inspect     {replay} --at {}\n", step.event);
     }
     out
@@ -37,19 +37,19 @@ pub fn explanation(explanation: &Explanation, style: &Style) -> String {
 
 /// Renders the results of the reruns: the failure curve and the effect of each change.
 pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
-    let Explanation { runs, failed_as_it_is, .. } = explanation;
+    let Explanation { runs, baseline_failed: failed_as_it_is, .. } = explanation;
     let mut out = style.title("when it became inevitable: reruns that fail without a further fault");
     out += &curve(explanation, style);
-    out += &style.wrapped("    ", Tone::Plain, &turn(explanation));
+    out += &style.wrapped("    ", Tone::Plain, &critical_event(explanation));
     out += &style
         .title(&format!("what would have prevented it here (unchanged, {failed_as_it_is} of {runs} fail)"));
     if Effect::of(0, *failed_as_it_is, *runs) == Effect::Unknown {
         let remedy = "too few reruns fail to measure an effect, so no settings were tried; raise --runs";
-        out += &style.wrapped("    ", Tone::Doubt, remedy);
+        out += &style.wrapped("    ", Tone::Warning, remedy);
     }
-    let is_shown = |row: &&WhatIf| style.has_details || row.effect <= Effect::Rarer;
+    let is_shown = |row: &&Experiment| style.has_details || row.effect <= Effect::Reduces;
     let all = || explanation.settings.iter().chain(&explanation.faults);
-    out.extend(all().filter(is_shown).map(|row| what_if(row, explanation, style)));
+    out.extend(all().filter(is_shown).map(|row| experiment(row, explanation, style)));
     for (effect, words) in [(Effect::None, "no effect"), (Effect::Unknown, "inconclusive")] {
         let rest = all().filter(|row| !is_shown(row) && row.effect == effect).count() as u64;
         if rest > 0 {
@@ -70,7 +70,7 @@ pub(crate) fn experiments(explanation: &Explanation, style: &Style) -> String {
 /// time.
 fn curve(explanation: &Explanation, style: &Style) -> String {
     const BARS: [char; 8] = ['_', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
-    let Explanation { curve, runs, .. } = explanation;
+    let Explanation { failure_curve: curve, runs, .. } = explanation;
     let (end, width) =
         (curve.last().map_or(0, |last| last.t_us), style.width.saturating_sub(24).clamp(20, 60) as u64);
     let bar = |column| match curve
@@ -84,20 +84,21 @@ fn curve(explanation: &Explanation, style: &Style) -> String {
     format!("    0s {} {}\n", (1..=width).map(bar).collect::<String>(), seconds(end))
 }
 
-fn turn(explanation: &Explanation) -> String {
+fn critical_event(explanation: &Explanation) -> String {
     let runs = explanation.runs;
-    match (&explanation.turn, explanation.curve.first().map_or(0, |first| first.failed)) {
-        (Some(Turn { step, before, after }), _) => {
+    match (&explanation.critical_event, explanation.failure_curve.first().map_or(0, |first| first.failed)) {
+        (Some(CriticalEvent { step, before, after }), _) => {
             let node = if step.node == "fault" { String::new() } else { format!("{}: ", step.node) };
             format!(
                 "failures rise from {before} to {after} of {runs} at {}, event {}: {node}{}",
                 seconds(step.t_us),
                 step.event,
-                step.what
+                step.description
             )
         }
         (None, 0) => {
-            let certain = explanation.curve.iter().rev().take_while(|point| point.failed == runs).last();
+            let certain =
+                explanation.failure_curve.iter().rev().take_while(|point| point.failed == runs).last();
             let since = certain.map(|point| format!("; all {runs} fail from {} on", seconds(point.t_us)));
             format!("no single event decides whether the run fails{}", since.unwrap_or_default())
         }
@@ -105,18 +106,21 @@ fn turn(explanation: &Explanation) -> String {
     }
 }
 
-fn what_if(row: &WhatIf, explanation: &Explanation, style: &Style) -> String {
+fn experiment(row: &Experiment, explanation: &Explanation, style: &Style) -> String {
     let mut words = row.change.clone();
     if let Some(event) = row.event {
         words += &format!(" (event {event})");
     }
-    if row.failed_otherwise != explanation.failed_as_it_is {
-        words += &format!("; {} fail with it", row.failed_otherwise);
+    if row.baseline_failed != explanation.baseline_failed {
+        words += &format!("; {} fail with it", row.baseline_failed);
     }
-    if !row.instead.is_empty() {
-        words += &format!("; but {}", row.instead.join(", "));
+    if !row.other_findings.is_empty() {
+        words += &format!("; but {}", row.other_findings.join(", "));
     }
-    let tone =
-        if row.effect == Effect::Prevents && row.instead.is_empty() { Tone::Good } else { Tone::Plain };
+    let tone = if row.effect == Effect::Prevents && row.other_findings.is_empty() {
+        Tone::Good
+    } else {
+        Tone::Plain
+    };
     style.wrapped(&format!("   {:>3} of {} fail  ", row.failed, explanation.runs), tone, &words)
 }

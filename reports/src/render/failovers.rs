@@ -20,7 +20,7 @@ const STAGES: [(&str, usize); 6] =
 /// Renders the section. It is empty if no leader or ISR changed and no write was delayed.
 pub(super) fn section(report: &Report, style: &Style) -> String {
     let summary = &report.failover_summary;
-    let sums: String = sums(summary).iter().map(|text| style.wrapped("  ", Tone::Plain, text)).collect();
+    let sums: String = totals(summary).iter().map(|text| style.wrapped("  ", Tone::Plain, text)).collect();
     if sums.is_empty() {
         return sums;
     }
@@ -58,7 +58,10 @@ fn table(report: &Report, style: &Style) -> String {
     }
     if summary.count > 1 {
         for (name, of) in [("median", (|all| all.p50) as fn(Quantiles) -> u64), ("longest", |all| all.max)] {
-            out.push_str(&format!("{}\n", style.paint(Tone::Strong, &row(name, "", together(summary, of)))));
+            out.push_str(&format!(
+                "{}\n",
+                style.paint(Tone::Strong, &row(name, "", stage_quantiles(summary, of)))
+            ));
         }
     }
     for (partition, window) in stalls {
@@ -68,9 +71,9 @@ fn table(report: &Report, style: &Style) -> String {
         let note = format!(
             "writes unavailable from {} without a leader change: {}",
             seconds(window.from_us),
-            window.why
+            window.reason
         );
-        out.push_str(&style.wrapped("    ", Tone::Doubt, &note));
+        out.push_str(&style.wrapped("    ", Tone::Warning, &note));
     }
     out
 }
@@ -111,7 +114,7 @@ fn duration(us: Option<u64>) -> String {
 }
 
 fn stages(failover: &Failover) -> [String; 6] {
-    let until = |moment| failover.until(moment);
+    let until = |point| failover.until(point);
     [
         until(failover.detected_us),
         until(failover.elected_us),
@@ -123,7 +126,7 @@ fn stages(failover: &Failover) -> [String; 6] {
     .map(duration)
 }
 
-fn together(summary: &FailoverSummary, of: fn(Quantiles) -> u64) -> [String; 6] {
+fn stage_quantiles(summary: &FailoverSummary, of: fn(Quantiles) -> u64) -> [String; 6] {
     [
         summary.to_detected_us,
         summary.to_elected_us,
@@ -144,12 +147,12 @@ fn notes(failover: &Failover, style: &Style) -> String {
     if failover.truncated_records > 0 {
         notes.push(format!("{} truncated", counted(failover.truncated_records, "record")));
     }
-    let tone = if failover.unclean { Tone::Bad } else { Tone::Doubt };
+    let tone = if failover.unclean { Tone::Bad } else { Tone::Warning };
     if notes.is_empty() { String::new() } else { style.wrapped("    ", tone, &notes.join("; ")) }
 }
 
 /// Returns the totals of the run: unavailability, truncated records and ISR changes.
-fn sums(summary: &FailoverSummary) -> Vec<String> {
+fn totals(summary: &FailoverSummary) -> Vec<String> {
     let mut out = Vec::new();
     if summary.count > 0 || summary.leaderless_us > 0 || summary.unwritable_us > 0 {
         let [leaderless, unwritable] = [summary.leaderless_us, summary.unwritable_us].map(seconds);
@@ -158,12 +161,12 @@ fn sums(summary: &FailoverSummary) -> Vec<String> {
             "sum over partitions: no leader for {leaderless}, writes unavailable for {unwritable}, {truncated} truncated"
         ));
     }
-    let changes = |counts: &BTreeMap<String, u64>, what: &str| {
+    let changes = |counts: &BTreeMap<String, u64>, description: &str| {
         let reasons: Vec<String> = match counts.len() {
             1 => counts.keys().cloned().collect(),
             _ => counts.iter().map(|(reason, count)| format!("{count} {reason}")).collect(),
         };
-        let all = counted(counts.values().sum(), what);
+        let all = counted(counts.values().sum(), description);
         (!counts.is_empty()).then(|| format!("{all} ({})", reasons.join(", ")))
     };
     let isr = [changes(&summary.isr_shrinks, "shrink"), changes(&summary.isr_expands, "expansion")];

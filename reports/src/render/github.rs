@@ -2,7 +2,7 @@
 
 use super::style::{Style, counted, printable};
 use super::suite;
-use crate::model::{Complaint, ItemKind, SeedFailovers, SuiteItem, SuiteReport};
+use crate::model::{FailureDetails, ItemKind, SeedFailovers, SuiteItem, SuiteReport};
 use crate::time::seconds;
 
 /// The maximum number of annotations. GitHub shows ten errors per step, and the tenth reports how many are
@@ -23,8 +23,8 @@ pub fn annotation(file: &str, line: u64, title: &str, message: &str) -> String {
 /// to the suite's working directory: empty, or ending with `/`.
 pub fn annotations(suite: &SuiteReport, folder: &str) -> String {
     let failing = failing(suite);
-    let one = |(title, complaint): &(String, &Complaint)| {
-        annotation(&format!("{folder}{}", complaint.file), complaint.line, title, &complaint.to_string())
+    let one = |(title, failure): &(String, &FailureDetails)| {
+        annotation(&format!("{folder}{}", failure.file), failure.line, title, &failure.to_string())
     };
     let mut out: String = failing.iter().take(ANNOTATIONS).map(one).collect();
     if failing.len() > ANNOTATIONS {
@@ -38,9 +38,9 @@ pub fn annotations(suite: &SuiteReport, folder: &str) -> String {
 pub fn summary(suite: &SuiteReport) -> String {
     let mut out = format!("## {}", suite::verdict(suite, &Style::default()));
     let failing = failing(suite);
-    for (title, complaint) in failing.iter().take(FAILURES) {
+    for (title, failure) in failing.iter().take(FAILURES) {
         // Indent the block instead of fencing it, so that its text cannot close it.
-        let block: String = complaint.to_string().lines().map(|line| format!("    {line}\n")).collect();
+        let block: String = failure.to_string().lines().map(|line| format!("    {line}\n")).collect();
         out.push_str(&format!("\n### {}\n\n{block}", code(title)));
     }
     out.push_str(&rest(failing.len(), FAILURES));
@@ -54,17 +54,17 @@ pub fn summary(suite: &SuiteReport) -> String {
 }
 
 /// Returns a title and the worst run for each failing scenario and variant, worst first.
-fn failing(suite: &SuiteReport) -> Vec<(String, &Complaint)> {
+fn failing(suite: &SuiteReport) -> Vec<(String, &FailureDetails)> {
     let mut all = Vec::new();
     for seeds in suite.scenarios() {
         let failing: Vec<&SuiteItem> =
             seeds.iter().filter(|item| item.kind() != ItemKind::AsExpected).collect();
         let Some(worst) = failing.iter().copied().min_by_key(|item| item.kind()) else { continue };
         let title = format!("{}: {} of {}", worst.name(), failing.len(), counted(seeds.len() as u64, "seed"));
-        all.extend(worst.complaint.as_deref().map(|complaint| (worst.kind(), title, complaint)));
+        all.extend(worst.failure.as_deref().map(|failure| (worst.kind(), title, failure)));
     }
     all.sort_by_key(|(kind, ..)| *kind);
-    all.into_iter().map(|(_, title, complaint)| (title, complaint)).collect()
+    all.into_iter().map(|(_, title, failure)| (title, failure)).collect()
 }
 
 fn row(seeds: &SeedFailovers) -> String {
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn annotations_are_limited_to_ten_and_include_the_worst_run() {
         let item = |n: u64| SuiteItem {
-            complaint: Some(Box::default()),
+            failure: Some(Box::default()),
             exit_code: if n == 23 { 70 } else { 2 },
             ..SuiteItem::new(&format!("s{:02}", n / 2), None, Seed(n))
         };

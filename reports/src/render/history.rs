@@ -8,7 +8,7 @@ const DETAILED: usize = 10;
 
 /// Renders the verdict, the reasons why it may be uncertain, and each anomaly with an example.
 pub fn history(report: &HistoryReport, style: &Style) -> String {
-    let worst = report.counts.first().map_or("", |count| &count.meaning);
+    let worst = report.counts.first().map_or("", |count| &count.description);
     let tolerates = !report.counts.is_empty();
     let mut out = match report.verdict {
         Verdict::Pass if tolerates => {
@@ -19,17 +19,19 @@ pub fn history(report: &HistoryReport, style: &Style) -> String {
         }
         Verdict::Violation => style.headline("FAIL", Tone::Bad, worst),
         Verdict::PermittedLoss => {
-            style.headline("PERMITTED", Tone::Doubt, &format!("{worst}; the configuration allows it"))
+            style.headline("PERMITTED", Tone::Warning, &format!("{worst}; the configuration allows it"))
         }
-        Verdict::Inconclusive => {
-            style.headline("INCONCLUSIVE", Tone::Doubt, report.unsure.first().map_or(worst, |why| why))
-        }
+        Verdict::Inconclusive => style.headline(
+            "INCONCLUSIVE",
+            Tone::Warning,
+            report.uncertainties.first().map_or(worst, |reason| reason),
+        ),
     };
     let sizes = [(report.events, "event"), (report.sends, "send"), (report.reads, "read")];
     let sizes = sizes.map(|(count, one)| counted(count, one)).join(", ");
     out += &format!("  {}   {sizes}\n", printable(&report.history));
-    for why in report.unsure.iter().skip(usize::from(report.verdict == Verdict::Inconclusive)) {
-        out += &style.wrapped("  ? ", Tone::Doubt, why);
+    for reason in report.uncertainties.iter().skip(usize::from(report.verdict == Verdict::Inconclusive)) {
+        out += &style.wrapped("  ? ", Tone::Warning, reason);
     }
     if report.unknown_sends > 0 {
         let sends = counted(report.unknown_sends, "send");
@@ -45,13 +47,13 @@ pub fn history(report: &HistoryReport, style: &Style) -> String {
 fn section(report: &HistoryReport, count: &AnomalyCount, style: &Style) -> String {
     let (word, tone, shown) = match count.severity {
         Severity::Error => ("error", Tone::Bad, 1),
-        Severity::Permitted => ("permitted", Tone::Doubt, 1),
-        Severity::Unsure => ("unsure", Tone::Doubt, 1),
-        Severity::Vacuous => ("vacuous", Tone::Doubt, 0),
+        Severity::Permitted => ("permitted", Tone::Warning, 1),
+        Severity::Uncertain => ("uncertain", Tone::Warning, 1),
+        Severity::Vacuous => ("vacuous", Tone::Warning, 0),
         Severity::Tolerated => ("tolerated", Tone::Faint, 0),
         Severity::Info => ("info", Tone::Faint, 0),
     };
-    let title = format!("{} x {} ({word}): {}", count.count, count.anomaly, count.meaning);
+    let title = format!("{} x {} ({word}): {}", count.count, count.anomaly, count.description);
     let own =
         report.anomalies.iter().filter(|one| one.anomaly == count.anomaly && one.severity == count.severity);
     let shown = if style.has_details { DETAILED } else { shown };
@@ -63,10 +65,10 @@ fn witness(anomaly: &HistoryAnomaly, style: &Style) -> String {
     let mut out = String::new();
     for step in &anomaly.witness {
         let first = format!("    line {:<6} {:<4}  ", step.line, step.outcome);
-        out += &style.wrapped(&first, Tone::Plain, &format!("client {} {}", step.process, step.what));
+        out += &style.wrapped(&first, Tone::Plain, &format!("client {} {}", step.process, step.description));
     }
     if let Some(setting) = &anomaly.permitted_by {
-        out += &style.wrapped("    ", Tone::Doubt, &format!("because of {setting}"));
+        out += &style.wrapped("    ", Tone::Warning, &format!("because of {setting}"));
     }
     out
 }

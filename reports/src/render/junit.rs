@@ -32,11 +32,11 @@ fn case(item: &SuiteItem, wall_us: Option<u64>) -> TestCase {
         ItemKind::Unexpected => TestCaseStatus::non_success(NonSuccessKind::Failure),
         _ => TestCaseStatus::non_success(NonSuccessKind::Error),
     };
-    if let Some(complaint) = item.complaint.as_ref().filter(|_| !item.forgiven) {
+    if let Some(failure) = item.failure.as_ref().filter(|_| !item.found_by_other_seed) {
         status
             .set_type(item.verdict.to_string())
-            .set_message(&complaint.headline)
-            .set_description(complaint.to_string());
+            .set_message(&failure.headline)
+            .set_description(failure.to_string());
     }
     let mut case = TestCase::new(&item.key, status);
     case.set_classname(item.name());

@@ -9,9 +9,9 @@
 //! | terminal | [`suite`](fn@suite) in `suite.rs` | many runs |
 //! | terminal | [`museum`](fn@museum) in `museum.rs` | which known defects the checks catch |
 //! | terminal | [`certificate`](fn@certificate) in `certificate.rs` | the faults that a configuration survived |
-//! | terminal | [`promises`](fn@promises) in `promises.rs` | the guarantees of a configuration |
+//! | terminal | [`guarantees`](fn@guarantees) in `guarantees.rs` | the guarantees of a configuration |
 //! | terminal | [`history`](fn@history) in `history.rs` | the anomalies in a history of real clients |
-//! | terminal | [`moment`](fn@moment) in `moment.rs` | the cluster state at one point of a run |
+//! | terminal | [`cluster_state`](fn@cluster_state) in `cluster_state.rs` | the cluster at one time |
 //! | terminal | [`explanation`](fn@explanation) in `explanation.rs` | the causes of a finding |
 //! | terminal | [`diff`](fn@diff) in `diff.rs` | the differences between two runs |
 //! | terminal, CSV | [`sweep`](fn@sweep), [`csv`] in `sweep.rs` | a comparison of configurations |
@@ -33,18 +33,18 @@
 //! HTML output is in [`crate::page`].
 
 mod certificate;
+mod cluster_state;
 mod details;
 mod diff;
 pub(crate) mod explanation;
 mod failovers;
 pub mod github;
 mod groups;
+mod guarantees;
 mod history;
 mod junit;
-mod moment;
 mod museum;
 mod outage;
-mod promises;
 pub(crate) mod style;
 mod suite;
 pub(crate) mod sweep;
@@ -54,15 +54,15 @@ pub(crate) mod verdict;
 pub(crate) mod witness;
 
 pub use certificate::certificate;
+pub use cluster_state::cluster_state;
 pub use diff::diff;
 pub use explanation::{explanation, headline};
+pub use guarantees::guarantees;
 pub use history::history;
 pub use junit::junit;
-pub use moment::moment;
 pub use museum::museum;
-pub use promises::promises;
 pub use style::{Style, counted};
-pub use suite::{complaint, suite};
+pub use suite::{failure_details, suite};
 pub use sweep::{csv, sweep};
 pub use terminal::{run, written};
 pub use verdict::is_about_records;

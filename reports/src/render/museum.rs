@@ -1,19 +1,19 @@
-//! Renders the result of `kafkasim museum`: one row for each known defect.
+//! Renders the result of `kafkasim dev museum`: one row for each known defect.
 
 use super::style::{Style, Tone, columns, left, printable, right};
-use crate::model::{MuseumPiece, MuseumReport};
+use crate::model::{DefectResult, MuseumReport};
 
 /// Renders a museum report for the terminal.
 pub fn museum(report: &MuseumReport, style: &Style) -> String {
-    let (caught, all) = (report.caught(), report.pieces.len());
+    let (caught, all) = (report.caught(), report.defects.len());
     let (word, tone) = if caught == all { ("PASS", Tone::Good) } else { ("FAIL", Tone::Bad) };
     let mut text = format!("{}  {caught} of {all} known defects caught\n\n", style.paint(tone, word));
-    let width = report.pieces.iter().map(|row| columns(&row.name)).max().unwrap_or(0).max(6);
+    let width = report.defects.iter().map(|row| columns(&row.name)).max().unwrap_or(0).max(6);
     let has_campaigns = report.campaigns > 0;
     let random = if has_campaigns { "    reached  seeds   CPU s    explore   runs   CPU s" } else { "" };
     let titles = format!("  id    {}  directed  control{random}  first check", left("defect", width));
     text.push_str(&format!("{}\n", style.paint(Tone::Faint, &titles)));
-    for row in &report.pieces {
+    for row in &report.defects {
         text.push_str(&line(row, width, has_campaigns, style));
     }
     if has_campaigns {
@@ -27,16 +27,16 @@ pub fn museum(report: &MuseumReport, style: &Style) -> String {
     text
 }
 
-fn line(row: &MuseumPiece, width: usize, has_campaigns: bool, style: &Style) -> String {
+fn line(row: &DefectResult, width: usize, has_campaigns: bool, style: &Style) -> String {
     let word = |is_ok: bool, yes: &str, no: &str, width: usize| {
         let tone = if is_ok { Tone::Good } else { Tone::Bad };
         style.paint(tone, &left(if is_ok { yes } else { no }, width))
     };
     let directed = match row.scenario {
-        Some(_) => word(row.directed_red, "caught", "MISSED", 8),
+        Some(_) => word(row.directed_fails, "caught", "MISSED", 8),
         None => word(false, "", "MISSING", 8),
     };
-    let control = word(row.control_green, "passes", "FAILS", 7);
+    let control = word(row.control_passes, "passes", "FAILS", 7);
     let random = if has_campaigns {
         let number = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
         let cells = |(found, run), tries: Option<u64>, cpu: Option<f64>| {
@@ -47,11 +47,15 @@ fn line(row: &MuseumPiece, width: usize, has_campaigns: bool, style: &Style) -> 
                 right(&number(cpu.map(|cpu| format!("{cpu:.3}"))), 6),
             )
         };
-        let explored = row.explored.clone().unwrap_or_default();
-        let random = (row.campaigns_red, row.campaigns_run);
+        let explored = row.explore.clone().unwrap_or_default();
+        let random = (row.campaigns_detected, row.campaigns_run);
         [
-            cells(random, row.seeds_to_red_median, row.cpu_s_to_red_median),
-            cells((explored.red, explored.run), explored.runs_to_red_median, explored.cpu_s_to_red_median),
+            cells(random, row.seeds_to_detect_median, row.cpu_s_to_detect_median),
+            cells(
+                (explored.campaigns_detected, explored.campaigns_run),
+                explored.runs_to_detect_median,
+                explored.cpu_s_to_detect_median,
+            ),
         ]
         .concat()
     } else {
@@ -65,25 +69,25 @@ fn line(row: &MuseumPiece, width: usize, has_campaigns: bool, style: &Style) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Explored;
+    use crate::model::ExploreResult;
 
-    fn row(defect: &str) -> MuseumPiece {
-        MuseumPiece {
+    fn row(defect: &str) -> DefectResult {
+        DefectResult {
             defect: defect.to_owned(),
             name: "no-maximal-isr".to_owned(),
             scenario: Some("museum/R06-no-maximal-isr".to_owned()),
-            directed_red: true,
-            control_green: true,
+            directed_fails: true,
+            control_passes: true,
             first_check: Some("candidates-complete".to_owned()),
-            seeds_to_red_median: Some(7),
-            cpu_s_to_red_median: Some(0.25),
-            campaigns_red: 19,
+            seeds_to_detect_median: Some(7),
+            cpu_s_to_detect_median: Some(0.25),
+            campaigns_detected: 19,
             campaigns_run: 20,
-            explored: Some(Explored {
-                red: 20,
-                run: 20,
-                runs_to_red_median: Some(31),
-                cpu_s_to_red_median: Some(0.5),
+            explore: Some(ExploreResult {
+                campaigns_detected: 20,
+                campaigns_run: 20,
+                runs_to_detect_median: Some(31),
+                cpu_s_to_detect_median: Some(0.5),
             }),
         }
     }
@@ -91,7 +95,7 @@ mod tests {
     #[test]
     fn a_line_per_defect() {
         let missing =
-            MuseumPiece { defect: "K03".to_owned(), name: "other".to_owned(), ..MuseumPiece::default() };
+            DefectResult { defect: "K03".to_owned(), name: "other".to_owned(), ..DefectResult::default() };
         let report = MuseumReport::new(20, 100, vec![row("R06"), missing]);
         let text = museum(&report, &Style::default());
         let lines: Vec<&str> = text.lines().collect();

@@ -9,14 +9,14 @@ pub(super) struct Outage<'a> {
     pub us: u64,
     /// The partition.
     partition: &'a str,
-    why: Option<&'a str>,
+    reason: Option<&'a str>,
 }
 
 impl Outage<'_> {
     /// Formats the duration with its reason: `24.651s (ISR below min.insync.replicas)`.
     pub fn with_reason(&self) -> String {
-        let why = self.why.map(|why| format!(" ({why})")).unwrap_or_default();
-        format!("{}{why}", seconds(self.us))
+        let reason = self.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+        format!("{}{reason}", seconds(self.us))
     }
 }
 
@@ -30,7 +30,7 @@ pub(super) fn of_writes(report: &Report) -> Option<Outage<'_>> {
         availability.windows.iter().map(move |window| Outage {
             us: window.to_us - window.from_us,
             partition,
-            why: Some(window.why.as_str()).filter(|why| why.contains("min.insync.replicas")),
+            reason: Some(window.reason.as_str()).filter(|reason| reason.contains("min.insync.replicas")),
         })
     });
     all.max_by_key(|one| (one.us, std::cmp::Reverse(one.partition)))
@@ -39,9 +39,9 @@ pub(super) fn of_writes(report: &Report) -> Option<Outage<'_>> {
 /// Returns the longest read outage of any partition for consumers without a group.
 pub(super) fn of_reads(report: &Report) -> Option<Outage<'_>> {
     let all = report.availability.iter().map(|(partition, availability)| Outage {
-        us: availability.unread_us,
+        us: availability.unreadable_us,
         partition,
-        why: availability.unread_because.as_deref(),
+        reason: availability.unreadable_reason.as_deref(),
     });
     all.filter(|one| one.us >= MIN_REPORTED_US).max_by_key(|one| one.us)
 }
@@ -49,8 +49,8 @@ pub(super) fn of_reads(report: &Report) -> Option<Outage<'_>> {
 /// Returns the longest time for which a group had no consumer on a partition.
 fn of_groups(report: &Report) -> Option<Outage<'_>> {
     let all = report.groups.values().flat_map(|group| {
-        let why = group.unread_because.as_deref();
-        group.unread_us.iter().map(move |(partition, us)| Outage { us: *us, partition, why })
+        let reason = group.unconsumed_reason.as_deref();
+        group.unconsumed_us.iter().map(move |(partition, us)| Outage { us: *us, partition, reason })
     });
     all.max_by_key(|one| one.us)
 }
@@ -78,9 +78,9 @@ pub(super) fn long(report: &Report) -> Option<String> {
     let reads = [of_reads(report), of_groups(report)].into_iter().flatten().max_by_key(|one| one.us);
     let writes = of_writes(report);
     let follow = writes.map_or(0, |writes| writes.us + MIN_REPORTED_US);
-    let (what, longest) = match reads.filter(|reads| reads.us > follow) {
+    let (description, longest) = match reads.filter(|reads| reads.us > follow) {
         Some(reads) => ("reads", reads),
         None => ("writes", writes?),
     };
-    (longest.us >= LONG_US).then(|| format!("{what} were unavailable for {}", longest.with_reason()))
+    (longest.us >= LONG_US).then(|| format!("{description} were unavailable for {}", longest.with_reason()))
 }

@@ -23,7 +23,7 @@ impl Default for Style {
 pub(crate) enum Tone {
     Good,
     Bad,
-    Doubt,
+    Warning,
     Faint,
     Strong,
     Plain,
@@ -42,14 +42,14 @@ impl Style {
             Tone::Plain => return text.to_owned(),
             Tone::Good => "32",
             Tone::Bad => "31",
-            Tone::Doubt => "33",
+            Tone::Warning => "33",
             Tone::Faint => "2",
             Tone::Strong => "1",
         };
         format!("\u{1b}[{code}m{text}\u{1b}[0m")
     }
 
-    /// Renders the first line of a result: the verdict word and its reason.
+    /// Renders the first line of a result: the verdict label and its reason.
     pub(super) fn headline(&self, word: &str, tone: Tone, reason: &str) -> String {
         self.wrapped(&format!("{word}: "), Tone::Plain, reason).replacen(word, &self.paint(tone, word), 1)
     }

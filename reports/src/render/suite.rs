@@ -1,13 +1,13 @@
 //! Renders a suite: one row for each scenario, then the runs with an unexpected result.
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
-use crate::model::{Complaint, ItemKind, Report, SeedFailovers, SuiteCounts, SuiteItem, SuiteReport};
+use crate::model::{FailureDetails, ItemKind, Report, SeedFailovers, SuiteCounts, SuiteItem, SuiteReport};
 use crate::time::seconds;
 
 /// The maximum number of failing runs that are listed. `suite.json` has all of them.
 const NAMED_RUNS: usize = 20;
 
-/// The maximum number of output lines kept in a [`Complaint`].
+/// The maximum number of output lines kept in a [`FailureDetails`].
 const FIRST_LINES: usize = 24;
 
 /// Renders a suite for the terminal. `out` is the output directory as the user gave it, for replay commands.
@@ -15,7 +15,7 @@ pub fn suite(report: &SuiteReport, out: &str, style: &Style) -> String {
     let mut text = verdict(report, style);
     text.push('\n');
     text.push_str(&table(report, style));
-    text.push_str(&forgiven(report));
+    text.push_str(&found_by_other_seed(report));
     text.push_str(&failovers(&report.failovers, style));
     text.push_str(&not_as_expected(report, out, style));
     text
@@ -23,10 +23,10 @@ pub fn suite(report: &SuiteReport, out: &str, style: &Style) -> String {
 
 /// Returns the failure details that a suite keeps for a run. `line` is the relevant line of its scenario
 /// file.
-pub fn complaint(report: &Report, line: u64) -> Complaint {
+pub fn failure_details(report: &Report, line: u64) -> FailureDetails {
     let (word, _, reason) = super::verdict::first_line(report);
-    let text = super::verdict::of(report, &Style { width: 100, ..Style::default() });
-    Complaint {
+    let text = super::verdict::section(report, &Style { width: 100, ..Style::default() });
+    FailureDetails {
         file: report.scenario.path.clone(),
         line,
         headline: printable(&format!("{word}: {reason}")),
@@ -40,13 +40,13 @@ pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
     let counts = &report.counts;
     let permitted = report.items.iter().filter(|item| is_permitted(item)).count() as u64;
     let (word, tone) = match counts {
-        SuiteCounts { internal: 1.., .. } => ("INTERNAL ERROR", Tone::Bad),
+        SuiteCounts { internal_errors: 1.., .. } => ("INTERNAL ERROR", Tone::Bad),
         SuiteCounts { nondeterministic: 1.., .. } => ("NONDETERMINISTIC", Tone::Bad),
         SuiteCounts { unexpected, .. } if *unexpected > permitted => ("FAIL", Tone::Bad),
-        SuiteCounts { unexpected: 1.., .. } => ("PERMITTED", Tone::Doubt),
-        SuiteCounts { inconclusive: 1.., .. } => ("INCONCLUSIVE", Tone::Doubt),
-        _ if !report.complete => ("INTERRUPTED", Tone::Doubt),
-        SuiteCounts { total: 0, .. } => ("NOTHING RAN", Tone::Doubt),
+        SuiteCounts { unexpected: 1.., .. } => ("PERMITTED", Tone::Warning),
+        SuiteCounts { inconclusive: 1.., .. } => ("INCONCLUSIVE", Tone::Warning),
+        _ if !report.complete => ("INTERRUPTED", Tone::Warning),
+        SuiteCounts { total: 0, .. } => ("NOTHING RAN", Tone::Warning),
         _ => ("PASS", Tone::Good),
     };
     let mut parts = vec![format!("{} as expected", counts.as_expected)];
@@ -55,7 +55,7 @@ pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
         (permitted, "with anomalies that the configuration permits"),
         (counts.inconclusive, "inconclusive"),
         (counts.nondeterministic, "nondeterministic"),
-        (counts.internal, "with an internal error"),
+        (counts.internal_errors, "with an internal error"),
     ] {
         if count > 0 {
             parts.push(format!("{count} {name}"));
@@ -91,16 +91,16 @@ fn table(report: &SuiteReport, style: &Style) -> String {
             right(&counts.total.to_string(), 6),
             cell(counts.as_expected, 11, Tone::Good),
             cell(counts.unexpected, 10, Tone::Bad),
-            cell(counts.inconclusive, 12, Tone::Doubt),
-            cell(counts.nondeterministic + counts.internal, 5, Tone::Bad),
+            cell(counts.inconclusive, 12, Tone::Warning),
+            cell(counts.nondeterministic + counts.internal_errors, 5, Tone::Bad),
         ));
     }
     out
 }
 
 /// Renders the number of runs that pass only because another seed shows the expected finding.
-fn forgiven(report: &SuiteReport) -> String {
-    let count = report.items.iter().filter(|item| item.forgiven).count() as u64;
+fn found_by_other_seed(report: &SuiteReport) -> String {
+    let count = report.items.iter().filter(|item| item.found_by_other_seed).count() as u64;
     if count == 0 {
         return String::new();
     }
@@ -154,15 +154,15 @@ fn not_as_expected(report: &SuiteReport, out: &str, style: &Style) -> String {
         let (word, tone) = match item.kind() {
             ItemKind::Internal => ("internal error", Tone::Bad),
             ItemKind::Nondeterministic => ("nondeterministic", Tone::Bad),
-            ItemKind::Unexpected if item.permitted => ("permitted", Tone::Doubt),
+            ItemKind::Unexpected if item.permitted => ("permitted", Tone::Warning),
             ItemKind::Unexpected => ("unexpected", Tone::Bad),
-            ItemKind::Inconclusive => ("inconclusive", Tone::Doubt),
+            ItemKind::Inconclusive => ("inconclusive", Tone::Warning),
             ItemKind::AsExpected => ("as expected", Tone::Good),
         };
         let (key, word) = (printable(&item.key), style.paint(tone, word));
         text.push_str(&format!("  {key}   {word}, verdict {}, exit code {}\n", item.verdict, item.exit_code));
-        if let Some(complaint) = &item.complaint {
-            text.push_str(&style.wrapped("    ", Tone::Plain, &complaint.headline));
+        if let Some(failure) = &item.failure {
+            text.push_str(&style.wrapped("    ", Tone::Plain, &failure.headline));
         }
         if item.report_digest.is_some() {
             let command = format!("kafkasim replay {}/{}/report.json", out.trim_end_matches('/'), item.key);

@@ -16,16 +16,17 @@ pub(crate) struct Column<'a> {
     values: Vec<Option<u64>>,
     texts: Vec<String>,
     /// Whether all cells that ran have the same displayed value.
-    is_even: bool,
+    is_constant: bool,
 }
 
 /// Renders a sweep for the terminal. A dominated cell is dimmed and names the cell that is better.
 pub fn sweep(report: &SweepReport, style: &Style) -> String {
     let (word, tone, reason) = first_line(report);
     let mut out = style.headline(word, tone, &reason);
-    out.push_str(&style.wrapped("  ", Tone::Plain, &facts(report).join("   ")));
-    let (even, uneven): (Vec<_>, Vec<_>) = figures(report).into_iter().partition(|column| column.is_even);
-    out.push_str(&format!("\n{}\n", table(report, &uneven, style)));
+    out.push_str(&style.wrapped("  ", Tone::Plain, &run_details(report).join("   ")));
+    let (even, varying): (Vec<_>, Vec<_>) =
+        measure_columns(report).into_iter().partition(|column| column.is_constant);
+    out.push_str(&format!("\n{}\n", table(report, &varying, style)));
     let describe = |column: &Column<'_>| {
         Some(format!("{} {}", column.title, column.texts[column.values.iter().position(Option::is_some)?]))
     };
@@ -48,33 +49,38 @@ pub fn sweep(report: &SweepReport, style: &Style) -> String {
     out
 }
 
-/// Returns the verdict word, its tone and its reason.
+/// Returns the verdict label (such as `PASS`), its colour and its reason.
 pub(crate) fn first_line(report: &SweepReport) -> (&'static str, Tone, String) {
     let [violated, inconclusive, measured] =
         [CellState::Violated, CellState::Inconclusive, CellState::Measured].map(|state| report.count(state));
     let all = counted(violated + inconclusive + measured, "configuration");
     let has_anomaly = |cell: &&Cell| {
         let mut anomalies = report.measures.iter().filter(|measure| measure.unit == Unit::Records);
-        anomalies.any(|measure| cell.figures.get(&measure.name).is_some_and(|spread| spread.sum > 0))
+        anomalies.any(|measure| {
+            cell.measurements.get(&measure.name).is_some_and(|distribution| distribution.sum > 0)
+        })
     };
-    let unbeaten = measured - report.cells.iter().filter(|cell| cell.beaten_by.is_some()).count() as u64;
+    let pareto_optimal =
+        measured - report.cells.iter().filter(|cell| cell.dominated_by.is_some()).count() as u64;
     match report.cells.iter().filter(has_anomaly).count() {
         _ if violated > 0 => ("FAIL", Tone::Bad, format!("a check was violated in {violated} of {all}")),
         _ if inconclusive > 0 => {
-            ("INCONCLUSIVE", Tone::Doubt, format!("{inconclusive} of {all} cannot be compared"))
+            ("INCONCLUSIVE", Tone::Warning, format!("{inconclusive} of {all} cannot be compared"))
         }
-        _ if measured == 0 => ("INCONCLUSIVE", Tone::Doubt, "no configuration was run".to_owned()),
-        0 => ("PASS", Tone::Good, format!("no anomalies in {all}; {unbeaten} Pareto-optimal")),
-        affected => {
-            ("PERMITTED", Tone::Doubt, format!("anomalies in {affected} of {all}; {unbeaten} Pareto-optimal"))
-        }
+        _ if measured == 0 => ("INCONCLUSIVE", Tone::Warning, "no configuration was run".to_owned()),
+        0 => ("PASS", Tone::Good, format!("no anomalies in {all}; {pareto_optimal} Pareto-optimal")),
+        affected => (
+            "PERMITTED",
+            Tone::Warning,
+            format!("anomalies in {affected} of {all}; {pareto_optimal} Pareto-optimal"),
+        ),
     }
 }
 
 /// Describes what was run: the scenario, the seeds, and whether the time budget ended the sweep early.
-pub(crate) fn facts(report: &SweepReport) -> Vec<String> {
-    let mut facts = vec![report.scenario.clone()];
-    facts.extend(
+pub(crate) fn run_details(report: &SweepReport) -> Vec<String> {
+    let mut details = vec![report.scenario.clone()];
+    details.extend(
         report
             .seeds
             .first()
@@ -83,10 +89,10 @@ pub(crate) fn facts(report: &SweepReport) -> Vec<String> {
     );
     match report.count(CellState::Skipped) {
         0 if report.complete => {}
-        0 => facts.push("partial: no time for more seeds".to_owned()),
-        skipped => facts.push(format!("partial: no time for {}", counted(skipped, "more cell"))),
+        0 => details.push("partial: no time for more seeds".to_owned()),
+        skipped => details.push(format!("partial: no time for {}", counted(skipped, "more cell"))),
     }
-    facts
+    details
 }
 
 /// Returns a label for each axis: the config name or scenario key, or the full path if that is ambiguous.
@@ -99,42 +105,44 @@ pub(crate) fn labels(axes: &[Axis]) -> Vec<&str> {
     axes.iter().map(|axis| if is_clear(axis) { short(&axis.path) } else { &axis.path }).collect()
 }
 
-/// Returns why the cell is not a candidate (dominated or not measured), or an empty string if it is one.
+/// Returns a note if another configuration is better or this one was not measured, or else an empty string.
 pub(crate) fn remark(cell: &Cell) -> String {
-    match (cell.state, cell.beaten_by) {
+    match (cell.state, cell.dominated_by) {
         (_, Some(other)) => format!("{other} is better"),
         (CellState::Measured, None) => String::new(),
-        (state, None) => word(state),
+        (state, None) => state_name(state),
     }
 }
 
-fn word(state: CellState) -> String {
+fn state_name(state: CellState) -> String {
     format!("{state:?}").to_lowercase()
 }
 
 /// Returns a column for each statistic that has a value in at least one cell.
-pub(crate) fn figures(report: &SweepReport) -> Vec<Column<'_>> {
+pub(crate) fn measure_columns(report: &SweepReport) -> Vec<Column<'_>> {
     let mut all = Vec::new();
     for measure in &report.measures {
         for statistic in measure.unit.statistics() {
-            let value = |cell: &Cell| cell.figures.get(&measure.name).map(|spread| spread.get(*statistic));
+            let value = |cell: &Cell| {
+                cell.measurements.get(&measure.name).map(|distribution| distribution.get(*statistic))
+            };
             let values: Vec<Option<u64>> = report.cells.iter().map(value).collect();
-            let texts: Vec<String> = values.iter().map(|value| shown(*value, measure.unit)).collect();
+            let texts: Vec<String> = values.iter().map(|value| format_value(*value, measure.unit)).collect();
             let Some(first) = values.iter().position(Option::is_some) else { continue };
-            let is_even = report
+            let is_constant = report
                 .cells
                 .iter()
                 .zip(&texts)
-                .all(|(cell, text)| cell.figures.is_empty() || *text == texts[first]);
+                .all(|(cell, text)| cell.measurements.is_empty() || *text == texts[first]);
             let title =
                 format!("{}{}", measure.title, if *statistic == Statistic::P99 { " p99" } else { "" });
-            all.push(Column { measure, title, values, texts, is_even });
+            all.push(Column { measure, title, values, texts, is_constant });
         }
     }
     all
 }
 
-fn shown(value: Option<u64>, unit: Unit) -> String {
+fn format_value(value: Option<u64>, unit: Unit) -> String {
     let tenths = |tenths: u64, unit: &str| format!("{}.{}{unit}", tenths / 10, tenths % 10);
     match (value, unit) {
         (None, _) => "-".to_owned(),
@@ -145,19 +153,19 @@ fn shown(value: Option<u64>, unit: Unit) -> String {
     }
 }
 
-fn table(report: &SweepReport, figures: &[Column<'_>], style: &Style) -> String {
+fn table(report: &SweepReport, measurements: &[Column<'_>], style: &Style) -> String {
     let of_cells = |text: &dyn Fn(&Cell) -> String| report.cells.iter().map(text).collect::<Vec<_>>();
-    let mut all = vec![laid_out("cell", of_cells(&|cell| cell.number.to_string()), right)];
-    for (place, label) in labels(&report.axes).into_iter().enumerate() {
-        all.push(laid_out(label, of_cells(&|cell| printable(&cell.values[place])), left));
+    let mut all = vec![column_lines("cell", of_cells(&|cell| cell.number.to_string()), right)];
+    for (index, label) in labels(&report.axes).into_iter().enumerate() {
+        all.push(column_lines(label, of_cells(&|cell| printable(&cell.values[index])), left));
     }
-    all.extend(figures.iter().map(|column| laid_out(&column.title, column.texts.clone(), right)));
-    all.push(laid_out("", of_cells(&remark), left));
+    all.extend(measurements.iter().map(|column| column_lines(&column.title, column.texts.clone(), right)));
+    all.push(column_lines("", of_cells(&remark), left));
     let tone = |cell: &Cell| match cell.state {
         CellState::Skipped => None,
         CellState::Violated => Some(Tone::Bad),
-        CellState::Inconclusive => Some(Tone::Doubt),
-        CellState::Measured if cell.beaten_by.is_none() => Some(Tone::Plain),
+        CellState::Inconclusive => Some(Tone::Warning),
+        CellState::Measured if cell.dominated_by.is_none() => Some(Tone::Plain),
         _ => Some(Tone::Faint),
     };
     let tones = [Some(Tone::Strong); TITLE_LINES].into_iter().chain(report.cells.iter().map(tone));
@@ -172,7 +180,7 @@ const TITLE_LINES: usize = 3;
 
 /// Returns the lines of one column, padded to equal width: the title, wrapped as narrowly as possible, then
 /// `texts`.
-fn laid_out(title: &str, texts: Vec<String>, align: fn(&str, usize) -> String) -> Vec<String> {
+fn column_lines(title: &str, texts: Vec<String>, align: fn(&str, usize) -> String) -> Vec<String> {
     let title = printable(title);
     let broken = |max_width: usize| {
         let mut lines: Vec<String> = Vec::new();
@@ -196,23 +204,23 @@ fn laid_out(title: &str, texts: Vec<String>, align: fn(&str, usize) -> String) -
 pub fn csv(report: &SweepReport) -> String {
     let mut titles = vec!["cell".to_owned()];
     titles.extend(report.axes.iter().map(|axis| axis.path.clone()));
-    titles.extend(["state", "beaten_by", "seeds"].map(str::to_owned));
+    titles.extend(["state", "dominated_by", "seeds"].map(str::to_owned));
     for measure in &report.measures {
         titles.extend(["sum", "p50", "p99", "max"].map(|statistic| format!("{}_{statistic}", measure.name)));
     }
     titles.extend(["reason", "command"].map(str::to_owned));
     let row = |cell: &Cell| {
-        let seeds = if cell.figures.is_empty() { 0 } else { report.seeds.len() };
+        let seeds = if cell.measurements.is_empty() { 0 } else { report.seeds.len() };
         let mut fields = vec![cell.number.to_string()];
         fields.extend(cell.values.clone());
         fields.extend([
-            word(cell.state),
-            cell.beaten_by.map(|other| other.to_string()).unwrap_or_default(),
+            state_name(cell.state),
+            cell.dominated_by.map(|other| other.to_string()).unwrap_or_default(),
             seeds.to_string(),
         ]);
-        for spread in report.measures.iter().map(|measure| cell.figures.get(&measure.name)) {
+        for distribution in report.measures.iter().map(|measure| cell.measurements.get(&measure.name)) {
             let numbers =
-                spread.map(|all| [all.sum, all.quantiles.p50, all.quantiles.p99, all.quantiles.max]);
+                distribution.map(|all| [all.sum, all.quantiles.p50, all.quantiles.p99, all.quantiles.max]);
             fields.extend(numbers.map(|all| all.map(|number| number.to_string())).unwrap_or_default());
         }
         fields.extend([&cell.reason, &cell.command].map(|text| text.clone().unwrap_or_default()));

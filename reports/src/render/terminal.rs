@@ -3,16 +3,16 @@
 
 use super::outage::{self, MIN_REPORTED_US};
 use super::style::{Style, Tone, columns, counted, left, printable, right};
-use super::{details, promises, timeline, verdict, witness};
-use crate::model::{Anomaly, Answer, Group, Report, Stream};
+use super::{details, guarantees, timeline, verdict, witness};
+use crate::model::{Anomaly, Group, QueryResult, Report, Stream};
 use crate::time::seconds;
 
 /// Renders a run report for the terminal. Empty sections are omitted.
 pub fn run(report: &Report, style: &Style) -> String {
-    let mut out = verdict::of(report, style);
+    let mut out = verdict::section(report, style);
     let mut sections = vec![timeline_section(report, style), summary(report, style)];
     if style.has_details {
-        sections.extend(details::of(report, style));
+        sections.extend(details::sections(report, style));
     }
     sections.push(footer(report, style));
     for section in sections.iter().filter(|section| !section.is_empty()) {
@@ -32,14 +32,14 @@ fn timeline_section(report: &Report, style: &Style) -> String {
     if !style.has_details && !witness::event_ids(report).is_empty() {
         return String::new();
     }
-    let (entries, omitted) = timeline::of(report, style.timeline_lines());
+    let (entries, omitted) = timeline::entries(report, style.timeline_lines());
     // Ignore long node lists, so that a fault on many nodes does not widen the column for every line.
     let node_width = entries.iter().map(|entry| columns(&entry.node)).filter(|width| *width <= 24).max();
     let mut out = String::new();
     for entry in &entries {
         let node = left(&printable(&entry.node), node_width.unwrap_or(0));
         let first = format!("  {}  {node}  ", right(&seconds(entry.t_us), 10));
-        out.push_str(&style.wrapped(&first, entry.tone, &entry.what));
+        out.push_str(&style.wrapped(&first, entry.tone, &entry.description));
     }
     if omitted > 0 {
         let text = format!("{} omitted, see report.json", counted(omitted as u64, "less important event"));
@@ -64,7 +64,7 @@ fn summary(report: &Report, style: &Style) -> String {
             parts.push(format!("consumed {} more than once", counted(group.duplicates, "record")));
         }
         // If there is an `unread` finding, it already gives the complete count.
-        if group.lost > 0 && !report.permitted_losses.iter().any(|loss| loss.anomaly == Anomaly::Unread) {
+        if group.lost > 0 && !report.permitted_anomalies.iter().any(|loss| loss.anomaly == Anomaly::Unread) {
             parts.push(format!("never consumed {}", counted(group.lost, "record")));
         }
         if !parts.is_empty() {
@@ -72,10 +72,10 @@ fn summary(report: &Report, style: &Style) -> String {
         }
     }
     for (name, stream) in &report.streams {
-        takeovers(name, stream).into_iter().for_each(|text| row("tasks", &text));
-        stream.answers.iter().for_each(|one| row("query", &answer(one)));
+        task_migrations(name, stream).into_iter().for_each(|text| row("tasks", &text));
+        stream.query_results.iter().for_each(|one| row("query", &query_result(one)));
     }
-    for (index, text) in promises::summary(&report.promises, style.has_details).iter().enumerate() {
+    for (index, text) in guarantees::summary(&report.guarantees, style.has_details).iter().enumerate() {
         row(if index == 0 { "guarantees" } else { "" }, text);
     }
     let warnings: &[String] = if style.has_details { &[] } else { &report.warnings };
@@ -85,29 +85,29 @@ fn summary(report: &Report, style: &Style) -> String {
 
 /// Describes the longest time for which a group had no consumer on a partition, with the setting responsible.
 fn without_consumer(name: &str, group: &Group) -> Option<String> {
-    let (partition, unread) = group.unread_us.iter().max_by_key(|(_, unread)| **unread)?;
-    let because = group.unread_because.as_ref().map(|setting| format!(" ({setting})")).unwrap_or_default();
-    Some(format!("group {name} had no consumer on {partition} for {}{because}", seconds(*unread)))
+    let (partition, unread) = group.unconsumed_us.iter().max_by_key(|(_, unread)| **unread)?;
+    let reason = group.unconsumed_reason.as_ref().map(|setting| format!(" ({setting})")).unwrap_or_default();
+    Some(format!("group {name} had no consumer on {partition} for {}{reason}", seconds(*unread)))
 }
 
 /// Describes the task migrations of a stream application: the longest unavailability and the state restored.
-fn takeovers(name: &str, stream: &Stream) -> Option<String> {
-    let all = || stream.takeovers.iter();
-    let longest = all().max_by_key(|one| one.stood_still_us)?;
+fn task_migrations(name: &str, stream: &Stream) -> Option<String> {
+    let all = || stream.task_migrations.iter();
+    let longest = all().max_by_key(|one| one.unavailable_us)?;
     Some(format!(
         "{} in {name}: task {} unavailable for {}; {} restored in up to {}",
         counted(all().count() as u64, "task migration"),
         longest.task,
-        seconds(longest.stood_still_us),
+        seconds(longest.unavailable_us),
         counted(all().map(|one| one.restored_records).sum(), "record"),
         seconds(all().map(|one| one.restore_us).max()?),
     ))
 }
 
-fn answer(answer: &Answer) -> String {
-    match &answer.rows[..] {
-        [only] => format!("{}: {}", answer.query, only.join(", ")),
-        rows => format!("{}: {} in report.json", answer.query, counted(rows.len() as u64, "row")),
+fn query_result(query_result: &QueryResult) -> String {
+    match &query_result.rows[..] {
+        [only] => format!("{}: {}", query_result.query, only.join(", ")),
+        rows => format!("{}: {} in report.json", query_result.query, counted(rows.len() as u64, "row")),
     }
 }
 
@@ -144,7 +144,7 @@ fn footer(report: &Report, style: &Style) -> String {
     if !reproduce.command.is_empty() {
         out.push_str(&command("rerun", &reproduce.command, style));
     }
-    if let Some(window) = &reproduce.window {
+    if let Some(window) = &reproduce.trace_command {
         out.push_str(&command("trace", window, style));
     }
     out

@@ -16,7 +16,7 @@ pub(crate) struct Entry {
     pub priority: Priority,
     /// The subject of the line: a node, a partition, `fault` or `operator`.
     pub node: String,
-    pub what: String,
+    pub description: String,
     pub tone: Tone,
 }
 
@@ -34,9 +34,9 @@ pub(crate) enum Priority {
 /// Returns at most `limit` entries in chronological order, and the number omitted.
 ///
 /// Events that appear in the witness of a violation are not repeated.
-pub(crate) fn of(report: &Report, limit: usize) -> (Vec<Entry>, usize) {
+pub(crate) fn entries(report: &Report, limit: usize) -> (Vec<Entry>, usize) {
     let in_witnesses = witness::event_ids(report);
-    let mut entries = general(report);
+    let mut entries = cluster_events(report);
     entries.extend(panics(report));
     entries.retain(|entry| entry.event.is_none_or(|event| !in_witnesses.contains(&event)));
     entries.sort_by_key(|entry| (entry.t_us, entry.event.unwrap_or(u64::MAX)));
@@ -60,7 +60,7 @@ fn merged(entries: Vec<Entry>) -> Vec<Entry> {
     for entry in entries {
         match changes.last_mut() {
             Some(last) if last.event.is_some() && (last.event, &last.node) == (entry.event, &entry.node) => {
-                last.what.push_str(&format!(", {}", entry.what));
+                last.description.push_str(&format!(", {}", entry.description));
                 last.priority = last.priority.max(entry.priority);
             }
             _ => changes.push(entry),
@@ -71,7 +71,7 @@ fn merged(entries: Vec<Entry>) -> Vec<Entry> {
         let is_same = |(known, _): &&mut (Entry, PartitionCount)| {
             matches!(known.priority, Priority::IsrChange | Priority::Election)
                 && known.priority == entry.priority
-                && known.what == entry.what
+                && known.description == entry.description
         };
         let internal = usize::from(is_internal(&entry.node));
         let mut recent = out.iter_mut().rev().take_while(|(known, _)| known.t_us + SAME_TIME >= entry.t_us);
@@ -87,11 +87,11 @@ fn merged(entries: Vec<Entry>) -> Vec<Entry> {
         if all == 1 {
             return entry;
         }
-        let what = match internal {
-            0 => entry.what,
-            _ => format!("({internal} internal) {}", entry.what),
+        let description = match internal {
+            0 => entry.description,
+            _ => format!("({internal} internal) {}", entry.description),
         };
-        Entry { node: format!("{all} partitions"), what, ..entry }
+        Entry { node: format!("{all} partitions"), description, ..entry }
     };
     out.into_iter().map(named).collect()
 }
@@ -117,14 +117,14 @@ fn panics(report: &Report) -> Vec<Entry> {
         event: Some(panic.event),
         priority: Priority::Evidence,
         node: panic.node.clone(),
-        what: format!("PANIC {}", panic.message),
+        description: format!("PANIC {}", panic.message),
         tone: Tone::Bad,
     };
     report.panics.iter().map(entry).collect()
 }
 
 /// Returns the entries for faults, elections and ISR changes.
-fn general(report: &Report) -> Vec<Entry> {
+fn cluster_events(report: &Report) -> Vec<Entry> {
     let mut entries: Vec<Entry> = report.faults.iter().flat_map(of_fault).collect();
     // A `restart` fault has its own line, so omit the end of the crash or shutdown at the same time.
     let restarts: BTreeSet<u64> =
@@ -136,7 +136,7 @@ fn general(report: &Report) -> Vec<Entry> {
         event: election.event,
         priority: Priority::Election,
         node: election.node.clone(),
-        what: format!("becomes the active controller, epoch {}", election.epoch),
+        description: format!("becomes the active controller, epoch {}", election.epoch),
         tone: Tone::Plain,
     }));
     entries.extend(report.failovers.iter().filter_map(of_failover));
@@ -145,7 +145,7 @@ fn general(report: &Report) -> Vec<Entry> {
         event: change.event,
         priority: Priority::IsrChange,
         node: change.partition.clone(),
-        what: format!("ISR {} -> {} ({})", ids(&change.from), ids(&change.to), change.reason),
+        description: format!("ISR {} -> {} ({})", ids(&change.from), ids(&change.to), change.reason),
         tone: Tone::Plain,
     }));
     entries
@@ -178,24 +178,24 @@ fn end_of(fault: &Fault) -> &'static str {
 fn of_fault(fault: &Fault) -> Vec<Entry> {
     let node = if OPERATORS.contains(&fault.kind.as_str()) { "operator" } else { "fault" };
     // Reports of earlier versions have no description.
-    let what = match fault.what.as_str() {
+    let description = match fault.description.as_str() {
         "" => format!("{} of {}", fault.kind, fault.targets.join(", ")),
-        what => what.to_owned(),
+        description => description.to_owned(),
     };
     let mut entries = vec![Entry {
         t_us: fault.fired_at_us,
         event: Some(fault.event),
         priority: Priority::Fault,
         node: node.to_owned(),
-        what,
-        tone: Tone::Doubt,
+        description,
+        tone: Tone::Warning,
     }];
     entries.extend(fault.healed_at_us.map(|t_us| Entry {
         t_us,
         event: None,
         priority: Priority::Healing,
         node: fault.targets.join(" "),
-        what: end_of(fault).to_owned(),
+        description: end_of(fault).to_owned(),
         tone: Tone::Plain,
     }));
     entries
@@ -206,12 +206,12 @@ fn of_failover(failover: &Failover) -> Option<Entry> {
     let t_us = failover.elected_us?;
     let broker = |id: Option<i32>| id.map_or_else(|| "none".to_owned(), |id| id.to_string());
     let leaders = format!("{} -> {}", broker(failover.old_leader), broker(failover.new_leader));
-    let (what, priority, tone) = if failover.unclean {
+    let (description, priority, tone) = if failover.unclean {
         (format!("UNCLEAN leader {leaders}"), Priority::Unclean, Tone::Bad)
     } else {
         (format!("leader {leaders}"), Priority::Election, Tone::Plain)
     };
-    Some(Entry { t_us, event: failover.event, priority, node: failover.partition.clone(), what, tone })
+    Some(Entry { t_us, event: failover.event, priority, node: failover.partition.clone(), description, tone })
 }
 
 /// Formats node ids as `[0,1,2]`.
@@ -225,7 +225,14 @@ mod tests {
     use super::*;
 
     fn entry(t_us: u64, priority: Priority) -> Entry {
-        Entry { t_us, event: None, priority, node: String::new(), what: String::new(), tone: Tone::Plain }
+        Entry {
+            t_us,
+            event: None,
+            priority,
+            node: String::new(),
+            description: String::new(),
+            tone: Tone::Plain,
+        }
     }
 
     #[test]

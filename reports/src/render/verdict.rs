@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::style::{Style, Tone, counted, printable};
-use super::{outage, promises, witness};
+use super::{guarantees, outage, witness};
 use crate::model::{
-    Anomaly, Check, CheckLevel, CheckResult, EndReason, FailureMode, Outcome, Report, Responsible,
+    Anomaly, Check, CheckLevel, CheckResult, EndReason, FailureMode, Outcome, Report, ResponsibleEvent,
     UnfiredReason, Verdict,
 };
 use crate::time::seconds;
@@ -19,7 +19,7 @@ const RULED_OUT: [(&str, &str); 4] = [
 ];
 
 /// Renders the verdict line, the scenario and seed, and a line for each finding that decided the verdict.
-pub(super) fn of(report: &Report, style: &Style) -> String {
+pub(super) fn section(report: &Report, style: &Style) -> String {
     let (word, tone, reason) = first_line(report);
     let mut out = style.headline(word, tone, &reason);
     let variant = report.scenario.variant.as_ref().map(|name| format!("@{name}")).unwrap_or_default();
@@ -28,7 +28,7 @@ pub(super) fn of(report: &Report, style: &Style) -> String {
     out.push_str(&violations(report, style));
     out.push_str(&permitted(report, style));
     out.push_str(&skipped(report, style));
-    out.push_str(&gaps(report, style));
+    out.push_str(&inconclusive_reasons(report, style));
     out
 }
 
@@ -39,11 +39,11 @@ const EXPECTED_LOSS: &str = "EXPECTED LOSS";
 const PERMITTED: &str = "PERMITTED";
 const INCONCLUSIVE: &str = "INCONCLUSIVE";
 
-fn first_word(report: &Report) -> &'static str {
+fn verdict_label(report: &Report) -> &'static str {
     first_line(report).0
 }
 
-/// Returns the verdict word, its tone and its reason.
+/// Returns the verdict label (such as `PASS`), its colour and its reason.
 ///
 /// A run that loses records or violates a check as its scenario expects begins with `EXPECTED`, not with
 /// `PASS`.
@@ -56,16 +56,16 @@ pub(crate) fn first_line(report: &Report) -> (&'static str, Tone, String) {
     }
     let permitted = || format!("{}, and {}", counts(report), permission(report));
     if report.is_permitted() {
-        return (PERMITTED, Tone::Doubt, permitted());
+        return (PERMITTED, Tone::Warning, permitted());
     }
-    let has_loss = report.permitted_losses.iter().any(|loss| loss.anomaly == Anomaly::Lost);
+    let has_loss = report.permitted_anomalies.iter().any(|loss| loss.anomaly == Anomaly::Lost);
     match (report.verdict, report.outcome) {
         (Verdict::Inconclusive, _) | (_, Outcome::Inconclusive) => {
             let first = report.reasons.first().cloned();
             (
                 INCONCLUSIVE,
-                Tone::Doubt,
-                first.unwrap_or_else(|| "the run did not test what the scenario asks for".to_owned()),
+                Tone::Warning,
+                first.unwrap_or_else(|| "the run did not test what the scenario requires".to_owned()),
             )
         }
         (Verdict::Violation, Outcome::Unexpected) => ("FAIL", Tone::Bad, violated(report)),
@@ -75,11 +75,11 @@ pub(crate) fn first_line(report: &Report) -> (&'static str, Tone, String) {
             let otherwise = || format!("expected verdict {}, got {verdict}", report.expected.verdict);
             ("FAIL", Tone::Bad, last.unwrap_or_else(otherwise))
         }
-        (Verdict::Pass, Outcome::AsExpected) if has_loss => (EXPECTED_LOSS, Tone::Doubt, passed(report)),
+        (Verdict::Pass, Outcome::AsExpected) if has_loss => (EXPECTED_LOSS, Tone::Warning, passed(report)),
         (Verdict::Pass, Outcome::AsExpected) => ("PASS", Tone::Good, passed(report)),
-        (Verdict::Violation, Outcome::AsExpected) => ("EXPECTED VIOLATION", Tone::Doubt, violated(report)),
+        (Verdict::Violation, Outcome::AsExpected) => ("EXPECTED VIOLATION", Tone::Warning, violated(report)),
         (Verdict::PermittedLoss, Outcome::AsExpected) => {
-            (if has_loss { EXPECTED_LOSS } else { "EXPECTED ANOMALY" }, Tone::Doubt, permitted())
+            (if has_loss { EXPECTED_LOSS } else { "EXPECTED ANOMALY" }, Tone::Warning, permitted())
         }
     }
 }
@@ -87,11 +87,11 @@ pub(crate) fn first_line(report: &Report) -> (&'static str, Tone, String) {
 /// Describes the first panic, or else the most important violation.
 fn violated(report: &Report) -> String {
     let panic = report.panics.first().map(|panic| format!("{} panicked: {}", panic.node, panic.message));
-    let check = witness::in_order(report).into_iter().next();
-    panic.or_else(|| check.map(sentence)).unwrap_or_else(|| "a check is violated".to_owned())
+    let check = witness::violated_by_importance(report).into_iter().next();
+    panic.or_else(|| check.map(check_summary)).unwrap_or_else(|| "a check is violated".to_owned())
 }
 
-pub(crate) fn sentence(check: &Check) -> String {
+pub(crate) fn check_summary(check: &Check) -> String {
     check
         .summary
         .clone()
@@ -101,7 +101,7 @@ pub(crate) fn sentence(check: &Check) -> String {
 /// Returns the reason for a pass: the accepted anomalies, or else those that were ruled out, with a long
 /// outage or a setting that puts a topic at risk.
 fn passed(report: &Report) -> String {
-    if !report.permitted_losses.is_empty() {
+    if !report.permitted_anomalies.is_empty() {
         return format!("{}, which the scenario accepts", counts(report));
     }
     let has_held = |name: &str| {
@@ -127,25 +127,27 @@ fn passed(report: &Report) -> String {
     }
     let common = [
         FailureMode::BrokerCrash,
-        FailureMode::SeveralCrashes,
-        FailureMode::PowerLossOfOne,
-        FailureMode::LostDisk,
-        FailureMode::Retry,
+        FailureMode::MultipleBrokerCrashes,
+        FailureMode::BrokerPowerLoss,
+        FailureMode::DiskLoss,
+        FailureMode::ProducerRetry,
     ];
-    let is_open = |ordeal: &FailureMode| {
-        let mut broken =
-            report.promises.iter().filter(|promise| promise.ordeal == *ordeal && !promise.is_kept);
-        let promise = broken.find(|promise| promises::is_about_topic(promise))?;
-        Some((promises::subject(promise), promise.because.as_ref()?))
+    let is_open = |failure_mode: &FailureMode| {
+        let mut broken = report
+            .guarantees
+            .iter()
+            .filter(|guarantee| guarantee.failure_mode == *failure_mode && !guarantee.holds);
+        let guarantee = broken.find(|guarantee| guarantees::is_about_topic(guarantee))?;
+        Some((guarantees::subject(guarantee), guarantee.reason.as_ref()?))
     };
     match common.iter().find_map(is_open) {
-        Some((topic, because)) => format!("{nothing} ({topic} is at risk with {because}){long_outage}"),
+        Some((topic, reason)) => format!("{nothing} ({topic} is at risk with {reason}){long_outage}"),
         None => format!("{nothing}{long_outage}"),
     }
 }
 
 /// Describes a failure of the metadata log. Losing it loses every topic, and so every acknowledged record.
-fn without_metadata(report: &Report, anomaly: Anomaly) -> String {
+fn metadata_failure(report: &Report, anomaly: Anomaly) -> String {
     match (anomaly, report.clients.acked) {
         (Anomaly::Failed, _) => "no controller was ever elected".to_owned(),
         (_, 0) => "the cluster has lost its metadata".to_owned(),
@@ -157,7 +159,7 @@ fn without_metadata(report: &Report, anomaly: Anomaly) -> String {
 /// Says whether a setting could have prevented the anomalies. None prevents what an operator or application
 /// requested.
 fn permission(report: &Report) -> &'static str {
-    match report.permitted_losses.iter().any(|loss| loss.prevented_by.is_some()) {
+    match report.permitted_anomalies.iter().any(|loss| loss.prevented_by.is_some()) {
         true => "the configuration allows it",
         false => "no setting prevents it",
     }
@@ -165,18 +167,18 @@ fn permission(report: &Report) -> &'static str {
 
 /// Summarises the permitted anomalies: `61 records were lost, 3 duplicated`.
 fn counts(report: &Report) -> String {
-    if let Some(loss) = report.permitted_losses.iter().find(|loss| loss.partition == METADATA) {
-        return format!("{} ({})", without_metadata(report, loss.anomaly), loss.reason);
+    if let Some(loss) = report.permitted_anomalies.iter().find(|loss| loss.partition == METADATA) {
+        return format!("{} ({})", metadata_failure(report, loss.anomaly), loss.reason);
     }
     let of = |anomaly: &Anomaly| {
-        let losses = || report.permitted_losses.iter().filter(|loss| loss.anomaly == *anomaly);
+        let losses = || report.permitted_anomalies.iter().filter(|loss| loss.anomaly == *anomaly);
         let kinds = [RECORD, COMMITTED_OFFSET, INTERNAL_RECORD].into_iter().filter_map(|kind| {
-            let (mut count, mut has_place) = (0, false);
-            for loss in losses().filter(|loss| kind_of(&loss.partition) == kind) {
+            let (mut count, mut has_location) = (0, false);
+            for loss in losses().filter(|loss| record_noun(&loss.partition) == kind) {
                 count += loss.count;
-                has_place |= has_order(&loss.partition);
+                has_location |= is_partition(&loss.partition);
             }
-            (count > 0).then(|| (count, kind, describe_anomaly(*anomaly, has_place)))
+            (count > 0).then(|| (count, kind, describe_anomaly(*anomaly, has_location)))
         });
         let mut kinds: Vec<_> = kinds.collect();
         // Mention internal records only if no application records or committed offsets are affected.
@@ -206,31 +208,33 @@ pub(super) fn is_internal(name: &str) -> bool {
     name.starts_with("__")
 }
 
-/// Returns the noun for what is stored at `place`, which is a partition, a topic or a group.
-fn kind_of(place: &str) -> &'static str {
-    match place {
+/// Returns the noun for what is stored at `location`, which is a partition, a topic or a group.
+fn record_noun(location: &str) -> &'static str {
+    match location {
         group if group.starts_with("group ") => COMMITTED_OFFSET,
         partition if is_internal(partition) => INTERNAL_RECORD,
         _ => RECORD,
     }
 }
 
-/// Returns whether `place` holds application records, as opposed to committed offsets or internal records.
-pub fn is_about_records(place: &str) -> bool {
-    kind_of(place) == RECORD
+/// Returns whether `location` holds application records, as opposed to committed offsets or internal records.
+pub fn is_about_records(location: &str) -> bool {
+    record_noun(location) == RECORD
 }
 
-/// Returns whether `place` is a partition. A reordering names a whole topic when keys moved between its
+/// Returns whether `location` is a partition. A reordering names a whole topic when keys moved between its
 /// partitions.
-fn has_order(place: &str) -> bool {
-    place.contains('/')
+fn is_partition(location: &str) -> bool {
+    location.contains('/')
 }
 
-pub(super) fn describe_anomaly(anomaly: Anomaly, has_order: bool) -> &'static str {
+pub(super) fn describe_anomaly(anomaly: Anomaly, is_partition: bool) -> &'static str {
     match anomaly {
         Anomaly::Lost => "lost",
-        Anomaly::Doubled => "duplicated",
-        Anomaly::Reordered if !has_order => "sent to a different partition than earlier records of their key",
+        Anomaly::Duplicated => "duplicated",
+        Anomaly::Reordered if !is_partition => {
+            "sent to a different partition than earlier records of their key"
+        }
         Anomaly::Reordered => "reordered",
         Anomaly::Unread => "never consumed",
         Anomaly::Aborted => "read from aborted transactions",
@@ -244,23 +248,23 @@ pub(super) fn describe_anomaly(anomaly: Anomaly, has_order: bool) -> &'static st
 fn violations(report: &Report, style: &Style) -> String {
     let mut out = String::new();
     let is_shown = |sentence: &str| first_line(report).2.ends_with(sentence);
-    for (check, steps) in witness::of(report, style) {
+    for (check, steps) in witness::render_all(report, style) {
         let note = if check.level == CheckLevel::Error { "" } else { " (does not affect the verdict)" };
-        let sentence = sentence(check);
+        let sentence = check_summary(check);
         let sentence = if is_shown(&sentence) { String::new() } else { format!("   {sentence}") };
         out.push_str(&style.wrapped("  x ", Tone::Bad, &format!("{}{note}{sentence}", check.name)));
         out.push_str(&steps);
     }
     for panic in &report.panics {
-        let place = panic.location.as_ref().map(|place| format!(" at {place}")).unwrap_or_default();
-        let text = format!("{} panicked{place}: {}", panic.node, panic.message);
+        let location = panic.location.as_ref().map(|location| format!(" at {location}")).unwrap_or_default();
+        let text = format!("{} panicked{location}: {}", panic.node, panic.message);
         out.push_str(&style.wrapped("  x ", Tone::Bad, &text));
     }
     out
 }
 
-/// The permitted losses with the same anomaly, reason and remedy, added up over partitions.
-pub(crate) struct Sum<'a> {
+/// The permitted anomalies of the same kind, reason and remedy, added up over partitions.
+pub(crate) struct AnomalyTotal<'a> {
     anomaly: Anomaly,
     kind: &'static str,
     reason: &'a str,
@@ -268,58 +272,58 @@ pub(crate) struct Sum<'a> {
     count: u64,
     pub partitions: BTreeSet<&'a str>,
     /// The faults and events responsible.
-    pub causes: Vec<&'a Responsible>,
+    pub causes: Vec<&'a ResponsibleEvent>,
 }
 
-impl Sum<'_> {
+impl AnomalyTotal<'_> {
     /// Describes the total: `100 records lost in orders/0: acks=1; acks=all prevents it`.
     pub fn text(&self, report: &Report) -> String {
-        let has_order = self.partitions.iter().any(|place| has_order(place));
-        let place = match self.partitions.len() {
+        let is_partition = self.partitions.iter().any(|location| is_partition(location));
+        let location = match self.partitions.len() {
             1 => self.partitions.iter().copied().collect(),
             many if self.kind == INTERNAL_RECORD => format!("{many} internal partitions"),
             many => format!("{many} partitions"),
         };
         let remedy = self.remedy.map(|remedy| format!("; {remedy} prevents it")).unwrap_or_default();
-        let what = match self.count {
-            0 => without_metadata(report, self.anomaly),
+        let description = match self.count {
+            0 => metadata_failure(report, self.anomaly),
             count => {
                 format!(
-                    "{} {} in {place}",
+                    "{} {} in {location}",
                     counted(count, self.kind),
-                    describe_anomaly(self.anomaly, has_order)
+                    describe_anomaly(self.anomaly, is_partition)
                 )
             }
         };
-        format!("{what}: {}{remedy}", self.reason)
+        format!("{description}: {}{remedy}", self.reason)
     }
 }
 
 /// Renders a line for each anomaly and reason, and how to accept the anomalies in the scenario.
 fn permitted(report: &Report, style: &Style) -> String {
     let mut out = String::new();
-    for sum in sums(report) {
-        out.push_str(&style.wrapped("  ~ ", Tone::Doubt, &sum.text(report)));
+    for sum in anomaly_totals(report) {
+        out.push_str(&style.wrapped("  ~ ", Tone::Warning, &sum.text(report)));
     }
-    if first_word(report) == PERMITTED {
-        let found: BTreeSet<Anomaly> = report.permitted_losses.iter().map(|loss| loss.anomaly).collect();
+    if verdict_label(report) == PERMITTED {
+        let found: BTreeSet<Anomaly> = report.permitted_anomalies.iter().map(|loss| loss.anomaly).collect();
         let words: Vec<String> = found.iter().map(|anomaly| format!("\"{anomaly}\"")).collect();
         out.push_str(&format!("    to accept it: [expect] accept = [{}]\n", words.join(", ")));
     }
     out
 }
 
-/// Adds up the permitted losses. The result is sorted by severity, then by descending count.
-pub(crate) fn sums(report: &Report) -> Vec<Sum<'_>> {
-    let mut sums: Vec<Sum<'_>> = Vec::new();
-    for loss in &report.permitted_losses {
+/// Adds up the permitted anomalies over partitions, sorted by severity and then by descending count.
+pub(crate) fn anomaly_totals(report: &Report) -> Vec<AnomalyTotal<'_>> {
+    let mut sums: Vec<AnomalyTotal<'_>> = Vec::new();
+    for loss in &report.permitted_anomalies {
         let (reason, remedy) = (loss.reason.as_str(), loss.prevented_by.as_deref());
-        let kind = kind_of(&loss.partition);
+        let kind = record_noun(&loss.partition);
         let same = sums.iter().position(|sum| {
             (sum.anomaly, sum.kind, sum.reason, sum.remedy) == (loss.anomaly, kind, reason, remedy)
         });
         let at = same.unwrap_or_else(|| {
-            sums.push(Sum {
+            sums.push(AnomalyTotal {
                 anomaly: loss.anomaly,
                 kind,
                 reason,
@@ -355,28 +359,28 @@ fn skipped(report: &Report, style: &Style) -> String {
 }
 
 /// Renders the remaining reasons why the run is inconclusive or incomplete, and how to fix them.
-fn gaps(report: &Report, style: &Style) -> String {
-    let gaps: Vec<String> = match first_word(report) {
+fn inconclusive_reasons(report: &Report, style: &Style) -> String {
+    let gaps: Vec<String> = match verdict_label(report) {
         INCONCLUSIVE => report.reasons.iter().skip(1).cloned().collect(),
-        PERMITTED => report.gaps(),
+        PERMITTED => report.inconclusive_reasons(),
         _ => return String::new(),
     };
     let mut out = String::new();
     for gap in gaps {
-        out.push_str(&style.wrapped("  ? ", Tone::Doubt, &gap));
+        out.push_str(&style.wrapped("  ? ", Tone::Warning, &gap));
     }
     let unfired = report.unfired_faults.iter().filter(|_| !report.expected.accepts_unfired);
     let unfired = unfired.map(|fault| match fault.reason {
         UnfiredReason::ConditionUnmet => "change the fault's trigger, or run longer",
         UnfiredReason::NoTarget => "target a node that exists when the fault fires",
         UnfiredReason::NoEffect => "inject the fault while there is traffic or data for it to affect",
-        UnfiredReason::Refused => "change the admin request or its time, or expect its error with `refused`",
+        UnfiredReason::Rejected => "change the admin request or its time, or expect its error with `refused`",
         UnfiredReason::Unfinished => "start the admin operation earlier, or heal the fault that blocks it",
     });
-    let missed = report.reach.iter().filter(|goal| !goal.ok);
+    let missed = report.goals.iter().filter(|goal| !goal.reached);
     let missed = missed.map(|_| "run longer, or lower the goals in [expect]");
     let cut_short = match report.end_reason {
-        EndReason::Settled | EndReason::Panic | EndReason::Asked => None,
+        EndReason::Settled | EndReason::Panic | EndReason::StopRequested => None,
         EndReason::TimeLimit => Some("raise time_limit, or find out what keeps the cluster from settling"),
         EndReason::EventBudget => Some("look for a livelock, or shorten the run"),
         EndReason::WallWatchdog => Some("try again on an idle machine"),

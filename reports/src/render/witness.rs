@@ -6,14 +6,15 @@ use super::style::{Style, Tone, columns, left, printable, right};
 use crate::model::{Check, CheckLevel, Report, Step, Witness};
 use crate::time::seconds;
 
-/// Returns the ids of the events in the report's witnesses, which other sections need not repeat.
+/// Returns the ids of the events that are listed as evidence for violations, so that other sections can omit
+/// them.
 pub(super) fn event_ids(report: &Report) -> BTreeSet<u64> {
     let witnesses = report.violated().filter_map(|check| check.witness.as_ref());
     witnesses.flat_map(|witness| witness.steps.iter().map(|step| step.event)).collect()
 }
 
 /// Returns the violated checks, most important first: by level, then those that a client could observe.
-pub(crate) fn in_order(report: &Report) -> Vec<&Check> {
+pub(crate) fn violated_by_importance(report: &Report) -> Vec<&Check> {
     let is_seen =
         |check: &Check| check.witness.as_ref().is_some_and(|witness| witness.final_bad_event.is_some());
     let mut checks: Vec<&Check> = report.violated().collect();
@@ -23,10 +24,10 @@ pub(crate) fn in_order(report: &Report) -> Vec<&Check> {
 
 /// Returns the violated checks with their rendered witnesses. An event appears only in the first witness that
 /// has it.
-pub(super) fn of<'a>(report: &'a Report, style: &Style) -> Vec<(&'a Check, String)> {
+pub(super) fn render_all<'a>(report: &'a Report, style: &Style) -> Vec<(&'a Check, String)> {
     let mut known = BTreeSet::new();
     let mut witnesses = Vec::new();
-    for check in in_order(report) {
+    for check in violated_by_importance(report) {
         // One cause often violates several checks. Only the first witness and those of `error` checks are
         // shown.
         let is_shown = check.level == CheckLevel::Error || known.is_empty();
@@ -62,15 +63,19 @@ fn lines(witness: &Witness, known: &BTreeSet<u64>, style: &Style) -> String {
             left(&printable(&step.node), node_width)
         );
         let details = details(step);
-        let what = if details.is_empty() { step.what.clone() } else { format!("{}  [{details}]", step.what) };
-        out.push_str(&style.wrapped(&first, if is_bad { Tone::Bad } else { Tone::Plain }, &what));
+        let description = if details.is_empty() {
+            step.description.clone()
+        } else {
+            format!("{}  [{details}]", step.description)
+        };
+        out.push_str(&style.wrapped(&first, if is_bad { Tone::Bad } else { Tone::Plain }, &description));
     }
     out
 }
 
 fn details(step: &Step) -> String {
     // Omit the offset if the description already contains it.
-    let offset = step.offset.filter(|offset| !step.what.contains(&offset.to_string()));
+    let offset = step.offset.filter(|offset| !step.description.contains(&offset.to_string()));
     let details = [
         offset.map(|offset| format!("offset {offset}")),
         step.leader_epoch.map(|epoch| format!("epoch {epoch}")),

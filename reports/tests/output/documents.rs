@@ -4,8 +4,8 @@ use super::support;
 use reports::digest;
 use reports::json::{self, Document, ReadError, to_canonical_json};
 use reports::model::{
-    Bar, BenchReport, CheckResult, EndReason, Figure, Host, Limit, Outcome, Panic, PermittedLoss, Report,
-    RunMeta, SuiteReport,
+    BenchReport, CheckResult, EndReason, Host, Limit, Measurement, Outcome, Panic, PermittedAnomaly, Report,
+    RunMeta, SuiteReport, Threshold,
 };
 use reports::schema::SCHEMAS;
 
@@ -20,14 +20,14 @@ fn round_trip<T: Document + PartialEq + std::fmt::Debug>(document: &T) {
 
 fn bench() -> BenchReport {
     BenchReport::new(vec![
-        Figure {
+        Measurement {
             name: "messages_per_cpu_s".into(),
             value: 2_700_000,
             unit: "1/cpu_s".into(),
             definition: "frames delivered between 3 hosts, 100 in flight, 200 B each".into(),
-            bar: Some(Bar { limit: Limit::AtLeast, value: 1_500_000 }),
+            threshold: Some(Threshold { limit: Limit::AtLeast, value: 1_500_000 }),
         },
-        Figure { name: "bare_loop_events_per_cpu_s".into(), ..Figure::default() },
+        Measurement { name: "bare_loop_events_per_cpu_s".into(), ..Measurement::default() },
     ])
 }
 
@@ -65,22 +65,22 @@ fn the_reports_do_not_contradict_themselves() {
 /// Each case changes the same valid report so that its pass is no longer justified.
 #[test]
 fn an_unjustified_pass_is_a_contradiction() {
-    type Spoil = fn(&mut Report);
+    type Mutation = fn(&mut Report);
     let bad = support::inconclusive;
-    let spoils: [Spoil; 9] = [
+    let mutations: [Mutation; 9] = [
         |report| report.checks[0].result = CheckResult::Violated,
         |report| report.checks.iter_mut().for_each(|check| check.result = CheckResult::Vacuous),
         |report| report.checks[0].evaluations = 0,
         |report| report.checks.clear(),
-        |report| report.reach[0].ok = false,
+        |report| report.goals[0].reached = false,
         |report| report.panics = vec![Panic::default()],
-        |report| report.permitted_losses = vec![PermittedLoss::default()],
+        |report| report.permitted_anomalies = vec![PermittedAnomaly::default()],
         |report| report.end_reason = EndReason::WallWatchdog,
         |report| report.exit_code = 1,
     ];
-    for (index, spoil) in spoils.into_iter().enumerate() {
+    for (index, mutate) in mutations.into_iter().enumerate() {
         let mut report = support::pass();
-        spoil(&mut report);
+        mutate(&mut report);
         assert!(!report.contradictions().is_empty(), "spoil {index} went unnoticed");
     }
     let mut report = support::pass();
@@ -95,7 +95,7 @@ fn an_outcome_that_does_not_follow_is_a_contradiction() {
     report.exit_code = 0;
     assert!(!report.contradictions().is_empty());
     let mut report = support::permitted_loss();
-    report.permitted_losses[0].responsible.clear();
+    report.permitted_anomalies[0].responsible.clear();
     assert!(!report.contradictions().is_empty());
     let mut report = support::violation();
     report.checks[1].result = CheckResult::Held;
@@ -150,14 +150,14 @@ fn an_absent_optional_field_reads_as_null() {
 fn a_different_schema_name_is_rejected() {
     let suite = to_canonical_json(&support::suite());
     let error = json::read::<Report>(&suite).unwrap_err();
-    assert_eq!(error.to_string(), "expected a kafkasim.report/1 document, found `kafkasim.suite/1`");
-    let newer = to_canonical_json(&support::pass()).replace("kafkasim.report/1", "kafkasim.report/2");
+    assert_eq!(error.to_string(), "expected a kafkasim.report/2 document, found `kafkasim.suite/2`");
+    let newer = to_canonical_json(&support::pass()).replace("kafkasim.report/2", "kafkasim.report/3");
     assert!(matches!(json::read::<Report>(&newer), Err(ReadError::OtherSchema { .. })));
 }
 
 #[test]
 fn invalid_text_is_malformed() {
-    for bad in ["", "[]", "{}", "{\"schema\": 1}", "{\"schema\": \"kafkasim.report/1\"}"] {
+    for bad in ["", "[]", "{}", "{\"schema\": 1}", "{\"schema\": \"kafkasim.report/2\"}"] {
         assert!(matches!(json::read::<Report>(bad), Err(ReadError::Malformed { .. })), "{bad}");
     }
 }
@@ -175,7 +175,7 @@ fn an_item_holds_the_digest_of_the_file() {
 fn schemas_name_the_version_and_require_what_is_always_written() {
     let report: serde_json::Value = serde_json::from_str(SCHEMAS[0].text).unwrap();
     assert_eq!(report["$schema"], "http://json-schema.org/draft-07/schema#");
-    assert_eq!(report["properties"]["schema"]["const"], "kafkasim.report/1");
+    assert_eq!(report["properties"]["schema"]["const"], "kafkasim.report/2");
     let required: Vec<&str> =
         report["required"].as_array().unwrap().iter().filter_map(|name| name.as_str()).collect();
     let written = serde_json::to_value(support::pass()).unwrap();

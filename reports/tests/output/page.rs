@@ -1,30 +1,30 @@
 //! Tests of the HTML pages. `sim/interop/run page` tests their appearance and behaviour in a browser.
 
-use reports::page::{self, Line, Machine, Partition, Recording, Replica, State};
+use reports::page::{self, Machine, Partition, Recording, Replica, State, TraceLine};
 
 use super::support;
 
-const NASTY: &str = "</script><script>alert(1)</script><!-- \"&{{data}}";
+const MARKUP: &str = "</script><script>alert(1)</script><!-- \"&{{data}}";
 
-/// Counts the occurrences of `what` in `text`.
-fn count(text: &str, what: &str) -> usize {
-    text.matches(what).count()
+/// Counts the occurrences of `pattern` in `text`.
+fn count(text: &str, pattern: &str) -> usize {
+    text.matches(pattern).count()
 }
 
 #[test]
 fn no_text_of_a_scenario_becomes_markup() {
     let plain = page::run(&support::permitted_loss(), &Recording::default(), "", None);
     let mut report = support::permitted_loss();
-    report.scenario.name = NASTY.to_owned();
-    report.warnings.push(NASTY.to_owned());
-    report.permitted_losses[0].reason = NASTY.to_owned();
-    let line = Line { what: NASTY.to_owned(), ..Line::default() };
+    report.scenario.name = MARKUP.to_owned();
+    report.warnings.push(MARKUP.to_owned());
+    report.permitted_anomalies[0].reason = MARKUP.to_owned();
+    let line = TraceLine { description: MARKUP.to_owned(), ..TraceLine::default() };
     let recording = Recording { lines: vec![line], ..Recording::default() };
-    let nasty = page::run(&report, &recording, NASTY, None);
+    let injected = page::run(&report, &recording, MARKUP, None);
     for markup in ["<script", "</script", "<!--", "<"] {
-        assert_eq!(count(&nasty, markup), count(&plain, markup), "{markup}");
+        assert_eq!(count(&injected, markup), count(&plain, markup), "{markup}");
     }
-    assert!(count(&nasty, "{{data}}") > 3, "placeholders in scenario text must not be expanded");
+    assert!(count(&injected, "{{data}}") > 3, "placeholders in scenario text must not be expanded");
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn a_page_embeds_its_document() {
     let (data, _) = data.split_once("</script>").unwrap();
     let data: serde_json::Value = serde_json::from_str(data).unwrap();
     assert_eq!(data["suite"], serde_json::to_value(&suite).unwrap());
-    assert_eq!((data["word"].as_str(), data["out"].as_str()), (Some("INTERNAL ERROR"), Some("out")));
+    assert_eq!((data["verdict"].as_str(), data["out"].as_str()), (Some("INTERNAL ERROR"), Some("out")));
 }
 
 #[test]
@@ -45,8 +45,8 @@ fn a_perfetto_trace_has_machines_faults_and_log_end_offsets() {
     let mut broker = Machine { name: "broker-0".to_owned(), node: Some(0), ..Machine::default() };
     let mut replica = Replica::default();
     for (event, state, end) in [(1, State::Running, 0), (5, State::Running, 7), (9, State::Down, 7)] {
-        broker.state.set(state as i64, || recording.moments.of(event, event * 1_000));
-        replica.end.set(end, || recording.moments.of(event, event * 1_000));
+        broker.state.set(state as i64, || recording.time_axis.record(event, event * 1_000));
+        replica.end.set(end, || recording.time_axis.record(event, event * 1_000));
     }
     recording.machines.push(broker);
     let partition = Partition { name: "t/0".to_owned(), replicas: vec![replica], ..Partition::default() };

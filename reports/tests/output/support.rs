@@ -25,10 +25,10 @@ fn draft(name: &str, seed: u64, expected: Verdict, check: Option<&str>) -> Repor
         accept_causes: Vec::new(),
         accepts_unfired: false,
     };
-    let mut report = Report::unjudged(tool(), scenario, Seed(seed), expected);
+    let mut report = Report::without_results(tool(), scenario, Seed(seed), expected);
     report.plan_digest = "b3:0a11".into();
     report.end_reason = EndReason::Settled;
-    report.reproduce.command = format!("kafkasim run {path} --seed {seed}");
+    report.reproduce.command = format!("kafkasim run {path}:{seed}");
     report.fingerprint = Fingerprint {
         algo: "blake3-chain/1".into(),
         events: 184_211,
@@ -53,7 +53,7 @@ fn draft(name: &str, seed: u64, expected: Verdict, check: Option<&str>) -> Repor
         ack_latency_us: Some(Quantiles { p50: 1_203, p99: 9_022_331, max: 9_091_010 }),
         ..Clients::default()
     };
-    report.coverage = Coverage { probes_hit: 41, probes_total: 63, missed: vec!["txn.fence".into()] };
+    report.coverage = Coverage { counters_hit: 41, counters_total: 63, missed: vec!["txn.fence".into()] };
     report.config.defaults_digest = "b3:1c9e".into();
     report
 }
@@ -77,10 +77,10 @@ fn check(name: &str, result: CheckResult, evaluations: u64, examined: u64) -> Ch
 fn crash() -> Fault {
     Fault {
         id: "kill-leader".into(),
-        n: 1,
+        occurrence: 1,
         kind: "crash".into(),
         mode: Some("process".into()),
-        what: "process crash of broker-0".into(),
+        description: "process crash of broker-0".into(),
         trigger: Some("isr(orders/0) == [0] && acked_since(starve) >= 50".into()),
         fired_at_us: 40_511_230,
         healed_at_us: None,
@@ -92,9 +92,9 @@ fn crash() -> Fault {
 fn cut() -> Fault {
     Fault {
         id: "starve".into(),
-        n: 1,
+        occurrence: 1,
         kind: "partition".into(),
-        what: "replication links cut: broker-0 <-> broker-1, broker-2".into(),
+        description: "replication links cut: broker-0 <-> broker-1, broker-2".into(),
         fired_at_us: 10_000_000,
         healed_at_us: Some(51_220_144),
         targets: vec!["broker-0".into()],
@@ -140,23 +140,29 @@ fn shrink() -> IsrChange {
 }
 
 /// The guarantees for a producer with `acks=1`.
-pub fn promises() -> Vec<Promise> {
-    let promise = |ordeal, otherwise: Option<&str>, because: Option<&str>, remedy: Option<&str>| Promise {
-        subject: "orders".into(),
-        ordeal,
-        is_kept: otherwise.is_none(),
-        otherwise: otherwise.map(Into::into),
-        because: because.map(Into::into),
-        remedy: remedy.map(Into::into),
-        causes: otherwise.map(|_| reports::model::CauseKind::CommittedSuffixLost).into_iter().collect(),
-        source: otherwise.map(|_| "KIP-966".into()),
-    };
+pub fn guarantees() -> Vec<Guarantee> {
+    let guarantee =
+        |failure_mode, otherwise: Option<&str>, reason: Option<&str>, remedy: Option<&str>| Guarantee {
+            subject: "orders".into(),
+            failure_mode,
+            holds: otherwise.is_none(),
+            risk: otherwise.map(Into::into),
+            reason: reason.map(Into::into),
+            remedy: remedy.map(Into::into),
+            causes: otherwise.map(|_| reports::model::CauseKind::CommittedSuffixLost).into_iter().collect(),
+            source: otherwise.map(|_| "KIP-966".into()),
+        };
     let lost = Some("records may be lost");
     vec![
-        promise(FailureMode::BrokerCrash, lost, Some("acks=1"), Some("acks=all")),
-        promise(FailureMode::LostDisk, lost, Some("acks=1"), Some("acks=all")),
-        promise(FailureMode::PowerLossOfAll, lost, Some("flush.messages above 1"), Some("flush.messages=1")),
-        promise(FailureMode::Retry, None, None, None),
+        guarantee(FailureMode::BrokerCrash, lost, Some("acks=1"), Some("acks=all")),
+        guarantee(FailureMode::DiskLoss, lost, Some("acks=1"), Some("acks=all")),
+        guarantee(
+            FailureMode::ClusterPowerLoss,
+            lost,
+            Some("flush.messages above 1"),
+            Some("flush.messages=1"),
+        ),
+        guarantee(FailureMode::ProducerRetry, None, None, None),
     ]
 }
 
@@ -167,15 +173,17 @@ pub fn pass() -> Report {
     report.outcome = Outcome::AsExpected;
     report.exit_code = 0;
     report.scenario.variant = Some("two-consumers".into());
-    report.reproduce.command.push_str(" --variant two-consumers --set cluster.brokers=5");
-    report.scenario.params.insert("cluster.brokers".into(), "5".into());
+    report.reproduce.command =
+        "kafkasim run scenarios/failover/leader-crash.toml@two-consumers:7 --set cluster.brokers=5".into();
+    report.scenario.overrides.insert("cluster.brokers".into(), "5".into());
     report.faults = vec![crash()];
     report.failovers =
         vec![failover(false), Failover { partition: "orders/1".into(), ..Failover::default() }];
     report.isr_changes = vec![shrink()];
     report.elections.partition_clean = 1;
-    report.sum_up();
-    report.reach = vec![Reach { name: "elections".into(), want: ">= 1".into(), got: 1, ok: true }];
+    report.summarize_failovers();
+    report.goals =
+        vec![Goal { name: "elections".into(), condition: ">= 1".into(), actual: 1, reached: true }];
     report.checks = vec![
         check("acked-writes-durable", CheckResult::Held, 2_810, 2_810),
         check("one-leader-per-epoch", CheckResult::Held, 184_211, 4),
@@ -185,7 +193,7 @@ pub fn pass() -> Report {
     report.groups.insert("reader".into(), Group { rebalances: 1, ..Group::default() });
     report.warnings = vec!["broker config `log.dirs` is known and has no effect here".into()];
     report.config.unmodelled = vec!["log.dirs".into()];
-    report.promises = promises();
+    report.guarantees = guarantees();
     report
 }
 
@@ -200,8 +208,9 @@ pub fn violation() -> Report {
     report.isr_changes = vec![shrink()];
     report.failovers = vec![failover(true)];
     report.elections.partition_unclean = 1;
-    report.reproduce.window = Some(
-        "kafkasim replay scenarios/museum/unclean-election-loses-acked-writes.toml --seed 20251 --until 50.1s".into(),
+    report.reproduce.trace_command = Some(
+        "kafkasim replay scenarios/museum/unclean-election-loses-acked-writes.toml:20251 --until 50.1s"
+            .into(),
     );
     report.checks = vec![
         check("reads-monotonic", CheckResult::Held, 2_749, 2_749),
@@ -215,25 +224,25 @@ pub fn violation() -> Report {
             ..check("acked-writes-durable", CheckResult::Violated, 2_810, 2_810)
         },
     ];
-    let window = Window { from_us: 40_511_230, to_us: 49_602_240, why: "leader down".into() };
+    let window = Window { from_us: 40_511_230, to_us: 49_602_240, reason: "leader down".into() };
     let availability = Availability {
         leaderless_us: 9_008_803,
         unwritable_us: 9_091_010,
-        unread_us: 9_100_000,
-        unread_because: None,
+        unreadable_us: 9_100_000,
+        unreadable_reason: None,
         windows: vec![window],
     };
     report.availability = BTreeMap::from([("orders/0".to_owned(), availability)]);
-    report.sum_up();
+    report.summarize_failovers();
     report
 }
 
 fn witness() -> Witness {
-    let step = |event, t_us, node: &str, what: &str| Step {
+    let step = |event, t_us, node: &str, description: &str| Step {
         event,
         t_us,
         node: node.into(),
-        what: what.into(),
+        description: description.into(),
         ..Step::default()
     };
     Witness {
@@ -280,19 +289,19 @@ pub fn permitted_loss() -> Report {
     report.exit_code = 0;
     report.faults = vec![cut(), crash()];
     report.failovers = vec![failover(true)];
-    report.sum_up();
+    report.summarize_failovers();
     report.elections.partition_unclean = 1;
     report.checks = vec![
         check("offsets-consistent", CheckResult::Held, 2_810, 2_810),
         Check { count: 61, ..check(check_name, CheckResult::PermittedLoss, 2_810, 2_810) },
     ];
-    let cause = |fault: Option<&str>, event, t_us, what: &str| Responsible {
+    let cause = |fault: Option<&str>, event, t_us, description: &str| ResponsibleEvent {
         fault: fault.map(Into::into),
         event,
         t_us,
-        what: what.into(),
+        description: description.into(),
     };
-    report.permitted_losses = vec![PermittedLoss {
+    report.permitted_anomalies = vec![PermittedAnomaly {
         anomaly: Anomaly::Lost,
         cause: Some(reports::model::CauseKind::CommittedSuffixLost),
         prevented_by: Some("unclean.leader.election.enable=false".into()),
@@ -337,7 +346,8 @@ pub fn inconclusive() -> Report {
         unfired("stop", "pause", None, UnfiredReason::NoTarget, "no active_controller at 12.000s"),
         unfired("cut", "partition", None, UnfiredReason::NoEffect, "no frame was dropped"),
     ];
-    report.reach = vec![Reach { name: "unclean_elections".into(), want: ">= 1".into(), got: 0, ok: false }];
+    report.goals =
+        vec![Goal { name: "unclean_elections".into(), condition: ">= 1".into(), actual: 0, reached: false }];
     report.checks = vec![
         check("log-matching", CheckResult::Held, 184_211, 12),
         check("recovery-is-prefix", CheckResult::Vacuous, 0, 0),

@@ -2,7 +2,7 @@
 
 use super::support;
 use reports::model::{
-    Anomaly, Availability, Failover, FailureMode, Fault, IsrChange, Outcome, Panic, Promise, Report, Seed,
+    Anomaly, Availability, Failover, FailureMode, Fault, Guarantee, IsrChange, Outcome, Panic, Report, Seed,
     SuiteItem, SuiteReport, Verdict,
 };
 use reports::render::{self, Style};
@@ -24,8 +24,8 @@ fn verbose_pass() {
 #[test]
 fn a_read_outage_below_one_second_is_not_reported() {
     let mut report = support::pass();
-    for (unread_us, is_shown) in [(9_129_000, true), (999_999, false)] {
-        let availability = Availability { unread_us, ..Availability::default() };
+    for (unreadable_us, is_shown) in [(9_129_000, true), (999_999, false)] {
+        let availability = Availability { unreadable_us, ..Availability::default() };
         report.availability.insert("orders/0".into(), availability);
         assert_eq!(
             render::run(&report, &narrow()).contains("reads of orders/0 unavailable for 9.129s"),
@@ -35,8 +35,8 @@ fn a_read_outage_below_one_second_is_not_reported() {
 }
 
 #[test]
-fn promises() {
-    insta::assert_snapshot!(render::promises(&support::promises(), &narrow()));
+fn guarantees() {
+    insta::assert_snapshot!(render::guarantees(&support::guarantees(), &narrow()));
 }
 
 #[test]
@@ -44,10 +44,12 @@ fn unexpected_permitted_loss() {
     let mut report = support::permitted_loss();
     report.expected.verdict = Verdict::Pass;
     report.outcome = Outcome::Unexpected;
-    report.permitted_losses[0].prevented_by = Some("unclean.leader.election.enable=false".into());
-    let other =
-        reports::model::PermittedLoss { partition: "orders/1".into(), ..report.permitted_losses[0].clone() };
-    report.permitted_losses.push(other);
+    report.permitted_anomalies[0].prevented_by = Some("unclean.leader.election.enable=false".into());
+    let other = reports::model::PermittedAnomaly {
+        partition: "orders/1".into(),
+        ..report.permitted_anomalies[0].clone()
+    };
+    report.permitted_anomalies.push(other);
     insta::assert_snapshot!(render::run(&report, &narrow()));
 }
 
@@ -55,7 +57,7 @@ fn unexpected_permitted_loss() {
 fn metadata_loss_is_reported_as_loss_of_acknowledged_records() {
     let mut report = support::permitted_loss();
     report.clients.acked = 100;
-    report.permitted_losses[0].partition = "__cluster_metadata/0".into();
+    report.permitted_anomalies[0].partition = "__cluster_metadata/0".into();
     let text = render::run(&report, &Style { width: 160, ..narrow() });
     assert!(text.contains("100 acknowledged records were lost with the cluster's metadata ("), "{text}");
 }
@@ -99,7 +101,7 @@ fn a_suite_compares_the_failovers_of_its_seeds() {
     let run = |seed: u64, waited_us| {
         let mut report = support::pass();
         (report.seed, report.failovers[0].unavailable_us) = (Seed(seed), Some(waited_us));
-        report.sum_up();
+        report.summarize_failovers();
         SuiteItem::of(&report, String::new())
     };
     let items = vec![run(1, 9_000_000), run(2, 4_000_000), run(3, 12_500_000)];
@@ -213,7 +215,7 @@ fn a_write_outage_without_a_leader_change_has_a_row() {
     let mut report = support::pass();
     assert!(!render::run(&report, &in_full()).contains("without a leader change"));
     let window =
-        reports::model::Window { from_us: 2_000_000, to_us: 48_000_000, why: "no response".to_owned() };
+        reports::model::Window { from_us: 2_000_000, to_us: 48_000_000, reason: "no response".to_owned() };
     report.availability.entry("stalled/0".to_owned()).or_default().windows.push(window);
     let text = render::run(&report, &in_full());
     assert!(text.lines().any(|line| line.starts_with("  stalled/0") && line.ends_with("46.000s")), "{text}");
@@ -231,7 +233,7 @@ fn only_the_longest_failovers_are_listed() {
         ..first.clone()
     };
     report.failovers = (1..=500).map(failover).collect();
-    report.sum_up();
+    report.summarize_failovers();
     let text = render::run(&report, &Style { width: 100, ..in_full() });
     let section: Vec<&str> = text
         .lines()
@@ -245,7 +247,7 @@ fn only_the_longest_failovers_are_listed() {
 #[test]
 fn the_replay_command_is_one_line_on_any_screen() {
     let report = support::violation();
-    let command = report.reproduce.window.clone().unwrap();
+    let command = report.reproduce.trace_command.clone().unwrap();
     for width in [0, 20, 80, 200] {
         let text = render::run(&report, &Style { width, ..narrow() });
         assert!(text.lines().any(|line| line.ends_with(&command)), "{text}");
@@ -260,7 +262,7 @@ fn scenario_text_cannot_inject_escape_sequences() {
     report.faults =
         vec![Fault { id: "c\u{1b}[1m".into(), targets: vec!["\u{1b}n".into()], ..Fault::default() }];
     report.checks[0].name.push('\u{1b}');
-    report.reach[0].want.push('\u{1b}');
+    report.goals[0].condition.push('\u{1b}');
     report.failovers[0].cause = Some("\u{1b}d".into());
     report.fingerprint.last.push('\u{9b}');
     let text = render::run(&report, &in_full());
@@ -277,7 +279,7 @@ fn an_expected_loss_or_violation_does_not_begin_with_pass() {
     let mut report = support::permitted_loss();
     assert!(unwrapped(&report, false).starts_with("EXPECTED LOSS: 61 records were lost"));
 
-    report.permitted_losses[0].anomaly = Anomaly::Doubled;
+    report.permitted_anomalies[0].anomaly = Anomaly::Duplicated;
     assert!(unwrapped(&report, false).starts_with("EXPECTED ANOMALY: 61 records were duplicated"));
 
     let mut report = support::violation();
@@ -294,18 +296,18 @@ fn an_accepted_loss_does_not_begin_with_pass() {
     let text = unwrapped(&report, false);
     assert!(text.starts_with("EXPECTED LOSS: 61 records were lost, which the scenario accepts"), "{text}");
 
-    report.permitted_losses[0].anomaly = Anomaly::Failed;
+    report.permitted_anomalies[0].anomaly = Anomaly::Failed;
     assert!(unwrapped(&report, false).starts_with("PASS: "));
 }
 
 #[test]
-fn the_remedy_says_duplicated_and_json_keeps_doubled() {
+fn the_remedy_and_the_json_say_duplicated() {
     let mut report = support::permitted_loss();
     (report.expected.verdict, report.outcome) = (Verdict::Pass, Outcome::Unexpected);
-    report.permitted_losses[0].anomaly = Anomaly::Doubled;
+    report.permitted_anomalies[0].anomaly = Anomaly::Duplicated;
     let text = unwrapped(&report, true);
-    assert!(text.contains("accept = [\"duplicated\"]") && !text.contains("doubled"), "{text}");
-    assert_eq!(serde_json::to_string(&Anomaly::Doubled).unwrap(), "\"doubled\"");
+    assert!(text.contains("accept = [\"duplicated\"]"), "{text}");
+    assert_eq!(serde_json::to_string(&Anomaly::Duplicated).unwrap(), "\"duplicated\"");
 }
 
 #[test]
@@ -316,13 +318,13 @@ fn sends_without_a_response_have_an_unknown_outcome() {
 }
 
 /// Returns the guarantee for a disk loss, which is broken if `risk` gives an effect and a setting.
-fn disk_loss(subject: &str, risk: Option<(&str, &str)>) -> Promise {
-    Promise {
+fn disk_loss(subject: &str, risk: Option<(&str, &str)>) -> Guarantee {
+    Guarantee {
         subject: subject.into(),
-        ordeal: FailureMode::LostDisk,
-        is_kept: risk.is_none(),
-        otherwise: risk.map(|(effect, _)| effect.into()),
-        because: risk.map(|(_, setting)| setting.into()),
+        failure_mode: FailureMode::DiskLoss,
+        holds: risk.is_none(),
+        risk: risk.map(|(effect, _)| effect.into()),
+        reason: risk.map(|(_, setting)| setting.into()),
         remedy: None,
         causes: Vec::new(),
         source: None,
@@ -333,7 +335,7 @@ fn disk_loss(subject: &str, risk: Option<(&str, &str)>) -> Promise {
 fn a_risk_to_consumer_offsets_is_not_attributed_to_the_topic() {
     let mut report = support::pass();
     let risk = ("committed offsets in __consumer_offsets may be lost", "offsets.topic.replication.factor=1");
-    report.promises = vec![disk_loss("orders", None), disk_loss("group billing", Some(risk))];
+    report.guarantees = vec![disk_loss("orders", None), disk_loss("group billing", Some(risk))];
     let text = unwrapped(&report, false);
     assert!(text.contains("topic orders survives: a disk loss\n"), "{text}");
     let line =
@@ -344,7 +346,7 @@ fn a_risk_to_consumer_offsets_is_not_attributed_to_the_topic() {
 #[test]
 fn a_topic_does_not_survive_the_loss_of_the_cluster_metadata() {
     let mut report = support::pass();
-    report.promises =
+    report.guarantees =
         vec![disk_loss("orders", None), disk_loss("cluster", Some(("metadata is lost", "1 controller")))];
     let text = unwrapped(&report, true);
     assert!(text.contains("cluster at risk: a disk loss (1 controller)"), "{text}");
@@ -354,11 +356,11 @@ fn a_topic_does_not_survive_the_loss_of_the_cluster_metadata() {
 #[test]
 fn the_guarantees_of_many_topics_are_shortened_without_verbose() {
     let mut report = support::pass();
-    report.promises = ["a", "b", "c", "d"].map(|topic| disk_loss(topic, None)).into();
+    report.guarantees = ["a", "b", "c", "d"].map(|topic| disk_loss(topic, None)).into();
     assert!(unwrapped(&report, false).contains("topic a, topic b and 2 more survive: a disk loss"));
 
     let settings = ["a=1", "b=1", "c=1", "d=1", "e=1", "f=1"];
-    report.promises = settings.map(|setting| disk_loss(&setting[..1], Some(("lost", setting)))).into();
+    report.guarantees = settings.map(|setting| disk_loss(&setting[..1], Some(("lost", setting)))).into();
     assert!(unwrapped(&report, false).contains("2 more lines, see `kafkasim promises`"));
     assert_eq!(unwrapped(&report, true).matches("at risk:").count(), 6);
 }
@@ -368,10 +370,10 @@ fn the_default_flush_risk_is_shown_only_by_promises_and_verbose() {
     let mut report = support::pass();
     assert!(!unwrapped(&report, false).contains("flush.messages"));
     assert!(unwrapped(&report, true).contains("at risk: power loss on all brokers (flush.messages above 1)"));
-    assert!(render::promises(&report.promises, &narrow()).contains("flush.messages above 1"));
+    assert!(render::guarantees(&report.guarantees, &narrow()).contains("flush.messages above 1"));
 
     // An operator who turns syncing off is not Kafka's default.
-    report.promises[2].because = Some(format!("{} after fault later", Promise::UNSYNCED));
+    report.guarantees[2].reason = Some(format!("{} after fault later", Guarantee::UNSYNCED));
     assert!(unwrapped(&report, false).contains("flush.messages above 1 after fault later"));
 }
 

@@ -7,7 +7,7 @@ use crate::CheckName;
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{EXPECT, LEVELS, UNFIRED};
 use crate::model::{Bound, CheckConfig, ChecksConfig, Comparison, Expect, Level};
-use crate::names::CHECKS_NOT_YET;
+use crate::names::{CHECKS_NOT_YET, current_name};
 use crate::syntax::tree::{Entry, Node, Val};
 use crate::syntax::{print, toml};
 
@@ -113,8 +113,7 @@ impl Walk<'_> {
     pub(crate) fn anomalies(&mut self, node: &Node) -> Option<BTreeSet<String>> {
         let items = self.list(node, "`accept` is a list of anomalies")?;
         let known = &self.language.anomalies;
-        // Format 1 and reports call duplicates `doubled`, so that spelling is the stored one.
-        let stored = |word: &str| if word == "duplicated" { "doubled" } else { word }.to_owned();
+        let stored = |word: &str| current_name(word).to_owned();
         Some(items.iter().filter_map(|item| self.word(item, known).map(stored)).collect())
     }
 
@@ -125,8 +124,9 @@ impl Walk<'_> {
         };
         let mut goals = BTreeMap::new();
         for entry in &table.entries {
-            if self.language.goals.contains(&entry.key.as_str()) {
-                goals.insert(entry.key.clone(), self.comparisons(&entry.node).unwrap_or_default());
+            let name = current_name(&entry.key);
+            if self.language.goals.contains(&name) {
+                goals.insert(name.to_owned(), self.comparisons(&entry.node).unwrap_or_default());
             } else {
                 let known = &self.language.goals;
                 self.unknown_word("scn::unknown_goal", "goal", &entry.key, known, entry.key_span);

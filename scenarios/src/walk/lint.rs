@@ -313,7 +313,8 @@ fn reach_unreachable(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
         let wants_some = wanted.iter().any(|comparison| !comparison.holds(0));
         if wants_some
             && !is_reachable(walk, scenario, goal)
-            && let Some(entry) = expect.get(goal)
+            && let Some(entry) =
+                expect.entries.iter().find(|entry| crate::names::current_name(&entry.key) == goal)
         {
             let message = format!("nothing in this scenario can reach the goal `{goal}`");
             walk.report(Diagnostic::warning("scn::reach_unreachable", message).at(entry.key_span, ""));
@@ -383,7 +384,9 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
                 })
         }
         "pauses" => chaos.pause.is_some() || scripted(&|verb| matches!(verb, Verb::Pause { .. })),
-        "partitions" => chaos.partition.is_some() || scripted(&|verb| matches!(verb, Verb::Partition { .. })),
+        "network_partitions" => {
+            chaos.partition.is_some() || scripted(&|verb| matches!(verb, Verb::Partition { .. }))
+        }
         "held_messages" => {
             chaos.hold.is_some()
                 || chaos.metadata_lag.is_some()
@@ -402,7 +405,7 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
         | "compacted_records"
         | "expired_segments"
         | "controller_elections" => true,
-        "referrals" => {
+        "read_replica_redirects" => {
             let has_rack = |consumer: &Consumer| consumer.config.contains_key("client.rack");
             scenario.broker_config.contains_key("replica.selector.class")
                 && scenario.consumers.iter().any(has_rack)

@@ -18,7 +18,7 @@ macro_rules! anomalies {
 
             pub(super) fn source(self) -> Source { match self { $(Anomaly::$variant => Source::$source),+ } }
 
-            /// Returns the record outcomes (`lost`, `doubled`, `reordered`) that can cause this anomaly. A
+            /// Returns the record outcomes (`lost`, `duplicated`, `reordered`) that can cause this anomaly. A
             /// setting that permits one of them also permits the anomaly.
             pub(super) fn causes(self) -> &'static [&'static str] {
                 match self { $(Anomaly::$variant => &[$(stringify!($cause)),*]),+ }
@@ -46,16 +46,16 @@ anomalies! {
     PhantomRead "phantom-read" Ours [] "a value was read that was never sent to this partition";
     MisroutedRead "misrouted-read" Ours [] "a value was read that was sent to another partition";
     InconsistentOffsets "inconsistent-offsets" Jepsen [lost] "different values were seen at the same offset";
-    Duplicate "duplicate" Jepsen [doubled] "the same value was seen at several offsets";
+    Duplicate "duplicate" Jepsen [duplicated] "the same value was seen at several offsets";
     PrecommittedRead "precommitted-read" Jepsen [] "a transaction read its own record before it was committed";
     AckedBelowLogStart "acked-below-log-start" Ours [lost] "a record was acknowledged at an offset below the log start offset";
-    IntNonmonotonicSend "int-nonmonotonic-send" Jepsen [reordered, doubled, lost] "the sends of one operation are out of order in the log";
-    NonmonotonicSend "nonmonotonic-send" Jepsen [lost, reordered, doubled] "the sends of one client are out of order in the log";
+    IntNonmonotonicSend "int-nonmonotonic-send" Jepsen [reordered, duplicated, lost] "the sends of one operation are out of order in the log";
+    NonmonotonicSend "nonmonotonic-send" Jepsen [lost, reordered, duplicated] "the sends of one client are out of order in the log";
     NonrealtimeAppend "nonrealtime-append" Ours [lost] "a record has a lower offset than one that was acknowledged before it was sent";
-    IntPollSkip "int-poll-skip" Jepsen [lost, doubled] "a consumer skipped records within one operation";
-    IntNonmonotonicPoll "int-nonmonotonic-poll" Jepsen [doubled] "a consumer went back to an earlier offset within one operation";
-    PollSkip "poll-skip" Jepsen [lost, doubled] "a consumer skipped records between two operations";
-    NonmonotonicPoll "nonmonotonic-poll" Jepsen [doubled] "a consumer went back to an earlier offset between two operations";
+    IntPollSkip "int-poll-skip" Jepsen [lost, duplicated] "a consumer skipped records within one operation";
+    IntNonmonotonicPoll "int-nonmonotonic-poll" Jepsen [duplicated] "a consumer went back to an earlier offset within one operation";
+    PollSkip "poll-skip" Jepsen [lost, duplicated] "a consumer skipped records between two operations";
+    NonmonotonicPoll "nonmonotonic-poll" Jepsen [duplicated] "a consumer went back to an earlier offset between two operations";
     PositionNotRestored "position-not-restored-after-abort" Ours [] "a consumer did not re-read the records that it had read in a failed operation";
     CommitBeyondRead "offset-commit-beyond-read" Ours [lost] "a group committed an offset beyond what it had read";
     CommitRegression "offset-commit-regression" Ours [] "a committed offset decreased within one generation";

@@ -36,7 +36,7 @@ pub fn tolerated_if(is_tolerated: bool) -> Severity {
 
 /// Returns `Unsure` if the history lacks the information to decide, and `Error` otherwise.
 pub fn unsure_if(is_incomplete: bool) -> Severity {
-    if is_incomplete { Severity::Unsure } else { Severity::Error }
+    if is_incomplete { Severity::Uncertain } else { Severity::Error }
 }
 
 /// The anomalies found so far in a history.
@@ -44,7 +44,7 @@ pub struct Findings<'a> {
     history: &'a History,
     counts: BTreeMap<(Severity, Anomaly), u64>,
     list: Vec<HistoryAnomaly>,
-    /// The record outcomes (`lost`, `doubled`, `reordered`) that the findings so far indicate for each key.
+    /// The record outcomes (`lost`, `duplicated`, `reordered`) found so far for each key.
     shown: BTreeSet<(usize, &'static str)>,
 }
 
@@ -127,7 +127,7 @@ impl<'a> Findings<'a> {
             Outcome::Info => "info",
         };
         let (line, process) = (event.line as u64, history.text(op.process));
-        (event.index, HistoryStep { line, process, outcome: outcome.to_owned(), what })
+        (event.index, HistoryStep { line, process, outcome: outcome.to_owned(), description: what })
     }
 
     /// Returns the counts and the witnessed findings, both in report order.
@@ -137,7 +137,7 @@ impl<'a> Findings<'a> {
             anomaly: anomaly.name().to_owned(),
             severity,
             count,
-            meaning: anomaly.meaning().to_owned(),
+            description: anomaly.meaning().to_owned(),
         });
         (counts.collect(), self.list)
     }

@@ -60,7 +60,7 @@ pub(super) enum Name {
 #[derive(Debug, Default)]
 pub(super) struct Key {
     pub name: String,
-    /// The setting that permits each record outcome (`lost`, `doubled` or `reordered`) in this partition.
+    /// The setting that permits each record outcome (`lost`, `duplicated` or `reordered`) in this partition.
     pub permits: BTreeMap<String, String>,
     pub is_compacted: bool,
     /// The known log start offsets, each with the event from which it applies. Both increase.

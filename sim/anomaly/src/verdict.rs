@@ -19,7 +19,7 @@ pub fn check_history(history: &History, name: &str) -> HistoryReport {
     let verdict = match counts.first().map(|worst| worst.severity) {
         Some(Severity::Error) => Verdict::Violation,
         Some(Severity::Permitted) => Verdict::PermittedLoss,
-        Some(Severity::Unsure) => Verdict::Inconclusive,
+        Some(Severity::Uncertain) => Verdict::Inconclusive,
         _ if !unsure.is_empty() => Verdict::Inconclusive,
         _ => Verdict::Pass,
     };
@@ -35,7 +35,7 @@ pub fn check_history(history: &History, name: &str) -> HistoryReport {
         unknown_sends: unknown.map(|(op, _)| op.sends.len() as u64).sum(),
         reads: ops().map(|op| op.reads.len() as u64).sum(),
         faults: history.faults,
-        unsure,
+        uncertainties: unsure,
         counts,
         anomalies,
     }

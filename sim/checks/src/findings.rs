@@ -118,7 +118,7 @@ impl PermittedLoss {
 
     /// Returns whether a scenario with this `[expect] accept` list accepts it, by its kind or by its cause.
     pub fn is_accepted(&self, accept: &std::collections::BTreeSet<String>) -> bool {
-        accept.contains(self.anomaly.word()) || accept.contains(self.cause.name())
+        accept.contains(self.anomaly.name()) || accept.contains(self.cause.name())
     }
 }
 

@@ -1,4 +1,4 @@
-// Opens the pages in a folder, clicks, and compares what they show with the JSON beside them.
+// Opens the pages in a folder, clicks, and compares description they show with the JSON beside them.
 import assert from 'node:assert/strict';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -40,7 +40,7 @@ async function looksLike(page, report) {
   assert.equal(acked, report.clients.acked, 'acknowledged records at the end');
 }
 
-/** After each change of an ISR the table says what was committed. */
+/** After each change of an ISR the table says description was committed. */
 async function followsTheIsr(page, report) {
   const own = report.isr_changes.filter(change => !change.partition.startsWith('__'));
   for (const change of own) {
@@ -99,17 +99,17 @@ const looks = {
     assert.ok(await marks.count() > 0, 'a mark for each violation');
     await marks.first().click();
     const explained = await page.locator('.finding:target').innerText();
-    assert.ok(witness.steps.some(step => explained.includes(step.what)), explained);
+    assert.ok(witness.steps.some(step => explained.includes(step.description)), explained);
   },
   async explained(page) {
-    const { lines, settings } = JSON.parse(readFileSync(join(folder, 'explanation.json'), 'utf8'));
+    const { events, settings } = JSON.parse(readFileSync(join(folder, 'explanation.json'), 'utf8'));
     const why = await page.locator('#why').innerText();
-    for (const words of [...lines.map(line => line.what), ...settings.map(row => row.change)]) assert.ok(why.includes(words), words);
+    for (const words of [...events.map(line => line.description), ...settings.map(row => row.change)]) assert.ok(why.includes(words), words);
     await page.locator('#why button').nth(1).click();
-    assert.equal(await page.locator('.now').innerText(), `${seconds(lines[1].t_us)}, event ${lines[1].event}`);
+    assert.equal(await page.locator('.now').innerText(), `${seconds(events[1].t_us)}, event ${events[1].event}`);
   },
   async permitted(page, report) {
-    const [loss] = report.permitted_losses;
+    const [loss] = report.permitted_anomalies;
     const explained = await page.locator('.finding.permitted').first().innerText();
     for (const words of [loss.reason, loss.prevented_by, String(loss.count)]) assert.ok(explained.includes(words), explained);
   },
@@ -122,7 +122,7 @@ async function suite(page, report) {
   const longest = Math.max(...waited.map(item => item.failovers.unavailable_us));
   await dots.last().click({ force: true });
   const chosen = await page.locator('.chosen').innerText();
-  assert.ok(chosen.includes(`writes waited ${seconds(longest)}`), chosen);
+  assert.ok(chosen.includes(`unavailable ${seconds(longest)}`), chosen);
   assert.equal((await row(page, `${report.items.length} runs`)).length, report.items.length);
   await page.getByRole('searchbox').fill('seed-17');
   const found = report.items.filter(item => item.key.includes('seed-17')).length;
@@ -131,14 +131,14 @@ async function suite(page, report) {
 
 async function sweep(page, { cells, seeds }) {
   const field = cell => page.locator(`.heat [data-cell="${cell.number}"]`);
-  for (const cell of cells) assert.equal(await field(cell).locator('b').innerText(), String(cell.figures.lost.sum));
-  assert.equal(await page.locator('.heat .beaten').count(), cells.filter(cell => cell.beaten_by).length, 'beaten cells are grey');
+  for (const cell of cells) assert.equal(await field(cell).locator('b').innerText(), String(cell.measurements.lost.sum));
+  assert.equal(await page.locator('.heat .dominated').count(), cells.filter(cell => cell.dominated_by).length, 'dominated cells are grey');
   assert.equal(await page.locator('.dots circle').count(), cells.length * seeds.length, 'a dot for each run');
   await page.getByRole('combobox').first().selectOption('bytes across zones');
   await page.getByRole('combobox').last().selectOption('acks');
   const last = cells.at(-1);
   assert.equal((await row(page, 'bytes across zones')).length, cells.length / 3);
-  assert.equal(await field(last).locator('b').innerText(), String(last.figures.cross_zone_bytes.quantiles.p50));
+  assert.equal(await field(last).locator('b').innerText(), String(last.measurements.cross_zone_bytes.quantiles.p50));
   await field(last).click();
   assert.equal(await page.locator('.chosen code').innerText(), last.command);
 }

@@ -1,6 +1,6 @@
 //! The table of benchmarks: the definition, threshold and measurement of each.
 
-use reports::model::{Bar, Figure, Limit};
+use reports::model::{Limit, Measurement, Threshold};
 use scenarios::model::Level;
 
 use broker::time::Duration;
@@ -28,29 +28,29 @@ pub struct Row {
     pub name: &'static str,
     unit: &'static str,
     definition: &'static str,
-    bar: Option<Bar>,
+    bar: Option<Threshold>,
     value: fn() -> Result<u64, BenchError>,
 }
 
 impl Row {
     /// Runs the benchmark and returns the measured figure.
-    pub fn measure(&self) -> Result<Figure, BenchError> {
-        Ok(Figure {
+    pub fn measure(&self) -> Result<Measurement, BenchError> {
+        Ok(Measurement {
             name: self.name.to_owned(),
             value: (self.value)()?,
             unit: self.unit.to_owned(),
             definition: self.definition.to_owned(),
-            bar: self.bar,
+            threshold: self.bar,
         })
     }
 }
 
-const fn at_most(value: u64) -> Option<Bar> {
-    Some(Bar { limit: Limit::AtMost, value })
+const fn at_most(value: u64) -> Option<Threshold> {
+    Some(Threshold { limit: Limit::AtMost, value })
 }
 
-const fn at_least(value: u64) -> Option<Bar> {
-    Some(Bar { limit: Limit::AtLeast, value })
+const fn at_least(value: u64) -> Option<Threshold> {
+    Some(Threshold { limit: Limit::AtLeast, value })
 }
 
 /// All benchmarks, in the order in which they run.

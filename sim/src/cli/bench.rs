@@ -2,7 +2,7 @@
 
 use clap::Args;
 use reports::BenchReport;
-use reports::model::{Figure, Limit};
+use reports::model::{Limit, Measurement};
 
 use super::args::Format;
 use super::screen::Screen;
@@ -55,12 +55,12 @@ pub fn bench(args: &BenchArgs, screen: &Screen) -> Result<Exit, Failure> {
     if args.json || args.format == Format::Json {
         screen.print_document(&report)
     } else {
-        screen.print(&report.figures.iter().map(line).collect::<String>())
+        screen.print(&report.measurements.iter().map(line).collect::<String>())
     }
 }
 
-fn line(figure: &Figure) -> String {
-    let bar = match (figure.bar, figure.reaches_bar()) {
+fn line(figure: &Measurement) -> String {
+    let bar = match (figure.threshold, figure.meets_threshold()) {
         (Some(bar), Some(is_reached)) => {
             let sign = if bar.limit == Limit::AtLeast { ">=" } else { "<=" };
             format!("target {sign} {}: {}", bar.value, if is_reached { "reached" } else { "MISSED" })

@@ -187,8 +187,8 @@ fn expected_certificate(path: &Path, args: &CertifyArgs, out: &Path) -> Result<C
     if path.canonicalize().ok() == out.join(Certificate::FILE_NAME).canonicalize().ok() {
         return Err(failed(Exit::Usage, "this run would overwrite that file; copy it elsewhere first"));
     }
-    expected.lines.retain(|line| is_wanted(args, &line.trouble));
-    match expected.lines.is_empty() {
+    expected.results.retain(|line| is_wanted(args, &line.fault_type));
+    match expected.results.is_empty() {
         true => Err(failed(Exit::NothingSelected, "none of its lines matches --only")),
         false => Ok(expected),
     }
@@ -266,7 +266,7 @@ fn tasks(args: &CertifyArgs, window: Duration, kinds: &[Kind]) -> Result<Vec<Tas
 /// Returns the exit code. A violation or a result worse than expected fails; an incomplete certificate
 /// is inconclusive.
 fn conclude(certificate: &Certificate, weaker: &[String]) -> Exit {
-    if !weaker.is_empty() || certificate.lines.iter().any(|line| line.violation.is_some()) {
+    if !weaker.is_empty() || certificate.results.iter().any(|line| line.violation.is_some()) {
         return Exit::Unexpected;
     }
     if certificate.is_complete() { Exit::AsExpected } else { Exit::Inconclusive }

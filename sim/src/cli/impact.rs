@@ -31,7 +31,7 @@ impl Measure {
         let title = match self {
             Measure::Violations(check) => return format!("violations of {check}"),
             Measure::Records(Anomaly::Lost) => "records lost",
-            Measure::Records(Anomaly::Doubled) => "records duplicated",
+            Measure::Records(Anomaly::Duplicated) => "records duplicated",
             Measure::Records(Anomaly::Reordered) => "records reordered",
             Measure::Records(Anomaly::Unread) => "records never read",
             Measure::Records(Anomaly::Aborted) => "aborted records read",
@@ -66,7 +66,7 @@ impl Impact {
                 values.insert(Measure::Violations(check.name.clone()), check.count.max(1));
             }
         }
-        for loss in &report.permitted_losses {
+        for loss in &report.permitted_anomalies {
             // A lost metadata quorum has no record count, but is still an anomaly.
             let (measure, count) = match is_about_records(&loss.partition) {
                 true => (Measure::Records(loss.anomaly), loss.count),
@@ -76,8 +76,9 @@ impl Impact {
         }
         let windows = report.availability.values().flat_map(|partition| &partition.windows);
         let writes = windows.map(|window| window.to_us - window.from_us).max();
-        let of_groups = report.groups.values().flat_map(|group| group.unread_us.values().copied());
-        let reads = report.availability.values().map(|partition| partition.unread_us).chain(of_groups).max();
+        let of_groups = report.groups.values().flat_map(|group| group.unconsumed_us.values().copied());
+        let reads =
+            report.availability.values().map(|partition| partition.unreadable_us).chain(of_groups).max();
         values.extend(writes.map(|us| (Measure::WritesUnavailable, us)));
         values.extend(reads.filter(|us| *us >= MIN_READ_PAUSE_US).map(|us| (Measure::ReadsUnavailable, us)));
         values.retain(|_, value| *value > 0);

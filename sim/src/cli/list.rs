@@ -174,7 +174,7 @@ impl Row for ScenarioRow {
 pub(super) struct CheckRow {
     pub name: &'static str,
     pub kind: &'static str,
-    pub claim: &'static str,
+    pub property: &'static str,
     pub source: &'static str,
 }
 
@@ -186,7 +186,7 @@ pub(super) fn check_rows() -> Vec<CheckRow> {
             CheckKind::History => "history",
             CheckKind::Liveness => "liveness",
         },
-        claim: row.claim,
+        property: row.claim,
         source: row.source,
     };
     CHECKS.iter().map(row).collect()
@@ -198,7 +198,7 @@ impl Row for CheckRow {
     }
 
     fn about(&self) -> String {
-        format!("{} ({})", self.claim, self.source)
+        format!("{} ({})", self.property, self.source)
     }
 }
 
@@ -214,7 +214,7 @@ pub(super) fn fault_rows() -> Vec<FaultRow> {
     let row = |kind| {
         move |(name, about): (&'static str, &'static str)| FaultRow { kind, name, about: about.to_owned() }
     };
-    let verbs = names::verbs().map(row("verb"));
+    let verbs = names::verbs().map(row("action"));
     let triggers = names::triggers().map(row("trigger"));
     let chaos = names::chaos_kinds().map(row("chaos"));
     verbs.chain(triggers).chain(chaos).collect()
@@ -222,8 +222,7 @@ pub(super) fn fault_rows() -> Vec<FaultRow> {
 
 impl Row for FaultRow {
     fn cells(&self) -> Vec<String> {
-        let kind = if self.kind == "verb" { "action" } else { self.kind };
-        vec![kind.to_owned(), self.name.to_owned()]
+        vec![self.kind.to_owned(), self.name.to_owned()]
     }
 
     fn about(&self) -> String {
@@ -323,6 +322,6 @@ mod tests {
     fn every_check_has_a_property_and_a_source() {
         let rows = check_rows();
         assert!(!rows.is_empty());
-        assert!(rows.iter().all(|row| !row.claim.is_empty() && !row.source.is_empty()));
+        assert!(rows.iter().all(|row| !row.property.is_empty() && !row.source.is_empty()));
     }
 }

@@ -11,7 +11,7 @@ use crate::run::Until;
 /// Prints the state of the cluster at `at`. With `steps`, reads further positions from standard input.
 pub fn print_state(recording: &Recording, at: Until, steps: bool, screen: &Screen) -> Result<(), Failure> {
     let mut moment = find(recording, at);
-    screen.print(&reports::render::moment(recording, moment, &screen.style))?;
+    screen.print(&reports::render::cluster_state(recording, moment, &screen.style))?;
     let lines = std::io::stdin().lock().lines().map_while(Result::ok);
     let mut lines = steps.then_some(lines).into_iter().flatten();
     loop {
@@ -31,13 +31,13 @@ pub fn print_state(recording: &Recording, at: Until, steps: bool, screen: &Scree
                 }
             },
         };
-        screen.print(&format!("\n{}", reports::render::moment(recording, moment, &screen.style)))?;
+        screen.print(&format!("\n{}", reports::render::cluster_state(recording, moment, &screen.style)))?;
     }
 }
 
 fn find(recording: &Recording, at: Until) -> u32 {
     match at {
-        Until::Event(event) => recording.moments.at_event(event),
-        Until::Time(at) => recording.moments.at_time(at.0),
+        Until::Event(event) => recording.time_axis.at_event(event),
+        Until::Time(at) => recording.time_axis.at_time(at.0),
     }
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use broker::collections::sort;
 use broker::defects::Defect;
 use clap::Args;
-use reports::model::{Explored, MuseumPiece, MuseumReport, Outcome as Word};
+use reports::model::{DefectResult, ExploreResult, MuseumReport, Outcome as Word};
 use scenarios::load::Overrides;
 use scenarios::shipped::ScenarioFile;
 
@@ -98,7 +98,7 @@ pub fn museum(args: &MuseumArgs, screen: &Screen) -> Result<Exit, Failure> {
         Format::Json => screen.print_document(&report)?,
         Format::Human => screen.print(&reports::render::museum(&report, &screen.style))?,
     };
-    let is_whole = report.caught() == report.pieces.len();
+    let is_whole = report.caught() == report.defects.len();
     Ok(if is_whole { Exit::AsExpected } else { Exit::Unexpected })
 }
 
@@ -115,11 +115,11 @@ impl Museum<'_> {
     }
 
     /// Runs the directed scenario and the campaigns of one defect.
-    fn test_defect(&self, defect: Defect) -> Result<MuseumPiece, Failure> {
-        let mut result = MuseumPiece {
+    fn test_defect(&self, defect: Defect) -> Result<DefectResult, Failure> {
+        let mut result = DefectResult {
             defect: defect.id().to_owned(),
             name: defect.name().to_owned(),
-            ..MuseumPiece::default()
+            ..DefectResult::default()
         };
         let directed = self.files.iter().find(|file| is_directed_scenario(&file.name, defect));
         if let Some(file) = directed {
@@ -127,8 +127,8 @@ impl Museum<'_> {
             let origin = select::load(&file.path, &Overrides::default())?;
             result.first_check.clone_from(&origin.parsed.scenario.expect.check);
             let control = Overrides { variant: Some(CONTROL.to_owned()), set: Vec::new() };
-            result.directed_red = self.is_as_expected(&origin)?;
-            result.control_green = self.is_as_expected(&select::load(&file.path, &control)?)?;
+            result.directed_fails = self.is_as_expected(&origin)?;
+            result.control_passes = self.is_as_expected(&select::load(&file.path, &control)?)?;
         }
         if self.args.campaigns > 0 && !self.is_interrupted() {
             self.run_campaigns(defect, &mut result)?;
@@ -149,7 +149,7 @@ impl Museum<'_> {
     }
 
     /// Runs the campaigns of random faults, then those of `explore`, with the defect enabled.
-    fn run_campaigns(&self, defect: Defect, result: &mut MuseumPiece) -> Result<(), Failure> {
+    fn run_campaigns(&self, defect: Defect, result: &mut DefectResult) -> Result<(), Failure> {
         let path = Path::new(select::SHIPPED).join(swarm(defect));
         let planted = ("defects".to_owned(), format!("[\"{}\"]", defect.id()));
         let origin = Arc::new(select::load(&path, &Overrides { variant: None, set: vec![planted] })?);
@@ -160,12 +160,12 @@ impl Museum<'_> {
             campaigns.extend(self.campaigns(&origin, INITIAL_CAMPAIGNS..self.args.campaigns));
         }
         summarise(&campaigns, clock.cpu_us(), result);
-        result.explored = Some(self.explore(defect)?);
+        result.explore = Some(self.explore(defect)?);
         Ok(())
     }
 
     /// Runs the `explore` campaigns with the defect enabled.
-    fn explore(&self, defect: Defect) -> Result<Explored, Failure> {
+    fn explore(&self, defect: Defect) -> Result<ExploreResult, Failure> {
         let planted = ("defects".to_owned(), format!("[\"{}\"]", defect.id()));
         let planted = Overrides { variant: None, set: vec![planted] };
         let bases = self.files.iter().filter(|file| file.name.starts_with(BASE_PREFIX));
@@ -204,11 +204,11 @@ impl Museum<'_> {
         let median_to_failure = |what: fn(&SearchResult) -> u64| {
             median(searches.iter().map(|search| search.red_by.is_some().then(|| what(search))))
         };
-        Ok(Explored {
-            red: searches.iter().filter(|search| search.red_by.is_some()).count() as u64,
-            run: searches.len() as u64,
-            runs_to_red_median: median_to_failure(|search| search.runs),
-            cpu_s_to_red_median: median_to_failure(|search| search.cpu_us / 1_000)
+        Ok(ExploreResult {
+            campaigns_detected: searches.iter().filter(|search| search.red_by.is_some()).count() as u64,
+            campaigns_run: searches.len() as u64,
+            runs_to_detect_median: median_to_failure(|search| search.runs),
+            cpu_s_to_detect_median: median_to_failure(|search| search.cpu_us / 1_000)
                 .map(|ms| ms as f64 / 1_000.0),
         })
     }
@@ -265,18 +265,18 @@ fn family(defect: Defect) -> &'static str {
     if defect.id() < "K12" && defect.id().starts_with('K') { "quorum" } else { "replication" }
 }
 
-fn summarise(campaigns: &[Campaign], cpu_us: u64, result: &mut MuseumPiece) {
+fn summarise(campaigns: &[Campaign], cpu_us: u64, result: &mut DefectResult) {
     let events: u64 = campaigns.iter().map(|campaign| campaign.events).sum();
     let is_failing = |campaign: &&Campaign| campaign.red_by.is_some();
     result.campaigns_run = campaigns.len() as u64;
-    result.campaigns_red = campaigns.iter().filter(is_failing).count() as u64;
-    result.seeds_to_red_median =
+    result.campaigns_detected = campaigns.iter().filter(is_failing).count() as u64;
+    result.seeds_to_detect_median =
         median(campaigns.iter().map(|campaign| campaign.red_by.is_some().then_some(campaign.seeds)));
     let events_to_failure =
         median(campaigns.iter().map(|campaign| campaign.red_by.is_some().then_some(campaign.events)));
     let cpu_ms =
         |part: u64| (u128::from(part) * u128::from(cpu_us) / u128::from(events.max(1)) / 1_000) as f64;
-    result.cpu_s_to_red_median = events_to_failure.map(|part| cpu_ms(part) / 1_000.0);
+    result.cpu_s_to_detect_median = events_to_failure.map(|part| cpu_ms(part) / 1_000.0);
     let mut firsts: Vec<&String> = campaigns.iter().filter_map(|campaign| campaign.red_by.as_ref()).collect();
     sort(&mut firsts);
     let most = firsts.chunk_by(|a, b| a == b).max_by_key(|same| same.len());
@@ -317,10 +317,10 @@ mod tests {
             campaign(4, 300, Some("a")),
             campaign(3, 200, Some("a")),
         ];
-        let mut result = MuseumPiece::default();
+        let mut result = DefectResult::default();
         summarise(&campaigns, 12_000_000, &mut result);
-        assert_eq!((result.campaigns_red, result.campaigns_run), (3, 4));
-        assert_eq!((result.seeds_to_red_median, result.cpu_s_to_red_median), (Some(4), Some(3.0)));
+        assert_eq!((result.campaigns_detected, result.campaigns_run), (3, 4));
+        assert_eq!((result.seeds_to_detect_median, result.cpu_s_to_detect_median), (Some(4), Some(3.0)));
         assert_eq!(result.first_check.as_deref(), Some("a"));
     }
 }

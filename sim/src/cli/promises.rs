@@ -32,7 +32,7 @@ pub fn promises(args: &PromisesArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (origin, seed) = args.selection.choice()?.load()?;
     let promises = crate::promises::promises(&select::plan(&origin, seed)?);
     match args.format {
-        Format::Json => screen.print(&reports::json::to_canonical_json(&tree([("promises", promises)]))),
-        Format::Human => screen.print(&reports::render::promises(&promises, &screen.style)),
+        Format::Json => screen.print(&reports::json::to_canonical_json(&tree([("guarantees", promises)]))),
+        Format::Human => screen.print(&reports::render::guarantees(&promises, &screen.style)),
     }
 }

@@ -85,7 +85,7 @@ fn faults() -> String {
         "# Faults\n\n`kafkasim list faults` and `kafkasim list points` print these tables.\n".to_owned();
     for rows in list::fault_rows().chunk_by(|a, b| a.kind == b.kind) {
         page += match rows[0].kind {
-            "verb" => {
+            "action" => {
                 "\n## Actions\n\nThe action of a `[[fault]]` is the fault or the operation to inject.\n\n"
             }
             "trigger" => "\n## Triggers\n\nThe trigger of a `[[fault]]` decides when it is injected.\n\n",
@@ -102,7 +102,7 @@ fn faults() -> String {
 fn checks() -> String {
     let rows = list::check_rows().into_iter();
     let rows =
-        rows.map(|row| [code(row.name), row.kind.to_owned(), row.claim.to_owned(), row.source.to_owned()]);
+        rows.map(|row| [code(row.name), row.kind.to_owned(), row.property.to_owned(), row.source.to_owned()]);
     "# Checks\n\n`kafkasim list checks` prints this table. A `state` check is evaluated after every event, a\n\
      `history` check on the responses that clients received, and a `liveness` check after the cluster has\n\
      had time to settle.\n\n"

@@ -132,11 +132,11 @@ fn scenario_of(old: &Report, source: &Path) -> PathBuf {
 }
 
 fn of_report(old: &Report, source: &Path) -> Result<(Origin, u64), Failure> {
-    let set = old.scenario.params.clone().into_iter().collect();
+    let set = old.scenario.overrides.clone().into_iter().collect();
     let overrides = Overrides { variant: old.scenario.variant.clone(), set };
     let mut origin = select::load(&scenario_of(old, source), &overrides)?;
     let stopped =
-        old.reproduce.command.rsplit_once(" --until ").filter(|_| old.end_reason == EndReason::Asked);
+        old.reproduce.command.rsplit_once(" --until ").filter(|_| old.end_reason == EndReason::StopRequested);
     origin.until = stopped.map(|(_, stop_time)| stop_time.trim_matches('\'').to_owned());
     if origin.digest() != old.scenario.digest {
         eprintln!(

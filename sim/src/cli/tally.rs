@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use broker::collections::VecMap;
-use reports::model::{Anomaly, CertificateLine};
+use reports::model::{Anomaly, FaultTypeResult};
 
 use super::{Failure, finds};
 use crate::explore::{EnumerationQuery, InjectionPoints, Leaf, SearchSpace};
@@ -15,7 +15,7 @@ pub type Tried = (Vec<Leaf>, InjectionPoints);
 /// A certificate line under construction, with the worst run for each measure.
 #[derive(Default)]
 pub struct Tally {
-    line: CertificateLine,
+    line: FaultTypeResult,
     /// Whether the fault is one of the scenario's own.
     is_own: bool,
     /// Whether the fault took effect in any run.
@@ -30,7 +30,7 @@ impl Tally {
     /// Creates the tally of a fault type that has `count` targets.
     pub fn new(name: &str, count: usize, is_own: bool) -> Tally {
         let line =
-            CertificateLine { trouble: name.to_owned(), is_complete: true, ..CertificateLine::default() };
+            FaultTypeResult { fault_type: name.to_owned(), is_complete: true, ..FaultTypeResult::default() };
         let mut tally = Tally { line, is_own, ..Tally::default() };
         if count == 0 {
             tally.mark_incomplete("its target depends on another fault");
@@ -41,7 +41,7 @@ impl Tally {
     /// Marks the line as incomplete. The first reason is kept.
     pub fn mark_incomplete(&mut self, why: &str) {
         self.line.is_complete = false;
-        self.line.gap.get_or_insert_with(|| why.to_owned());
+        self.line.incomplete_reason.get_or_insert_with(|| why.to_owned());
     }
 
     /// Adds the runs of a task. `query` is `None` for the unmodified scenario.
@@ -50,9 +50,9 @@ impl Tally {
         // metadata.
         let tried = leaves.iter().filter(|leaf| query.is_none_or(|one| leaf.moves.count == one.with.moves()));
         self.took_effect |= tried.clone().any(|leaf| !leaf.is_idle);
-        self.line.tried += tried.clone().count() as u64;
-        self.line.joined += tried.filter(|leaf| leaf.moves.is_cut).count() as u64;
-        self.line.merged += moments.merged;
+        self.line.runs += tried.clone().count() as u64;
+        self.line.converged_runs += tried.filter(|leaf| leaf.moves.is_cut).count() as u64;
+        self.line.skipped_points += moments.merged;
         self.line.span_us = self.line.span_us.max(moments.span_us);
         match query.filter(|_| moments.is_cut) {
             Some(one) if u128::from(moments.span_us) >= one.window.as_micros() => {
@@ -73,16 +73,16 @@ impl Tally {
             self.mark_incomplete("a run was inconclusive");
         }
         let line = &mut self.line;
-        if leaf.standstill_us > line.standstill_us {
-            line.standstill_us = leaf.standstill_us;
+        if leaf.standstill_us > line.write_unavailable_us {
+            line.write_unavailable_us = leaf.standstill_us;
             self.slowest = Some(leaf.clone());
         }
-        if leaf.internal > line.internal {
-            line.internal = leaf.internal;
+        if leaf.internal > line.internal_records_lost {
+            line.internal_records_lost = leaf.internal;
             self.internal = Some(leaf.clone());
         }
         for (anomaly, records) in &leaf.harm {
-            let most = line.harm.entry(*anomaly).or_default();
+            let most = line.anomalies.entry(*anomaly).or_default();
             if records > most {
                 *most = *records;
                 self.harmed.insert(*anomaly, leaf.clone());
@@ -101,9 +101,9 @@ impl Tally {
         out: &Path,
         search_space: &SearchSpace,
         seed: Seed,
-    ) -> Result<CertificateLine, Failure> {
-        if self.line.tried > 0 && !self.took_effect {
-            self.line.gap.get_or_insert_with(|| "it never took effect".to_owned());
+    ) -> Result<FaultTypeResult, Failure> {
+        if self.line.runs > 0 && !self.took_effect {
+            self.line.incomplete_reason.get_or_insert_with(|| "it never took effect".to_owned());
             // A generic fault may have nothing to affect, such as a lost response with acks=0. A fault
             // of the scenario is meant to take effect.
             self.line.is_complete &= !self.is_own;
@@ -112,7 +112,7 @@ impl Tally {
         let harmed = self.harmed.into_iter().map(|(anomaly, leaf)| (anomaly.to_string(), leaf));
         let internal = self.internal.map(|leaf| ("internal".to_owned(), leaf));
         let write = |(word, leaf): (String, Leaf)| {
-            let name = slug(&format!("{} {word}", self.line.trouble));
+            let name = slug(&format!("{} {word}", self.line.fault_type));
             let about = leaf.find.as_ref().map(|find| find.summary.as_str()).unwrap_or_default();
             let path: PathBuf =
                 finds::write(out, &name, about, &search_space.file(&name, seed, &leaf.moves))?;
@@ -120,8 +120,8 @@ impl Tally {
         };
         let files =
             violated.into_iter().chain(harmed).chain(internal).map(write).collect::<Result<_, Failure>>()?;
-        let slowest = self.slowest.map(|leaf| write(("standstill".to_owned(), leaf))).transpose()?;
-        Ok(CertificateLine { files, slowest, ..self.line })
+        let slowest = self.slowest.map(|leaf| write(("outage".to_owned(), leaf))).transpose()?;
+        Ok(FaultTypeResult { files, longest_outage_file: slowest, ..self.line })
     }
 }
 

@@ -231,7 +231,7 @@ mod tests {
             accept_causes: Vec::new(),
             accepts_unfired: false,
         };
-        Report::unjudged(tool(), reports::model::Scenario::default(), Seed(1), expected)
+        Report::without_results(tool(), reports::model::Scenario::default(), Seed(1), expected)
     }
 
     #[test]

@@ -236,7 +236,7 @@ impl Site {
             let repeats = !config.enable_idempotence && config.retries > 0;
             rules.extend([
                 (config.acks == Acks::Leader, "lost", "acks=1"),
-                (repeats, "doubled", "enable.idempotence=false"),
+                (repeats, "duplicated", "enable.idempotence=false"),
                 (
                     repeats && config.max_in_flight_requests_per_connection > 1,
                     "reordered",

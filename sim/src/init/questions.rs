@@ -8,7 +8,7 @@ use super::write::word;
 
 /// One variant of the scenario.
 pub struct Question {
-    /// The variant's name, for `--variant`.
+    /// The variant's name, as in `SCENARIO@VARIANT`.
     pub name: &'static str,
     /// The question that the variant answers, as a sentence.
     pub asks: &'static str,

@@ -6,7 +6,9 @@
 use broker::collections::VecMap;
 use broker::ids::{LogId, NodeId, TopicPartition};
 use broker::trace::{Election, MetadataFact, Observation, PartitionFact};
-use reports::page::{Committed, Line, Machine, Moments, Partition, Reader, Recording, Replica, State, Track};
+use reports::page::{
+    Consumer, Machine, Partition, PartitionState, Recording, Replica, State, TimeAxis, TraceLine, Track,
+};
 use scenarios::model::NodeState;
 
 use crate::history::{HistoryEvent, InFlightRecords, Value};
@@ -32,12 +34,12 @@ pub fn record(
 
 struct Recorder {
     view: ClusterView,
-    moments: Moments,
+    moments: TimeAxis,
     machines: Vec<Machine>,
     in_flight: Vec<InFlightRecords>,
     controller: Track,
     partitions: VecMap<TopicPartition, Partition>,
-    lines: Vec<Line>,
+    lines: Vec<TraceLine>,
 }
 
 fn machine(host: &PlannedHost) -> Machine {
@@ -54,7 +56,7 @@ impl Recorder {
     fn new(plan: &Plan) -> Recorder {
         Recorder {
             view: ClusterView::new(plan),
-            moments: Moments::default(),
+            moments: TimeAxis::default(),
             machines: plan.hosts.iter().map(machine).collect(),
             in_flight: vec![InFlightRecords::default(); plan.hosts.len()],
             controller: Track::default(),
@@ -82,7 +84,7 @@ impl Recorder {
                 if let (WorldFact::Stopped { .. }, Some(host)) = (fact, host) {
                     self.in_flight[host.0 as usize] = InFlightRecords::default();
                     let (moments, machine) = (&mut self.moments, &mut self.machines[host.0 as usize]);
-                    machine.waiting.set(0, || moments.of(event.event, event.at.0));
+                    machine.in_flight.set(0, || moments.record(event.event, event.at.0));
                 }
                 if let (WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) }, Some(host)) =
                     (fact, host)
@@ -100,7 +102,7 @@ impl Recorder {
 
     /// Marks the logs on a replaced disk as absent immediately, without waiting for the broker to restart.
     fn wiped(&mut self, event: &TraceEvent, host: HostId, is_gone: impl Fn(&TopicPartition) -> bool) {
-        let at = self.moments.of(event.event, event.at.0);
+        let at = self.moments.record(event.event, event.at.0);
         let replicas = self
             .partitions
             .iter_mut()
@@ -122,11 +124,11 @@ impl Recorder {
                 NodeState::Fenced => State::Fenced,
                 NodeState::Running => State::Running,
             };
-            machine.state.set(state as i64, || moments.of(event.event, event.at.0));
+            machine.state.set(state as i64, || moments.record(event.event, event.at.0));
         }
         let controller = self.view.active_controller().and_then(|node| self.view.host_of(node));
         let place = controller.map_or(-1, |host| i64::from(host.0));
-        self.controller.set(place, || moments.of(event.event, event.at.0));
+        self.controller.set(place, || moments.record(event.event, event.at.0));
     }
 
     fn partition(&mut self, partition: &TopicPartition) -> &mut Partition {
@@ -149,10 +151,10 @@ impl Recorder {
                 let of_it = |partition: &&TopicPartition| *partition.topic == **topic;
                 let gone: Vec<TopicPartition> = self.partitions.keys().filter(of_it).cloned().collect();
                 for partition in gone.iter().filter(|partition| self.view.partition(partition).is_none()) {
-                    let at = self.moments.of(event.event, event.at.0);
+                    let at = self.moments.record(event.event, event.at.0);
                     let one = self.partitions.get_mut(partition).expect("just found");
                     if one.committed.last().is_some_and(|last| !last.replicas.is_empty()) {
-                        one.committed.push(Committed { at, ..Committed::default() });
+                        one.committed.push(PartitionState { at, ..PartitionState::default() });
                     }
                     one.acked.set(0, || at);
                 }
@@ -177,8 +179,8 @@ impl Recorder {
             return;
         }
         let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect();
-        let committed = Committed {
-            at: self.moments.of(event.event, event.at.0),
+        let committed = PartitionState {
+            at: self.moments.record(event.event, event.at.0),
             leader: state.leader.map(|node| node.0),
             leader_epoch: state.leader_epoch,
             partition_epoch: state.partition_epoch,
@@ -204,8 +206,8 @@ impl Recorder {
             one.replicas.len() - 1
         });
         let replica = &mut one.replicas[place];
-        replica.end.set(end, || moments.of(event.event, event.at.0));
-        replica.high_watermark.set(high_watermark, || moments.of(event.event, event.at.0));
+        replica.end.set(end, || moments.record(event.event, event.at.0));
+        replica.high_watermark.set(high_watermark, || moments.record(event.event, event.at.0));
     }
 
     fn client(&mut self, event: &TraceEvent, host: HostId, history: &HistoryEvent) {
@@ -217,7 +219,7 @@ impl Recorder {
             HistoryEvent::Failed { values, .. } => self.completed(event, host, values),
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
                 self.completed(event, host, values);
-                let (at, count) = (self.moments.of(event.event, event.at.0), values.len() as i64);
+                let (at, count) = (self.moments.record(event.event, event.at.0), values.len() as i64);
                 self.machines[host.0 as usize].acked.add(count, || at);
                 if let Some(base) = base_offset {
                     let acked = &mut self.partition(partition).acked;
@@ -225,7 +227,7 @@ impl Recorder {
                 }
             }
             HistoryEvent::Polled { partition, records } => {
-                let at = self.moments.of(event.event, event.at.0);
+                let at = self.moments.record(event.event, event.at.0);
                 self.machines[host.0 as usize].read.add(records.len() as i64, || at);
                 if let Some((last, _)) = records.last() {
                     self.reads(event, host, partition, last + 1);
@@ -245,27 +247,27 @@ impl Recorder {
 
     fn add_in_flight(&mut self, event: &TraceEvent, host: HostId, more: i64) {
         let (moments, machine) = (&mut self.moments, &mut self.machines[host.0 as usize]);
-        machine.waiting.add(more, || moments.of(event.event, event.at.0));
+        machine.in_flight.add(more, || moments.record(event.event, event.at.0));
     }
 
     fn reads(&mut self, event: &TraceEvent, host: HostId, partition: &TopicPartition, position: i64) {
-        let at = self.moments.of(event.event, event.at.0);
-        let readers = &mut self.partition(partition).readers;
+        let at = self.moments.record(event.event, event.at.0);
+        let readers = &mut self.partition(partition).consumers;
         let place = readers.iter().position(|reader| reader.machine == host.0).unwrap_or_else(|| {
-            readers.push(Reader { machine: host.0, ..Reader::default() });
+            readers.push(Consumer { machine: host.0, ..Consumer::default() });
             readers.len() - 1
         });
         readers[place].position.set(position, || at);
     }
 
     fn line(&mut self, event: &TraceEvent, what: String) {
-        let at = self.moments.of(event.event, event.at.0);
-        self.lines.push(Line { at, machine: event.host.map(|host| host.0), what });
+        let at = self.moments.record(event.event, event.at.0);
+        self.lines.push(TraceLine { at, machine: event.host.map(|host| host.0), description: what });
     }
 
     fn finish(self) -> Recording {
         Recording {
-            moments: self.moments,
+            time_axis: self.moments,
             machines: self.machines,
             controller: self.controller,
             partitions: self.partitions.into_values().collect(),

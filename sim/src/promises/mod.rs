@@ -19,7 +19,7 @@ mod settings;
 mod storage;
 
 use broker::collections::VecSet;
-use reports::model::{FailureMode, Promise};
+use reports::model::{FailureMode, Guarantee};
 use scenarios::model::Verb;
 
 use crate::plan::{Plan, PlannedTopic};
@@ -28,7 +28,7 @@ use settings::{Group, Log, Quorum, Writer};
 use storage::Storage;
 
 /// Returns all guarantees of a plan, both kept and broken: topics first, then groups, then the cluster.
-pub fn promises(plan: &Plan) -> Vec<Promise> {
+pub fn promises(plan: &Plan) -> Vec<Guarantee> {
     let mut all = of_initial_config(plan);
     let mut changed = plan.clone();
     for fault in &plan.faults {
@@ -36,29 +36,30 @@ pub fn promises(plan: &Plan) -> Vec<Promise> {
         if !operator::apply(&mut changed, operation) {
             continue;
         }
-        for later in of_initial_config(&changed).into_iter().filter(|promise| !promise.is_kept) {
-            let same =
-                |known: &&mut Promise| (&known.subject, known.ordeal) == (&later.subject, later.ordeal);
-            if let Some(kept) = all.iter_mut().find(same).filter(|known| known.is_kept) {
-                let because = later.because.map(|because| format!("{because} after fault {}", fault.id));
-                *kept = Promise { because, ..later };
+        for later in of_initial_config(&changed).into_iter().filter(|promise| !promise.holds) {
+            let same = |known: &&mut Guarantee| {
+                (&known.subject, known.failure_mode) == (&later.subject, later.failure_mode)
+            };
+            if let Some(kept) = all.iter_mut().find(same).filter(|known| known.holds) {
+                let because = later.reason.map(|because| format!("{because} after fault {}", fault.id));
+                *kept = Guarantee { reason: because, ..later };
             }
         }
     }
     all
 }
 
-fn of_initial_config(plan: &Plan) -> Vec<Promise> {
-    let mut all: Vec<Promise> = plan.topics.iter().flat_map(|topic| of_topic(plan, topic)).collect();
+fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
+    let mut all: Vec<Guarantee> = plan.topics.iter().flat_map(|topic| of_topic(plan, topic)).collect();
     let mut groups = VecSet::new();
     for member in plan.members.iter().filter(|member| groups.insert(&member.group)) {
         let group = Group::of(plan, member);
         let transactions = member.transactional_id().is_some().then(|| Log::of_transactions(plan));
         let logs: Vec<Log> = std::iter::once(Log::of_offsets(plan)).chain(transactions).collect();
         let subject = format!("group {}", member.group);
-        let modes = FailureMode::ALL
-            .into_iter()
-            .filter(|ordeal| *ordeal != FailureMode::Retry && !storage::FAILURE_MODES.contains(ordeal));
+        let modes = FailureMode::ALL.into_iter().filter(|ordeal| {
+            *ordeal != FailureMode::ProducerRetry && !storage::FAILURE_MODES.contains(ordeal)
+        });
         all.extend(modes.map(|ordeal| {
             let of_logs = logs.iter().flat_map(|log| rules::broken(rules::LOGS, log, ordeal));
             let of_group = rules::broken(rules::GROUPS, &group, ordeal);
@@ -67,18 +68,18 @@ fn of_initial_config(plan: &Plan) -> Vec<Promise> {
     }
     let of_quorum =
         |ordeal| promise("cluster", ordeal, rules::broken(rules::QUORUM, &Quorum::of(plan), ordeal));
-    all.extend([FailureMode::LostDisk, FailureMode::Absence].map(of_quorum));
+    all.extend([FailureMode::DiskLoss, FailureMode::NodeOutage].map(of_quorum));
     all
 }
 
 /// Returns the guarantees of a topic, listed separately for writers whose guarantees differ.
-fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Promise> {
+fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Guarantee> {
     let mut writers = Writer::all(plan, &topic.name);
     if writers.is_empty() {
         // Assume a producer with Kafka's defaults.
         writers.push(Writer::default());
     }
-    let mut kinds: Vec<(Vec<String>, Vec<Promise>)> = Vec::new();
+    let mut kinds: Vec<(Vec<String>, Vec<Guarantee>)> = Vec::new();
     for writer in writers {
         let name = writer.name.clone();
         let promises = to_writer(plan, topic, writer);
@@ -88,18 +89,18 @@ fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Promise> {
         }
     }
     let is_same_for_all = kinds.len() == 1;
-    let named = |(names, promises): (Vec<String>, Vec<Promise>)| {
+    let named = |(names, promises): (Vec<String>, Vec<Guarantee>)| {
         let others = if names.len() > 1 { format!(" and {} more", names.len() - 1) } else { String::new() };
         let subject = match is_same_for_all {
             true => topic.name.clone(),
             false => format!("{} <- {}{others}", topic.name, names[0]),
         };
-        promises.into_iter().map(move |promise| Promise { subject: subject.clone(), ..promise })
+        promises.into_iter().map(move |promise| Guarantee { subject: subject.clone(), ..promise })
     };
     kinds.into_iter().flat_map(named).collect()
 }
 
-fn to_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Promise> {
+fn to_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee> {
     let (topic_storage, log) = (Storage::of(plan, topic, &writer), Log::of_topic(plan, topic, writer));
     let modes = FailureMode::ALL.into_iter().filter(|ordeal| {
         *ordeal != FailureMode::Rebalance && topic_storage.is_exposed_to(*ordeal, &log.writer)
@@ -113,7 +114,7 @@ fn to_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Promise> 
 
 /// Builds a guarantee from the rules that it breaks. All of them are named, because all their remedies are
 /// needed.
-fn promise(subject: &str, ordeal: FailureMode, broken: Vec<Broken>) -> Promise {
+fn promise(subject: &str, ordeal: FailureMode, broken: Vec<Broken>) -> Guarantee {
     let joined = |part: fn(&Broken) -> &str, glue: &str| {
         let mut parts: Vec<&str> = Vec::new();
         for text in broken.iter().map(part) {
@@ -123,12 +124,12 @@ fn promise(subject: &str, ordeal: FailureMode, broken: Vec<Broken>) -> Promise {
         }
         (!parts.is_empty()).then(|| parts.join(glue))
     };
-    Promise {
+    Guarantee {
         subject: subject.to_owned(),
-        ordeal,
-        is_kept: broken.is_empty(),
-        otherwise: joined(|rule| &rule.otherwise, "; "),
-        because: joined(|rule| &rule.because, " and "),
+        failure_mode: ordeal,
+        holds: broken.is_empty(),
+        risk: joined(|rule| &rule.otherwise, "; "),
+        reason: joined(|rule| &rule.because, " and "),
         remedy: joined(|rule| &rule.remedy, " and "),
         causes: broken
             .iter()

@@ -8,9 +8,10 @@ use reports::model::CauseKind::{
     StaleAuthority, StateExpired, WeakAck,
 };
 use reports::model::FailureMode::{
-    self, Absence, BrokerCrash, LostDisk, PowerLossOfAll, PowerLossOfOne, Rebalance, Retry, SeveralCrashes,
+    self, BrokerCrash, BrokerPowerLoss, ClusterPowerLoss, DiskLoss, MultipleBrokerCrashes, NodeOutage,
+    ProducerRetry, Rebalance,
 };
-use reports::model::Promise;
+use reports::model::Guarantee;
 
 use super::settings::{Group, Log, Quorum};
 use crate::client::{Assignor, ProducerConfig};
@@ -79,15 +80,23 @@ pub(super) fn broken<F: Settings>(rules: &[Rule<F>], settings: &F, ordeal: Failu
 }
 
 /// The failures of one machine, regardless of the state of the others.
-const ONE_MACHINE: &[FailureMode] = &[BrokerCrash, PowerLossOfOne, LostDisk];
+const ONE_MACHINE: &[FailureMode] = &[BrokerCrash, BrokerPowerLoss, DiskLoss];
 
 /// The failures that terminate at least one process.
-const CRASHES: &[FailureMode] = &[BrokerCrash, SeveralCrashes, PowerLossOfOne, PowerLossOfAll, LostDisk];
+const CRASHES: &[FailureMode] =
+    &[BrokerCrash, MultipleBrokerCrashes, BrokerPowerLoss, ClusterPowerLoss, DiskLoss];
 
 /// The rules for producers and replication.
 pub(super) const LOGS: &[Rule<Log>] = &[
     Rule {
-        modes: &[BrokerCrash, SeveralCrashes, PowerLossOfOne, PowerLossOfAll, LostDisk, Retry],
+        modes: &[
+            BrokerCrash,
+            MultipleBrokerCrashes,
+            BrokerPowerLoss,
+            ClusterPowerLoss,
+            DiskLoss,
+            ProducerRetry,
+        ],
         otherwise: "may be lost without an error to the producer",
         setting: |log| (log.writer.config.acks == Acks::None).then(|| named("acks=0", "acks=all")),
         allows: &[WeakAck],
@@ -113,63 +122,63 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         source: "KIP-106, KIP-966",
     },
     Rule {
-        modes: &[SeveralCrashes, PowerLossOfAll],
+        modes: &[MultipleBrokerCrashes, ClusterPowerLoss],
         otherwise: "may be lost",
         setting: unclean,
         allows: &[CommittedSuffixLost],
         source: "KIP-106",
     },
     Rule {
-        modes: &[PowerLossOfOne],
+        modes: &[BrokerPowerLoss],
         otherwise: "may be lost",
         setting: |log| one_copy(log).filter(|_| unsynced(log).is_some()),
         allows: &[CommittedSuffixLost],
         source: "KIP-966",
     },
     Rule {
-        modes: &[LostDisk],
+        modes: &[DiskLoss],
         otherwise: "may be lost",
         setting: one_copy,
         allows: &[CommittedSuffixLost],
         source: "KIP-966",
     },
     Rule {
-        modes: &[PowerLossOfOne],
+        modes: &[BrokerPowerLoss],
         otherwise: "may be lost",
         setting: |log| last_in_sync(log).filter(|_| unsynced(log).is_some()),
         allows: &[CommittedSuffixLost],
         source: "KIP-966, KAFKA-15332",
     },
     Rule {
-        modes: &[LostDisk],
+        modes: &[DiskLoss],
         otherwise: "may be lost",
         setting: last_in_sync,
         allows: &[CommittedSuffixLost],
         source: "KIP-966, KAFKA-15332",
     },
     Rule {
-        modes: &[PowerLossOfAll],
+        modes: &[ClusterPowerLoss],
         otherwise: "may be lost",
         setting: unsynced,
         allows: &[CommittedSuffixLost],
         source: "KIP-966",
     },
     Rule {
-        modes: &[Retry],
+        modes: &[ProducerRetry],
         otherwise: "may be duplicated or reordered",
         setting: |log| without_idempotence(&log.writer.config),
         allows: &[ClientSetting],
         source: "KIP-98, KAFKA-13598",
     },
     Rule {
-        modes: &[Retry],
+        modes: &[ProducerRetry],
         otherwise: "may be duplicated",
         setting: resent_after_timeout,
         allows: &[ClientSetting, SendFailed],
         source: "KIP-91",
     },
     Rule {
-        modes: &[Retry],
+        modes: &[ProducerRetry],
         otherwise: "may be rejected with RECORD_LIST_TOO_LARGE, and others duplicated",
         setting: |log| {
             let batch = log.writer.config.batch_size;
@@ -181,7 +190,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         source: "KIP-360",
     },
     Rule {
-        modes: &[Absence],
+        modes: &[NodeOutage],
         otherwise: "cannot be written until the broker is back",
         setting: |log| {
             let name = log.kept_by.factor;
@@ -191,7 +200,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         source: "recipe P08",
     },
     Rule {
-        modes: &[Absence],
+        modes: &[NodeOutage],
         otherwise: "cannot be written until the broker is back",
         setting: |log| {
             let needs_all =
@@ -291,14 +300,14 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
 /// The rules for the controller quorum.
 pub(super) const QUORUM: &[Rule<Quorum>] = &[
     Rule {
-        modes: &[LostDisk],
+        modes: &[DiskLoss],
         otherwise: "is lost with the controller's disk, and all topics with it",
         setting: |quorum| (quorum.voters == 1).then(|| named("1 controller", "3 controllers")),
         allows: &[MetadataLost],
         source: "KIP-853",
     },
     Rule {
-        modes: &[Absence],
+        modes: &[NodeOutage],
         otherwise: "cannot change while a controller is down, so no leader can be elected",
         setting: |quorum| {
             let because = if quorum.voters == 1 { "1 controller" } else { "2 controllers" };
@@ -315,7 +324,7 @@ fn named(because: &str, remedy: &str) -> Setting {
 
 fn unsynced(log: &Log) -> Option<Setting> {
     match (log.is_synced, log.ignores_fsync) {
-        (false, false) => Some(named(Promise::UNSYNCED, "flush.messages=1")),
+        (false, false) => Some(named(Guarantee::UNSYNCED, "flush.messages=1")),
         (_, true) => Some(named("disks that ignore fsync", "flush.messages=1 on disks that honour fsync")),
         (true, false) => None,
     }

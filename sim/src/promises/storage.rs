@@ -4,7 +4,7 @@
 use broker::config::TopicConfig;
 use broker::time::Duration;
 use reports::model::CauseKind::{Retention, SendFailed, StateExpired};
-use reports::model::FailureMode::{self, LongAbsence, Retry, SmallDisk, WrongTime};
+use reports::model::FailureMode::{self, ClockSkew, LimitedDiskSpace, LongOutage, ProducerRetry};
 use scenarios::model::Verb;
 
 use super::rules::{Rule, Setting, Settings};
@@ -12,7 +12,7 @@ use super::settings::Writer;
 use crate::plan::{Plan, PlannedTopic, clock_errors};
 
 /// The failure modes that only these rules cover.
-pub(super) const FAILURE_MODES: [FailureMode; 3] = [LongAbsence, WrongTime, SmallDisk];
+pub(super) const FAILURE_MODES: [FailureMode; 3] = [LongOutage, ClockSkew, LimitedDiskSpace];
 
 /// The storage settings of a topic, together with one of its writers. Times are in milliseconds.
 pub(super) struct Storage {
@@ -68,9 +68,9 @@ impl Storage {
     /// Returns whether the scenario exposes the topic to a failure mode.
     pub fn is_exposed_to(&self, ordeal: FailureMode, writer: &Writer) -> bool {
         match ordeal {
-            LongAbsence => self.config.cleanup_policy.compacts,
-            WrongTime => self.behind > 0 || !(writer.behind + writer.ahead).is_zero(),
-            SmallDisk => self.disk_bytes.is_some(),
+            LongOutage => self.config.cleanup_policy.compacts,
+            ClockSkew => self.behind > 0 || !(writer.behind + writer.ahead).is_zero(),
+            LimitedDiskSpace => self.disk_bytes.is_some(),
             _ => true,
         }
     }
@@ -92,21 +92,21 @@ fn largest(config: &TopicConfig, partitions: u32) -> Option<u64> {
 /// The rules for retention, compaction, timestamps and disk space.
 pub(super) const RULES: &[Rule<Storage>] = &[
     Rule {
-        modes: &[LongAbsence],
+        modes: &[LongOutage],
         otherwise: "that were deleted may stay in a consumer's state, because it misses the tombstone",
         setting: short_delete_retention,
         allows: &[StateExpired],
         source: "KIP-534",
     },
     Rule {
-        modes: &[LongAbsence],
+        modes: &[LongOutage],
         otherwise: "of aborted transactions may be consumed",
         setting: |topic| short_delete_retention(topic).filter(|_| topic.has_transactions),
         allows: &[StateExpired],
         source: "recipe P35",
     },
     Rule {
-        modes: &[WrongTime],
+        modes: &[ClockSkew],
         otherwise: "may be deleted by retention immediately",
         setting: |topic| {
             beyond(topic.behind, "retention.ms", topic.config.retention_ms)
@@ -116,14 +116,14 @@ pub(super) const RULES: &[Rule<Storage>] = &[
         source: "KIP-32",
     },
     Rule {
-        modes: &[WrongTime],
+        modes: &[ClockSkew],
         otherwise: "may be neither deleted nor compacted",
         setting: |topic| beyond(topic.ahead, "segment.ms", topic.config.segment_ms),
         allows: &[],
         source: "KIP-937",
     },
     Rule {
-        modes: &[WrongTime],
+        modes: &[ClockSkew],
         otherwise: "that were deleted may stay in a consumer's state, because it misses the tombstone",
         setting: |topic| {
             beyond(topic.apart, "delete.retention.ms", topic.config.delete_retention_ms)
@@ -133,21 +133,21 @@ pub(super) const RULES: &[Rule<Storage>] = &[
         source: "KIP-534",
     },
     Rule {
-        modes: &[WrongTime],
+        modes: &[ClockSkew],
         otherwise: "may be rejected with INVALID_TIMESTAMP",
         setting: out_of_range,
         allows: &[SendFailed],
         source: "KIP-937",
     },
     Rule {
-        modes: &[Retry],
+        modes: &[ProducerRetry],
         otherwise: "may be duplicated",
         setting: |topic| beyond(topic.behind, "producer.id.expiration.ms", topic.expiration?),
         allows: &[StateExpired],
         source: "KIP-854",
     },
     Rule {
-        modes: &[SmallDisk],
+        modes: &[LimitedDiskSpace],
         otherwise: "cannot be written until disk space is freed",
         setting: overfull,
         allows: &[SendFailed],

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use reports::model::FailureMode::{self, *};
-use reports::model::Promise;
+use reports::model::Guarantee;
 use scenarios::load::Overrides;
 
 use super::promises;
@@ -15,42 +15,42 @@ use crate::seed::Seed;
 const RECIPES: &[(&str, &str, FailureMode, &str)] = &[
     ("P01-acks-one", "orders", BrokerCrash, "acks=1"),
     ("P02-acks-zero", "orders", BrokerCrash, "acks=0"),
-    ("P03-lone-leader", "orders", LostDisk, "min.insync.replicas=1"),
-    ("P04-two-replicas", "orders", PowerLossOfOne, "min.insync.replicas=1"),
+    ("P03-lone-leader", "orders", DiskLoss, "min.insync.replicas=1"),
+    ("P04-two-replicas", "orders", BrokerPowerLoss, "min.insync.replicas=1"),
     ("P05-unclean-election", "orders", BrokerCrash, "unclean.leader.election.enable=true"),
-    ("P06-no-eligible-leader-replicas", "orders", PowerLossOfOne, "eligible.leader.replicas.version=0"),
-    ("P07-power-loss-everywhere", "orders", PowerLossOfAll, "flush.messages"),
-    ("P08-one-replica", "orders", LostDisk, "replication.factor=1"),
-    ("P10-sent-again", "orders", Retry, "delivery.timeout.ms=1000"),
+    ("P06-no-eligible-leader-replicas", "orders", BrokerPowerLoss, "eligible.leader.replicas.version=0"),
+    ("P07-power-loss-everywhere", "orders", ClusterPowerLoss, "flush.messages"),
+    ("P08-one-replica", "orders", DiskLoss, "replication.factor=1"),
+    ("P10-sent-again", "orders", ProducerRetry, "delivery.timeout.ms=1000"),
     ("P11-work-in-background", "group billing", Rebalance, "enable.auto.commit=true"),
     ("P12-reset-to-latest", "group billing", Rebalance, "auto.offset.reset=latest"),
     ("P13-offsets-retention", "group billing", Rebalance, "offsets.retention.minutes=1"),
-    ("P14-one-copy-of-offsets", "group billing", LostDisk, "offsets.topic.replication.factor=1"),
-    ("P17-missed-tombstones", "orders", LongAbsence, "delete.retention.ms=2000"),
-    ("P18-two-controllers", "cluster", Absence, "2 controllers"),
-    ("P20-min-isr-of-all", "orders", Absence, "min.insync.replicas=3"),
-    ("P22-batch-above-segment", "orders", Retry, "segment.bytes=9000"),
+    ("P14-one-copy-of-offsets", "group billing", DiskLoss, "offsets.topic.replication.factor=1"),
+    ("P17-missed-tombstones", "orders", LongOutage, "delete.retention.ms=2000"),
+    ("P18-two-controllers", "cluster", NodeOutage, "2 controllers"),
+    ("P20-min-isr-of-all", "orders", NodeOutage, "min.insync.replicas=3"),
+    ("P22-batch-above-segment", "orders", ProducerRetry, "segment.bytes=9000"),
     ("P23-restart-between-rebalances", "group billing", Rebalance, "group.instance.id"),
     ("P24-deploy-during-a-rebalance", "group billing", BrokerCrash, "group.instance.id"),
     ("P25-reset-by-duration", "group billing", Rebalance, "by_duration:PT5S"),
     ("P26-librdkafka-commits-early", "group billing", Rebalance, "enable.auto.commit=true"),
     ("P27-librdkafka-stays-paused", "group billing", Rebalance, "keeps a partition paused"),
-    ("P30-backfill", "orders", WrongTime, "retention.ms=604800000"),
-    ("P31-one-topic-fills-the-disk", "orders", SmallDisk, "retention.bytes in force for logs"),
-    ("P32-clock-ahead", "orders", WrongTime, "retention.ms=1800000"),
-    ("P33-record-from-the-future", "orders <- p-0", WrongTime, "segment.ms=1000"),
-    ("P34-syncs-that-lie", "orders", PowerLossOfAll, "disks that ignore fsync"),
-    ("P35-replica-misses-a-marker", "orders", LongAbsence, "delete.retention.ms=1000"),
-    ("P36-replaced-log-directory", "orders", LostDisk, "min.insync.replicas=1"),
-    ("P37-clock-set-back", "orders", WrongTime, "message.timestamp.after.max.ms"),
+    ("P30-backfill", "orders", ClockSkew, "retention.ms=604800000"),
+    ("P31-one-topic-fills-the-disk", "orders", LimitedDiskSpace, "retention.bytes in force for logs"),
+    ("P32-clock-ahead", "orders", ClockSkew, "retention.ms=1800000"),
+    ("P33-record-from-the-future", "orders <- p-0", ClockSkew, "segment.ms=1000"),
+    ("P34-syncs-that-lie", "orders", ClusterPowerLoss, "disks that ignore fsync"),
+    ("P35-replica-misses-a-marker", "orders", LongOutage, "delete.retention.ms=1000"),
+    ("P36-replaced-log-directory", "orders", DiskLoss, "min.insync.replicas=1"),
+    ("P37-clock-set-back", "orders", ClockSkew, "message.timestamp.after.max.ms"),
 ];
 
-fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, ordeal: FailureMode) -> Promise {
+fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, ordeal: FailureMode) -> Guarantee {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/recipes/{recipe}.toml"));
     let overrides = Overrides { variant: variant.map(str::to_owned), ..Overrides::default() };
     let parsed = LANGUAGE.load_with(&path, &overrides).unwrap_or_else(|error| panic!("{error}"));
     let all = promises(&Plan::draw(&parsed, Seed(1)).unwrap());
-    let found = all.iter().find(|promise| promise.subject == subject && promise.ordeal == ordeal);
+    let found = all.iter().find(|promise| promise.subject == subject && promise.failure_mode == ordeal);
     found.cloned().unwrap_or_else(|| panic!("{recipe} has no such promise: {all:#?}"))
 }
 
@@ -58,10 +58,10 @@ fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, ordeal: Failur
 fn each_recipe_is_at_risk_and_its_safe_variant_is_not() {
     for (recipe, subject, ordeal, setting) in RECIPES {
         let bad = promise_of(recipe, None, subject, *ordeal);
-        let because = bad.because.clone().unwrap_or_default();
-        assert!(!bad.is_kept && because.contains(setting), "{recipe}: {bad:?}");
+        let because = bad.reason.clone().unwrap_or_default();
+        assert!(!bad.holds && because.contains(setting), "{recipe}: {bad:?}");
         let safe = promise_of(recipe, Some("safe"), subject, *ordeal);
-        assert!(safe.is_kept, "{recipe}@safe: {safe:?}");
+        assert!(safe.holds, "{recipe}@safe: {safe:?}");
     }
 }
 
@@ -89,12 +89,13 @@ fn producers_with_different_settings_get_separate_guarantees() {
     )));
     let retry: Vec<(&str, bool)> = all
         .iter()
-        .filter(|promise| promise.ordeal == Retry)
-        .map(|promise| (promise.subject.as_str(), promise.is_kept))
+        .filter(|promise| promise.failure_mode == ProducerRetry)
+        .map(|promise| (promise.subject.as_str(), promise.holds))
         .collect();
     assert_eq!(retry, [("t <- p-0", true), ("t <- q-0", false)]);
-    let duplicated = all.iter().find(|promise| promise.ordeal == Retry && !promise.is_kept).unwrap();
-    assert_eq!(duplicated.because.as_deref(), Some("acks=1, which disables idempotence"));
+    let duplicated =
+        all.iter().find(|promise| promise.failure_mode == ProducerRetry && !promise.holds).unwrap();
+    assert_eq!(duplicated.reason.as_deref(), Some("acks=1, which disables idempotence"));
 }
 
 #[test]
@@ -104,8 +105,8 @@ fn a_transactional_group_depends_on_the_transaction_state_topic() {
             "[controller.config]\nmin.insync.replicas = 2\n[broker.config]\n{broker}\n{TOPIC}[[topic]]\nname = \"u\"\n\
              [[transform]]\nname = \"copy\"\nfrom = \"t\"\nto = \"u\""
         )));
-        let own = all.into_iter().find(|one| one.subject == "group copy" && one.ordeal == LostDisk);
-        own.and_then(|promise| promise.because)
+        let own = all.into_iter().find(|one| one.subject == "group copy" && one.failure_mode == DiskLoss);
+        own.and_then(|promise| promise.reason)
     };
     assert_eq!(disk("transaction.state.log.min.isr = 2"), None);
     let one = disk("transaction.state.log.replication.factor = 1");
@@ -118,8 +119,8 @@ fn a_risk_to_an_internal_topic_names_that_topic() {
         "[broker.config]\ntransaction.state.log.min.isr = 1\n{TOPIC}[[topic]]\nname = \"u\"\n\
              [[transform]]\nname = \"copy\"\nfrom = \"t\"\nto = \"u\""
     )));
-    let own = all.into_iter().find(|one| one.subject == "group copy" && one.ordeal == LostDisk);
-    let effect = own.and_then(|promise| promise.otherwise).unwrap();
+    let own = all.into_iter().find(|one| one.subject == "group copy" && one.failure_mode == DiskLoss);
+    let effect = own.and_then(|promise| promise.risk).unwrap();
     for topic in ["__consumer_offsets", "__transaction_state"] {
         assert!(effect.split(' ').any(|word| word == topic), "{effect}");
     }
@@ -129,12 +130,17 @@ fn a_risk_to_an_internal_topic_names_that_topic() {
 fn process_crashes_lose_committed_records_only_with_unclean_elections() {
     let because = |config: &str, ordeal: FailureMode| {
         let all = promises(&plan(&format!("{TOPIC}config = {{ min.insync.replicas = 2{config} }}")));
-        all.into_iter().find(|one| one.subject == "t" && one.ordeal == ordeal).and_then(|one| one.because)
+        all.into_iter()
+            .find(|one| one.subject == "t" && one.failure_mode == ordeal)
+            .and_then(|one| one.reason)
     };
-    assert_eq!(because("", SeveralCrashes), None);
+    assert_eq!(because("", MultipleBrokerCrashes), None);
     let unclean = ", unclean.leader.election.enable = true";
     assert_eq!(because(unclean, BrokerCrash), None, "the ELR has a replica with all committed records");
-    assert_eq!(because(unclean, SeveralCrashes).as_deref(), Some("unclean.leader.election.enable=true"));
+    assert_eq!(
+        because(unclean, MultipleBrokerCrashes).as_deref(),
+        Some("unclean.leader.election.enable=true")
+    );
 }
 
 #[test]
@@ -144,8 +150,8 @@ fn a_group_that_always_exceeds_max_poll_interval_is_at_risk() {
         let all = promises(&plan(&format!(
             "{TOPIC}{group}\nconfig = {{ auto.offset.reset = \"earliest\"{config} }}"
         )));
-        let own = all.into_iter().find(|one| one.subject == "group g" && one.ordeal == Rebalance);
-        own.and_then(|promise| promise.because)
+        let own = all.into_iter().find(|one| one.subject == "group g" && one.failure_mode == Rebalance);
+        own.and_then(|promise| promise.reason)
     };
     assert_eq!(because(""), None);
     let actual = because(", max.poll.interval.ms = 10000");
@@ -155,8 +161,8 @@ fn a_group_that_always_exceeds_max_poll_interval_is_at_risk() {
 #[test]
 fn every_responsible_setting_and_remedy_is_named() {
     let all = promises(&plan(&format!("{TOPIC}[[producer]]\ntopic = \"t\"\nconfig = {{ acks = \"1\" }}")));
-    let power = all.iter().find(|promise| promise.ordeal == PowerLossOfOne).unwrap();
-    assert_eq!(power.because.as_deref(), Some("acks=1 and min.insync.replicas=1"));
+    let power = all.iter().find(|promise| promise.failure_mode == BrokerPowerLoss).unwrap();
+    assert_eq!(power.reason.as_deref(), Some("acks=1 and min.insync.replicas=1"));
     assert_eq!(power.remedy.as_deref(), Some("acks=all and min.insync.replicas=2"));
 }
 
@@ -167,30 +173,32 @@ fn a_later_admin_operation_can_break_a_guarantee() {
         let fault = format!("[[fault]]\nid = \"later\"\nat = \"9s\"\n{action}\n");
         let all =
             promises(&plan(&format!("{TOPIC}{config}\n{}", if action.is_empty() { "" } else { &fault })));
-        all.into_iter().find(|one| one.subject == subject && one.ordeal == ordeal).and_then(|one| one.because)
+        all.into_iter()
+            .find(|one| one.subject == subject && one.failure_mode == ordeal)
+            .and_then(|one| one.reason)
     };
     let elr = "admin = { update_feature = { name = \"eligible.leader.replicas.version\", level = 0 } }";
     for (action, subject, ordeal, because) in [
-        ("", "t", LostDisk, None),
-        ("", "cluster", Absence, None),
+        ("", "t", DiskLoss, None),
+        ("", "cluster", NodeOutage, None),
         (
             "alter = { topic = \"t\", config = { min.insync.replicas = 1 } }",
             "t",
-            LostDisk,
+            DiskLoss,
             Some("min.insync.replicas=1 after fault later"),
         ),
         (
             "reassign = { partition = \"t/0\", replicas = [0] }",
             "t",
-            LostDisk,
+            DiskLoss,
             Some("replication.factor=1 after fault later"),
         ),
-        ("reassign = { partition = \"t/0\", replicas = [2, 1, 0] }", "t", LostDisk, None),
-        (elr, "t", LostDisk, Some("eligible.leader.replicas.version=0 after fault later")),
+        ("reassign = { partition = \"t/0\", replicas = [2, 1, 0] }", "t", DiskLoss, None),
+        (elr, "t", DiskLoss, Some("eligible.leader.replicas.version=0 after fault later")),
         (
             "admin = { remove_voter = \"controller(0)\" }",
             "cluster",
-            Absence,
+            NodeOutage,
             Some("2 controllers after fault later"),
         ),
     ] {
@@ -208,7 +216,7 @@ fn a_clock_jump_expires_tombstones_early() {
              [[fault]]\nat = '1s'\nclock = {{ target = 'broker(0)', jump = '{jump}' }}\n"
         );
         let all = promises(&Plan::draw(&LANGUAGE.parse("t.toml", &text).unwrap(), Seed(1)).unwrap());
-        all.into_iter().find(|promise| promise.ordeal == WrongTime).unwrap().because
+        all.into_iter().find(|promise| promise.failure_mode == ClockSkew).unwrap().reason
     };
     assert!(because("11m").unwrap().contains("delete.retention.ms=600000"));
     assert_eq!(because("9m"), None);

@@ -69,7 +69,7 @@ pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
         event: step.event,
         t_us: step.at.0,
         node: node(plan, step.host),
-        what: step.what.clone(),
+        description: step.what.clone(),
         offset: step.facts.offset.map(Offset),
         leader_epoch: step.facts.leader_epoch,
         partition_epoch: step.facts.partition_epoch,
@@ -89,7 +89,7 @@ pub(crate) fn node(plan: &Plan, host: Option<HostId>) -> String {
 }
 
 /// Returns the permitted losses, each with the events responsible.
-pub(super) fn permitted_losses(outcome: &Outcome) -> Vec<m::PermittedLoss> {
+pub(super) fn permitted_losses(outcome: &Outcome) -> Vec<m::PermittedAnomaly> {
     let losses = outcome.losses().into_iter().enumerate();
     losses
         .map(|(index, (check, loss))| permitted_loss(outcome, (index < MAX_EXPLAINED).then_some(check), loss))
@@ -101,17 +101,21 @@ pub(super) fn permitted_losses(outcome: &Outcome) -> Vec<m::PermittedLoss> {
 const MAX_EXPLAINED: usize = 64;
 
 /// Converts a permitted loss. If `check` is given, the loss is also explained from the trace.
-fn permitted_loss(outcome: &Outcome, check: Option<&str>, loss: &check::PermittedLoss) -> m::PermittedLoss {
-    let known = loss.responsible.iter().map(|cause| m::Responsible {
+fn permitted_loss(
+    outcome: &Outcome,
+    check: Option<&str>,
+    loss: &check::PermittedLoss,
+) -> m::PermittedAnomaly {
+    let known = loss.responsible.iter().map(|cause| m::ResponsibleEvent {
         fault: cause.fault.clone(),
         event: cause.event,
         t_us: cause.at.0,
-        what: cause.what.clone(),
+        description: cause.what.clone(),
     });
     let explained = check
         .filter(|_| loss.has_explanation())
         .and_then(|check| explanation(outcome, &ExplainQuery::of_loss(check, loss)));
-    let mut responsible: Vec<m::Responsible> = match explained {
+    let mut responsible: Vec<m::ResponsibleEvent> = match explained {
         // Skip the last step, which repeats the loss's `reason`.
         Some(explanation) => {
             explanation.steps.iter().rev().skip(1).rev().map(|step| cause(&outcome.plan, step)).collect()
@@ -125,7 +129,7 @@ fn permitted_loss(outcome: &Outcome, check: Option<&str>, loss: &check::Permitte
         }
     }
     sort_by_key(&mut responsible, |cause| cause.event);
-    m::PermittedLoss {
+    m::PermittedAnomaly {
         anomaly: loss.anomaly,
         cause: Some(loss.cause),
         partition: loss.place(),
@@ -139,13 +143,13 @@ fn permitted_loss(outcome: &Outcome, check: Option<&str>, loss: &check::Permitte
 
 /// Converts a step to a responsible event. The node is prepended, except for a fault, which names its own
 /// targets.
-fn cause(plan: &Plan, step: &EvidenceStep) -> m::Responsible {
+fn cause(plan: &Plan, step: &EvidenceStep) -> m::ResponsibleEvent {
     let what = match &step.fault {
         // Strip the fault id, which has its own field.
         Some(_) => step.what.rsplit_once(" (").map_or(&*step.what, |(what, _)| what).to_owned(),
         None => format!("{}: {}", node(plan, step.host), step.what),
     };
-    m::Responsible { fault: step.fault.clone(), event: step.event, t_us: step.at.0, what }
+    m::ResponsibleEvent { fault: step.fault.clone(), event: step.event, t_us: step.at.0, description: what }
 }
 
 /// Returns the coverage of a run. The probes are the counters that `[expect] reach` can name.
@@ -154,6 +158,6 @@ pub(super) fn coverage(outcome: &Outcome) -> m::Coverage {
     let missed = counts.iter().filter(|(_, count)| *count == 0).map(|(name, _)| (*name).to_owned());
     let mut missed: Vec<String> = missed.collect();
     sort(&mut missed);
-    let probes_total = counts.len() as u64;
-    m::Coverage { probes_hit: probes_total - missed.len() as u64, probes_total, missed }
+    let counters_total = counts.len() as u64;
+    m::Coverage { counters_hit: counters_total - missed.len() as u64, counters_total, missed }
 }

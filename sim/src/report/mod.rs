@@ -44,7 +44,7 @@ pub fn tool() -> Tool {
 pub fn report(outcome: &Outcome, origin: &Origin) -> Report {
     let (plan, measured) = (&outcome.plan, &outcome.check_results.measurements);
     let seed = Seed(plan.seed.0);
-    let mut report = Report::unjudged(tool(), origin.scenario(), seed, expected(outcome));
+    let mut report = Report::without_results(tool(), origin.scenario(), seed, expected(outcome));
     report.plan_digest = plan.digest();
     report.verdict = outcome.conclusion.verdict;
     report.reasons = outcome.conclusion.reasons.clone();
@@ -56,15 +56,15 @@ pub fn report(outcome: &Outcome, origin: &Origin) -> Report {
     report.defects = plan.defects.clone();
     report.faults = outcome.tally.faults.clone();
     report.unfired_faults = outcome.unfired.clone();
-    report.reach = outcome.reach.clone();
+    report.goals = outcome.reach.clone();
     report.checks = findings::checks(outcome);
-    report.permitted_losses = findings::permitted_losses(outcome);
-    report.promises = crate::promises::promises(plan);
+    report.permitted_anomalies = findings::permitted_losses(outcome);
+    report.guarantees = crate::promises::promises(plan);
     report.panics = outcome.tally.panics.clone();
     report.failovers = measured.failovers.clone();
     report.availability = measured.availability.clone();
     report.isr_changes = measured.isr_changes.clone();
-    report.sum_up();
+    report.summarize_failovers();
     report.elections = events::elections(outcome);
     report.clients = clients(outcome);
     report.groups = measured.groups.clone();
@@ -86,7 +86,7 @@ fn expected(outcome: &Outcome) -> Expected {
         ExpectedVerdict::PermittedLoss => Verdict::PermittedLoss,
         ExpectedVerdict::Inconclusive => Verdict::Inconclusive,
     };
-    let is_accepted = |anomaly: &Anomaly| expect.accept.contains(anomaly.word());
+    let is_accepted = |anomaly: &Anomaly| expect.accept.contains(anomaly.name());
     let accept = Anomaly::ALL.into_iter().filter(is_accepted).collect();
     let accept_causes = reports::model::CauseKind::ALL
         .iter()
@@ -113,7 +113,7 @@ fn moment(report: &Report) -> Option<u64> {
         .find_map(|witness| witness.final_bad_event.or(witness.first_bad_event));
     let panic = report.panics.iter().map(|panic| panic.event).min();
     let lost =
-        report.permitted_losses.iter().flat_map(|loss| &loss.responsible).map(|cause| cause.event).max();
+        report.permitted_anomalies.iter().flat_map(|loss| &loss.responsible).map(|cause| cause.event).max();
     seen.into_iter().chain(panic).min().or(lost)
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use reports::model::{Reproduce, Scenario, Seed};
+use reports::model::{Reproduce, Scenario, Seed, scenario_key};
 use scenarios::Parsed;
 
 /// The scenario file of a run and the overrides applied to it.
@@ -31,7 +31,7 @@ impl Origin {
             path: self.path.clone(),
             digest: self.digest(),
             variant: scenario.variant.clone(),
-            params: self.parsed.overrides.set.iter().cloned().collect(),
+            overrides: self.parsed.overrides.set.iter().cloned().collect(),
             resolved_digest: reports::digest::of_json(scenario),
         }
     }
@@ -48,20 +48,27 @@ impl Origin {
         let until =
             self.until.as_ref().map(|until| format!(" --until {}", quoted(until))).unwrap_or_default();
         // `--until` stops after the step that contains this event, so the event itself is shown.
-        let window = moment.map(|event| format!("kafkasim replay {choice} --until {event} --trace debug"));
-        Reproduce { command: format!("kafkasim run {choice}{until}"), window, plan: None }
+        let trace_command =
+            moment.map(|event| format!("kafkasim replay {choice} --until {event} --trace debug"));
+        Reproduce { command: format!("kafkasim run {choice}{until}"), trace_command }
     }
 
-    /// Returns the command-line arguments that select this run: path, variant, overrides and seed.
+    /// Returns the command-line arguments that select this run: `PATH[@VARIANT]:SEED` and the overrides.
     pub fn choice(&self, seed: Seed) -> String {
-        let mut words = vec![quoted(&self.path)];
-        if let Some(variant) = &self.parsed.scenario.variant {
-            words.push(format!("--variant {}", quoted(variant)));
-        }
+        let mut words = match self.parsed.scenario.variant.as_deref() {
+            // After `@`, such a name would be read as part of the path.
+            Some(variant)
+                if variant.contains(['/', '@'])
+                    || variant.ends_with(".toml")
+                    || variant.ends_with(".json") =>
+            {
+                vec![format!("{}:{seed} --variant {}", quoted(&self.path), quoted(variant))]
+            }
+            variant => vec![format!("{}:{seed}", quoted(&scenario_key(&self.path, variant)))],
+        };
         for (path, value) in &self.parsed.overrides.set {
             words.push(format!("--set {}", quoted(&format!("{path}={value}"))));
         }
-        words.push(format!("--seed {seed}"));
         words.join(" ")
     }
 }
@@ -119,9 +126,21 @@ mod tests {
         let mut origin = origin("it's here/a.toml");
         origin.parsed.overrides.set.push(("cluster.brokers".to_owned(), "{ min = 1 }".to_owned()));
         let reproduce = origin.reproduce(Seed(7), Some(41));
-        let words = r"'it'\''s here/a.toml' --set 'cluster.brokers={ min = 1 }' --seed 7";
+        let words = r"'it'\''s here/a.toml':7 --set 'cluster.brokers={ min = 1 }'";
         assert_eq!(reproduce.command, format!("kafkasim run {words}"));
-        assert_eq!(reproduce.window, Some(format!("kafkasim replay {words} --until 41 --trace debug")));
+        assert_eq!(
+            reproduce.trace_command,
+            Some(format!("kafkasim replay {words} --until 41 --trace debug"))
+        );
+    }
+
+    #[test]
+    fn a_variant_follows_the_path_unless_it_looks_like_one() {
+        let mut origin = origin("a.toml");
+        for (variant, expected) in [("safe", "a.toml@safe:7"), ("acks/1", "a.toml:7 --variant acks/1")] {
+            origin.parsed.scenario.variant = Some(variant.to_owned());
+            assert_eq!(origin.choice(Seed(7)), expected);
+        }
     }
 
     #[test]

@@ -37,7 +37,7 @@ impl<'a> Printer<'a> {
 
     /// Formats the next event as a line. Returns `None` if the trace level hides it.
     pub fn line(&mut self, event: &TraceEvent) -> Option<String> {
-        let Step { event, t_us, node, what, .. } = self.step(event)?;
+        let Step { event, t_us, node, description: what, .. } = self.step(event)?;
         Some(format!("{event:>9} {:>11}  {node:<14} {what}\n", reports::time::seconds(t_us)))
     }
 

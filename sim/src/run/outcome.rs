@@ -1,7 +1,7 @@
 //! The outcome of a run: all the data that a report is built from.
 
 use broker::time::Instant;
-use reports::model::{EndReason, Reach, UnfiredFault};
+use reports::model::{EndReason, Goal, UnfiredFault};
 use scenarios::model::Level;
 
 use super::{Conclusion, Tally};
@@ -47,7 +47,7 @@ pub struct Outcome {
     /// The checker's results.
     pub check_results: CheckResults,
     /// The coverage goals of the scenario, and whether each was reached.
-    pub reach: Vec<Reach>,
+    pub reach: Vec<Goal>,
     /// The verdict, and how it compares with the expected one.
     pub conclusion: Conclusion,
     /// Warnings for the user.

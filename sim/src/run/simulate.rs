@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker::io::Disk;
 use broker::time::{Duration, Instant};
-use reports::model::{EndReason, Reach};
+use reports::model::{EndReason, Goal};
 use scenarios::model::PhaseKind;
 
 use super::checking::{Ending, RunChecker};
@@ -166,7 +166,7 @@ pub(super) struct End {
 fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Option<String>) {
     match reason {
         host::EndReason::Ended if recorder.director.hit_time_limit() => (EndReason::TimeLimit, None),
-        host::EndReason::Ended if recorder.was_cut => (EndReason::Asked, None),
+        host::EndReason::Ended if recorder.was_cut => (EndReason::StopRequested, None),
         host::EndReason::Ended => (EndReason::Settled, None),
         host::EndReason::Quiet => (EndReason::Fatal, Some("no event will ever come".to_owned())),
         host::EndReason::EventBudget => (EndReason::EventBudget, None),
@@ -185,7 +185,7 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
     let settle = phases.iter().find(|phase| phase.kind == PhaseKind::Settle);
     let is_settled = recorder.director.is_settled();
     let unsettled = recorder.director.unsettled(&recorder.view);
-    let is_cut_short = recorder.director.is_cut_short() || end_reason == EndReason::Asked;
+    let is_cut_short = recorder.director.is_cut_short() || end_reason == EndReason::StopRequested;
     let check_results = recorder.checker.finish(&Ending {
         is_settled,
         is_unsettled_by_cause: recorder.director.is_unsettled_by_cause(),
@@ -203,7 +203,7 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
     }
     let unfired = recorder.director.unfired(&recorder.view);
     let plan = recorder.plan;
-    let reach: Vec<Reach> = goals(&plan, &check_results);
+    let reach: Vec<Goal> = goals(&plan, &check_results);
     let conclusion = check_run(&Evidence {
         expect: &plan.expect,
         named_checks: &plan.named_checks,
@@ -241,12 +241,12 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
     (outcome, recorder.lines)
 }
 
-fn goals(plan: &Plan, check_results: &CheckResults) -> Vec<Reach> {
+fn goals(plan: &Plan, check_results: &CheckResults) -> Vec<Goal> {
     let goal = |(name, wanted): (&String, &Vec<scenarios::model::Comparison>)| {
         let got = check_results.coverage.get(name).unwrap_or(0);
         let words: Vec<String> = wanted.iter().map(ToString::to_string).collect();
         let ok = wanted.iter().all(|wanted| wanted.holds(got));
-        Reach { name: name.clone(), want: words.join(" and "), got, ok }
+        Goal { name: name.clone(), condition: words.join(" and "), actual: got, reached: ok }
     };
     plan.expect.reach.iter().map(goal).collect()
 }

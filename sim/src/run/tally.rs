@@ -71,11 +71,11 @@ impl Tally {
                 });
                 self.faults.push(Fault {
                     id: id.clone(),
-                    n: u64::from(*n),
+                    occurrence: u64::from(*n),
                     kind: kind.clone(),
                     mode: mode.map(str::to_owned),
                     trigger: fault.map(|fault| fault.trigger.to_string()),
-                    what: what.clone(),
+                    description: what.clone(),
                     targets: targets.iter().map(|host| plan.host_name(*host).to_owned()).collect(),
                     fired_at_us: event.at.0,
                     healed_at_us: None,
@@ -83,7 +83,7 @@ impl Tally {
                 });
             }
             WorldFact::FaultHealed { id, n } => {
-                let is_it = |firing: &&mut Fault| firing.id == *id && firing.n == u64::from(*n);
+                let is_it = |firing: &&mut Fault| firing.id == *id && firing.occurrence == u64::from(*n);
                 let firing = self.faults.iter_mut().find(is_it);
                 if let Some(firing) = firing {
                     firing.healed_at_us = Some(event.at.0);

@@ -1,7 +1,7 @@
 //! Compares what happened with what the scenario expects. This is the only place that decides a verdict.
 
 use broker::ids::TopicPartition;
-use reports::model::{CheckResult, EndReason, Outcome, Panic, Reach, UnfiredFault, Verdict};
+use reports::model::{CheckResult, EndReason, Goal, Outcome, Panic, UnfiredFault, Verdict};
 use scenarios::model::{Expect, ExpectedVerdict, Level, PartitionIndex, PartitionRef};
 
 use crate::check::{Finding, PermittedLoss};
@@ -18,7 +18,7 @@ pub struct Evidence<'a> {
     /// The faults that never fired.
     pub unfired: &'a [UnfiredFault],
     /// The coverage goals, and whether each was reached.
-    pub reach: &'a [Reach],
+    pub reach: &'a [Goal],
     /// The phases of the run.
     pub phases: &'a [PhaseRecord],
     /// The panics of the run.
@@ -129,15 +129,16 @@ fn describe(finding: &Finding, what: &str) -> String {
 
 /// Returns the reasons the run is inconclusive.
 fn missing(evidence: &Evidence<'_>) -> Vec<String> {
-    if evidence.end_reason == EndReason::Asked {
+    if evidence.end_reason == EndReason::StopRequested {
         return vec!["the run was stopped early on request".to_owned()];
     }
     let mut missing = Vec::new();
     for fault in evidence.unfired.iter().filter(|_| !evidence.expect.accepts_unfired) {
         missing.push(format!("fault {} did nothing: {}", fault.id, fault.detail));
     }
-    for goal in evidence.reach.iter().filter(|goal| !goal.ok) {
-        missing.push(format!("goal {} not reached: {} wanted, {} seen", goal.name, goal.want, goal.got));
+    for goal in evidence.reach.iter().filter(|goal| !goal.reached) {
+        missing
+            .push(format!("goal {} not reached: {} wanted, {} seen", goal.name, goal.condition, goal.actual));
     }
     for phase in evidence.phases.iter().filter(|phase| !phase.is_met) {
         missing.push(format!("phase {} ended before its condition was met", phase.name));

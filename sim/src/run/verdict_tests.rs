@@ -16,7 +16,7 @@ struct Seen {
     expect: Expect,
     findings: Vec<Finding>,
     unfired: Vec<UnfiredFault>,
-    reach: Vec<Reach>,
+    reach: Vec<Goal>,
     phases: Vec<PhaseRecord>,
     panics: Vec<Panic>,
     end_reason: EndReason,
@@ -208,7 +208,7 @@ fn missing_evidence_does_not_hide_a_permitted_loss_in_a_completed_run() {
 fn accepting_one_anomaly_does_not_accept_another() {
     for (accepted, verdict, outcome) in [
         ("lost", Verdict::Pass, Outcome::AsExpected),
-        ("doubled", Verdict::PermittedLoss, Outcome::Unexpected),
+        ("duplicated", Verdict::PermittedLoss, Outcome::Unexpected),
     ] {
         let exit_code = u8::from(verdict != Verdict::Pass);
         assert_verdict(
@@ -248,7 +248,7 @@ fn any_missing_evidence_makes_a_run_inconclusive() {
         ("an unfired fault", |seen| seen.unfired = vec![unfired()]),
         ("an unmet goal", |seen| {
             let (name, want) = ("crashes".to_owned(), ">= 1".to_owned());
-            seen.reach = vec![Reach { name, want, got: 0, ok: false }];
+            seen.reach = vec![Goal { name, condition: want, actual: 0, reached: false }];
         }),
         ("a phase that waited in vain", |seen| {
             let (name, kind) = ("start".to_owned(), PhaseKind::Start);

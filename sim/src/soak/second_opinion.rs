@@ -131,7 +131,8 @@ fn is_left_unread(key: &Key, check_results: &CheckResults) -> bool {
 }
 
 fn describe(found: &HistoryAnomaly, checks: &[&str]) -> String {
-    let steps: Vec<_> = found.witness.iter().map(|step| format!("{} {}", step.process, step.what)).collect();
+    let steps: Vec<_> =
+        found.witness.iter().map(|step| format!("{} {}", step.process, step.description)).collect();
     format!(
         "the history checker finds {} ({}), but no check of [{}] reports anything",
         found.anomaly,

@@ -11,10 +11,11 @@ use crate::run::{Outcome, worst_exit_code};
 
 /// Builds the suite's summary of one run. `digest` is the digest of its `report.json`.
 pub fn item(parsed: &Parsed, outcome: &Outcome, report: &Report, digest: String) -> SuiteItem {
-    let complaint = || Box::new(reports::render::complaint(report, line(parsed, report)));
+    let complaint = || Box::new(reports::render::failure_details(report, line(parsed, report)));
     SuiteItem {
-        forgivable: outcome.plan.expect.seeds == SeedQuantifier::Some && outcome.conclusion.is_absence,
-        complaint: (report.exit_code != 0).then(complaint),
+        lacks_expected_finding: outcome.plan.expect.seeds == SeedQuantifier::Some
+            && outcome.conclusion.is_absence,
+        failure: (report.exit_code != 0).then(complaint),
         ..SuiteItem::of(report, digest)
     }
 }
@@ -41,7 +42,8 @@ pub fn report(head: &Head, is_complete: bool, mut items: Vec<SuiteItem>) -> Suit
         items.iter().filter(|item| item.outcome == Word::AsExpected).map(SuiteItem::name).collect();
     let has_others = head.shard.is_some_and(|shard| shard.count > 1);
     for item in &mut items {
-        item.forgiven = item.forgivable && (has_others || shown.contains(&item.name()));
+        item.found_by_other_seed =
+            item.lacks_expected_finding && (has_others || shown.contains(&item.name()));
     }
     let suite = SuiteReport::assemble(head.tool.clone(), head.plan_digest.clone(), is_complete, items);
     SuiteReport { shard: head.shard, ..suite }
@@ -67,7 +69,7 @@ mod tests {
         SuiteItem {
             outcome: Word::Unexpected,
             exit_code: 1,
-            forgivable,
+            lacks_expected_finding: forgivable,
             ..SuiteItem::new("m", None, Seed(2))
         }
     }

@@ -57,6 +57,8 @@ pub struct Entry {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Line {
+    /// The tag has the schema version of [`SuiteItem`], so that `merge` rejects an older journal.
+    #[serde(rename = "head_v2")]
     Head(Head),
     Run(Box<Entry>),
     End,

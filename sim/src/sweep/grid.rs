@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use broker::collections::VecSet;
 use rand::seq::SliceRandom;
 use reports::json::Document;
-use reports::model::{self, Axis, Cell, CellState, Spread, SweepReport};
+use reports::model::{self, Axis, Cell, CellState, Distribution, SweepReport};
 use scenarios::model::Level;
 use scenarios::{Diagnostic, Report, Severity};
 
@@ -59,7 +59,7 @@ impl Grid {
                 Ok(origin) => legal.push((place, origin)),
                 Err(report) => {
                     let first = report.diagnostics.iter().find(|one| one.severity == Severity::Error);
-                    (cell.state, cell.reason) = (CellState::Refused, first.map(|one| one.message.clone()));
+                    (cell.state, cell.reason) = (CellState::Invalid, first.map(|one| one.message.clone()));
                     refused.push((place, report));
                 }
             }
@@ -155,10 +155,10 @@ fn fill(cell: &mut Cell, origin: &Origin, samples: &[&Sample], rounds: usize) {
     (cell.state, cell.reason) = (worst.state, worst.reason.clone());
     cell.command = Some(format!("kafkasim run {}", origin.choice(model::Seed(worst.seed))));
     let not_promised: VecSet<&String> = samples.iter().flat_map(|sample| &sample.not_promised).collect();
-    cell.not_promised = not_promised.into_iter().cloned().collect();
+    cell.at_risk = not_promised.into_iter().cloned().collect();
     for (place, row) in MEASURES.iter().enumerate() {
         let by_seed = samples[..rounds].iter().map(|sample| sample.values[place]).collect();
-        cell.figures.extend(Spread::of(by_seed).map(|spread| (row.name.to_owned(), spread)));
+        cell.measurements.extend(Distribution::of(by_seed).map(|spread| (row.name.to_owned(), spread)));
     }
 }
 
@@ -194,7 +194,7 @@ mod tests {
             );
             for cell in report.cells.iter().filter(|cell| cell.state != CellState::Skipped) {
                 let own: Vec<_> = report.seeds.iter().map(|seed| Some(cell.number * 10 + seed.0)).collect();
-                assert_eq!(cell.figures["lost"].by_seed, own);
+                assert_eq!(cell.measurements["lost"].by_seed, own);
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Finds the cells that another cell dominates (Pareto) by more than chance.
 
-use reports::model::{Cell, CellState, Measure, Spread, Unit};
+use reports::model::{Cell, CellState, Distribution, Measure, Unit};
 
 /// Measurements that differ by at most one part in this many count as equal, as do periods of unavailability
 /// that differ by at most a client's `retry.backoff.ms`. Counts of affected records are compared exactly.
@@ -15,7 +15,7 @@ pub(super) fn mark(cells: &mut [Cell], measures: &[Measure]) {
     let front: Vec<Cell> =
         measured().filter(|cell| !measured().any(|other| beats(other, cell, measures))).cloned().collect();
     for cell in cells.iter_mut().filter(|cell| cell.state == CellState::Measured) {
-        cell.beaten_by = front.iter().find(|other| beats(other, cell, measures)).map(|other| other.number);
+        cell.dominated_by = front.iter().find(|other| beats(other, cell, measures)).map(|other| other.number);
     }
 }
 
@@ -24,24 +24,24 @@ pub(super) fn mark(cells: &mut [Cell], measures: &[Measure]) {
 fn beats(one: &Cell, other: &Cell, measures: &[Measure]) -> bool {
     let mut is_better = false;
     for Measure { name, unit, .. } in measures {
-        match (one.figures.get(name), other.figures.get(name)) {
+        match (one.measurements.get(name), other.measurements.get(name)) {
             (None, Some(_)) => return false,
             (Some(own), Some(its)) if is_ahead(its, own, *unit) => return false,
             (Some(own), Some(its)) => is_better |= is_ahead(own, its, *unit) && is_no_luck(own, its, *unit),
             (_, None) => {}
         }
     }
-    is_better && one.not_promised.iter().all(|ordeal| other.not_promised.contains(ordeal))
+    is_better && one.at_risk.iter().all(|ordeal| other.at_risk.contains(ordeal))
 }
 
-fn is_ahead(one: &Spread, other: &Spread, unit: Unit) -> bool {
+fn is_ahead(one: &Distribution, other: &Distribution, unit: Unit) -> bool {
     unit.statistics().iter().any(|statistic| is_better(one.get(*statistic), other.get(*statistic), unit))
 }
 
 /// Returns whether `one` wins on more seeds than it loses, by two standard deviations of a fair coin (the
 /// sign test). This needs at least four seeds.
-fn is_no_luck(one: &Spread, other: &Spread, unit: Unit) -> bool {
-    let wins = |one: &Spread, other: &Spread| {
+fn is_no_luck(one: &Distribution, other: &Distribution, unit: Unit) -> bool {
+    let wins = |one: &Distribution, other: &Distribution| {
         let pairs = one.by_seed.iter().zip(&other.by_seed).filter_map(|(own, its)| own.zip(*its));
         pairs.filter(|(own, its)| is_better(*own, *its, unit)).count() as u64
     };
@@ -53,7 +53,7 @@ fn is_better(one: u64, other: u64, unit: Unit) -> bool {
     let margin = one.max(other) / SAME_PARTS;
     match unit {
         Unit::Records => one < other,
-        Unit::StandstillUs => one + margin.max(SAME_UNAVAILABLE_US) < other,
+        Unit::UnavailableUs => one + margin.max(SAME_UNAVAILABLE_US) < other,
         Unit::LatencyUs | Unit::Count => one + margin < other,
         Unit::PerMinute => other + margin < one,
     }
@@ -65,16 +65,17 @@ mod tests {
     use crate::sweep::sample::MEASURES;
 
     fn cell(lost: [u64; 4], acked: u64) -> Cell {
-        let spread =
-            |name: &str, by_seed: [u64; 4]| (name.to_owned(), Spread::of(by_seed.map(Some).into()).unwrap());
+        let spread = |name: &str, by_seed: [u64; 4]| {
+            (name.to_owned(), Distribution::of(by_seed.map(Some).into()).unwrap())
+        };
         let figures = [spread("lost", lost), spread("acked_per_min", [acked; 4])].into();
-        Cell { state: CellState::Measured, figures, ..Cell::default() }
+        Cell { state: CellState::Measured, measurements: figures, ..Cell::default() }
     }
 
     fn beaten<const N: usize>(mut cells: [Cell; N]) -> [Option<u64>; N] {
         cells.iter_mut().zip(1..).for_each(|(cell, number)| cell.number = number);
         mark(&mut cells, &MEASURES.iter().map(|row| row.measure()).collect::<Vec<_>>());
-        cells.map(|cell| cell.beaten_by)
+        cells.map(|cell| cell.dominated_by)
     }
 
     #[test]
@@ -96,13 +97,10 @@ mod tests {
     #[test]
     fn a_cell_with_weaker_guarantees_no_verdict_or_a_missing_measure_does_not_dominate() {
         let (good, bad) = (|| cell([0; 4], 100), || cell([9; 4], 50));
-        assert_eq!(
-            beaten([Cell { not_promised: vec!["t: loss of a disk".into()], ..good() }, bad()]),
-            [None; 2]
-        );
+        assert_eq!(beaten([Cell { at_risk: vec!["t: loss of a disk".into()], ..good() }, bad()]), [None; 2]);
         assert_eq!(beaten([Cell { state: CellState::Inconclusive, ..good() }, bad()]), [None; 2]);
         let mut silent = good();
-        silent.figures.remove("lost");
+        silent.measurements.remove("lost");
         assert_eq!(beaten([silent, bad()]), [None; 2]);
     }
 }

@@ -40,13 +40,15 @@ impl Sample {
             Verdict::Inconclusive => CellState::Inconclusive,
             Verdict::Violation => CellState::Violated,
         };
-        let broken = report.promises.iter().filter(|promise| !promise.is_kept);
+        let broken = report.guarantees.iter().filter(|promise| !promise.holds);
         Sample {
             exit_code: report.exit_code,
             seed,
             state,
             reason: report.reasons.first().cloned(),
-            not_promised: broken.map(|promise| format!("{}: {}", promise.subject, promise.ordeal)).collect(),
+            not_promised: broken
+                .map(|promise| format!("{}: {}", promise.subject, promise.failure_mode))
+                .collect(),
             values: MEASURES.iter().map(|row| (row.value)(&report, &outcome)).collect(),
         }
     }
@@ -91,11 +93,11 @@ pub(super) const MEASURES: &[Row] = &[
         value: |report, _| records(report, Anomaly::Lost),
     },
     Row {
-        name: "doubled",
+        name: "duplicated",
         title: "duplicated",
         definition: "records that are in the log twice",
         unit: Unit::Records,
-        value: |report, _| records(report, Anomaly::Doubled),
+        value: |report, _| records(report, Anomaly::Duplicated),
     },
     Row {
         name: "reordered",
@@ -133,38 +135,38 @@ pub(super) const MEASURES: &[Row] = &[
         value: |report, _| records(report, Anomaly::Failed),
     },
     Row {
-        name: "internal",
-        title: "Kafka's own lost",
+        name: "internal_records_lost",
+        title: "internal lost",
         definition: "committed offsets, metadata and other internal records that are lost or unreachable",
         unit: Unit::Records,
         value: internal,
     },
     Row {
-        name: "read_again",
+        name: "redelivered",
         title: "read again",
         definition: "records that were delivered to a group more than once",
         unit: Unit::Records,
         value: |report, _| total(report.groups.values().map(|group| group.duplicates)),
     },
     Row {
-        name: "writes_still_us",
+        name: "write_unavailable_us",
         title: "no writes",
         definition: "the longest time for which a partition was unavailable for writes",
-        unit: Unit::StandstillUs,
+        unit: Unit::UnavailableUs,
         value: writes_unavailable,
     },
     Row {
-        name: "reads_still_us",
+        name: "read_unavailable_us",
         title: "no reads",
         definition: "the longest time for which a partition was unavailable for reads, or assigned to no member of a group",
-        unit: Unit::StandstillUs,
+        unit: Unit::UnavailableUs,
         value: reads_unavailable,
     },
     Row {
-        name: "rebalance_stops_us",
+        name: "rebalance_pause_us",
         title: "rebalance stops",
         definition: "time in which group members read nothing because of rebalances, summed over all members",
-        unit: Unit::StandstillUs,
+        unit: Unit::UnavailableUs,
         value: |report, _| total(report.groups.values().map(|group| group.stopped_us.values().sum())),
     },
     Row {
@@ -212,7 +214,7 @@ fn total(all: impl Iterator<Item = u64>) -> Option<u64> {
 
 fn records(report: &Report, anomaly: Anomaly) -> Option<u64> {
     let losses = report
-        .permitted_losses
+        .permitted_anomalies
         .iter()
         .filter(|loss| loss.anomaly == anomaly && is_about_records(&loss.partition));
     Some(losses.map(|loss| loss.count).sum())
@@ -222,7 +224,7 @@ fn records(report: &Report, anomaly: Anomaly) -> Option<u64> {
 fn internal(report: &Report, _: &Outcome) -> Option<u64> {
     Some(
         report
-            .permitted_losses
+            .permitted_anomalies
             .iter()
             .filter(|loss| !is_about_records(&loss.partition))
             .map(|loss| loss.count.max(1))
@@ -241,8 +243,8 @@ fn writes_unavailable(report: &Report, outcome: &Outcome) -> Option<u64> {
 }
 
 fn reads_unavailable(report: &Report, _: &Outcome) -> Option<u64> {
-    let of_groups = report.groups.values().flat_map(|group| group.unread_us.values().copied());
-    report.availability.values().map(|partition| partition.unread_us).chain(of_groups).max()
+    let of_groups = report.groups.values().flat_map(|group| group.unconsumed_us.values().copied());
+    report.availability.values().map(|partition| partition.unreadable_us).chain(of_groups).max()
 }
 
 fn throughput(report: &Report, outcome: &Outcome) -> Option<u64> {

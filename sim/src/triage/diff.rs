@@ -27,13 +27,13 @@ pub fn diff(runs: [(&Origin, &Outcome, &Report); 2]) -> RunDiff {
         runs: reports.map(Report::key),
         has_same_events: reports[0].fingerprint == reports[1].fingerprint,
         is_replayed,
-        causes: Difference::between(runs.map(|(origin, _, report)| given(origin, report, is_replayed))),
+        inputs: Difference::between(runs.map(|(origin, _, report)| given(origin, report, is_replayed))),
         first_event: parting(
             |outcome| steps(outcome, TraceLevel::Debug),
-            |a, b| (a.t_us, &a.node, &a.what) == (b.t_us, &b.node, &b.what),
+            |a, b| (a.t_us, &a.node, &a.description) == (b.t_us, &b.node, &b.description),
         ),
-        first_turn: parting(turns, |a, b| (&a.node, &a.what) == (&b.node, &b.what)),
-        results: Difference::between(reports.map(Report::figures)),
+        first_major_event: parting(turns, |a, b| (&a.node, &a.description) == (&b.node, &b.description)),
+        results: Difference::between(reports.map(Report::main_results)),
     }
 }
 
@@ -59,7 +59,7 @@ fn steps(outcome: &Outcome, level: TraceLevel) -> Vec<Step> {
 /// node that saw it first, are removed as irrelevant.
 fn turns(outcome: &Outcome) -> Vec<Step> {
     let begin = booted(outcome);
-    let plain = |step: Step| match step.what.strip_prefix('@').and_then(|rest| rest.split_once(' ')) {
+    let plain = |step: Step| match step.description.strip_prefix('@').and_then(|rest| rest.split_once(' ')) {
         Some((_, what)) => Step::new(step.event, step.t_us, "controllers", what),
         None => step,
     };

@@ -1,6 +1,6 @@
 //! `kafkasim certify`.
 
-use reports::model::{Anomaly, Certificate, CertificateLine};
+use reports::model::{Anomaly, Certificate, FaultTypeResult};
 
 use super::support::{TINY, directory, kafkasim};
 
@@ -32,10 +32,13 @@ fn a_result_worse_than_the_expected_certificate_exits_with_1() {
     let ended = certify("of all", &["--outage", "2s"]);
     assert_eq!(ended.code, Some(0), "{ended:?}");
     let mut certificate: Certificate = reports::json::read(&ended.out).unwrap();
-    assert!(certificate.outage_us == 2_000_000 && certificate.lines[0].span_us > 0, "{certificate:?}");
-    let lost = certificate.lines[0].harm[&Anomaly::Lost];
-    assert!(certificate.lines[0].files[0].ends_with("power-loss-of-all-machines-lost.toml"));
-    let shown = kafkasim(dir.path(), &["run", &certificate.lines[0].files[0]]);
+    assert!(
+        certificate.fault_duration_us == 2_000_000 && certificate.results[0].span_us > 0,
+        "{certificate:?}"
+    );
+    let lost = certificate.results[0].anomalies[&Anomaly::Lost];
+    assert!(certificate.results[0].files[0].ends_with("power-loss-of-all-machines-lost.toml"));
+    let shown = kafkasim(dir.path(), &["run", &certificate.results[0].files[0]]);
     assert!(shown.out.starts_with(&format!("PERMITTED: {lost} record")), "{lost}: {shown:?}");
 
     let own = format!("kafkasim-out/certify/{}/certificate.json", certificate.scenario);
@@ -47,7 +50,7 @@ fn a_result_worse_than_the_expected_certificate_exits_with_1() {
     };
     assert_eq!(again("of all", &certificate).code, Some(0));
     assert_eq!(again("answer", &certificate).code, Some(4), "nothing would be compared");
-    certificate.lines[0].harm.clear();
+    certificate.results[0].anomalies.clear();
     let weaker = again("of all", &certificate);
     assert_eq!(weaker.code, Some(1), "{weaker:?}");
     assert!(weaker.err.contains("weaker than expected: power loss of all machines"), "{weaker:?}");
@@ -60,30 +63,30 @@ fn twice_tries_every_pair_and_a_time_limit_marks_lines_incomplete() {
     let rest = ["--twice", "--time", "1ms", "--format", "json"];
     let ended = kafkasim(dir.path(), &[&["certify", "tiny.toml"], &only[..], &rest].concat());
     let certificate: Certificate = reports::json::read(&ended.out).unwrap();
-    let names: Vec<&str> = certificate.lines.iter().map(|line| line.trouble.as_str()).collect();
+    let names: Vec<&str> = certificate.results.iter().map(|line| line.fault_type.as_str()).collect();
     assert_eq!(names.len(), 2 + 4, "{names:?}");
     assert_eq!(names[3], "power loss of all machines, then any 1 answer to a producer lost");
-    assert!(ended.code == Some(2) && certificate.lines.iter().all(|line| !line.is_complete), "{ended:?}");
+    assert!(ended.code == Some(2) && certificate.results.iter().all(|line| !line.is_complete), "{ended:?}");
 }
 
 /// Certifies a scenario with these faults, and returns the exit code and the lines for those faults.
-fn own(faults: &str) -> (Option<i32>, Vec<CertificateLine>) {
+fn own(faults: &str) -> (Option<i32>, Vec<FaultTypeResult>) {
     let dir = directory(&[("own.toml", &format!("fault = [{faults}]\n{OWN}\n{QUICK}"))]);
     let ended = kafkasim(
         dir.path(),
         &["certify", "own.toml", "--only", "file's", "--window", "2ms", "--format", "json"],
     );
     let certificate: Certificate = reports::json::read(&ended.out).unwrap_or_else(|_| panic!("{ended:?}"));
-    for file in certificate.lines.iter().flat_map(|line| &line.files) {
+    for file in certificate.results.iter().flat_map(|line| &line.files) {
         assert!(kafkasim(dir.path(), &["run", file]).out.starts_with("PERMITTED"), "{file}");
     }
-    (ended.code, certificate.lines)
+    (ended.code, certificate.results)
 }
 
 #[test]
 fn a_fault_of_the_scenario_keeps_its_duration() {
     let (_, lines) = own(r#"{ at = "1s", partition = { isolate = "clients" }, for = "6s" }"#);
-    assert!(lines.iter().all(|line| line.harm.contains_key(&Anomaly::Failed)), "{lines:?}");
+    assert!(lines.iter().all(|line| line.anomalies.contains_key(&Anomaly::Failed)), "{lines:?}");
 }
 
 #[test]
@@ -92,10 +95,10 @@ fn a_dependent_fault_runs_only_in_the_unmodified_scenario() {
         { at = "2s", crash = { target = "$one", mode = "wipe" }, for = "1s" }"#);
     let [wipe, written] = &lines[..] else { panic!("{lines:?}") };
     assert_eq!(
-        (code, wipe.tried, wipe.gap.as_deref()),
+        (code, wipe.runs, wipe.incomplete_reason.as_deref()),
         (Some(2), 0, Some("its target depends on another fault"))
     );
-    assert!(written.tried == 1 && written.harm.contains_key(&Anomaly::Lost), "{written:?}");
+    assert!(written.runs == 1 && written.anomalies.contains_key(&Anomaly::Lost), "{written:?}");
 }
 
 #[test]

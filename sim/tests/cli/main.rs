@@ -18,4 +18,5 @@ mod support;
 mod sweep;
 mod tables;
 mod triage;
+mod version_1;
 mod witness;

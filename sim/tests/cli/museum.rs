@@ -17,11 +17,11 @@ fn campaigns_report_the_seeds_to_failure_and_the_check() {
     let ended = kafkasim(&root(), &args.split(' ').collect::<Vec<_>>());
     let report: MuseumReport =
         reports::json::read(&ended.out).unwrap_or_else(|error| panic!("{error}: {ended:?}"));
-    let result = report.pieces.first().expect("the report has the selected defect");
+    let result = report.defects.first().expect("the report has the selected defect");
     assert!(result.is_caught(), "{result:?}");
-    assert_eq!(result.campaigns_red, 1, "{result:?}");
-    assert!(result.seeds_to_red_median.is_some_and(|seeds| (1..=20).contains(&seeds)), "{result:?}");
-    assert!(result.cpu_s_to_red_median.is_some() && result.first_check.is_some(), "{result:?}");
+    assert_eq!(result.campaigns_detected, 1, "{result:?}");
+    assert!(result.seeds_to_detect_median.is_some_and(|seeds| (1..=20).contains(&seeds)), "{result:?}");
+    assert!(result.cpu_s_to_detect_median.is_some() && result.first_check.is_some(), "{result:?}");
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn json_is_one_document_and_the_file_has_the_same_bytes() {
     assert_eq!(report.contradictions(), Vec::<String>::new());
     assert_eq!(json::to_canonical_json(&report), ended.out, "the model holds every field");
     assert_eq!(read(dir.path(), "kafkasim-out/tiny/seed-7/report.json"), ended.out);
-    assert_eq!(report.reproduce.command, "kafkasim run tiny.toml --seed 7");
+    assert_eq!(report.reproduce.command, "kafkasim run tiny.toml:7");
     assert!(report.clients.acked > 0 && report.clients.ack_latency_us.is_some());
     assert_eq!(report.faults.len(), 1);
     let meta: RunMeta = json::read(&read(dir.path(), "kafkasim-out/tiny/seed-7/run-meta.json")).unwrap();
@@ -209,8 +209,9 @@ fn promises_runs_no_simulation() {
     let safe = ["promises", "tiny.toml", "--set", "topic.t.config.min.insync.replicas=2", "--format", "json"];
     let ended = kafkasim(dir.path(), &safe);
     let document: serde_json::Value = serde_json::from_str(&ended.out).unwrap();
-    let lost_disk = document["promises"].as_array().unwrap().iter().find(|row| row["ordeal"] == "lost-disk");
-    assert_eq!(lost_disk.unwrap()["is_kept"], true, "{ended:?}");
+    let lost_disk =
+        document["guarantees"].as_array().unwrap().iter().find(|row| row["failure_mode"] == "disk-loss");
+    assert_eq!(lost_disk.unwrap()["holds"], true, "{ended:?}");
     assert!(!dir.path().join("kafkasim-out").exists(), "nothing ran");
 }
 
@@ -220,6 +221,6 @@ fn a_lost_record_that_two_checks_detect_is_counted_once() {
     let weak = ["--set", "producer.p.config={ acks = 1 }"];
     let ended = kafkasim(dir.path(), &[&["run", "replaced-disk", "--format", "json"], &weak[..]].concat());
     let report: Report = json::read(&ended.out).unwrap();
-    let lost = report.permitted_losses.iter().filter(|loss| loss.anomaly == reports::model::Anomaly::Lost);
+    let lost = report.permitted_anomalies.iter().filter(|loss| loss.anomaly == reports::model::Anomaly::Lost);
     assert_eq!((lost.map(|loss| loss.count).sum::<u64>(), report.clients.acked), (100, 100));
 }

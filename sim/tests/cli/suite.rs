@@ -191,7 +191,7 @@ fn ci_outputs_have_the_location_and_replay_command_of_each_failure() {
         summary.starts_with("before\n## FAIL") && summary.contains("| `tiny` | 1 | 1 | 0 | "),
         "{summary}"
     );
-    let again = "replay s/failing.toml --seed 1";
+    let again = "replay s/failing.toml:1";
     assert!([&junit, &summary, &ended.out].iter().all(|text| text.contains(again)));
     ends(dir, again, 1);
 
@@ -209,7 +209,7 @@ fn invalid_input_is_rejected_before_anything_is_written() {
         ("--seeds 0..18446744073709551615", 64, "use fewer seeds"),
         ("--junit s/tiny.toml", 64, "would be overwritten"),
         ("--times cut.json", 74, "line 2"),
-        ("--changed-since cut.json", 74, "cut.json: not a kafkasim.suite/1"),
+        ("--changed-since cut.json", 74, "cut.json: not a kafkasim.suite/2"),
         ("--changed-since nowhere", 74, "omit --changed-since"),
     ] {
         let ended = ends(dir.path(), &format!("suite s {option}"), code);

@@ -16,7 +16,7 @@ fn sweep(dir: &Path, name: &str) -> SweepReport {
 /// Returns the maximum of a measure over the seeds of the cell with these values.
 fn figure(sweep: &SweepReport, values: &str, measure: &str) -> u64 {
     let cell = sweep.cells.iter().find(|cell| cell.values.join(" ") == values);
-    cell.unwrap().figures[measure].quantiles.max
+    cell.unwrap().measurements[measure].quantiles.max
 }
 
 #[test]
@@ -25,13 +25,13 @@ fn the_sweeps_of_the_guide_have_the_documented_results() {
     let names = ["durability", "failover-time", "assignors", "quorum"];
     let [durability, failover, assignors, quorum] =
         names.map(|name| sweep(dir.path(), &format!("sweeps/{name}")));
-    let waits = |sweep, values| figure(sweep, values, "writes_still_us");
+    let waits = |sweep, values| figure(sweep, values, "write_unavailable_us");
     assert!(all[0].out.starts_with("PASS") && all[0].out.contains("1 is better"), "{}", all[0].out);
     assert!(read(dir.path(), "sessions.html").contains("1 is better"));
 
     assert!(all[1].out.starts_with("PERMITTED"));
     for cell in &durability.cells {
-        assert_eq!(cell.figures["lost"].sum == 0, cell.values[1..] == ["all", "2"], "{cell:?}");
+        assert_eq!(cell.measurements["lost"].sum == 0, cell.values[1..] == ["all", "2"], "{cell:?}");
     }
     assert!(waits(&durability, "3 all 2") < waits(&durability, "2 all 2"));
     let traffic = |values| figure(&durability, values, "cross_zone_bytes");
@@ -41,7 +41,7 @@ fn the_sweeps_of_the_guide_have_the_documented_results() {
         2 * waits(&failover, "3000 3000")
             < waits(&failover, "18000 3000").min(waits(&failover, "3000 30000"))
     );
-    let stops = |values| figure(&assignors, values, "rebalance_stops_us");
+    let stops = |values| figure(&assignors, values, "rebalance_pause_us");
     assert!(stops("range false") > stops("cooperative-sticky false").max(stops("uniform false")));
     assert!(waits(&quorum, "5") < waits(&quorum, "3"));
     assert_eq!(figure(&quorum, "5", "machines"), 8);
@@ -56,10 +56,10 @@ fn a_cell_matches_its_run_command_for_any_number_of_workers() {
         "sweep failing.toml --set cluster.racks={a=[0,1,2]},{a=[0,1],b=[2]} --seeds 3..3 --format json";
     assert_eq!(ends(dir, line, 0).out, ends(dir, &format!("{line} -j 2"), 0).out);
     let cells = sweep(dir, "failing").cells;
-    assert_eq!([0, 1].map(|n| cells[n].figures["cross_zone_bytes"].sum > 0), [false, true]);
+    assert_eq!([0, 1].map(|n| cells[n].measurements["cross_zone_bytes"].sum > 0), [false, true]);
     ends(dir, &cells[1].command.as_ref().unwrap().replace("kafkasim ", "").replace('\'', ""), 1);
     let report: Report = json::read(&read(dir, "kafkasim-out/failing/seed-3/report.json")).unwrap();
-    assert_eq!(cells[1].figures["ack_latency_us"].sum, report.clients.ack_latency_us.unwrap().p50);
+    assert_eq!(cells[1].measurements["ack_latency_us"].sum, report.clients.ack_latency_us.unwrap().p50);
     assert!(read(dir, "kafkasim-out/failing/sweep.csv").contains("\n1,\"{a=[0,1,2]}\",measured,,1,0,"));
 }
 
@@ -70,7 +70,7 @@ fn skipped_inconclusive_and_failing_cells_are_reported() {
     let dir = dir.path();
     let grid = "sweep tiny.toml --set cluster.brokers=2,3 --set topic.t.replication_factor=2,3 --time 1us";
     assert!(ends(dir, grid, 0).out.contains("partial: no time for 2 more cells"));
-    assert_eq!(sweep(dir, "tiny").cells[1].state, CellState::Refused);
+    assert_eq!(sweep(dir, "tiny").cells[1].state, CellState::Invalid);
     let idle = ends(dir, "sweep tiny.toml --set fault.stop.pause=leader(t/0),non_isr(t/0) --seeds 1..1", 2);
     assert!(idle.out.starts_with("INCONCLUSIVE: 1 of 2") && idle.out.contains("did nothing"), "{idle:?}");
     let blind =

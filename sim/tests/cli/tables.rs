@@ -25,7 +25,7 @@ fn every_list_is_complete() {
     assert_eq!(scenarios, names);
     let checks = column(&list("checks"), "name");
     assert_eq!(checks, sim::check::CHECKS.iter().map(|row| row.name).collect::<Vec<_>>());
-    assert!(list("checks").iter().all(|row| row["claim"].is_string() && row["source"].is_string()));
+    assert!(list("checks").iter().all(|row| row["property"].is_string() && row["source"].is_string()));
     let defects = column(&list("defects"), "id");
     assert_eq!(defects, broker::defects::Defect::ALL.iter().map(|defect| defect.id()).collect::<Vec<_>>());
     assert!(list("faults").len() > 10);
@@ -55,11 +55,11 @@ fn every_text_list_has_one_line_per_row() {
 fn schemas_are_the_committed_ones() {
     for (name, file) in [
         ("scenario", "scenarios/schema/scenario.v1.json"),
-        ("report", "reports/schema/report.v1.json"),
-        ("suite", "reports/schema/suite.v1.json"),
-        ("sweep", "reports/schema/sweep.v1.json"),
-        ("run-meta", "reports/schema/run-meta.v1.json"),
-        ("bench", "reports/schema/bench.v1.json"),
+        ("report", "reports/schema/report.v2.json"),
+        ("suite", "reports/schema/suite.v2.json"),
+        ("sweep", "reports/schema/sweep.v2.json"),
+        ("run-meta", "reports/schema/run-meta.v2.json"),
+        ("bench", "reports/schema/bench.v2.json"),
     ] {
         let ended = kafkasim(&root(), &["schema", name]);
         assert_eq!(ended.out, std::fs::read_to_string(root().join(file)).unwrap(), "{name}");

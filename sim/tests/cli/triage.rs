@@ -57,8 +57,8 @@ fn a_passing_run_has_nothing_to_shrink_or_explain() {
 fn an_unsupported_or_truncated_report_is_rejected_with_a_remedy() {
     let dir = failed_run();
     let text = read(dir.path(), REPORT);
-    let other = text.replace("kafkasim.report/1", "kafkasim.report/2");
-    for (bad, place) in [(&text[..text.len() / 2], " at line "), (&other, "found `kafkasim.report/2`")] {
+    let other = text.replace("kafkasim.report/2", "kafkasim.report/3");
+    for (bad, place) in [(&text[..text.len() / 2], " at line "), (&other, "found `kafkasim.report/3`")] {
         fs::write(dir.path().join("bad.json"), bad).unwrap();
         for command in COMMANDS.into_iter().chain([&["diff", REPORT][..]]) {
             let ended = kafkasim(dir.path(), &[command, &["bad.json"]].concat());
@@ -88,9 +88,9 @@ fn diff_shows_where_two_runs_diverge() {
         &["diff", "tiny.toml", "tiny.toml", "--set", "fault.stop.for=2s", "--format", "json"],
     );
     let diff: RunDiff = json::read(&ended.out).unwrap();
-    assert_eq!((ended.code, diff.causes.len(), diff.causes[0].what.as_str()), (Some(1), 1, "fault.0.for"));
+    assert_eq!((ended.code, diff.inputs.len(), diff.inputs[0].name.as_str()), (Some(1), 1, "fault.0.for"));
     let [Some(first), _] = diff.first_event.unwrap() else { panic!("{ended:?}") };
-    assert_eq!((first.t_us, first.what.as_str()), (5_000_000, "fault stop#1 ends"));
+    assert_eq!((first.t_us, first.description.as_str()), (5_000_000, "fault stop#1 ends"));
 
     insta::assert_snapshot!(
         kafkasim(dir.path(), &["diff", "replaced-disk", "replaced-disk@two-in-sync"]).out
@@ -104,7 +104,7 @@ fn a_report_whose_file_has_changed_is_compared_by_its_results() {
     let diff: RunDiff =
         json::read(&kafkasim(dir.path(), &["diff", REPORT, "tiny.toml:5", "--format", "json"]).out).unwrap();
     assert!(!diff.is_replayed && diff.first_event.is_none(), "{diff:?}");
-    assert!(diff.results.iter().any(|row| row.what == "records written"), "{diff:?}");
+    assert!(diff.results.iter().any(|row| row.name == "records written"), "{diff:?}");
 }
 
 #[test]

@@ -140,8 +140,8 @@ impl Reader {
             let permits = about.get("permits").into_iter().flat_map(Item::entries);
             key.permits =
                 permits.filter_map(|(what, why)| Some((what.text()?.into(), why.text()?.into()))).collect();
-            if let Some(setting) = key.permits.remove("duplicated") {
-                key.permits.insert("doubled".to_owned(), setting);
+            if let Some(setting) = key.permits.remove("doubled") {
+                key.permits.insert("duplicated".to_owned(), setting);
             }
         }
         Ok(())

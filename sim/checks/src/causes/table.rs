@@ -10,7 +10,7 @@ use crate::anomaly::AnomalyKind::{self, *};
 type Entry = (AnomalyKind, Option<Harm>);
 
 const LOST: Option<Harm> = Some(Harm::Lost);
-const DUPLICATED: Option<Harm> = Some(Harm::Doubled);
+const DUPLICATED: Option<Harm> = Some(Harm::Duplicated);
 const REORDERED: Option<Harm> = Some(Harm::Reordered);
 const UNREAD: Option<Harm> = Some(Harm::Unread);
 const ABORTED: Option<Harm> = Some(Harm::Aborted);

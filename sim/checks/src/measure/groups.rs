@@ -207,10 +207,10 @@ impl GroupMeter {
         for ((group, partition), unread) in self.readers.finish(now, model) {
             let taken = self.taken.entry(group.to_string()).or_default();
             let time = micros(unread.time);
-            if taken.unread_us.values().all(|other| *other <= time) {
-                taken.unread_because = unread.because;
+            if taken.unconsumed_us.values().all(|other| *other <= time) {
+                taken.unconsumed_reason = unread.because;
             }
-            taken.unread_us.insert(partition.to_string(), time);
+            taken.unconsumed_us.insert(partition.to_string(), time);
         }
         for ((group, partition), (start, delivered)) in &self.delivered {
             let Some(log) = model.log_of(partition).map(|index| model.log(index)) else { continue };
@@ -222,7 +222,7 @@ impl GroupMeter {
             self.taken.entry(group.clone()).or_default().lost += lost;
         }
         for (group, lag) in self.lag.into_samples() {
-            let lag = lag.into_iter().map(|(at, records)| Lag { at_us: at.0, records });
+            let lag = lag.into_iter().map(|(at, records)| Lag { t_us: at.0, records });
             self.taken.entry(group).or_default().lag = lag.collect();
         }
         self.taken
@@ -256,7 +256,7 @@ mod tests {
             max_rebalance_us: Some(idle),
             max_unstable_us: Some(boot),
             stopped_us: BTreeMap::from([("host 5".to_owned(), idle)]),
-            unread_us: BTreeMap::from([("orders/0".to_owned(), idle)]),
+            unconsumed_us: BTreeMap::from([("orders/0".to_owned(), idle)]),
             duplicates: 2,
             lost: 2,
             ..Group::default()
@@ -278,8 +278,8 @@ mod tests {
         trace.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) });
         trace.wait(300_000).owns(2, vec![partition()]);
         let group = trace.finish().measurements.groups.remove(GROUP).expect("one group");
-        assert_eq!(group.unread_because.as_deref(), Some("session.timeout.ms=300000"));
-        assert_eq!(group.unread_us, BTreeMap::from([("orders/0".to_owned(), micros(session) + 1_000)]));
+        assert_eq!(group.unconsumed_reason.as_deref(), Some("session.timeout.ms=300000"));
+        assert_eq!(group.unconsumed_us, BTreeMap::from([("orders/0".to_owned(), micros(session) + 1_000)]));
     }
 
     #[test]
@@ -292,7 +292,7 @@ mod tests {
             .wait(9_000);
         trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10).wait(150_000).poll(0, values(0..10));
         let group = trace.finish().measurements.groups.remove(GROUP).expect("one group");
-        assert_eq!(group.unread_us["orders/0"] / 1_000_000, 150);
+        assert_eq!(group.unconsumed_us["orders/0"] / 1_000_000, 150);
     }
 
     #[test]
@@ -305,7 +305,7 @@ mod tests {
             }
             trace.wait(5_000).owns(2, vec![partition()]);
             let group = trace.finish().measurements.groups.remove(GROUP).expect("one group");
-            group.unread_us.get("orders/0").map(|time| time / 1_000_000)
+            group.unconsumed_us.get("orders/0").map(|time| time / 1_000_000)
         };
         assert_eq!((unread(false), unread(true)), (None, Some(5)));
     }

@@ -80,7 +80,7 @@ mod tests {
     fn samples(mut trace: TraceBuilder, ms: u64) -> Vec<(Instant, u64)> {
         trace.wait(ms).accepted("a", 1, 10);
         let lag = trace.finish().measurements.groups.remove(GROUP).expect("one group").lag;
-        lag.iter().map(|lag| (Instant(lag.at_us), lag.records)).collect()
+        lag.iter().map(|lag| (Instant(lag.t_us), lag.records)).collect()
     }
 
     #[test]

@@ -508,8 +508,8 @@ mod tests {
             undecided(&mut trace, None);
             trace.poll(1, values(2..3));
             let (_, availability) = taken(trace);
-            assert!(availability.unread_us >= 30_000_000);
-            assert_eq!(availability.unread_because.as_deref(), because);
+            assert!(availability.unreadable_us >= 30_000_000);
+            assert_eq!(availability.unreadable_reason.as_deref(), because);
         }
     }
 
@@ -560,7 +560,7 @@ mod tests {
         let acked = trace.at();
         let (failovers, availability) = taken(trace);
         assert_eq!((failovers.len(), availability.unwritable_us), (0, acked.0 - sent.0));
-        assert_eq!(availability.windows[0].why, "ISR below min.insync.replicas");
+        assert_eq!(availability.windows[0].reason, "ISR below min.insync.replicas");
     }
 
     #[test]

@@ -170,10 +170,10 @@ impl Service {
         let held_up = std::mem::take(&mut self.held_up);
         let Some((last, since)) = last.zip(self.unread_since.take()) else { return };
         let pause = at - since.max(last);
-        if micros(pause) > self.availability.unread_us {
-            self.availability.unread_us = micros(pause);
+        if micros(pause) > self.availability.unreadable_us {
+            self.availability.unreadable_us = micros(pause);
             let is_for_one = pause >= STALL_THRESHOLD && held_up >= pause / 2;
-            self.availability.unread_because = is_for_one.then(transactions).flatten();
+            self.availability.unreadable_reason = is_for_one.then(transactions).flatten();
         }
     }
 
@@ -217,7 +217,7 @@ impl Service {
         let from = waited_since.map(|waited| waited.max(since).max(last));
         let Some(from) = from.filter(|from| *from < to) else { return };
         self.availability.unwritable_us += micros(to - from);
-        self.availability.windows.push(Window { from_us: from.0, to_us: to.0, why: why.to_owned() });
+        self.availability.windows.push(Window { from_us: from.0, to_us: to.0, reason: why.to_owned() });
     }
 
     /// Closes any open interruption, when the topic is deleted or the run ends.

@@ -7,7 +7,7 @@ use broker::time::Instant;
 use engine::history::{HistoryEvent, StreamEvent, task_name};
 use engine::plan::HostId;
 use engine::trace::{Fact, TraceEvent, WorldFact};
-use reports::model::{Answer, Stream, Takeover};
+use reports::model::{QueryResult, Stream, TaskMigration};
 use streams::assignor::TaskId;
 
 use crate::stream::{committed, partitions};
@@ -49,12 +49,12 @@ impl StreamMeter {
                 let opened = self.opened.remove(&(host, task)).unwrap_or(event.at);
                 let since =
                     stopped.iter().chain(self.paused.get(&before)).fold(opened, |first, one| first.min(*one));
-                self.taken.entry(name.clone()).or_default().takeovers.push(Takeover {
+                self.taken.entry(name.clone()).or_default().task_migrations.push(TaskMigration {
                     task: task_name(task),
                     from: model.name(before).to_owned(),
                     to: model.name(host).to_owned(),
                     t_us: event.at.0,
-                    stood_still_us: event.at.0 - since.0,
+                    unavailable_us: event.at.0 - since.0,
                     restore_us: event.at.0 - opened.0,
                     restored_records: restored,
                 });
@@ -71,9 +71,9 @@ impl StreamMeter {
                     partitions(facts, pull.from, end).flat_map(|one| committed(name, one, end, model));
                 let rows = pull.answer(script, changes.map(|(.., record)| record));
                 let rows = rows.iter().map(|row| row.fields().iter().map(ToString::to_string).collect());
-                Answer { query: pull.text.clone(), columns: pull.names.clone(), rows: rows.collect() }
+                QueryResult { query: pull.text.clone(), columns: pull.names.clone(), rows: rows.collect() }
             });
-            self.taken.entry(name.clone()).or_default().answers = answers.collect();
+            self.taken.entry(name.clone()).or_default().query_results = answers.collect();
         }
         self.taken
     }

@@ -502,7 +502,7 @@ mod tests {
         trace.retry(values(1..3)).hold(0, None, values(1..4)).hold(0, None, values(1..3));
         let result = trace.verdict(NAME);
         let doubled = &result.permitted[0];
-        assert_eq!((result.result, doubled.anomaly), (CheckResult::PermittedLoss, Harm::Doubled));
+        assert_eq!((result.result, doubled.anomaly), (CheckResult::PermittedLoss, Harm::Duplicated));
         assert_eq!(
             (doubled.records, doubled.offsets, doubled.reason.as_str()),
             (2, (3, 4), "acks=1 disables idempotence")

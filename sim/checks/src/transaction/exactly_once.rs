@@ -476,7 +476,7 @@ mod tests {
             trace.poll_copies(3, values(8..10));
             let result = trace.verdict(NAME);
             assert_eq!(result.result, wanted, "{is_assigned_by_broker} {generation}");
-            assert!(result.permitted.iter().all(|found| found.anomaly == Anomaly::Doubled));
+            assert!(result.permitted.iter().all(|found| found.anomaly == Anomaly::Duplicated));
         }
     }
 

@@ -728,7 +728,7 @@ impl Director {
             // A message fault that intercepted nothing had no effect.
             let is_empty = watch.fired > 0 && catches(&fault.verb) && view.caught(&fault.id) == 0;
             let unanswered = match &watch.refusal {
-                Some(_) => Some(UnfiredReason::Refused),
+                Some(_) => Some(UnfiredReason::Rejected),
                 None => self.orders.contains(&index).then_some(UnfiredReason::Unfinished),
             };
             let did = watch.fired > 0 && !is_empty && unanswered.is_none();
@@ -739,7 +739,7 @@ impl Director {
             let reason = if is_empty { UnfiredReason::NoEffect } else { missed };
             let detail = match reason {
                 _ if is_empty => "the fault fired, but no matching message was sent".to_owned(),
-                UnfiredReason::Refused => watch.refusal.clone().unwrap_or_default(),
+                UnfiredReason::Rejected => watch.refusal.clone().unwrap_or_default(),
                 UnfiredReason::Unfinished => {
                     "the admin operation was still in progress when the run ended".to_owned()
                 }

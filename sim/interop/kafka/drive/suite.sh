@@ -52,9 +52,9 @@ drive() {
 
 drive PASS scenarios/quickstart.toml --time 35s
 drive "PERMITTED: a record was written, but is no longer in its partition" $here/slow-followers.toml
-drive PASS $here/slow-followers.toml --variant acks-all
+drive PASS $here/slow-followers.toml@acks-all
 drive PASS $here/pipeline.toml --keep-topics
 whole
 cat "$NODES/init.txt"
-expect PASS run "$NODES/live.toml" --variant leader-crash
+expect PASS run "$NODES/live.toml@leader-crash"
 echo "all as expected"

@@ -2,7 +2,7 @@
 //! though no further fault fires.
 
 use broker::collections::VecMap;
-use reports::model::{CurvePoint, Effect, Turn};
+use reports::model::{CriticalEvent, CurvePoint, Effect};
 
 use super::ExplainContext;
 use crate::nemesis::LeftOut;
@@ -13,7 +13,7 @@ use crate::trace::{Fact, TraceEvent, WorldFact};
 const PARTS: u64 = 6;
 
 /// Returns the failure curve and, if it rises, the event at which it rises most.
-pub(super) fn measure(context: &ExplainContext<'_>) -> Option<(Vec<CurvePoint>, Option<Turn>)> {
+pub(super) fn measure(context: &ExplainContext<'_>) -> Option<(Vec<CurvePoint>, Option<CriticalEvent>)> {
     let trace = context.trace();
     let mut curve = Curve { context, failed: VecMap::new() };
     let end = context.symptom.at().0;
@@ -24,7 +24,7 @@ pub(super) fn measure(context: &ExplainContext<'_>) -> Option<(Vec<CurvePoint>, 
     let mut turn = None;
     while let Some(((from, before), (to, after))) = curve.steepest() {
         if to == from + 1 {
-            turn = Some(Turn { step: context.step(decisive_event(&trace[to..])), before, after });
+            turn = Some(CriticalEvent { step: context.step(decisive_event(&trace[to..])), before, after });
             break;
         }
         curve.at(curve.between(from, to))?;
@@ -69,7 +69,7 @@ impl Curve<'_> {
         let rise = |((_, before), (_, after)): &((usize, u32), (usize, u32))| after.saturating_sub(*before);
         let steepest = points().zip(points().skip(1)).max_by_key(rise);
         steepest.filter(|((_, before), (_, after))| {
-            Effect::of(*before, *after, self.context.effort.runs) <= Effect::Rarer
+            Effect::of(*before, *after, self.context.effort.runs) <= Effect::Reduces
         })
     }
 

@@ -4,7 +4,7 @@
 use broker::collections::sort_by_key;
 use broker::trace::Observation;
 use reports::Report;
-use reports::model::{Anomaly, Effect, Fault, Step, WhatIf};
+use reports::model::{Anomaly, Effect, Experiment, Fault, Step};
 
 use super::{ExplainContext, fired};
 use crate::check::{self, Kind};
@@ -17,7 +17,7 @@ use crate::triage::{Symptom, booted};
 const LINES: usize = 6;
 
 /// Selects the events of the explanation, in time order. The last one is the symptom.
-pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[WhatIf]) -> Vec<Step> {
+pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[Experiment]) -> Vec<Step> {
     let plan = &context.outcome.plan;
     let rule = first_broken_rule(context);
     let cause = rule.as_ref().unwrap_or(context.symptom);
@@ -53,7 +53,7 @@ pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[Wh
 /// Returns the faults that may have been necessary for the symptom. Those before the cause come first. Among
 /// them, held messages and data loss come first, since the other lines do not reveal them; then the most
 /// recent.
-fn needed(context: &ExplainContext<'_>, faults: &[WhatIf], cause: &Symptom) -> Vec<Step> {
+fn needed(context: &ExplainContext<'_>, faults: &[Experiment], cause: &Symptom) -> Vec<Step> {
     let is_idle = |event| faults.iter().any(|row| row.event == Some(event) && row.effect == Effect::None);
     let mut needed: Vec<&Fault> = context.firings().iter().rev().filter(|one| !is_idle(one.event)).collect();
     let is_telling =
@@ -66,9 +66,14 @@ fn needed(context: &ExplainContext<'_>, faults: &[WhatIf], cause: &Symptom) -> V
 fn add(lines: &mut Vec<Step>, step: &Step) {
     let has_room = lines.len() < LINES;
     match lines.iter_mut().find(|line| (line.t_us, &line.node) == (step.t_us, &step.node)) {
-        Some(line) if line.what.contains(&step.what) => {}
-        Some(line) if step.event <= line.event => line.what = format!("{}; {}", step.what, line.what),
-        Some(line) => (line.what, line.event) = (format!("{}; {}", line.what, step.what), step.event),
+        Some(line) if line.description.contains(&step.description) => {}
+        Some(line) if step.event <= line.event => {
+            line.description = format!("{}; {}", step.description, line.description)
+        }
+        Some(line) => {
+            (line.description, line.event) =
+                (format!("{}; {}", line.description, step.description), step.event)
+        }
         None if has_room => lines.push(step.clone()),
         None => {}
     }
@@ -92,7 +97,7 @@ fn evidence_steps(context: &ExplainContext<'_>, symptom: &Symptom, report: &Repo
     let told = |(kind, evidence)| {
         let mut step = step(plan, &evidence);
         if let Some(change) = report.isr_changes.iter().find(|change| change.event == Some(step.event)) {
-            step.what = format!("{} ({})", step.what, change.reason);
+            step.description = format!("{} ({})", step.description, change.reason);
         }
         (kind, step)
     };
@@ -123,7 +128,7 @@ fn of_clients(context: &ExplainContext<'_>) -> Vec<Step> {
             anomaly == Some(Anomaly::Unread) && place == Some(partition)
         }
         Fact::Client(HistoryEvent::Failed { .. } | HistoryEvent::Refused { .. }) => {
-            matches!(anomaly, Some(Anomaly::Failed | Anomaly::Doubled))
+            matches!(anomaly, Some(Anomaly::Failed | Anomaly::Duplicated))
         }
         _ => false,
     };

@@ -61,12 +61,12 @@ pub fn explain(
         verdict: symptom.verdict(),
         check: symptom.check.to_owned(),
         summary: symptom.sentence(),
-        lines: lines::choose(&context, &report, &faults),
+        events: lines::choose(&context, &report, &faults),
         prevented_by: symptom.remedy().map(str::to_owned),
         runs: effort.runs,
-        curve,
-        turn,
-        failed_as_it_is: as_it_is,
+        failure_curve: curve,
+        critical_event: turn,
+        baseline_failed: as_it_is,
         settings: what_if::settings(&context, &origin.parsed, as_it_is)?,
         faults,
         replay: format!("kafkasim replay {}", origin.choice(report.seed)),
@@ -171,5 +171,5 @@ fn continuation(plan: &Plan, after: u64, left_out: LeftOut, n: usize) -> Outcome
 }
 
 fn fired(firing: &Fault) -> Step {
-    Step::new(firing.event, firing.fired_at_us, "fault", &firing.what)
+    Step::new(firing.event, firing.fired_at_us, "fault", &firing.description)
 }

@@ -1,6 +1,6 @@
 //! Finds what would have prevented a failure by changing each setting and removing each fault, one at a time.
 
-use reports::model::{Effect, WhatIf};
+use reports::model::{Effect, Experiment};
 use scenarios::Parsed;
 
 use super::{ExplainContext, Tally, continuation, settings};
@@ -10,13 +10,13 @@ use crate::triage::{booted, read, substance, traced};
 
 /// For each fault that fired before the symptom, compares continuations from just before it with and without
 /// the fault.
-pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<WhatIf>> {
+pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<Experiment>> {
     let plan = &context.outcome.plan;
     let mut rows = Vec::new();
-    for firing in context.firings().iter().filter(|firing| firing.n == 1) {
+    for firing in context.firings().iter().filter(|firing| firing.occurrence == 1) {
         let change = match firing.kind.as_str() {
-            "heal" | "restart" => format!("not before the end of the run: {}", firing.what),
-            _ => format!("without {}", firing.what),
+            "heal" | "restart" => format!("not before the end of the run: {}", firing.description),
+            _ => format!("without {}", firing.description),
         };
         (context.effort.progress)(&change);
         let index = plan
@@ -26,7 +26,7 @@ pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<WhatIf>> {
             .expect("every fired fault is in the plan");
         let with = context.continued(plan, firing.event - 1, LeftOut::Nothing)?.failed;
         let without = with_the_same_faults(context, plan.clone(), firing.event - 1, LeftOut::Fault(index))?;
-        rows.push(WhatIf { event: Some(firing.event), ..row(context, change, with, without) });
+        rows.push(Experiment { event: Some(firing.event), ..row(context, change, with, without) });
     }
     Some(rows)
 }
@@ -34,7 +34,11 @@ pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<WhatIf>> {
 /// Tries each config change. A config applies from the start, so its runs are continued from when the clients
 /// start, like the baseline runs, of which `as_it_is` failed. Nothing is tried if too few failed to
 /// distinguish a fix from chance.
-pub(super) fn settings(context: &ExplainContext<'_>, parsed: &Parsed, as_it_is: u32) -> Option<Vec<WhatIf>> {
+pub(super) fn settings(
+    context: &ExplainContext<'_>,
+    parsed: &Parsed,
+    as_it_is: u32,
+) -> Option<Vec<Experiment>> {
     let plan = &context.outcome.plan;
     let mut rows = Vec::new();
     if Effect::of(0, as_it_is, context.effort.runs) == Effect::Unknown {
@@ -49,7 +53,7 @@ pub(super) fn settings(context: &ExplainContext<'_>, parsed: &Parsed, as_it_is: 
         let after = booted(&traced(&changed));
         let tally = with_the_same_faults(context, changed, after, LeftOut::Nothing)?;
         let set = setting.values.iter().map(|(path, value)| format!("{path}={value}")).collect();
-        rows.push(WhatIf { set, ..row(context, setting.words, as_it_is, tally) });
+        rows.push(Experiment { set, ..row(context, setting.words, as_it_is, tally) });
     }
     Some(rows)
 }
@@ -76,20 +80,20 @@ fn with_the_same_faults(
     context.continued(&plan, after, left_out)
 }
 
-fn row(context: &ExplainContext<'_>, change: String, otherwise: u32, mut tally: Tally) -> WhatIf {
+fn row(context: &ExplainContext<'_>, change: String, otherwise: u32, mut tally: Tally) -> Experiment {
     // The inconclusive runs might all have failed.
     let [best, worst] = [tally.failed, tally.failed + tally.void]
         .map(|failed| Effect::of(failed, otherwise, context.effort.runs));
     if tally.void > 0 {
         tally.instead.insert(format!("in {} a fault never fired, or time ran out", tally.void));
     }
-    WhatIf {
+    Experiment {
         change,
         set: Vec::new(),
         event: None,
         failed: tally.failed,
-        failed_otherwise: otherwise,
+        baseline_failed: otherwise,
         effect: if worst == Effect::None && best != worst { Effect::Unknown } else { worst },
-        instead: tally.instead.into_iter().collect(),
+        other_findings: tally.instead.into_iter().collect(),
     }
 }

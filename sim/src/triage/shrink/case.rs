@@ -51,8 +51,8 @@ impl Case {
     /// case, such as losing the only replica's disk.
     pub fn has_the_subject_of(&self, old: &Case) -> bool {
         let broken = |case: &Case| -> VecSet<_> {
-            let broken = promises(case.plan()).into_iter().filter(|promise| !promise.is_kept);
-            broken.map(|promise| (promise.ordeal, promise.because)).collect()
+            let broken = promises(case.plan()).into_iter().filter(|promise| !promise.holds);
+            broken.map(|promise| (promise.failure_mode, promise.reason)).collect()
         };
         let is_bounded = old.plan().bounds.contains_key(old.symptom.check) && old.plan().defects.is_empty();
         if old.symptom.anomaly().is_none() && !is_bounded {

@@ -16,11 +16,11 @@ impl Report {
             }
         }
         // Only a loss needs a responsible event. A setting alone can explain the other anomalies.
-        let lost = self.permitted_losses.iter().filter(|loss| loss.anomaly == Anomaly::Lost);
+        let lost = self.permitted_anomalies.iter().filter(|loss| loss.anomaly == Anomaly::Lost);
         for loss in lost.filter(|loss| loss.responsible.is_empty()) {
             out.push(format!("the permitted loss on {} has no responsible event", loss.partition));
         }
-        let broken = self.is_broken();
+        let broken = self.has_violation();
         let is_passing = matches!(self.verdict, Verdict::Pass | Verdict::PermittedLoss);
         if self.verdict == Verdict::Violation && !broken {
             out.push("a violation without a violated check or a panic".to_owned());
@@ -29,7 +29,11 @@ impl Report {
             out.push(format!("verdict {} with a violated check or a panic", self.verdict));
         }
         if self.outcome == Outcome::AsExpected && is_passing {
-            out.extend(self.gaps().into_iter().map(|gap| format!("verdict {}, but {gap}", self.verdict)));
+            out.extend(
+                self.inconclusive_reasons()
+                    .into_iter()
+                    .map(|gap| format!("verdict {}, but {gap}", self.verdict)),
+            );
         }
         if (self.verdict == Verdict::PermittedLoss) != self.has_unaccepted() && !broken {
             // An inconclusive run may have lost records too.
@@ -37,7 +41,7 @@ impl Report {
                 out.push(format!(
                     "verdict {} with {} permitted losses",
                     self.verdict,
-                    self.permitted_losses.len()
+                    self.permitted_anomalies.len()
                 ));
             }
         }
@@ -48,24 +52,27 @@ impl Report {
     /// Returns whether the run has a permitted anomaly that the scenario does not accept.
     fn has_unaccepted(&self) -> bool {
         let (kinds, causes) = (&self.expected.accept, &self.expected.accept_causes);
-        self.permitted_losses.iter().any(|loss| {
+        self.permitted_anomalies.iter().any(|loss| {
             !kinds.contains(&loss.anomaly) && !loss.cause.is_some_and(|cause| causes.contains(&cause))
         })
     }
 
-    /// Returns whether an `error` check was violated or a node panicked.
-    fn is_broken(&self) -> bool {
+    /// Returns whether a node panicked, or a check whose level is `error` was violated.
+    fn has_violation(&self) -> bool {
         let violated = self.violated().any(|check| check.level == CheckLevel::Error);
         violated || !self.panics.is_empty()
     }
 
     /// Returns the reasons why the run tested less than a pass requires.
-    pub(crate) fn gaps(&self) -> Vec<String> {
+    pub(crate) fn inconclusive_reasons(&self) -> Vec<String> {
         let unfired = self.unfired_faults.iter().filter(|_| !self.expected.accepts_unfired);
         let mut gaps: Vec<String> =
             unfired.map(|fault| format!("fault {} had no effect", fault.id)).collect();
         gaps.extend(
-            self.reach.iter().filter(|goal| !goal.ok).map(|goal| format!("goal {} was missed", goal.name)),
+            self.goals
+                .iter()
+                .filter(|goal| !goal.reached)
+                .map(|goal| format!("goal {} was missed", goal.name)),
         );
         let exercised = |result| matches!(result, CheckResult::Held | CheckResult::PermittedLoss);
         if !self.checks.iter().any(|check| exercised(check.result)) {

@@ -7,25 +7,25 @@ use serde::{Deserialize, Serialize};
 /// The guarantee that a configuration gives one topic, producer or group under one failure mode.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Promise {
+pub struct Guarantee {
     /// The subject: a topic name, `topic <- producer`, `group ID`, or `cluster` for the controller quorum.
     pub subject: String,
-    /// The failure mode.
-    pub ordeal: FailureMode,
-    /// Whether acknowledged records survive the failure without duplicates or reordering. For `absence`,
+    /// The kind of failure that the guarantee is about, such as a broker crash.
+    pub failure_mode: FailureMode,
+    /// Whether acknowledged records survive the failure without duplicates or reordering. For `node-outage`,
     /// whether writes, reads and elections remain available.
-    pub is_kept: bool,
+    pub holds: bool,
     /// The possible effect, e.g. `records may be lost`; null if the guarantee holds. It names each internal
     /// topic that is at risk, e.g. `__consumer_offsets`.
-    pub otherwise: Option<String>,
+    pub risk: Option<String>,
     /// The settings responsible, joined by `and`, e.g. `acks=1`; null if the guarantee holds or no setting is
     /// responsible.
-    pub because: Option<String>,
+    pub reason: Option<String>,
     /// The settings that would make the guarantee hold, e.g. `acks=all`; null if it holds or no setting
     /// would.
     pub remedy: Option<String>,
-    /// The causes that can explain the resulting anomalies; empty if the guarantee holds or only availability
-    /// is at risk.
+    /// The behaviours of Kafka through which the failure can affect records; empty if the guarantee holds or
+    /// only availability is at risk.
     #[serde(default)]
     pub causes: Vec<super::CauseKind>,
     /// The source for this behaviour, e.g. `KIP-966`; null if the guarantee holds.
@@ -33,8 +33,8 @@ pub struct Promise {
     pub source: Option<String>,
 }
 
-impl Promise {
-    /// The value of `because` for Kafka's default of not syncing each write to disk.
+impl Guarantee {
+    /// The value of `reason` for Kafka's default of not syncing each write to disk.
     pub const UNSYNCED: &str = "flush.messages above 1";
 }
 
@@ -46,42 +46,42 @@ pub enum FailureMode {
     /// One broker process crashes. Data written to the page cache survives.
     BrokerCrash,
     /// Several broker processes crash, together or in sequence.
-    SeveralCrashes,
+    MultipleBrokerCrashes,
     /// One machine loses power, and with it all unsynced data.
-    PowerLossOfOne,
+    BrokerPowerLoss,
     /// All machines lose power at the same time.
-    PowerLossOfAll,
+    ClusterPowerLoss,
     /// One broker restarts with an empty disk.
-    LostDisk,
+    DiskLoss,
     /// One machine is temporarily unavailable.
-    Absence,
+    NodeOutage,
     /// A produce response is lost, and the producer retries.
-    Retry,
+    ProducerRetry,
     /// A consumer group rebalances.
     Rebalance,
     /// A consumer or replica of a compacted topic is offline for up to the scenario's time limit, at most one
     /// day.
-    LongAbsence,
+    LongOutage,
     /// Timestamps and clocks are skewed by as much as the scenario specifies.
-    WrongTime,
+    ClockSkew,
     /// Clients keep writing to disks of the size that the scenario specifies.
-    SmallDisk,
+    LimitedDiskSpace,
 }
 
 impl FailureMode {
     /// All failure modes, in display order.
     pub const ALL: [FailureMode; 11] = [
         FailureMode::BrokerCrash,
-        FailureMode::SeveralCrashes,
-        FailureMode::PowerLossOfOne,
-        FailureMode::PowerLossOfAll,
-        FailureMode::LostDisk,
-        FailureMode::Absence,
-        FailureMode::Retry,
+        FailureMode::MultipleBrokerCrashes,
+        FailureMode::BrokerPowerLoss,
+        FailureMode::ClusterPowerLoss,
+        FailureMode::DiskLoss,
+        FailureMode::NodeOutage,
+        FailureMode::ProducerRetry,
         FailureMode::Rebalance,
-        FailureMode::LongAbsence,
-        FailureMode::WrongTime,
-        FailureMode::SmallDisk,
+        FailureMode::LongOutage,
+        FailureMode::ClockSkew,
+        FailureMode::LimitedDiskSpace,
     ];
 }
 
@@ -89,16 +89,16 @@ impl fmt::Display for FailureMode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             FailureMode::BrokerCrash => "a broker crash",
-            FailureMode::SeveralCrashes => "multiple broker crashes",
-            FailureMode::PowerLossOfOne => "power loss on one broker",
-            FailureMode::PowerLossOfAll => "power loss on all brokers",
-            FailureMode::LostDisk => "a disk loss",
-            FailureMode::Absence => "a node outage",
-            FailureMode::Retry => "a producer retry",
+            FailureMode::MultipleBrokerCrashes => "multiple broker crashes",
+            FailureMode::BrokerPowerLoss => "power loss on one broker",
+            FailureMode::ClusterPowerLoss => "power loss on all brokers",
+            FailureMode::DiskLoss => "a disk loss",
+            FailureMode::NodeOutage => "a node outage",
+            FailureMode::ProducerRetry => "a producer retry",
             FailureMode::Rebalance => "a group rebalance",
-            FailureMode::LongAbsence => "a long consumer or replica outage",
-            FailureMode::WrongTime => "clock or timestamp skew",
-            FailureMode::SmallDisk => "limited disk space",
+            FailureMode::LongOutage => "a long consumer or replica outage",
+            FailureMode::ClockSkew => "clock or timestamp skew",
+            FailureMode::LimitedDiskSpace => "limited disk space",
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use super::style::{Style, Tone, counted, printable};
 use super::verdict::is_internal;
-use crate::model::{FailureMode, Promise};
+use crate::model::{FailureMode, Guarantee};
 
 /// The subject of the guarantees that depend on the controller quorum.
 const CLUSTER: &str = "cluster";
@@ -14,25 +14,25 @@ const MAX_SURVIVES: usize = 2;
 const MAX_AT_RISK: usize = 4;
 
 /// Renders every guarantee, grouped by subject. Each risk is followed by its effect and its remedy.
-pub fn promises(promises: &[Promise], style: &Style) -> String {
-    let section = |promises: &[Promise]| {
-        let mut out = format!("{}\n", style.paint(Tone::Strong, &printable(&subject(&promises[0]))));
+pub fn guarantees(guarantees: &[Guarantee], style: &Style) -> String {
+    let section = |guarantees: &[Guarantee]| {
+        let mut out = format!("{}\n", style.paint(Tone::Strong, &printable(&subject(&guarantees[0]))));
         let kept: Vec<FailureMode> =
-            promises.iter().filter(|one| one.is_kept).map(|one| one.ordeal).collect();
+            guarantees.iter().filter(|one| one.holds).map(|one| one.failure_mode).collect();
         if !kept.is_empty() {
             out += &style.wrapped("  survives: ", Tone::Good, &listed(&kept));
         }
-        for promise in promises.iter().filter(|one| !one.is_kept) {
-            let risk = format!("{} ({})", promise.ordeal, setting(promise));
-            out += &style.wrapped("  at risk: ", Tone::Doubt, &risk);
-            let remedy = promise.remedy.as_ref().map(|remedy| format!("prevented by {remedy}"));
-            for text in promise.otherwise.iter().chain(&remedy) {
+        for guarantee in guarantees.iter().filter(|one| !one.holds) {
+            let risk = format!("{} ({})", guarantee.failure_mode, setting(guarantee));
+            out += &style.wrapped("  at risk: ", Tone::Warning, &risk);
+            let remedy = guarantee.remedy.as_ref().map(|remedy| format!("prevented by {remedy}"));
+            for text in guarantee.risk.iter().chain(&remedy) {
                 out += &style.wrapped("             ", Tone::Plain, text);
             }
         }
         out
     };
-    by_subject(promises).map(section).collect::<Vec<_>>().join("\n")
+    by_subject(guarantees).map(section).collect::<Vec<_>>().join("\n")
 }
 
 /// Returns the guarantee lines of a run: what each subject survives, then its risks with the setting
@@ -40,8 +40,8 @@ pub fn promises(promises: &[Promise], style: &Style) -> String {
 ///
 /// Without `has_details`, the number of lines is limited, `survives` lines are given for topics only, and the
 /// risk that follows from Kafka's default of not syncing each write is omitted.
-pub(super) fn summary(promises: &[Promise], has_details: bool) -> Vec<String> {
-    let (mut survives, mut at_risk) = (survives(promises, has_details), at_risk(promises, has_details));
+pub(super) fn summary(guarantees: &[Guarantee], has_details: bool) -> Vec<String> {
+    let (mut survives, mut at_risk) = (survives(guarantees, has_details), at_risk(guarantees, has_details));
     let total = survives.len() + at_risk.len();
     if !has_details {
         survives.truncate(MAX_SURVIVES);
@@ -55,15 +55,16 @@ pub(super) fn summary(promises: &[Promise], has_details: bool) -> Vec<String> {
     lines
 }
 
-fn survives(promises: &[Promise], has_details: bool) -> Vec<String> {
+fn survives(guarantees: &[Guarantee], has_details: bool) -> Vec<String> {
     // Topics and groups do not survive a failure that the controller quorum does not survive.
     let breaks_cluster =
-        |mode| promises.iter().any(|one| one.subject == CLUSTER && one.ordeal == mode && !one.is_kept);
-    let rows = by_subject(promises).filter(|own| has_details || is_about_topic(&own[0])).filter_map(|own| {
-        let kept = own.iter().filter(|one| one.is_kept && !breaks_cluster(one.ordeal));
-        let kept: Vec<FailureMode> = kept.map(|one| one.ordeal).collect();
-        (!kept.is_empty()).then(|| (listed(&kept), subject(&own[0])))
-    });
+        |mode| guarantees.iter().any(|one| one.subject == CLUSTER && one.failure_mode == mode && !one.holds);
+    let rows =
+        by_subject(guarantees).filter(|own| has_details || is_about_topic(&own[0])).filter_map(|own| {
+            let kept = own.iter().filter(|one| one.holds && !breaks_cluster(one.failure_mode));
+            let kept: Vec<FailureMode> = kept.map(|one| one.failure_mode).collect();
+            (!kept.is_empty()).then(|| (listed(&kept), subject(&own[0])))
+        });
     let line = |(modes, subjects): (String, Vec<String>)| {
         let verb = if subjects.len() == 1 { "survives" } else { "survive" };
         format!("{} {verb}: {modes}", named(&subjects, has_details))
@@ -71,9 +72,9 @@ fn survives(promises: &[Promise], has_details: bool) -> Vec<String> {
     grouped(rows).into_iter().map(line).collect()
 }
 
-fn at_risk(promises: &[Promise], has_details: bool) -> Vec<String> {
-    let broken = promises.iter().filter(|one| !one.is_kept && (has_details || !is_default_flush_risk(one)));
-    let by_setting = grouped(broken.map(|one| ((subject_at_risk(one), setting(one)), one.ordeal)));
+fn at_risk(guarantees: &[Guarantee], has_details: bool) -> Vec<String> {
+    let broken = guarantees.iter().filter(|one| !one.holds && (has_details || !is_default_flush_risk(one)));
+    let by_setting = grouped(broken.map(|one| ((subject_at_risk(one), setting(one)), one.failure_mode)));
     let rows = by_setting
         .into_iter()
         .map(|((subject, setting), modes)| (format!("{} ({setting})", listed(&modes)), subject));
@@ -84,41 +85,45 @@ fn at_risk(promises: &[Promise], has_details: bool) -> Vec<String> {
 }
 
 /// Returns whether this is the risk that every cluster has because Kafka does not sync each write by default.
-fn is_default_flush_risk(promise: &Promise) -> bool {
-    promise.ordeal == FailureMode::PowerLossOfAll
-        && setting(promise).split(" and ").any(|setting| setting == Promise::UNSYNCED)
+fn is_default_flush_risk(guarantee: &Guarantee) -> bool {
+    guarantee.failure_mode == FailureMode::ClusterPowerLoss
+        && setting(guarantee).split(" and ").any(|setting| setting == Guarantee::UNSYNCED)
 }
 
 /// Returns whether the subject is a topic of the scenario, and not a group or the cluster.
-pub(super) fn is_about_topic(promise: &Promise) -> bool {
-    !promise.subject.starts_with("group ") && promise.subject != CLUSTER
+pub(super) fn is_about_topic(guarantee: &Guarantee) -> bool {
+    !guarantee.subject.starts_with("group ") && guarantee.subject != CLUSTER
 }
 
 /// Returns the subject with its kind: `topic orders`, `topic orders (producer p-0)`, `group billing` or
 /// `cluster`.
-pub(super) fn subject(promise: &Promise) -> String {
-    match promise.subject.split_once(" <- ") {
+pub(super) fn subject(guarantee: &Guarantee) -> String {
+    match guarantee.subject.split_once(" <- ") {
         Some((topic, producer)) => format!("topic {topic} (producer {producer})"),
-        None if is_about_topic(promise) => format!("topic {}", promise.subject),
-        None => promise.subject.clone(),
+        None if is_about_topic(guarantee) => format!("topic {}", guarantee.subject),
+        None => guarantee.subject.clone(),
     }
 }
 
 /// Returns the subject and the internal topics that are at risk: `group billing (__consumer_offsets)`.
-fn subject_at_risk(promise: &Promise) -> String {
+fn subject_at_risk(guarantee: &Guarantee) -> String {
     let mut topics: Vec<&str> =
-        promise.otherwise.iter().flat_map(|text| text.split(' ')).filter(|word| is_internal(word)).collect();
+        guarantee.risk.iter().flat_map(|text| text.split(' ')).filter(|word| is_internal(word)).collect();
     topics.sort_unstable();
     topics.dedup();
-    if topics.is_empty() { subject(promise) } else { format!("{} ({})", subject(promise), topics.join(", ")) }
+    if topics.is_empty() {
+        subject(guarantee)
+    } else {
+        format!("{} ({})", subject(guarantee), topics.join(", "))
+    }
 }
 
-fn setting(promise: &Promise) -> &str {
-    promise.because.as_deref().unwrap_or("no setting prevents it")
+fn setting(guarantee: &Guarantee) -> &str {
+    guarantee.reason.as_deref().unwrap_or("no setting prevents it")
 }
 
-fn by_subject(promises: &[Promise]) -> impl Iterator<Item = &[Promise]> {
-    promises.chunk_by(|a, b| a.subject == b.subject)
+fn by_subject(guarantees: &[Guarantee]) -> impl Iterator<Item = &[Guarantee]> {
+    guarantees.chunk_by(|a, b| a.subject == b.subject)
 }
 
 /// Groups values by key, in the order in which the keys first appear.

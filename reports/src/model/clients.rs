@@ -57,11 +57,11 @@ pub struct Group {
     /// The longest time for which each partition (`topic/index`) had no consumer, after the group began to
     /// consume. Partitions that always had one are absent.
     #[serde(default)]
-    pub unread_us: BTreeMap<String, u64>,
+    pub unconsumed_us: BTreeMap<String, u64>,
     /// The setting that kept a departed member in the group, e.g. `session.timeout.ms=300000`, if that caused
-    /// the longest time in `unread_us`; null otherwise.
+    /// the longest time in `unconsumed_us`; null otherwise.
     #[serde(default)]
-    pub unread_because: Option<String>,
+    pub unconsumed_reason: Option<String>,
     /// The number of records delivered more than once.
     pub duplicates: u64,
     /// The number of acknowledged records that the group never received.
@@ -75,21 +75,21 @@ pub struct Group {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Lag {
-    /// Simulated time.
-    pub at_us: u64,
+    /// The simulated time of the sample, in microseconds.
+    pub t_us: u64,
     /// The number of committed records beyond the group's committed offsets, summed over its partitions.
     pub records: u64,
 }
 
-/// The coverage probes that a run hit.
+/// Which kinds of event, such as crashes or ISR shrinks, occurred in a run. Each kind has a counter.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Coverage {
-    /// The number of probes hit at least once.
-    pub probes_hit: u64,
-    /// The total number of probes.
-    pub probes_total: u64,
-    /// The names of the probes that were not hit, sorted.
+    /// The number of event counters, such as `isr_shrinks`, that are above zero.
+    pub counters_hit: u64,
+    /// The total number of event counters, including those that stayed at zero.
+    pub counters_total: u64,
+    /// The names of the event counters that stayed at zero, sorted.
     pub missed: Vec<String>,
 }
 
