@@ -37,7 +37,7 @@ pub fn tolerated_if(is_tolerated: bool) -> Severity {
 
 /// Returns `Unsure` if the history lacks the information to decide, and `Error` otherwise.
 pub fn unsure_if(is_incomplete: bool) -> Severity {
-    if is_incomplete { Severity::Unsure } else { Severity::Error }
+    if is_incomplete { Severity::Uncertain } else { Severity::Error }
 }
 
 /// The anomalies found so far in a history.
@@ -45,7 +45,7 @@ pub struct Findings<'a> {
     history: &'a History,
     counts: BTreeMap<(Severity, Anomaly), u64>,
     list: Vec<HistoryAnomaly>,
-    /// The record outcomes (`lost`, `doubled`, `reordered`) that the findings so far indicate for each
+    /// The record outcomes (`lost`, `duplicated`, `reordered`) that the findings so far indicate for each
     /// partition.
     shown: BTreeSet<(usize, &'static str)>,
 }
@@ -129,7 +129,7 @@ impl<'a> Findings<'a> {
             Outcome::Info => "info",
         };
         let (line, process) = (event.line as u64, history.text(op.process));
-        (event.index, HistoryStep { line, process, outcome: outcome.to_owned(), what })
+        (event.index, HistoryStep { line, process, outcome: outcome.to_owned(), description: what })
     }
 
     /// Returns the count of each anomaly and the findings that have evidence, both in report order.
@@ -139,7 +139,7 @@ impl<'a> Findings<'a> {
             anomaly: anomaly.name().to_owned(),
             severity,
             count,
-            meaning: anomaly.meaning().to_owned(),
+            description: anomaly.meaning().to_owned(),
         });
         (counts.collect(), self.list)
     }

@@ -8,7 +8,7 @@ use super::write::word;
 
 /// A variant of the scenario that `init` generates, which adds one common failure such as a leader crash.
 pub struct Question {
-    /// The variant's name, as in `SCENARIO@NAME`.
+    /// The variant's name, as in `SCENARIO@VARIANT`.
     pub name: &'static str,
     /// The title shown to the user, such as "What if a whole rack loses power?".
     pub asks: &'static str,
