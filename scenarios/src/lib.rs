@@ -19,16 +19,19 @@
 //! | `syntax/` | TOML, JSON, and the expression languages inside strings |
 //! | `walk/` | converts the spanned tree to the typed scenario |
 //! | `overrides.rs` | variants and `--set` |
+//! | [`faults`], [`print_fault`] | building typed faults, and printing them in scenario file syntax |
 //! | [`draft`] | programmatic editing of a scenario file |
 
 pub mod catalogue;
 pub mod diagnostic;
 pub mod draft;
+pub mod faults;
 mod language;
 pub mod load;
 pub mod model;
 pub mod names;
 mod overrides;
+pub mod print_fault;
 mod schema;
 pub mod shipped;
 mod spec;

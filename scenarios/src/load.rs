@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::Language;
 use crate::diagnostic::{Diagnostic, Report, Severity};
-use crate::model::{Fault, Scenario};
+use crate::model::Scenario;
 use crate::overrides;
 use crate::syntax::tree::Node;
 use crate::syntax::{json, print, toml};
@@ -130,20 +130,6 @@ impl Language {
             _ => Err(report),
         }
     }
-
-    /// Parses a single `[[fault]]` table from its keys. Does not check that its targets exist.
-    ///
-    /// # Errors
-    ///
-    /// Returns the same diagnostics as for a fault in a file.
-    pub fn parse_fault(&self, name: &str, text: &str) -> Result<Fault, Report> {
-        let (table, mut findings) = toml::parse(text);
-        let mut walk = Walk::new(text, self);
-        let fault = walk.fault(&table, 1);
-        findings.extend(walk.findings);
-        let report = Report::new(name, text.to_owned(), findings);
-        fault.filter(|_| report.error_count() == 0).ok_or(report)
-    }
 }
 
 impl Parsed {
@@ -157,17 +143,6 @@ impl Parsed {
     /// the wanted top-level keys. Comments are lost.
     pub fn to_toml(&self, is_wanted: impl Fn(&str) -> bool) -> String {
         print::print(&self.tree(), &is_wanted)
-    }
-
-    /// Returns the action of each of `scenario.faults` as a line of TOML: `crash = "broker(0)"`.
-    pub fn verbs(&self) -> Vec<String> {
-        let root = self.tree();
-        let tables = root.as_table().and_then(|root| root.get("fault")?.node.as_array()).unwrap_or_default();
-        let line = |(fault, table): (&crate::model::Fault, &Node)| {
-            let verb = table.as_table()?.get(fault.verb.word())?;
-            Some(format!("{} = {}", verb.key, print::value(&verb.node, false)))
-        };
-        self.scenario.faults.iter().zip(tables).map(|pair| line(pair).unwrap_or_default()).collect()
     }
 
     /// Returns the span of a top-level key, or of the override that replaces it; `None` if there is no such

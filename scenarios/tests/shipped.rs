@@ -3,7 +3,8 @@
 
 use std::path::Path;
 
-use scenarios::{Severity, shipped};
+use scenarios::model::{Fault, Span};
+use scenarios::{Parsed, Severity, shipped};
 use sim::language::LANGUAGE;
 
 fn root() -> &'static Path {
@@ -89,4 +90,45 @@ fn the_committed_schema_is_fresh() {
     }
     let is_fresh = std::fs::read_to_string(&committed).unwrap_or_default() == text;
     assert!(is_fresh, "run the tests with UPDATE_SCHEMAS=1 to write {}", committed.display());
+}
+
+/// Replaces a scenario's faults with their printed form, and asserts that they parse to the same values.
+fn assert_faults_round_trip(parsed: &Parsed) {
+    let without_spans = |parsed: &Parsed| -> Vec<Fault> {
+        let (faults, span) = (parsed.scenario.faults.iter().cloned(), Span::default());
+        faults.map(|fault| Fault { span, trigger_span: span, verb_span: span, ..fault }).collect()
+    };
+    let (faults, rest) =
+        (without_spans(parsed), parsed.to_toml(|key| !["fault", "variant", "sweep"].contains(&key)));
+    let tables: String = faults.iter().map(Fault::to_string).collect();
+    let inline: Vec<String> = faults.iter().map(Fault::to_inline_table).collect();
+    for text in [format!("{rest}\n{tables}"), format!("fault = [{}]\n{rest}", inline.join(", "))] {
+        let again = LANGUAGE.parse("printed.toml", &text).unwrap_or_else(|report| panic!("{report}\n{text}"));
+        assert_eq!(without_spans(&again), faults, "{text}");
+    }
+}
+
+#[test]
+fn every_shipped_fault_round_trips_through_the_printer() {
+    let paths = shipped::files(root()).unwrap().into_iter().map(|file| file.path);
+    for path in paths.chain([root().join("tests/all-keys.toml")]) {
+        assert_faults_round_trip(&LANGUAGE.load(&path).unwrap());
+    }
+}
+
+#[test]
+fn rare_values_round_trip_through_the_printer() {
+    let base = LANGUAGE.load(&root().join("quickstart.toml")).unwrap().to_toml(|key| key != "variant");
+    for effect in [
+        "loss = 0",
+        "loss = 0.000001, bandwidth = '1500kbit'",
+        "delay = { dist = 'uniform', min = '0s', max = '1000001us' }",
+        "delay = { dist = 'normal', mean = '5ms', stddev = '1ms' }",
+        "delay = { dist = 'lognormal', median = '5ms', p99 = '1m' }",
+        "delay = { dist = 'pareto', min = '1ms', alpha = 2 }",
+    ] {
+        let times = "at = { log_uniform = ['1s', '2s'] }\nfor = { choice = ['1s', '2.5s'] }";
+        let text = format!("{base}\n[[fault]]\n{times}\nlink = {{ target = 'brokers', {effect} }}");
+        assert_faults_round_trip(&LANGUAGE.parse("rare.toml", &text).unwrap());
+    }
 }

@@ -11,7 +11,7 @@ use broker::metadata::{FEATURES, KRAFT_VERSION};
 use broker::wire::ApiKey;
 use reports::model::{Anomaly, CauseKind};
 use scenarios::catalogue::{ConfigKind, ConfigSpec, Configs, Effect, Section};
-use scenarios::model::{ConfigMap, Span, Stream};
+use scenarios::model::{ConfigMap, Message, Span, Stream};
 use scenarios::{CheckName, ConfigRule, DefectName, Diagnostic, Language, Partitions, SqlReader};
 use streams::sql::{SqlError, compile};
 use streams::topology::Topology;
@@ -57,6 +57,16 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
         .chain(documented()),
     ),
 });
+
+/// Returns the requests of an API, as a kind of message that a fault can hold or drop.
+pub fn request(api: ApiKey) -> Message {
+    Message { api: format!("{api:?}"), key: api as i16, is_response: false }
+}
+
+/// Returns the responses of an API, as a kind of message that a fault can hold or drop.
+pub fn response(api: ApiKey) -> Message {
+    Message { is_response: true, ..request(api) }
+}
 
 /// Validates a topic's configs as the controller would, and checks that a broker cordons only its own log
 /// directories.

@@ -28,6 +28,15 @@ pub struct Fault {
     pub verb_span: Span,
 }
 
+impl Fault {
+    /// Creates a fault that has no phase and no source text. Its id is empty and is not printed; set one
+    /// before adding the fault to a [`Scenario`](super::Scenario).
+    pub fn new(trigger: Trigger, verb: Verb, duration: Option<Micros>) -> Fault {
+        let (id, duration, span) = (String::new(), duration.map(Value::Fixed), Span::default());
+        Fault { id, phase: None, trigger, verb, duration, span, trigger_span: span, verb_span: span }
+    }
+}
+
 /// The trigger of a fault. Times count from the start of the fault's phase or, if it names none, from the
 /// start of the run (simulated time zero, as in reports).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +58,23 @@ pub enum Trigger {
     /// `on = { point, node, partition, nth }`: fires at the matching event. With `after`, only events after
     /// that fault has completed count. `within` limits the wait.
     On { point: Point, after: Option<String>, within: Option<Micros> },
+}
+
+impl Trigger {
+    /// Creates a trigger that fires at a fixed time.
+    pub fn at(time: Micros) -> Trigger {
+        Trigger::At { at: Value::Fixed(time) }
+    }
+
+    /// Creates a trigger that fires at an injection point.
+    pub fn on(point: Point) -> Trigger {
+        Trigger::On { point, after: None, within: None }
+    }
+
+    /// Creates a trigger that fires the first time that a condition is true.
+    pub fn when(condition: Condition) -> Trigger {
+        Trigger::When { condition, once: true, within: None }
+    }
 }
 
 table! {

@@ -42,6 +42,13 @@ table! {
     }
 }
 
+impl From<Message> for MessageFilter {
+    /// Creates a filter that matches every message of this kind.
+    fn from(message: Message) -> MessageFilter {
+        MessageFilter { message, from: None, to: None, nth: None }
+    }
+}
+
 /// The `as` key, which binds a name to the senders or receivers.
 const AS: KeySpec = optional(
     "as",

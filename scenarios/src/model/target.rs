@@ -57,6 +57,16 @@ pub enum Target {
 }
 
 impl Target {
+    /// Returns the target for all nodes: `brokers + controllers`.
+    pub fn nodes() -> Target {
+        Target::Brokers + Target::Controllers
+    }
+
+    /// Returns the target for `count` random members of this one.
+    pub fn random(self, count: u32) -> Target {
+        Target::Random { count, of: Box::new(self) }
+    }
+
     /// Calls `visit` for this target and for every target inside it.
     pub fn walk(&self, visit: &mut dyn FnMut(&Target)) {
         visit(self);
@@ -98,6 +108,22 @@ impl Target {
                 );
         });
         is_static
+    }
+}
+
+impl std::ops::Add for Target {
+    type Output = Target;
+
+    fn add(self, other: Target) -> Target {
+        Target::Union(Box::new(self), Box::new(other))
+    }
+}
+
+impl std::ops::Sub for Target {
+    type Output = Target;
+
+    fn sub(self, other: Target) -> Target {
+        Target::Minus(Box::new(self), Box::new(other))
     }
 }
 
@@ -160,6 +186,13 @@ pub enum PartitionIndex {
     One(u32),
     /// All partitions: `/*`. A target is then the union over them, and a condition must hold for each.
     All,
+}
+
+impl PartitionRef {
+    /// Creates a reference to one partition of a topic.
+    pub fn new(topic: &str, index: u32) -> PartitionRef {
+        PartitionRef { topic: topic.to_owned(), partition: PartitionIndex::One(index) }
+    }
 }
 
 impl fmt::Display for PartitionRef {

@@ -1,5 +1,4 @@
-//! Fault types and their parameters. To add one, add a variant of [`Verb`], a row in [`VERBS`], a table if it
-//! has several parameters, and an arm in `sim/engine/src/nemesis/injection.rs` that injects it.
+//! Fault types and their parameters. `CONTRIBUTING.md` says how to add one.
 
 use serde::{Deserialize, Serialize};
 
@@ -368,6 +367,43 @@ impl Verb {
             },
             Verb::Heal { .. } => Vec::new(),
             Verb::Operate { operation, .. } => operation.target().into_iter().collect(),
+        }
+    }
+
+    /// Returns the target of an action on hosts; `None` for network faults, heals and admin operations.
+    pub fn host_target_mut(&mut self) -> Option<&mut Target> {
+        match self {
+            Verb::Crash { target, .. }
+            | Verb::Restart { target }
+            | Verb::Shutdown { target, .. }
+            | Verb::RollingRestart { target, .. }
+            | Verb::Pause { target, .. }
+            | Verb::Disk(DiskFault { target, .. })
+            | Verb::Clock(ClockFault { target, .. })
+            | Verb::MetadataLag { target, .. }
+            | Verb::Fence { target, .. } => Some(target),
+            Verb::Partition { .. }
+            | Verb::Link { .. }
+            | Verb::Reset { .. }
+            | Verb::HalfOpen { .. }
+            | Verb::Hold { .. }
+            | Verb::Drop { .. }
+            | Verb::Heal { .. }
+            | Verb::Operate { .. } => None,
+        }
+    }
+
+    /// Returns whether the action stays in effect until it is undone, so that it needs a duration or a heal.
+    pub fn lasts(&self) -> bool {
+        match self {
+            Verb::Restart { .. }
+            | Verb::RollingRestart { .. }
+            | Verb::Reset { .. }
+            | Verb::HalfOpen { .. }
+            | Verb::Heal { .. }
+            | Verb::Operate { .. } => false,
+            Verb::Clock(clock) => clock.speed().is_some(),
+            _ => true,
         }
     }
 

@@ -3,11 +3,14 @@
 
 use broker::ids::{NodeId, TopicPartition};
 use broker::time::Duration;
+use broker::wire::ApiKey;
+use scenarios::faults::{self, HostFault};
+use scenarios::model::{Message, MessageFilter, Micros, PartitionRef, Target};
 
-use crate::language::LANGUAGE;
+use crate::language::{request, response};
 use crate::plan::{HostId, Plan, PlannedMember};
 use crate::run::RunState;
-use crate::soak::{MESSAGES, SimRng};
+use crate::soak::{SimRng, messages};
 use crate::world::InFlightMessage;
 
 /// The context for choosing a move's targets at one point in the run.
@@ -23,56 +26,85 @@ pub(super) struct Aim<'a> {
     pub rng: &'a mut SimRng,
 }
 
+/// A class of hosts from which a target is chosen.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Role {
+    Broker,
+    /// A follower of the partition that the run focuses on.
+    Follower,
+    Controller,
+    Voter,
+    /// A controller that is not a voter.
+    Observer,
+    Client,
+    /// A client that reads records.
+    Consumer,
+    /// A member of the group that the run focuses on.
+    Member,
+    /// A broker, an initial voter or a client.
+    Any,
+}
+
 impl Aim<'_> {
-    /// Replaces each `<word>` placeholder in a fault template. Returns `None` if a placeholder has no
-    /// candidate now.
-    pub fn fill(&mut self, verb: &str) -> Option<String> {
-        let parts = verb.split(['<', '>']).enumerate();
-        parts.map(|(n, part)| if n % 2 == 0 { Some(part.to_owned()) } else { self.word(part) }).collect()
+    /// Samples a host with this role. Returns `None` if there is none now.
+    pub fn host(&mut self, role: Role) -> Option<Target> {
+        host_target(self.run_state.plan, self.victim(&self.hosts(role))?)
     }
 
-    fn word(&mut self, word: &str) -> Option<String> {
+    /// Returns the partition that the run focuses on.
+    pub fn partition(&self) -> Option<PartitionRef> {
+        self.partition.map(|one| PartitionRef::new(&one.topic, one.partition as u32))
+    }
+
+    /// Samples a network delay that is shorter than the broker session timeout.
+    pub fn delay(&mut self) -> Micros {
+        micros(beat(self.run_state.plan) * self.rng.pick(&[1, 3]))
+    }
+
+    /// Returns the generator of a disk loss, or of a power loss if some broker is also a controller.
+    pub fn worst_crash(&self) -> HostFault {
         let plan = self.run_state.plan;
-        match word {
-            "topic" => Some(self.partition?.topic.to_string()),
-            "partition" => self.partition.map(|one| format!("{}/{}", one.topic, one.partition)),
-            "way" => Some(self.rng.pick(&["request", "response"]).to_owned()),
-            "talk" => Some(self.rng.pick(&talk(plan)).to_owned()),
-            "beats" => Some(format!("{}us", (beat(plan) * self.rng.number(&[1, 3])).as_micros())),
-            "loss" => Some(
-                if brokers(plan).iter().all(|one| may_forget(plan, *one)) { "wipe" } else { "power" }
-                    .to_owned(),
-            ),
-            "passing" => self.message(),
-            "own" => self.own_message(),
-            _ => name(plan, self.victim(&self.hosts(word))?),
-        }
+        let may_wipe = brokers(plan).iter().all(|one| may_forget(plan, *one));
+        if may_wipe { faults::disk_loss } else { faults::power_loss }
     }
 
-    /// Returns all hosts that a placeholder can stand for.
-    fn hosts(&self, word: &str) -> Vec<HostId> {
+    /// Samples either the requests or the responses of an API.
+    pub fn message_of(&mut self, api: ApiKey) -> Message {
+        if self.rng.one_in(2) { request(api) } else { response(api) }
+    }
+
+    /// Samples a filter for either the Fetch requests or the Fetch responses between these nodes.
+    pub fn fetch_among(&mut self, nodes: Target) -> MessageFilter {
+        MessageFilter { from: Some(nodes.clone()), to: Some(nodes), ..self.message_of(ApiKey::Fetch).into() }
+    }
+
+    /// Samples a kind of message that the plan's clients cause.
+    pub fn client_message(&mut self) -> Message {
+        self.rng.pick(&talk(self.run_state.plan))
+    }
+
+    fn hosts(&self, role: Role) -> Vec<HostId> {
         let RunState { plan, view, .. } = self.run_state;
         let hosts =
             |nodes: &[NodeId]| nodes.iter().filter_map(|node| view.host_of(*node)).collect::<Vec<_>>();
         let but =
             |all: Vec<HostId>, not: Vec<HostId>| all.into_iter().filter(|one| !not.contains(one)).collect();
         let state = self.partition.and_then(|partition| view.partition(partition));
-        match word {
-            "broker" => brokers(plan),
-            "follower" => {
+        match role {
+            Role::Broker => brokers(plan),
+            Role::Follower => {
                 state.map_or(Vec::new(), |one| but(hosts(&one.replicas), hosts(one.leader.as_slice())))
             }
-            "controller" => plan.controllers(),
-            "voter" => hosts(view.voters()),
-            "observer" => but(plan.controllers(), hosts(view.voters())),
-            "client" => applications(plan),
-            "reader" => but(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
-            "member" => {
+            Role::Controller => plan.controllers(),
+            Role::Voter => hosts(view.voters()),
+            Role::Observer => but(plan.controllers(), hosts(view.voters())),
+            Role::Client => applications(plan),
+            Role::Consumer => but(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
+            Role::Member => {
                 let members = plan.members.iter().filter(|one| Some(one.group.as_str()) == self.group);
                 members.map(|one| one.host).collect()
             }
-            "machine" => [brokers(plan), plan.voters(), applications(plan)].concat(),
-            _ => unreachable!("unknown placeholder <{word}> in a move"),
+            Role::Any => [brokers(plan), plan.voters(), applications(plan)].concat(),
         }
     }
 
@@ -98,26 +130,26 @@ impl Aim<'_> {
     }
 
     /// Returns a filter for one of the messages currently in flight.
-    fn message(&mut self) -> Option<String> {
+    pub fn in_flight_message(&mut self) -> Option<MessageFilter> {
         let InFlightMessage { from, to, api_key, is_response, .. } = any(&self.passing, self.rng)?;
-        let (api, _) = LANGUAGE.apis.iter().find(|(_, key)| *key == api_key)?;
-        let way = if is_response { "response" } else { "request" };
-        let (from, to) = (name(self.run_state.plan, from)?, name(self.run_state.plan, to)?);
-        Some(format!("message = \"{api} {way}\", from = \"{from}\", to = \"{to}\""))
+        let message = Message { is_response, ..request(ApiKey::of_code(api_key)?) };
+        let (from, to) = (host_target(self.run_state.plan, from)?, host_target(self.run_state.plan, to)?);
+        Some(MessageFilter { message, from: Some(from), to: Some(to), nth: None })
     }
 
     /// Returns a filter for a request that a member of the group sends, or for its response.
-    fn own_message(&mut self) -> Option<String> {
-        let (plan, host) = (self.run_state.plan, self.victim(&self.hosts("member"))?);
+    pub fn member_message(&mut self) -> Option<MessageFilter> {
+        let (plan, host) = (self.run_state.plan, self.victim(&self.hosts(Role::Member))?);
         let api = self.rng.pick(&requests(plan.members.iter().find(|one| one.host == host)?));
-        let (way, end) = if self.rng.one_in(2) { ("request", "from") } else { ("response", "to") };
-        Some(format!("message = \"{api} {way}\", {end} = \"{}\"", name(plan, host)?))
+        let (message, member) = (self.message_of(api), Some(host_target(plan, host)?));
+        let (from, to) = if message.is_response { (None, member) } else { (member, None) };
+        Some(MessageFilter { message, from, to, nth: None })
     }
 }
 
 /// Returns a random element, or `None` if the slice is empty.
 pub(super) fn any<T: Clone>(all: &[T], rng: &mut SimRng) -> Option<T> {
-    (!all.is_empty()).then(|| all[rng.place(all.len())].clone())
+    (!all.is_empty()).then(|| rng.pick(all))
 }
 
 /// Returns the time unit of moves, a "beat": a tenth of the broker session timeout.
@@ -125,12 +157,18 @@ pub(super) fn beat(plan: &Plan) -> Duration {
     plan.first_controller().session_timeout / 10
 }
 
-/// Returns the target expression for a host in a scenario file, if there is one.
-pub(super) fn name(plan: &Plan, host: HostId) -> Option<String> {
-    let numbered =
-        |word: &str, all: Vec<HostId>| Some(format!("{word}({})", all.iter().position(|one| *one == host)?));
-    let client = || applications(plan).contains(&host).then(|| format!("client({})", plan.host_name(host)));
-    numbered("broker", plan.brokers()).or_else(|| numbered("controller", plan.controllers())).or_else(client)
+/// Converts a duration to the scenario language's type.
+pub(super) fn micros(duration: Duration) -> Micros {
+    Micros(duration.as_micros() as u64)
+}
+
+/// Returns the target that names a host; `None` for a client that the scenario does not declare.
+pub(super) fn host_target(plan: &Plan, host: HostId) -> Option<Target> {
+    let client =
+        || applications(plan).contains(&host).then(|| Target::Client(plan.host_name(host).to_owned()));
+    let index = |all: Vec<HostId>| Some(all.iter().position(|one| *one == host)? as u32);
+    let controller = || index(plan.controllers()).map(Target::Controller);
+    index(plan.brokers()).map(Target::Broker).or_else(controller).or_else(client)
 }
 
 /// Returns the brokers that are in service, excluding standby brokers.
@@ -151,26 +189,26 @@ pub(super) fn may_forget(plan: &Plan, host: HostId) -> bool {
 }
 
 /// Returns the kinds of messages that this plan's clients cause.
-fn talk(plan: &Plan) -> Vec<&'static str> {
+fn talk(plan: &Plan) -> Vec<Message> {
     let has_transactions = plan.members.iter().any(|member| member.transactional_id().is_some());
-    let is_sent = |message: &&str| match *message {
+    let is_sent = |message: &Message| match &message.api {
         name if name.contains("Txn") => has_transactions,
         name if name.contains("Group") || name.contains("Offset") => !plan.members.is_empty(),
         name => name.contains("Produce"),
     };
-    MESSAGES.into_iter().filter(is_sent).collect()
+    messages().into_iter().filter(is_sent).collect()
 }
 
 /// Returns the APIs by which a group member gets its assignment and commits its progress.
-pub(super) fn requests(member: &PlannedMember) -> Vec<&'static str> {
-    let joins: &[&str] = match member.config.get("group.protocol").is_none_or(|name| name == "classic") {
-        true => &["JoinGroup", "SyncGroup"],
-        false => &["ConsumerGroupHeartbeat"],
+pub(super) fn requests(member: &PlannedMember) -> Vec<ApiKey> {
+    let joins: &[ApiKey] = match member.config.get("group.protocol").is_none_or(|name| name == "classic") {
+        true => &[ApiKey::JoinGroup, ApiKey::SyncGroup],
+        false => &[ApiKey::ConsumerGroupHeartbeat],
     };
-    let commits: &[&str] = match (member.transactional_id(), member.number()) {
-        (Some(_), _) => &["Produce", "TxnOffsetCommit", "EndTxn"],
-        (None, Some(_)) => &["Produce", "OffsetCommit"],
-        (None, None) => &["OffsetCommit"],
+    let commits: &[ApiKey] = match (member.transactional_id(), member.number()) {
+        (Some(_), _) => &[ApiKey::Produce, ApiKey::TxnOffsetCommit, ApiKey::EndTxn],
+        (None, Some(_)) => &[ApiKey::Produce, ApiKey::OffsetCommit],
+        (None, None) => &[ApiKey::OffsetCommit],
     };
     [joins, commits].concat()
 }

@@ -2,7 +2,11 @@
 
 use scenarios::Parsed;
 use scenarios::diagnostic::Report;
-use scenarios::model::{Fault, Micros, PhaseEnd, PhaseKind, Scenario};
+use scenarios::faults;
+use scenarios::model::{
+    Compare, Condition, Fault, Measure, Micros, Operand, Operation, PhaseEnd, PhaseKind, Scenario, Trigger,
+    Verb,
+};
 
 use crate::language::LANGUAGE;
 use crate::plan::{Plan, PlanError};
@@ -28,15 +32,15 @@ const SCRIPT: [&str; 12] = [
 const FOR_EVER: Micros = Micros::from_secs(100_000);
 /// The run length to use where it does not matter.
 const ANY: Micros = Micros::from_secs(1);
-/// A fault that never fires and exists only to give the run an admin client. A run has one only if its file
-/// contains an admin request, and a random walk does not know at the start whether it will make one.
-pub(super) const OPERATOR: &str = r#"# Never asked for: it is why this run has an operator.
-[[fault]]
-id = "operator"
-when = "time() < 0s"
-admin = { update_feature = { name = "group.version", level = 1 } }
 
-"#;
+/// Returns a fault that never fires and exists only to give the run an admin client. A run has one only if
+/// its file contains an admin request, and a random walk does not know at the start whether it will make one.
+pub(super) fn operator_fault() -> Fault {
+    let (left, right) = (Operand::Measure(Measure::Time), Operand::Duration(Micros(0)));
+    let never = Trigger::when(Condition::Compare { left, op: Compare::Less, right });
+    let action = faults::admin(Operation::UpdateFeature { name: "group.version".to_owned(), level: 1 });
+    Fault { id: "operator".to_owned(), ..Fault::new(never, action, None) }
+}
 
 /// The reason a scenario cannot serve as the base of a search.
 #[derive(Debug, thiserror::Error)]
@@ -49,14 +53,6 @@ pub enum BaseScenarioError {
     Plan(#[from] PlanError),
 }
 
-/// A `[[fault]]` of the original scenario file.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Own<'a> {
-    pub fault: &'a Fault,
-    /// The fault's action, as a line of TOML.
-    pub verb: &'a str,
-}
-
 /// A base scenario: a cluster and its clients, without faults.
 #[derive(Debug, Clone)]
 pub(super) struct BaseScenario {
@@ -66,8 +62,6 @@ pub(super) struct BaseScenario {
     digest: String,
     /// The original scenario, with its faults.
     own: Parsed,
-    /// The action of each original fault, as a line of TOML.
-    verbs: Vec<String>,
 }
 
 impl BaseScenario {
@@ -76,18 +70,17 @@ impl BaseScenario {
         let is_wanted = |key: &str| key != "variant" && !SCRIPT.contains(&key);
         let name = parsed.scenario.name.clone();
         let text = parsed.to_toml(is_wanted);
-        let (own, verbs) = (parsed.clone(), parsed.verbs());
-        let base =
-            BaseScenario { name, text, scenario: own.scenario.clone(), digest: String::new(), own, verbs };
+        let own = parsed.clone();
+        let base = BaseScenario { name, text, scenario: own.scenario.clone(), digest: String::new(), own };
         let bare = base.parse(&base.file("ground", "", ANY))?;
         Ok(BaseScenario { scenario: bare.scenario, digest: bare.source_digest, ..base })
     }
 
     /// Returns this base scenario with an admin client added.
-    pub fn with_operator(&self) -> Result<BaseScenario, BaseScenarioError> {
+    pub fn with_operator(&self) -> BaseScenario {
         let mut base = self.clone();
-        base.scenario.faults = self.parse(&self.file("operator", OPERATOR, ANY))?.scenario.faults;
-        Ok(base)
+        base.scenario.faults = vec![operator_fault()];
+        base
     }
 
     /// Parses a scenario file that was generated from this base scenario.
@@ -107,13 +100,14 @@ impl BaseScenario {
     }
 
     /// Returns the `[[fault]]` tables of the original scenario.
-    pub fn own_faults(&self) -> impl Iterator<Item = Own<'_>> {
-        self.own.scenario.faults.iter().zip(&self.verbs).map(|(fault, verb)| Own { fault, verb })
+    pub fn own_faults(&self) -> &[Fault] {
+        &self.own.scenario.faults
     }
 
-    /// Returns whether an original fault is valid on its own, without any other fault.
-    pub fn bears(&self, own: &Own<'_>) -> bool {
-        self.parse(&self.file("alone", &format!("[[fault]]\nat = \"1s\"\n{}\n", own.verb), ANY)).is_ok()
+    /// Returns whether a scenario file with only this action is valid, so that it can reproduce a run.
+    pub fn is_valid_alone(&self, action: &Verb) -> bool {
+        let fault = Fault::new(Trigger::at(ANY), action.clone(), None);
+        self.parse(&self.file("alone", &fault.to_string(), ANY)).is_ok()
     }
 
     /// Returns a short hash that identifies this cluster and its clients.

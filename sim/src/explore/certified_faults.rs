@@ -1,11 +1,15 @@
 //! The fault types that `certify` covers.
 
-use broker::collections::sort;
+use broker::collections::{sort, sort_by_key};
 use broker::time::Duration;
+use broker::wire::ApiKey;
+use scenarios::faults::{self, HostFault};
 use scenarios::model::{Micros, PartitionIndex, Target, Verb};
 
-use super::aim::{applications, brokers, may_forget, name, requests};
-use super::base::{BaseScenario, BaseScenarioError, Own};
+use super::aim::{applications, brokers, host_target, may_forget, micros, requests};
+use super::base::{BaseScenario, BaseScenarioError};
+use super::script::Step;
+use crate::language::response;
 use crate::plan::{HostId, Plan};
 use crate::seed::Seed;
 
@@ -17,9 +21,8 @@ const VICTIMS: usize = 5;
 #[derive(Debug, Clone)]
 pub(super) struct FaultType {
     pub name: String,
-    /// Each fault and its duration, in scenario file syntax. Empty if the fault refers to another fault's
-    /// target.
-    pub moves: Vec<String>,
+    /// One fault for each target. Empty if the fault refers to another fault's target.
+    pub moves: Vec<Step>,
     pub leaders: Leaders,
     /// The time after which the fault ends or is healed.
     pub length: Duration,
@@ -49,11 +52,11 @@ impl FaultType {
         let own_plan = base.own_plan(seed)?;
         let own_verbs: Vec<&str> = own_plan.faults.iter().map(|fault| fault.verb.word()).collect();
         let mut all = FaultType::usual(&base.plan(seed, &[], None)?, outage, &own_verbs);
-        for own @ Own { fault, verb } in base.own_faults().filter(|own| is_unusual(&own.fault.verb)) {
+        for fault in base.own_faults().iter().filter(|fault| is_unusual(&fault.verb)) {
             let planned = own_plan.faults.iter().find(|planned| planned.id == fault.id);
             let length = planned.and_then(|planned| planned.hold_us);
-            let lasts = length.map(|us| format!("\nfor = \"{}\"", Micros(us))).unwrap_or_default();
-            let moves = Vec::from_iter(base.bears(&own).then(|| format!("{verb}{lasts}")));
+            let step = Step { action: fault.verb.clone(), duration: length.map(Micros) };
+            let moves = Vec::from_iter(base.is_valid_alone(&fault.verb).then_some(step));
             if moves.is_empty() || all.iter().all(|known| known.moves != moves) {
                 all.push(FaultType {
                     name: format!("the file's {} ({})", fault.verb.word(), fault.id),
@@ -83,45 +86,35 @@ impl FaultType {
         sort(&mut machines);
         machines.dedup();
         let disks: Vec<HostId> = machines.iter().copied().filter(|host| may_forget(plan, *host)).collect();
-        let each = |who: &[HostId], verb: &str| {
-            let text = format!("{verb}\nfor = \"{}ms\"", outage.as_millis());
-            who.iter().filter_map(|host| Some(text.replace("{}", &name(plan, *host)?))).collect::<Vec<_>>()
+        let duration = Some(Micros::from_millis(outage.as_millis() as u64));
+        let each = |hosts: &[HostId], generate: HostFault| -> Vec<Step> {
+            let targets = hosts.iter().filter_map(|host| host_target(plan, *host));
+            targets.map(|target| Step { action: generate(target), duration }).collect()
         };
-        let all = "crash = { target = \"brokers + controllers\", mode = \"power\" }\nfor = \"1s\"".to_owned();
-        let (crash, pause) = ("crash = \"{}\"", "pause = \"{}\"");
+        let all = Step { action: faults::power_loss(Target::nodes()), duration: Some(Micros::from_secs(1)) };
         let certified_faults = [
-            (true, "any 1 crash", Move, each(&machines, crash)),
-            (
-                true,
-                "any 1 power loss",
-                Move,
-                each(&machines, "crash = { target = \"{}\", mode = \"power\" }"),
-            ),
-            (
-                true,
-                "loss of any 1 broker's disk",
-                Move,
-                each(&disks, "crash = { target = \"{}\", mode = \"wipe\" }"),
-            ),
-            (true, "any 1 machine cut off", Move, each(&machines, "partition = { isolate = \"{}\" }")),
+            (true, "any 1 crash", Move, each(&machines, faults::crash)),
+            (true, "any 1 power loss", Move, each(&machines, faults::power_loss)),
+            (true, "loss of any 1 broker's disk", Move, each(&disks, faults::disk_loss)),
+            (true, "any 1 machine cut off", Move, each(&machines, faults::isolate)),
             (true, "power loss of all machines", Move, vec![all]),
-            (true, "any 1 answer to a producer lost", Stay, vec![lost("Produce")]),
+            (true, "any 1 answer to a producer lost", Stay, vec![lost(ApiKey::Produce)]),
             (true, "any 1 answer to a group's member lost", Stay, answers_to_members(plan)),
-            (true, "crash of any 1 application", Stay, each(&clients, crash)),
+            (true, "crash of any 1 application", Stay, each(&clients, faults::crash)),
             (
                 has("shutdown") || has("rolling_restart"),
                 "any 1 shutdown",
                 Move,
-                each(&machines, "shutdown = \"{}\""),
+                each(&machines, faults::shutdown),
             ),
-            (has("pause"), "any 1 machine paused", Move, each(&machines, pause)),
-            (has("pause"), "any 1 application paused", Stay, each(&clients, pause)),
-            (has("fence"), "any 1 broker fenced", MoveLater, each(&servers, "fence = \"{}\"")),
+            (has("pause"), "any 1 machine paused", Move, each(&machines, faults::pause)),
+            (has("pause"), "any 1 application paused", Stay, each(&clients, faults::pause)),
+            (has("fence"), "any 1 broker fenced", MoveLater, each(&servers, faults::fence)),
             (
                 has("metadata_lag"),
                 "any 1 broker without news",
                 MoveLater,
-                each(&servers, "metadata_lag = \"{}\""),
+                each(&servers, faults::metadata_lag),
             ),
         ];
         let possible =
@@ -160,16 +153,16 @@ fn may_be_several(target: &Target) -> bool {
 }
 
 /// Returns a fault that drops the next response of this API.
-fn lost(api: &str) -> String {
-    format!("drop = {{ message = \"{api} response\", nth = 1 }}")
+fn lost(api: ApiKey) -> Step {
+    Step { action: faults::drop_next(response(api)), duration: None }
 }
 
 /// Returns a fault for each API whose response gives a member its assignment or confirms its offsets or
 /// transactions.
-fn answers_to_members(plan: &Plan) -> Vec<String> {
-    let mut apis: Vec<&str> =
-        plan.members.iter().flat_map(requests).filter(|api| *api != "Produce").collect();
-    sort(&mut apis);
+fn answers_to_members(plan: &Plan) -> Vec<Step> {
+    let mut apis: Vec<ApiKey> =
+        plan.members.iter().flat_map(requests).filter(|api| *api != ApiKey::Produce).collect();
+    sort_by_key(&mut apis, |api| response(*api).api);
     apis.dedup();
     apis.into_iter().map(lost).collect()
 }
@@ -179,11 +172,9 @@ fn answers_to_members(plan: &Plan) -> Vec<String> {
 pub(super) const LATE: Duration = Duration::from_millis(500);
 
 /// Returns a fault that delays traffic between brokers, which a network may do at any time.
-pub(super) fn lateness() -> String {
-    format!(
-        "link = {{ between = [\"brokers\", \"brokers\"], delay = \"300ms\" }}\nfor = \"{}ms\"",
-        LATE.as_millis()
-    )
+pub(super) fn lateness() -> Step {
+    let action = faults::slow_links(Target::Brokers, Micros::from_millis(300));
+    Step { action, duration: Some(micros(LATE)) }
 }
 
 /// Returns how long a node must be down for other nodes to detect it.

@@ -11,7 +11,7 @@ use broker::time::{Duration, Instant};
 use scenarios::model::{Point, Trigger};
 use serde::{Deserialize, Serialize};
 
-use super::script::Script;
+use super::script::{Script, Step};
 use super::tree::Chooser;
 use crate::nemesis::POINTS;
 use crate::plan::HostId;
@@ -59,8 +59,8 @@ pub struct InjectionPoints {
 /// point after it.
 pub(super) struct Enumeration {
     /// The first fault. One of `second`, if there are any, follows within `between`.
-    pub first: String,
-    pub second: Vec<String>,
+    pub first: Step,
+    pub second: Vec<Step>,
     pub between: Duration,
     /// How long a node must be down for other nodes to detect it.
     pub absence: Duration,
@@ -100,7 +100,7 @@ impl Enumeration {
     }
 
     /// Returns the possible next moves; empty once all moves have been made.
-    fn moves(&self) -> &[String] {
+    fn moves(&self) -> &[Step] {
         match self.script.len() {
             0 => std::slice::from_ref(&self.first),
             1 => &self.second,
@@ -172,7 +172,7 @@ impl Enumeration {
         let moves = self.moves();
         let way = self.chooser.choose(moves.len() as u32 + 1);
         self.count(|points| points.tried += 1);
-        let Some(what) = moves.get(way as usize).cloned() else {
+        let Some(step) = moves.get(way as usize).cloned() else {
             if is_new {
                 self.state.news = now;
             }
@@ -181,7 +181,7 @@ impl Enumeration {
         let meeting = Instant((now + ARRIVAL).as_micros().next_multiple_of(MEETINGS_US));
         (self.state.since, self.state.way) = (now, way);
         self.state.meeting = (self.merging == Merging::Runs).then_some(meeting);
-        self.script.inject(Trigger::On { point, after: None, within: None }, &what, now, None)
+        self.script.inject(Trigger::on(point), step, now, None)
     }
 }
 

@@ -39,7 +39,7 @@ use crate::run::{Outcome, RunOptions, SearchStrategy, Stage, simulate, simulate_
 use crate::seed::Seed;
 use crate::soak::{Find, permitted};
 pub use base::BaseScenarioError;
-use base::{BaseScenario, OPERATOR};
+use base::{BaseScenario, operator_fault};
 use certified_faults::{FaultType, Leaders};
 use enumeration::Enumeration;
 pub use enumeration::{InjectionPoints, Merging};
@@ -191,7 +191,7 @@ impl SearchSpace {
         ways: Branching,
         means: BranchMode,
     ) -> Result<Branches<Leaf>, ExploreError> {
-        let base = Arc::new(self.base.with_operator()?);
+        let base = Arc::new(self.base.with_operator());
         let plan = base.plan(seed, &[], None).map_err(BaseScenarioError::Plan)?;
         let strategy = |chooser: Chooser, made: Made| -> Box<dyn SearchStrategy> {
             Box::new(Walk::new(&plan, ways, chooser, Script::new(base.clone(), seed, made)))
@@ -247,7 +247,7 @@ impl SearchSpace {
             &certified_faults[if let With::Another(other) = with { other } else { kind }],
         );
         let base = match one.is_request() || other.is_request() {
-            true => Arc::new(self.base.with_operator()?),
+            true => Arc::new(self.base.with_operator()),
             false => self.base.clone(),
         };
         let plan = base.plan(seed, &[], None).map_err(BaseScenarioError::Plan)?;
@@ -327,7 +327,8 @@ fn leaf(plan: &Plan, chooser: Chooser, strategy: &dyn Fn(Chooser, Made) -> Box<d
     let outcome = simulate_with_strategy(plan, &Stage::kafka(), options, strategy(chooser, made.clone()));
     let mut moves = made.lock().unwrap_or_else(PoisonError::into_inner).clone();
     if plan.operator.is_some() {
-        moves.faults.insert_str(0, OPERATOR);
+        let comment = "# This fault never fires. It only gives the run an admin client.";
+        moves.faults.insert_str(0, &format!("{comment}\n{}\n", operator_fault()));
     }
     if moves.length_us == 0 {
         // The run ended before its last move: nothing may be healed before that time.

@@ -4,11 +4,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
-use scenarios::model::{Fault, Micros, PhaseKind, Point, Trigger, Value};
+use scenarios::model::{Fault, Micros, PhaseKind, Point, Trigger, Verb};
 use serde::{Deserialize, Serialize};
 
 use super::base::BaseScenario;
-use crate::language::LANGUAGE;
 use crate::nemesis::point_of;
 use crate::plan::HostId;
 use crate::run::{PlanUpdate, RunState};
@@ -17,6 +16,14 @@ use crate::trace::{Fact, WorldFact};
 
 /// The distance to data loss that counts as near: one more failure loses records.
 const NEAR: u32 = 1;
+
+/// A fault that has no trigger yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Step {
+    pub action: Verb,
+    /// The time after which the action is undone, if it is.
+    pub duration: Option<Micros>,
+}
 
 /// The moves made in a run, in scenario file syntax.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -112,24 +119,19 @@ impl Script {
     pub fn inject(
         &mut self,
         trigger: Trigger,
-        verb: &str,
+        step: Step,
         now: Instant,
         ends_in: Option<Duration>,
     ) -> Option<PlanUpdate> {
         let id = name(self.faults.len() + 1);
-        let when = match &trigger {
-            Trigger::On { point, .. } => format!("on = {point}"),
-            Trigger::At { at: Value::Fixed(at) } => format!("at = \"{at}\""),
-            _ => unreachable!("a move is triggered only by `at` or `on`"),
-        };
-        let keys = format!("id = \"{id}\"\n{when}\n{verb}\n\n");
-        self.faults
-            .push(LANGUAGE.parse_fault(&id, &keys).unwrap_or_else(|error| panic!("invalid move: {error}")));
+        let is_due = matches!(trigger, Trigger::On { .. });
+        let fault = Fault { id, ..Fault::new(trigger, step.action, step.duration) };
         let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
-        made.faults.extend(["[[fault]]\n", &keys]);
+        made.faults += &format!("{fault}\n");
         made.count += 1;
         drop(made);
-        self.plan_update(now, ends_in, matches!(trigger, Trigger::On { .. }))
+        self.faults.push(fault);
+        self.plan_update(now, ends_in, is_due)
     }
 
     /// Returns the fault id of the last move.

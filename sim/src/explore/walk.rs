@@ -7,11 +7,11 @@ use std::sync::LazyLock;
 
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
-use scenarios::model::{Micros, Point, Trigger, Value};
+use scenarios::model::{Micros, Point, Trigger, Verb};
 
-use super::aim::{Aim, any, beat};
-use super::moves::{MoveSet, OPENINGS, lasts};
-use super::script::Script;
+use super::aim::{Aim, any, beat, micros};
+use super::moves::{MoveSet, OPENINGS};
+use super::script::{Script, Step};
 use super::tree::Chooser;
 use crate::nemesis::TURNING_POINTS;
 use crate::plan::{HostId, Plan};
@@ -113,8 +113,8 @@ impl Walk {
     /// Returns the trigger of the next move, if the move is due.
     fn trigger(&mut self, now: Instant) -> Option<Trigger> {
         match (self.turn.take(), self.next?) {
-            (_, at) if now >= at => Some(Trigger::At { at: Value::Fixed(Micros(at.as_micros())) }),
-            (turn, _) => Some(Trigger::On { point: turn?, after: None, within: None }),
+            (_, at) if now >= at => Some(Trigger::at(Micros(at.as_micros()))),
+            (turn, _) => Some(Trigger::on(turn?)),
         }
     }
 
@@ -132,25 +132,26 @@ impl Walk {
         SimRng::new(run_state.plan.seed, &format!("explore/{:?}/{}", self.chooser.path(), self.script.len()))
     }
 
-    /// Samples the next move, in scenario file syntax.
-    fn draw(&mut self, run_state: &RunState<'_>, world: &dyn Control, rng: &mut SimRng) -> String {
+    /// Samples the next move.
+    fn draw(&mut self, run_state: &RunState<'_>, world: &dyn Control, rng: &mut SimRng) -> Step {
         let (partition, group, targeted) =
             (self.partition.as_ref(), self.group.as_deref(), &mut self.targeted);
         let mut aim = Aim { run_state, passing: world.passing(), partition, group, targeted, rng };
         loop {
-            let (verb, beats) = match self.script.len() {
+            let (generate, beats) = match self.script.len() {
                 0 => (aim.rng.pick(OPENINGS), AWAY),
                 _ => {
                     let move_set =
                         self.move_set.get_or_insert_with(|| MoveSet::deal(run_state.plan, aim.rng));
-                    (move_set.draw(aim.rng), aim.rng.number(&LENGTHS))
+                    (move_set.draw(aim.rng), aim.rng.pick(&LENGTHS))
                 }
             };
-            match aim.fill(verb) {
-                Some(text) if lasts(verb) => {
-                    return format!("{text}\nfor = \"{}\"", Micros((self.beat * beats).as_micros() as u64));
+            match generate(&mut aim) {
+                Some(action) => {
+                    // A drop ends with the one message that it matches.
+                    let lasts = action.lasts() && !matches!(action, Verb::Drop { .. });
+                    return Step { action, duration: lasts.then(|| micros(self.beat * beats)) };
                 }
-                Some(text) => return text,
                 // It may be that no move in this set has a target.
                 None if aim.rng.one_in(20) => self.move_set = None,
                 None => {}
@@ -162,12 +163,12 @@ impl Walk {
     fn wait(&mut self, trigger: &Trigger, now: Instant, rng: &mut SimRng) {
         let (turns, beats) = match self.script.len() {
             // The first move's target has been detected as down, is about to return, or is back.
-            0 => (Vec::new(), rng.number(&[AWAY - 8, AWAY - 1, AWAY + 10])),
+            0 => (Vec::new(), rng.pick(&[AWAY - 8, AWAY - 1, AWAY + 10])),
             _ if rng.one_in(3) => {
                 (TURNS.iter().copied().filter(|_| rng.one_in(2)).collect(), ROLE_CHANGE_WAIT)
             }
-            _ if matches!(trigger, Trigger::On { .. }) => (Vec::new(), rng.number(&GAPS).max(NOTICE)),
-            _ => (Vec::new(), rng.number(&GAPS)),
+            _ if matches!(trigger, Trigger::On { .. }) => (Vec::new(), rng.pick(&GAPS).max(NOTICE)),
+            _ => (Vec::new(), rng.pick(&GAPS)),
         };
         self.awaited = (turns, now + AT_ONCE..now + self.beat * (ROLE_CHANGE_WAIT - NOTICE));
         self.next = (self.script.len() + 1 < self.ways.moves).then(|| now + AT_ONCE + self.beat * beats);
@@ -196,9 +197,9 @@ impl SearchStrategy for Walk {
     fn steer(&mut self, run_state: &RunState<'_>, world: &dyn Control) -> Option<PlanUpdate> {
         let trigger = self.trigger(run_state.now)?;
         let mut rng = self.branch(run_state);
-        let text = self.draw(run_state, world, &mut rng);
+        let step = self.draw(run_state, world, &mut rng);
         self.wait(&trigger, run_state.now, &mut rng);
-        self.script.inject(trigger, &text, run_state.now, self.next.is_none().then(|| self.beat * AFTERMATH))
+        self.script.inject(trigger, step, run_state.now, self.next.is_none().then(|| self.beat * AFTERMATH))
     }
 
     fn wake(&self) -> Option<Instant> {

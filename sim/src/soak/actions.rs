@@ -1,174 +1,159 @@
 //! Generates fault actions on machines, links and messages.
 
-use super::Kind;
-use super::script::{FaultAction, Script};
+use broker::wire::ApiKey;
+use scenarios::faults::{self, HostFault};
+use scenarios::model::{
+    ClockFault, CrashMode, Direction, DiskMode, Distribution, Halves, Heal, LinkScope, Links, Message,
+    MessageFilter, Micros, Milli, PartitionShape, Ppm, RollingMode, Target, Verb,
+};
 
-/// The kinds of messages that are worth delaying or dropping.
-pub const MESSAGES: [&str; 18] = [
-    "AlterPartition request",
-    "AlterPartition response",
-    "Fetch request",
-    "Fetch response",
-    "Produce request",
-    "Produce response",
-    "BrokerRegistration request",
-    "BrokerRegistration response",
-    "BrokerHeartbeat request",
-    "Vote response",
-    "InitProducerId response",
-    "OffsetCommit response",
-    "JoinGroup response",
-    "SyncGroup response",
-    "ConsumerGroupHeartbeat response",
-    "WriteTxnMarkers request",
-    "EndTxn response",
-    "TxnOffsetCommit request",
-];
+use super::script::{Script, loses_data};
+use crate::language::{request, response};
+
+/// Returns the kinds of messages that are worth delaying or dropping.
+pub fn messages() -> [Message; 18] {
+    [
+        request(ApiKey::AlterPartition),
+        response(ApiKey::AlterPartition),
+        request(ApiKey::Fetch),
+        response(ApiKey::Fetch),
+        request(ApiKey::Produce),
+        response(ApiKey::Produce),
+        request(ApiKey::BrokerRegistration),
+        response(ApiKey::BrokerRegistration),
+        request(ApiKey::BrokerHeartbeat),
+        response(ApiKey::Vote),
+        response(ApiKey::InitProducerId),
+        response(ApiKey::OffsetCommit),
+        response(ApiKey::JoinGroup),
+        response(ApiKey::SyncGroup),
+        response(ApiKey::ConsumerGroupHeartbeat),
+        request(ApiKey::WriteTxnMarkers),
+        response(ApiKey::EndTxn),
+        request(ApiKey::TxnOffsetCommit),
+    ]
+}
 
 impl Script<'_> {
-    /// Generates a process crash. Crashes that lose data come from [`Script::hazard`].
-    pub fn crash(&mut self) -> FaultAction {
-        let target = self.any_host();
-        let bind = self.bind();
-        FaultAction::lasting(format!("crash = {{ target = \"{target}\"{bind} }}"))
+    /// Generates a process crash, which loses no data.
+    pub fn crash(&mut self) -> Verb {
+        Verb::Crash { target: self.any_host(), mode: CrashMode::Process, bind: self.bind() }
     }
 
     /// Generates a crash that loses unsynced data or the whole disk.
-    pub fn hazard(&mut self) -> FaultAction {
-        if self.base.kind == Kind::Safe {
-            return self.careful_hazard();
+    pub fn lossy_crash(&mut self) -> Verb {
+        if self.base.is_safe() {
+            return self.survivable_lossy_crash();
         }
         // The metadata quorum gives no guarantees if a voter forgets its vote.
-        let (mode, target) = match self.rng.one_in(3) {
-            true => ("wipe", "random(brokers - controllers)".to_owned()),
-            false => ("power", self.nodes()),
-        };
-        FaultAction::lasting(format!("crash = {{ target = \"{target}\", mode = \"{mode}\" }}"))
+        match self.rng.one_in(3) {
+            true => faults::disk_loss((Target::Brokers - Target::Controllers).random(1)),
+            false => faults::power_loss(self.nodes()),
+        }
     }
 
-    /// Generates a data-losing crash that a safe plan must survive: of one broker, while every ISR is full,
-    /// at most once per plan. It needs eligible leader replicas (KIP-966); without them the last ISR member
-    /// may be the one that lost data.
-    fn careful_hazard(&mut self) -> FaultAction {
-        if self.had_hazard || !self.base.has_elr {
+    /// Generates a data-losing crash that a safe plan must survive: of one broker, at most once per plan. It
+    /// needs eligible leader replicas (KIP-966); without them the last ISR member may be the one that lost
+    /// data.
+    fn survivable_lossy_crash(&mut self) -> Verb {
+        if self.faults.iter().any(|fault| loses_data(&fault.verb)) || !self.base.has_elr {
             return self.crash();
         }
-        self.had_hazard = true;
-        let is_alone = self.base.is_isolated && self.rng.one_in(3);
-        let mode = if is_alone { "wipe" } else { "power" };
-        let broker = self.rng.between(0, self.base.brokers - 1);
-        let action =
-            FaultAction::lasting(format!("crash = {{ target = \"broker({broker})\", mode = \"{mode}\" }}"));
-        FaultAction { trigger: Some("when = \"all_isr_full\"".to_owned()), ..action }
+        let loses_disk = self.base.is_isolated && self.rng.one_in(3);
+        let broker = Target::Broker(self.rng.between(0, self.base.brokers - 1));
+        if loses_disk { faults::disk_loss(broker) } else { faults::power_loss(broker) }
     }
 
-    pub fn restart(&mut self) -> FaultAction {
-        FaultAction::done(format!("restart = \"{}\"", self.nodes()))
+    pub fn rolling_restart(&mut self) -> Verb {
+        use RollingMode::{Power, Process, Shutdown};
+        let modes: &[_] =
+            if self.base.is_safe() { &[Shutdown, Process] } else { &[Shutdown, Process, Power] };
+        Verb::RollingRestart {
+            target: self.rng.pick(&[Target::Brokers, Target::Controllers, Target::nodes()]),
+            mode: self.rng.pick(modes),
+            gap: Micros::from_millis(self.rng.pick(&[100, 1_000, 3_000])),
+            down: Micros::from_secs(1),
+        }
     }
 
-    pub fn shutdown(&mut self) -> FaultAction {
-        let target = self.any_host();
-        let bind = self.bind();
-        FaultAction::lasting(format!("shutdown = {{ target = \"{target}\"{bind} }}"))
-    }
-
-    pub fn rolling_restart(&mut self) -> FaultAction {
-        let target = self.rng.pick(&["brokers", "controllers", "brokers + controllers"]);
-        let is_safe = self.base.kind == Kind::Safe;
-        let mode =
-            self.rng.pick(if is_safe { &["shutdown", "process"] } else { &["shutdown", "process", "power"] });
-        let gap = self.rng.pick(&["100ms", "1s", "3s"]);
-        FaultAction::done(format!(
-            "rolling_restart = {{ target = \"{target}\", mode = \"{mode}\", gap = \"{gap}\", down = \"1s\" }}"
-        ))
-    }
-
-    pub fn pause(&mut self) -> FaultAction {
-        let target = self.any_host();
-        let bind = self.bind();
-        FaultAction::lasting(format!("pause = {{ target = \"{target}\"{bind} }}"))
-    }
-
-    pub fn partition_network(&mut self) -> FaultAction {
-        let one_way = self.rng.pick(&["", "", ", one_way = \"inbound\"", ", one_way = \"outbound\""]);
-        let links = self.rng.pick(&[
-            "",
-            ", links = \"replication\"",
-            ", links = \"controller\"",
-            ", links = \"client\"",
-        ]);
-        let shape = match self.rng.between(0, 9) {
-            0 => "halves = \"brokers + controllers\"".to_owned(),
-            1 => format!("halves = [\"{}\", \"brokers\"]{one_way}", self.broker()),
-            2 => "groups = [\"random(brokers)\", \"controllers\"]".to_owned(),
-            3 => "bridge = \"random(brokers)\"".to_owned(),
-            4 => "ring = \"brokers\"".to_owned(),
-            5 | 6 => format!("isolate = \"{}\"{one_way}", self.any_host()),
-            _ => format!("isolate = \"{}\", from = \"brokers + controllers\"{one_way}", self.nodes()),
+    pub fn partition_network(&mut self) -> Verb {
+        use PartitionShape::{Bridge, Groups, Isolate, Ring};
+        let one_way = self.rng.pick(&[None, None, Some(Direction::Inbound), Some(Direction::Outbound)]);
+        let links = self.rng.pick(&[Links::All, Links::Replication, Links::Controller, Links::Client]);
+        let (shape, one_way) = match self.rng.between(0, 9) {
+            0 => (PartitionShape::Halves(Halves::Drawn { of: Target::nodes() }), None),
+            1 => (
+                PartitionShape::Halves(Halves::Given { one: self.broker(), other: Target::Brokers }),
+                one_way,
+            ),
+            2 => (Groups(vec![Target::Brokers.random(1), Target::Controllers]), None),
+            3 => (Bridge { bridge: Target::Brokers.random(1) }, None),
+            4 => (Ring { ring: Target::Brokers }, None),
+            5 | 6 => (Isolate { isolate: self.any_host(), from: None }, one_way),
+            _ => (Isolate { isolate: self.nodes(), from: Some(Target::nodes()) }, one_way),
         };
-        FaultAction::lasting(format!("partition = {{ {shape}{links} }}"))
+        Verb::Partition { shape, one_way, links, bind: None }
     }
 
-    pub fn link(&mut self) -> FaultAction {
-        let effect = self.rng.pick(&[
-            "delay = \"100ms\"",
-            "delay = { dist = \"exp\", mean = \"300ms\" }",
-            "loss = 0.1",
-            "bandwidth = \"1Mbit\"",
+    pub fn degrade_links(&mut self) -> Verb {
+        let (delay, loss, bandwidth) = self.rng.pick(&[
+            (Some(Distribution::constant(Micros::from_millis(100))), Ppm(0), None),
+            (Some(Distribution::Exponential { mean: Micros::from_millis(300) }), Ppm(0), None),
+            (None, Ppm(100_000), None),
+            (None, Ppm(0), Some(1_000_000)),
         ]);
         let scope = match self.rng.one_in(2) {
-            true => format!("target = \"{}\"", self.any_host()),
-            false => format!("between = [\"{}\", \"{}\"]", self.nodes(), self.any_host()),
+            true => LinkScope::Node { target: self.any_host() },
+            false => LinkScope::Between { one: self.nodes(), other: self.any_host() },
         };
-        FaultAction::lasting(format!("link = {{ {scope}, {effect} }}"))
+        Verb::Link { scope, delay, loss, bandwidth }
     }
 
-    pub fn connections(&mut self) -> FaultAction {
-        let verb = self.rng.pick(&["reset", "half_open"]);
-        FaultAction::done(match self.rng.one_in(2) {
-            true => format!("{verb} = \"{}\"", self.any_host()),
-            false => format!("{verb} = {{ between = [\"{}\", \"{}\"] }}", self.any_host(), self.nodes()),
-        })
+    pub fn break_connections(&mut self) -> Verb {
+        let is_reset = self.rng.one_in(2);
+        let scope = match self.rng.one_in(2) {
+            true => LinkScope::Node { target: self.any_host() },
+            false => LinkScope::Between { one: self.any_host(), other: self.nodes() },
+        };
+        if is_reset { Verb::Reset { scope } } else { Verb::HalfOpen { scope } }
     }
 
     /// Generates a fault that holds messages, or drops them along with their connection.
-    pub fn net(&mut self) -> FaultAction {
-        let verb = self.rng.pick(&["hold", "hold", "drop"]);
-        let message = self.rng.pick(&MESSAGES);
-        let from = if self.rng.one_in(4) { format!(", from = \"{}\"", self.nodes()) } else { String::new() };
-        let to = if self.rng.one_in(4) { format!(", to = \"{}\"", self.nodes()) } else { String::new() };
-        let nth = self.rng.pick(&["", ", nth = 1", ", nth = 3"]);
-        FaultAction::net(format!("{verb} = {{ message = \"{message}\"{from}{to}{nth} }}"))
+    pub fn intercept_messages(&mut self) -> Verb {
+        let holds = self.rng.pick(&[true, true, false]);
+        let what = MessageFilter {
+            message: self.rng.pick(&messages()),
+            from: self.rng.one_in(4).then(|| self.nodes()),
+            to: self.rng.one_in(4).then(|| self.nodes()),
+            nth: self.rng.pick(&[None, Some(1), Some(3)]),
+        };
+        if holds { faults::hold(what) } else { Verb::Drop { what, bind: None } }
     }
 
     /// Generates a fault that degrades brokers: metadata lag, fencing, a slow or failed disk, or a skewed
     /// clock.
-    pub fn degrade_brokers(&mut self) -> FaultAction {
-        let verb = self.rng.pick(&["metadata_lag", "fence", "disk", "clock"]);
-        let how = match verb {
-            "disk" if self.base.has_log_dirs => ", dir = \"/b\", mode = \"error\"",
-            "disk" => ", mode = \"slow\", delay = \"20ms\"",
-            "clock" => ", drift = 1.01, back = \"2s\"",
-            _ => "",
+    pub fn degrade_brokers(&mut self) -> Verb {
+        let disk: HostFault = match self.base.has_log_dirs {
+            true => |target| faults::disk_failure(target, DiskMode::Error, Some("/b".to_owned())),
+            false => |target| faults::slow_disk(target, Micros::from_millis(20)),
         };
-        FaultAction::net(format!("{verb} = {{ target = \"{}\"{how} }}", self.brokers()))
+        let clock: HostFault = |target| {
+            let (back, drift) = (Some(Micros::from_secs(2)), Some(Milli(1_010)));
+            Verb::Clock(ClockFault { target, jump: None, back, drift, freeze: false, bind: None })
+        };
+        let generate = self.rng.pick(&[faults::metadata_lag, faults::fence, disk, clock]);
+        generate(self.brokers())
     }
 
-    pub fn heal(&mut self) -> FaultAction {
-        FaultAction::done(match self.ids.is_empty() || self.rng.one_in(3) {
-            true => "heal = \"all\"".to_owned(),
-            false => format!("heal = [\"{}\"]", self.earlier()),
-        })
+    pub fn heal(&mut self) -> Verb {
+        let heals_all = self.faults.is_empty() || self.rng.one_in(3);
+        Verb::Heal { heal: if heals_all { Heal::All } else { Heal::Faults(vec![self.earlier()]) } }
     }
 
-    /// Occasionally binds the fault's target to a name with `as`.
-    fn bind(&mut self) -> String {
-        if !self.rng.one_in(4) {
-            return String::new();
-        }
-        let name = format!("victim{}", self.bound.len());
-        let text = format!(", as = \"{name}\"");
-        self.bound.push(name);
-        text
+    /// Occasionally returns a new name to which a fault binds its target with `as`.
+    pub fn bind(&mut self) -> Option<String> {
+        let name = self.rng.one_in(4).then(|| format!("victim{}", self.bound.len()))?;
+        self.bound.push(name.clone());
+        Some(name)
     }
 }

@@ -40,6 +40,7 @@ pub(super) struct BaseScenario {
     pub text: String,
 }
 
+#[derive(Clone, Copy)]
 pub(super) struct Topic {
     pub name: &'static str,
     pub partitions: u32,
@@ -78,7 +79,7 @@ impl BaseScenario {
     pub fn draw(kind: Kind, rng: &mut SimRng) -> BaseScenario {
         let brokers = if kind == Kind::Safe { rng.between(3, 5) } else { rng.between(1, 5) };
         let is_isolated = rng.one_in(2);
-        let controllers = rng.number(if is_isolated || brokers >= 3 { &[1, 3] } else { &[1] });
+        let controllers = rng.pick(if is_isolated || brokers >= 3 { &[1, 3] } else { &[1] });
         let pace = &PACES[rng.place(PACES.len())];
         let mut storage = rng.aside();
         let mut base = BaseScenario {
@@ -111,7 +112,7 @@ impl BaseScenario {
         base
     }
 
-    fn is_safe(&self) -> bool {
+    pub fn is_safe(&self) -> bool {
         self.kind == Kind::Safe
     }
 
@@ -135,8 +136,8 @@ impl BaseScenario {
         }
         let controller = [
             format!("broker.session.timeout.ms = {}", pace.session),
-            format!("metadata.log.max.record.bytes.between.snapshots = {}", rng.number(&[2_000, 20_971_520])),
-            format!("controller.quorum.fetch.timeout.ms = {}", rng.number(&[1_000, 2_000])),
+            format!("metadata.log.max.record.bytes.between.snapshots = {}", rng.pick(&[2_000, 20_971_520])),
+            format!("controller.quorum.fetch.timeout.ms = {}", rng.pick(&[1_000, 2_000])),
         ];
         let broker = [
             format!("broker.heartbeat.interval.ms = {}", pace.heartbeat),
@@ -191,7 +192,7 @@ impl BaseScenario {
         for name in ["orders", "copies"].into_iter().take(1 + usize::from(has_copies)) {
             let replicas = if self.is_safe() { 3 } else { rng.between(1, self.brokers.min(4)) };
             let min_isr = if self.is_safe() { 2 } else { rng.between(1, replicas) };
-            let partitions = rng.number(&[1, 1, 2, 5]);
+            let partitions = rng.pick(&[1, 1, 2, 5]);
             let mut config = vec![format!("min.insync.replicas = {min_isr}")];
             if !self.is_safe() && rng.one_in(5) {
                 config.push("unclean.leader.election.enable = true".to_owned());
@@ -219,13 +220,13 @@ impl BaseScenario {
     }
 
     fn producers(&mut self, rng: &mut SimRng) {
-        let count = rng.number(&[1, 1, 2]);
-        let rate = rng.number(&[5, 20, 50]);
+        let count = rng.pick(&[1, 1, 2]);
+        let rate = rng.pick(&[5, 20, 50]);
         let mut config = self.guarantees(rng);
-        config.push(format!("linger.ms = {}", rng.number(&[0, 5, 100])));
-        let request = rng.number(&[1_000, 3_000, 10_000]);
+        config.push(format!("linger.ms = {}", rng.pick(&[0, 5, 100])));
+        let request = rng.pick(&[1_000, 3_000, 10_000]);
         config.push(format!("request.timeout.ms = {request}"));
-        config.push(format!("delivery.timeout.ms = {}", rng.number(&[request + 1_000, 30_000, 60_000])));
+        config.push(format!("delivery.timeout.ms = {}", rng.pick(&[request + 1_000, 30_000, 60_000])));
         let tombstones = if self.is_compacted { "tombstones = 0.1\n" } else { "" };
         let keys =
             if rng.one_in(2) || self.is_compacted { "keys = { dist = \"uniform\", n = 20 }\n" } else { "" };
@@ -240,7 +241,7 @@ impl BaseScenario {
     fn guarantees(&self, rng: &mut SimRng) -> Vec<String> {
         let is_idempotent = self.is_safe() || rng.one_in(3);
         let acks = if is_idempotent { "all" } else { rng.pick(&["0", "1", "all"]) };
-        let in_flight = rng.number(if is_idempotent { &[1, 5] } else { &[1, 5, 10] });
+        let in_flight = rng.pick(if is_idempotent { &[1, 5] } else { &[1, 5, 10] });
         let mut config = vec![
             format!("acks = \"{acks}\""),
             format!("enable.idempotence = {is_idempotent}"),

@@ -28,8 +28,10 @@ mod trial;
 
 use std::fmt;
 
+use scenarios::model::Fault;
+
 use crate::seed::Seed;
-pub use actions::MESSAGES;
+pub(crate) use actions::messages;
 use base::BaseScenario;
 pub(crate) use rng::SimRng;
 pub use trial::{Find, Trial, TrialError, permitted};
@@ -56,6 +58,22 @@ impl fmt::Display for Kind {
 
 /// Generates the scenario file for a kind and seed.
 pub fn file(kind: Kind, seed: u64) -> String {
+    let RandomScenario { header, faults, footer } = generate(kind, seed);
+    let faults: Vec<String> = faults.iter().map(Fault::to_string).collect();
+    format!("{header}{}\n{footer}", faults.join("\n"))
+}
+
+/// The parts of a random scenario, in file order.
+struct RandomScenario {
+    /// The cluster, topics and clients, as TOML text.
+    header: String,
+    faults: Vec<Fault>,
+    /// The phases, checks and expectations, as TOML text.
+    footer: String,
+}
+
+fn generate(kind: Kind, seed: u64) -> RandomScenario {
+    // Renaming a random stream would change the scenario of every seed.
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/ground"));
     let mut base = BaseScenario::draw(kind, &mut rng);
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/stream"));
@@ -63,11 +81,12 @@ pub fn file(kind: Kind, seed: u64) -> String {
         base.stream(&mut rng);
     }
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/script"));
-    let script = script::draw(&base, &mut rng);
-    format!(
-        "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"10m\"\nallow = {ALLOWED}\n\n{}\n{script}",
+    let (faults, footer) = script::draw(&base, &mut rng);
+    let header = format!(
+        "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"10m\"\nallow = {ALLOWED}\n\n{}",
         base.text
-    )
+    );
+    RandomScenario { header, faults, footer }
 }
 
 /// Lint warnings that point out probable mistakes in hand-written files. They mean nothing for random ones.

@@ -1,122 +1,89 @@
 //! Generates random admin operations.
 
-use super::Kind;
-use super::script::{FaultAction, Script};
+use scenarios::model::{Configured, ElectionKind, Operation, Replicas, Target};
+
+use super::script::Script;
 
 impl Script<'_> {
-    fn is_safe(&self) -> bool {
-        self.base.kind == Kind::Safe
-    }
-
-    pub fn elect(&mut self) -> FaultAction {
+    pub fn elect(&mut self) -> Operation {
         let partition = self.partitions();
-        let kind = if !self.is_safe() && self.rng.one_in(3) { "unclean" } else { "preferred" };
-        FaultAction::done(format!("elect = {{ partition = \"{partition}\", kind = \"{kind}\" }}"))
-    }
-
-    pub fn move_leader(&mut self) -> FaultAction {
-        let partition = self.partition();
-        FaultAction::done(format!(
-            "move_leader = {{ partition = \"{partition}\", to = \"{}\" }}",
-            self.broker()
-        ))
+        let is_unclean = !self.base.is_safe() && self.rng.one_in(3);
+        let kind = if is_unclean { ElectionKind::Unclean } else { ElectionKind::Preferred };
+        Operation::Elect { partition, kind }
     }
 
     /// Generates a reassignment or a move between log directories. A safe plan keeps the replication factor.
-    pub fn reassign(&mut self) -> FaultAction {
-        let partition = self.partitions();
-        let base = self.base;
+    pub fn reassign(&mut self) -> Operation {
+        let (base, partition) = (self.base, self.partitions());
         if base.has_log_dirs && self.rng.one_in(2) {
-            let (target, dir) = (self.brokers(), self.rng.pick(&["/a", "/b"]));
-            return FaultAction::done(format!(
-                "admin = {{ move_log = {{ partition = \"{partition}\", target = \"{target}\", dir = \"{dir}\" }} }}"
-            ));
+            let (target, dir) = (self.brokers(), self.rng.pick(&["/a", "/b"]).to_owned());
+            return Operation::MoveLog { partition, target, dir };
         }
-        let brokers = base.brokers + base.standby;
-        let count = if self.is_safe() { 3 } else { self.rng.between(1, base.brokers) };
-        FaultAction::done(match self.rng.one_in(3) && !self.is_safe() {
-            true => format!(
-                "reassign = {{ partition = \"{partition}\", replicas = \"random({count}, brokers)\" }}"
-            ),
-            false => {
-                let ids = self.rng.distinct(count, brokers);
-                format!("reassign = {{ partition = \"{partition}\", replicas = {ids:?} }}")
-            }
-        })
+        let count = if base.is_safe() { 3 } else { self.rng.between(1, base.brokers) };
+        let replicas = match self.rng.one_in(3) && !base.is_safe() {
+            true => Replicas::Target(Target::Brokers.random(count)),
+            false => Replicas::Listed(self.rng.distinct(count, base.brokers + base.standby)),
+        };
+        Operation::Reassign { partition, replicas }
     }
 
-    pub fn alter(&mut self) -> FaultAction {
+    pub fn alter(&mut self) -> Operation {
         let whose = match self.rng.between(0, 3) {
-            0 => "brokers = true".to_owned(),
-            1 => format!("broker = {}", self.rng.between(0, self.base.brokers - 1)),
-            _ => format!("topic = \"{}\"", self.topic()),
+            0 => Configured::Brokers,
+            1 => Configured::Broker(self.rng.between(0, self.base.brokers - 1)),
+            _ => Configured::Topic(self.topic()),
         };
-        let is_topic = whose.starts_with("topic");
-        let config = match self.rng.between(0, 3) {
-            0 if is_topic => "flush.messages = 1",
-            0 => "log.flush.interval.messages = 1",
+        let (is_topic, is_safe) = (matches!(whose, Configured::Topic(_)), self.base.is_safe());
+        let (name, value) = match self.rng.between(0, 3) {
+            0 if is_topic => ("flush.messages", "1"),
+            0 => ("log.flush.interval.messages", "1"),
             // If the ISR is empty, this change makes the controller clear the eligible leader replicas, even
             // if the value stays the same.
-            1 if !self.is_safe() => self.rng.pick(&["min.insync.replicas = 1", "min.insync.replicas = 2"]),
-            2 if !self.is_safe() => self
-                .rng
-                .pick(&["unclean.leader.election.enable = true", "unclean.leader.election.enable = false"]),
-            _ if is_topic => "max.message.bytes = 500000",
-            _ => "message.max.bytes = 500000",
+            1 if !is_safe => ("min.insync.replicas", self.rng.pick(&["1", "2"])),
+            2 if !is_safe => ("unclean.leader.election.enable", self.rng.pick(&["true", "false"])),
+            _ if is_topic => ("max.message.bytes", "500000"),
+            _ => ("message.max.bytes", "500000"),
         };
-        FaultAction::done(format!("alter = {{ {whose}, config = {{ {config} }} }}"))
+        Operation::Alter { whose, config: [(name.to_owned(), value.to_owned())].into() }
     }
 
     /// Generates an operation that deletes records: DeleteRecords, or re-creating the topic.
-    pub fn delete(&mut self) -> FaultAction {
-        let topic = self.topic();
-        let partition = self.partitions();
-        let before = self.rng.number(&[1, 20, 100]);
-        let task = match self.rng.between(0, 3) {
-            0 => format!("recreate_topic = \"{topic}\""),
-            1 => format!("delete_records = {{ partition = \"{partition}\", before = {before} }}"),
-            _ => format!("delete_records = {{ partition = \"{partition}\" }}"),
-        };
-        FaultAction::done(format!("admin = {{ {task} }}"))
+    pub fn delete(&mut self) -> Operation {
+        let (topic, partition, before) = (self.topic(), self.partitions(), self.rng.pick(&[1, 20, 100]));
+        match self.rng.between(0, 3) {
+            0 => Operation::RecreateTopic { topic },
+            1 => Operation::DeleteRecords { partition, before },
+            _ => Operation::DeleteRecords { partition, before: -1 },
+        }
     }
 
-    pub fn add_partitions(&mut self) -> FaultAction {
-        let topic = &self.base.topics[self.rng.place(self.base.topics.len())];
+    pub fn add_partitions(&mut self) -> Operation {
+        let topic = self.rng.pick(&self.base.topics);
         let count = topic.partitions + self.rng.between(1, 2);
-        FaultAction::done(format!(
-            "admin = {{ add_partitions = {{ topic = \"{}\", count = {count} }} }}",
-            topic.name
-        ))
+        Operation::AddPartitions { topic: topic.name.to_owned(), count }
     }
 
-    pub fn quota(&mut self) -> FaultAction {
-        let client = match self.rng.one_in(2) {
-            true => {
-                format!("client = \"{}\", ", self.base.clients[self.rng.place(self.base.clients.len())])
-            }
-            false => String::new(),
-        };
-        let rate = self.rng.pick(&["producer_byte_rate", "consumer_byte_rate"]);
-        let bytes = self.rng.number(&[0, 5_000, 100_000]);
-        FaultAction::done(format!("admin = {{ quota = {{ {client}{rate} = {bytes} }} }}"))
+    pub fn quota(&mut self) -> Operation {
+        let client = self.rng.one_in(2).then(|| self.rng.pick(&self.base.clients));
+        let rate = self.rng.pick(&["producer_byte_rate", "consumer_byte_rate"]).to_owned();
+        Operation::Quota { client, rates: [(rate, self.rng.pick(&[0, 5_000, 100_000]))].into() }
     }
 
     /// Generates a change of a feature level, of the registered brokers or of the quorum's voters.
-    pub fn membership(&mut self) -> FaultAction {
+    pub fn membership(&mut self) -> Operation {
         let base = self.base;
-        let level = if self.is_safe() { 1 } else { self.rng.between(0, 1) };
+        let level = if base.is_safe() { 1 } else { self.rng.pick(&[0, 1]) };
         // Enabling eligible leader replicas while a partition's last replica is down leaves it permanently
         // without a leader (findings/elr-turned-on-while-down.sh), and the time at which a request takes
         // effect cannot be controlled.
         let features = ["eligible.leader.replicas.version", "transaction.version", "group.version"];
-        let feature = self.rng.pick(&features[usize::from(self.is_safe())..]);
+        let feature = self.rng.pick(&features[usize::from(base.is_safe())..]);
         let observer = base.controllers + self.rng.between(0, base.observers.max(1) - 1);
-        let task = match self.rng.between(0, 4) {
-            0 | 1 if base.observers > 0 => format!("add_voter = \"controller({observer})\""),
-            2 if base.controllers > 1 => "remove_voter = \"random(controllers)\"".to_owned(),
-            3 if !self.is_safe() => format!("unregister = \"{}\"", self.broker()),
-            _ => format!("update_feature = {{ name = \"{feature}\", level = {level} }}"),
-        };
-        FaultAction::done(format!("admin = {{ {task} }}"))
+        match self.rng.between(0, 4) {
+            0 | 1 if base.observers > 0 => Operation::AddVoter { target: Target::Controller(observer) },
+            2 if base.controllers > 1 => Operation::RemoveVoter { target: Target::Controllers.random(1) },
+            3 if !base.is_safe() => Operation::Unregister { target: self.broker() },
+            _ => Operation::UpdateFeature { name: feature.to_owned(), level },
+        }
     }
 }

@@ -30,13 +30,8 @@ impl SimRng {
     }
 
     /// Samples one item uniformly. `items` must not be empty.
-    pub fn pick<'a, T: ?Sized>(&mut self, items: &[&'a T]) -> &'a T {
-        items[self.place(items.len())]
-    }
-
-    /// Samples one of these numbers uniformly.
-    pub fn number(&mut self, numbers: &[u32]) -> u32 {
-        numbers[self.place(numbers.len())]
+    pub fn pick<T: Clone>(&mut self, items: &[T]) -> T {
+        items[self.place(items.len())].clone()
     }
 
     /// Samples an index below `count` uniformly. `count` must not be zero.

@@ -1,6 +1,8 @@
 //! Generates the faults of a random scenario, with their triggers and durations.
 
 use reports::model::CauseKind;
+use scenarios::faults::admin;
+use scenarios::model::{Condition, CrashMode, Fault, Micros, Operation, Point, Trigger, Value, Verb};
 
 use super::Kind;
 use super::base::BaseScenario;
@@ -10,101 +12,83 @@ use super::rng::SimRng;
 pub(super) struct Script<'a> {
     pub base: &'a BaseScenario,
     pub rng: &'a mut SimRng,
-    /// The ids of the faults generated so far.
-    pub ids: Vec<String>,
-    /// The ids of those faults that catch messages.
-    pub nets: Vec<String>,
+    /// The faults generated so far.
+    pub faults: Vec<Fault>,
     /// The names that earlier faults have bound to their targets.
     pub bound: Vec<String>,
-    /// Whether a data-losing crash has been generated. A safe plan has at most one.
-    pub had_hazard: bool,
     /// The current time, in milliseconds since the start of the phase.
-    clock_ms: u32,
+    clock_ms: u64,
 }
 
-/// The action of one fault, as lines of TOML.
-pub(super) struct FaultAction {
-    pub verb: String,
-    /// Whether the fault has a duration, after which it is undone.
-    pub lasts: bool,
-    /// Whether the fault catches messages, so that `caught` conditions may refer to it.
-    pub is_net: bool,
-    /// The trigger that the fault requires; `None` if any trigger will do.
-    pub trigger: Option<String>,
-}
-
-impl FaultAction {
-    pub fn done(verb: String) -> FaultAction {
-        FaultAction { verb, lasts: false, is_net: false, trigger: None }
-    }
-
-    pub fn lasting(verb: String) -> FaultAction {
-        FaultAction { lasts: true, ..FaultAction::done(verb) }
-    }
-
-    pub fn net(verb: String) -> FaultAction {
-        FaultAction { is_net: true, ..FaultAction::lasting(verb) }
-    }
-}
-
-type Make = for<'a, 'b> fn(&'a mut Script<'b>) -> FaultAction;
+type Generator = fn(&mut Script<'_>) -> Verb;
 
 /// The generator of each fault action, with its weight.
-const ACTIONS: [(Make, u32); 20] = [
+const ACTIONS: [(Generator, u32); 20] = [
     (|s| s.crash(), 6),
-    (|s| s.restart(), 2),
-    (|s| s.shutdown(), 4),
+    (|s| Verb::Restart { target: s.nodes() }, 2),
+    (|s| Verb::Shutdown { target: s.any_host(), bind: s.bind() }, 4),
     (|s| s.rolling_restart(), 1),
-    (|s| s.pause(), 3),
+    (|s| Verb::Pause { target: s.any_host(), bind: s.bind() }, 3),
     (|s| s.partition_network(), 5),
-    (|s| s.link(), 2),
-    (|s| s.connections(), 2),
-    (|s| s.net(), 5),
+    (|s| s.degrade_links(), 2),
+    (|s| s.break_connections(), 2),
+    (|s| s.intercept_messages(), 5),
     (|s| s.degrade_brokers(), 3),
     (|s| s.heal(), 1),
-    (|s| s.elect(), 3),
-    (|s| s.move_leader(), 3),
-    (|s| s.reassign(), 3),
-    (|s| s.alter(), 2),
-    (|s| s.delete(), 3),
-    (|s| s.add_partitions(), 1),
-    (|s| s.quota(), 1),
-    (|s| s.membership(), 2),
-    (|s| s.hazard(), 3),
+    (|s| admin(s.elect()), 3),
+    (|s| admin(Operation::MoveLeader { partition: s.partition(), to: s.broker() }), 3),
+    (|s| admin(s.reassign()), 3),
+    (|s| admin(s.alter()), 2),
+    (|s| admin(s.delete()), 3),
+    (|s| admin(s.add_partitions()), 1),
+    (|s| admin(s.quota()), 1),
+    (|s| admin(s.membership()), 2),
+    (|s| s.lossy_crash(), 3),
 ];
 
-/// Generates the faults, phases, checks and expectations of a scenario.
-pub(super) fn draw(base: &BaseScenario, rng: &mut SimRng) -> String {
-    let (ids, nets, bound) = (Vec::new(), Vec::new(), Vec::new());
-    let mut script = Script { base, rng, ids, nets, bound, had_hazard: false, clock_ms: 0 };
-    let faults = script.faults();
+/// Generates the faults of a scenario. Also returns the TOML text of its phases, checks and expectations.
+pub(super) fn draw(base: &BaseScenario, rng: &mut SimRng) -> (Vec<Fault>, String) {
+    let mut script = Script { base, rng, faults: Vec::new(), bound: Vec::new(), clock_ms: 0 };
+    script.add_faults();
     let chaos_ms = script.clock_ms + 3_000;
-    let accepted = accepted(base, &faults);
-    format!(
-        "{faults}[[phase]]\nname = \"chaos\"\nfor = \"{chaos_ms}ms\"\n\n\
+    let accepted = accepted(base, &script.faults);
+    let footer = format!(
+        "[[phase]]\nname = \"chaos\"\nfor = \"{chaos_ms}ms\"\n\n\
          [[phase]]\nname = \"settle\"\nheal = \"all\"\nuntil = \"drained && all_isr_full\"\nwithin = \"3m\"\n\n\
          [checks]\ndefault = \"error\"\nliveness = {{ level = \"error\", settle_within = \"3m\" }}\n\n\
          [expect]\nunfired = \"accepted\"\naccept = {accepted:?}\n"
-    )
+    );
+    (script.faults, footer)
+}
+
+/// Returns whether an action is a crash that loses unsynced data or the whole disk.
+pub(super) fn loses_data(action: &Verb) -> bool {
+    matches!(action, Verb::Crash { mode: CrashMode::Power | CrashMode::Wipe, .. })
 }
 
 /// Returns the causes that a plan with these faults may show. A safe plan accepts only those that its own
 /// operations bring about, and those that no configuration of Kafka rules out.
-fn accepted(base: &BaseScenario, faults: &str) -> Vec<&'static str> {
-    let has = |request: &str| faults.contains(request);
+fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
+    let has = |is_wanted: fn(&Operation) -> bool| {
+        faults
+            .iter()
+            .any(|fault| matches!(&fault.verb, Verb::Operate { operation, .. } if is_wanted(operation)))
+    };
+    let recreates_topic = has(|operation| matches!(operation, Operation::RecreateTopic { .. }));
+    let deletes_records = has(|operation| matches!(operation, Operation::DeleteRecords { .. }));
+    let adds_partitions = has(|operation| matches!(operation, Operation::AddPartitions { .. }));
+    let sets_quota = has(|operation| matches!(operation, Operation::Quota { .. }));
     let is_accepted = |cause: &&CauseKind| match cause {
         _ if base.kind == Kind::Any => true,
         // Every producer has a delivery timeout (KIP-91), and a node that has been replaced learns of it
         // late.
         CauseKind::SendFailed | CauseKind::SequenceReset | CauseKind::StaleAuthority => true,
-        CauseKind::DeletedByRequest => has("recreate_topic") || has("delete_records"),
-        CauseKind::TopicReplaced => has("recreate_topic"),
-        CauseKind::Repartitioned => has("add_partitions"),
-        CauseKind::QuerySemantics => has("add_partitions") && base.has_stream,
+        CauseKind::DeletedByRequest => recreates_topic || deletes_records,
+        CauseKind::TopicReplaced => recreates_topic,
+        CauseKind::Repartitioned => adds_partitions,
+        CauseKind::QuerySemantics => adds_partitions && base.has_stream,
         CauseKind::Blocked => {
-            has("quota")
-                || has("recreate_topic")
-                || has("add_partitions") && (base.has_static_leader || base.has_stream)
+            sets_quota || recreates_topic || adds_partitions && (base.has_static_leader || base.has_stream)
         }
         CauseKind::ClientSetting => base.resends,
         CauseKind::Retention => base.retention.is_some(),
@@ -121,67 +105,58 @@ fn accepted(base: &BaseScenario, faults: &str) -> Vec<&'static str> {
 impl Script<'_> {
     /// Generates two to sixteen faults from a random subset of the fault types, since common types would
     /// otherwise mask rare failures.
-    fn faults(&mut self) -> String {
-        let mut menu: Vec<Make> = Vec::new();
-        for (make, weight) in ACTIONS {
+    fn add_faults(&mut self) {
+        let mut enabled: Vec<Generator> = Vec::new();
+        for (generate, weight) in ACTIONS {
             if self.rng.one_in(2) {
-                menu.extend(std::iter::repeat_n(make, weight as usize));
+                enabled.extend(std::iter::repeat_n(generate, weight as usize));
             }
         }
-        if menu.is_empty() {
-            menu.push(ACTIONS[0].0);
+        if enabled.is_empty() {
+            enabled.push(ACTIONS[0].0);
         }
-        let count = self.rng.between(2, 16);
-        let mut faults = String::new();
-        for _ in 0..count {
-            let make = menu[self.rng.place(menu.len())];
-            faults += &self.fault(make);
+        for _ in 0..self.rng.between(2, 16) {
+            let action = self.rng.pick(&enabled)(self);
+            self.schedule(action);
         }
-        faults
     }
 
-    fn fault(&mut self, make: Make) -> String {
-        let action = make(self);
-        self.clock_ms += self.rng.number(&[0, 20, 50, 100, 200, 500, 1_000, 2_500]);
-        let trigger = action.trigger.unwrap_or_else(|| self.trigger());
-        let lasts = match action.lasts && !self.rng.one_in(8) {
-            true => {
-                format!("for = \"{}ms\"\n", self.rng.number(&[100, 300, 700, 1_200, 2_000, 5_000, 10_000]))
-            }
-            false => String::new(),
-        };
-        let id = format!("f{}", self.ids.len());
-        if action.is_net {
-            self.nets.push(id.clone());
-        }
-        self.ids.push(id.clone());
-        format!("[[fault]]\nid = \"{id}\"\nphase = \"chaos\"\n{trigger}\n{}\n{lasts}\n", action.verb)
+    /// Adds a fault with this action and a random trigger and duration.
+    fn schedule(&mut self, action: Verb) {
+        self.clock_ms += self.rng.pick(&[0, 20, 50, 100, 200, 500, 1_000, 2_500]);
+        // Kafka guarantees to survive the loss of a replica's data only while the others are in sync.
+        let needs_full_isr = self.base.is_safe() && loses_data(&action);
+        let trigger = if needs_full_isr { Trigger::when(Condition::AllIsrFull) } else { self.trigger() };
+        let duration = (action.lasts() && !self.rng.one_in(8))
+            .then(|| Micros::from_millis(self.rng.pick(&[100, 300, 700, 1_200, 2_000, 5_000, 10_000])));
+        let (id, phase) = (format!("f{}", self.faults.len()), Some("chaos".to_owned()));
+        self.faults.push(Fault { id, phase, ..Fault::new(trigger, action, duration) });
     }
 
-    fn trigger(&mut self) -> String {
-        let now = self.clock_ms;
+    fn trigger(&mut self) -> Trigger {
+        let (has_earlier, within) = (!self.faults.is_empty(), None);
         match self.rng.between(0, 9) {
-            0 => {
-                let period = self.rng.number(&[500, 1_500, 4_000]);
-                format!("every = \"{period}ms\"\njitter = \"300ms\"\ncount = {}", self.rng.between(1, 3))
+            0 => Trigger::Every {
+                every: Value::Fixed(Micros::from_millis(self.rng.pick(&[500, 1_500, 4_000]))),
+                jitter: Micros::from_millis(300),
+                count: Some(self.rng.between(1, 3)),
+            },
+            1 => Trigger::When { once: !self.rng.one_in(4), condition: self.condition(), within },
+            2 => Trigger::on(self.trigger_point()),
+            3 if has_earlier => Trigger::After { fault: self.earlier(), condition: None, within },
+            4 if has_earlier => {
+                Trigger::After { fault: self.earlier(), condition: Some(self.condition()), within }
             }
-            1 => {
-                let once = if self.rng.one_in(4) { "\nonce = false" } else { "" };
-                format!("when = \"{}\"{once}", self.condition())
+            5 if has_earlier => {
+                Trigger::On { after: Some(self.earlier()), point: self.trigger_point(), within }
             }
-            2 => self.on(),
-            3 if !self.ids.is_empty() => format!("after = \"{}\"", self.earlier()),
-            4 if !self.ids.is_empty() => {
-                format!("after = \"{}\"\nwhen = \"{}\"", self.earlier(), self.condition())
-            }
-            5 if !self.ids.is_empty() => format!("after = \"{}\"\n{}", self.earlier(), self.on()),
-            _ => format!("at = \"{now}ms\""),
+            _ => Trigger::at(Micros::from_millis(self.clock_ms)),
         }
     }
 
-    fn on(&mut self) -> String {
-        let node = if self.rng.one_in(3) { format!(", node = \"{}\"", self.nodes()) } else { String::new() };
-        let nth = self.rng.number(&[1, 1, 2, 5]);
-        format!("on = {{ point = \"{}\"{node}, nth = {nth} }}", self.point())
+    fn trigger_point(&mut self) -> Point {
+        let node = self.rng.one_in(3).then(|| self.nodes());
+        let nth = self.rng.pick(&[1, 1, 2, 5]);
+        self.point(node, nth)
     }
 }

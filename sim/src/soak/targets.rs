@@ -1,148 +1,167 @@
 //! Generates random targets and conditions.
 
+use scenarios::model::{
+    Compare, Condition, Measure, Micros, NodeState, Operand, PartitionIndex, PartitionRef, Point, Target,
+    Verb,
+};
+
 use super::script::Script;
 use crate::nemesis::{POINTS, TURNING_POINTS};
 
 impl Script<'_> {
     /// Samples a partition, such as `orders/0`.
-    pub fn partition(&mut self) -> String {
-        let topic = &self.base.topics[self.rng.place(self.base.topics.len())];
-        format!("{}/{}", topic.name, self.rng.between(0, topic.partitions - 1))
+    pub fn partition(&mut self) -> PartitionRef {
+        let topic = self.rng.pick(&self.base.topics);
+        PartitionRef::new(topic.name, self.rng.between(0, topic.partitions - 1))
     }
 
     /// Samples a replica target, such as `replica(orders/0, 1)`.
-    fn replica(&mut self) -> String {
-        let topic = &self.base.topics[self.rng.place(self.base.topics.len())];
-        let partition = self.rng.between(0, topic.partitions - 1);
-        format!("replica({}/{partition}, {})", topic.name, self.rng.between(0, topic.replicas - 1))
+    fn replica(&mut self) -> Target {
+        let topic = self.rng.pick(&self.base.topics);
+        let partition = PartitionRef::new(topic.name, self.rng.between(0, topic.partitions - 1));
+        Target::Replica(partition, self.rng.between(0, topic.replicas - 1))
     }
 
     /// Samples one or all partitions of a topic: `orders/0` or `orders/*`.
-    pub fn partitions(&mut self) -> String {
+    pub fn partitions(&mut self) -> PartitionRef {
         match self.rng.one_in(4) {
-            true => format!("{}/*", self.topic()),
+            true => PartitionRef { topic: self.topic(), partition: PartitionIndex::All },
             false => self.partition(),
         }
     }
 
-    pub fn topic(&mut self) -> &'static str {
-        self.base.topics[self.rng.place(self.base.topics.len())].name
+    pub fn topic(&mut self) -> String {
+        self.rng.pick(&self.base.topics).name.to_owned()
     }
 
     /// Samples a target for one broker, by id or by its role when the fault fires.
-    pub fn broker(&mut self) -> String {
-        let partition = self.partition();
-        let base = self.base;
+    pub fn broker(&mut self) -> Target {
+        let (base, partition) = (self.base, self.partition());
         match self.rng.between(0, 11) {
-            0 | 1 => format!("broker({})", self.rng.between(0, base.brokers + base.standby - 1)),
-            2 | 3 => format!("leader({partition})"),
-            4 => format!("random(isr_follower({partition}))"),
-            5 => format!("random(follower({partition}))"),
-            6 => format!("random(non_isr({partition}))"),
+            0 | 1 => Target::Broker(self.rng.between(0, base.brokers + base.standby - 1)),
+            2 | 3 => Target::Leader(partition),
+            4 => Target::IsrFollower(partition).random(1),
+            5 => Target::Follower(partition).random(1),
+            6 => Target::NonIsr(partition).random(1),
             7 => self.replica(),
-            8 => format!("preferred_leader({partition})"),
-            9 if !base.groups.is_empty() => {
-                format!("coordinator(group:{})", self.rng.pick(&base.groups))
-            }
+            8 => Target::PreferredLeader(partition),
+            9 if !base.groups.is_empty() => Target::Coordinator(self.rng.pick(&base.groups).to_owned()),
             9 | 10 if !base.transforms.is_empty() => {
-                format!("coordinator(txn:{}-0)", self.rng.pick(&base.transforms))
+                Target::TransactionCoordinator(format!("{}-0", self.rng.pick(&base.transforms)))
             }
-            _ => "random(brokers)".to_owned(),
+            _ => Target::Brokers.random(1),
         }
     }
 
     /// Samples a target for one or several brokers.
-    pub fn brokers(&mut self) -> String {
+    pub fn brokers(&mut self) -> Target {
         match self.rng.between(0, 11) {
-            0 => "brokers".to_owned(),
-            1 => "random(2, brokers)".to_owned(),
-            2 => format!("brokers - {}", self.broker()),
-            3 => format!("{} + {}", self.broker(), self.broker()),
-            4 => format!("brokers & follower({})", self.partition()),
-            5 if self.base.has_racks => format!("rack({})", self.rng.pick(&["a", "b"])),
-            6 if !self.bound.is_empty() => format!("${}", self.bound[self.rng.place(self.bound.len())]),
+            0 => Target::Brokers,
+            1 => Target::Brokers.random(2),
+            2 => Target::Brokers - self.broker(),
+            3 => self.broker() + self.broker(),
+            4 => Target::Intersection(Target::Brokers.into(), Target::Follower(self.partition()).into()),
+            5 if self.base.has_racks => Target::Rack(self.rng.pick(&["a", "b"]).to_owned()),
+            6 if !self.bound.is_empty() => Target::Bound(self.rng.pick(&self.bound)),
             _ => self.broker(),
         }
     }
 
     /// Samples a target for brokers or controllers.
-    pub fn nodes(&mut self) -> String {
+    pub fn nodes(&mut self) -> Target {
         let controllers = self.base.controllers + self.base.observers;
         match self.rng.between(0, 9) {
-            0 => "active_controller".to_owned(),
-            1 => format!("controller({})", self.rng.between(0, controllers - 1)),
-            2 => "random(controllers)".to_owned(),
-            3 => "random(brokers + controllers)".to_owned(),
+            0 => Target::ActiveController,
+            1 => Target::Controller(self.rng.between(0, controllers - 1)),
+            2 => Target::Controllers.random(1),
+            3 => Target::nodes().random(1),
             _ => self.brokers(),
         }
     }
 
     /// Samples a target for brokers, controllers or clients.
-    pub fn any_host(&mut self) -> String {
+    pub fn any_host(&mut self) -> Target {
+        let base = self.base;
         match self.rng.between(0, 11) {
-            0 => format!("client({})", self.base.clients[self.rng.place(self.base.clients.len())]),
-            1 => "random(clients)".to_owned(),
-            2 if !self.base.groups.is_empty() => {
-                format!("random(members({}))", self.rng.pick(&self.base.groups))
-            }
+            0 => Target::Client(self.rng.pick(&base.clients)),
+            1 => Target::Clients.random(1),
+            2 if !base.groups.is_empty() => Target::Members(self.rng.pick(&base.groups).to_owned()).random(1),
             _ => self.nodes(),
         }
     }
 
     /// Samples a condition that may become true.
-    pub fn condition(&mut self) -> String {
+    pub fn condition(&mut self) -> Condition {
         match self.rng.between(0, 7) {
-            0 => format!("{} && {}", self.comparison(), self.comparison()),
-            1 => format!("{} || {}", self.comparison(), self.comparison()),
-            2 => format!("!({})", self.comparison()),
+            0 => Condition::And(vec![self.comparison(), self.comparison()]),
+            1 => Condition::Or(vec![self.comparison(), self.comparison()]),
+            2 => Condition::Not(Box::new(self.comparison())),
             _ => self.comparison(),
         }
     }
 
-    fn comparison(&mut self) -> String {
-        let partition = self.partition();
-        let few = self.rng.between(1, 200);
-        let broker = self.rng.between(0, self.base.brokers - 1);
-        match self.rng.between(0, 16) {
-            0 => format!("isr_size({partition}) < {}", self.rng.between(2, 3)),
-            1 => format!("isr({partition}) == [{broker}]"),
-            2 => format!("elr({partition}) != []"),
-            3 => format!("leader({partition}) == none"),
-            4 => format!("leader({partition}) != {broker}"),
-            5 => format!("hw({partition}) >= {few}"),
-            6 => format!("leo({partition}, broker({broker})) >= {few}"),
-            7 => format!("lso({partition}) >= {few}"),
-            8 => format!("epoch({partition}) >= {}", self.rng.between(1, 4)),
-            9 => {
-                let state = self.rng.pick(&["running", "fenced", "paused", "down"]);
-                format!("state(broker({broker})) == {state}")
+    fn comparison(&mut self) -> Condition {
+        use Compare::{Equal, GreaterOrEqual, Less, NotEqual};
+        let (partition, records) = (self.partition(), self.int(1, 200));
+        let id = self.rng.between(0, self.base.brokers - 1);
+        let (broker, countable) = (Target::Broker(id), self.ids_for_caught());
+        let (measure, op, right) = match self.rng.between(0, 16) {
+            0 => (Measure::IsrSize(partition), Less, self.int(2, 3)),
+            1 => (Measure::Isr(partition), Equal, Operand::Set(vec![id])),
+            2 => (Measure::Elr(partition), NotEqual, Operand::Set(Vec::new())),
+            3 => (Measure::Leader(partition), Equal, Operand::None),
+            4 => (Measure::Leader(partition), NotEqual, Operand::Int(id.into())),
+            5 => (Measure::HighWatermark(partition, None), GreaterOrEqual, records),
+            6 => (Measure::LogEndOffset(partition, Some(broker)), GreaterOrEqual, records),
+            7 => (Measure::LastStableOffset(partition, None), GreaterOrEqual, records),
+            8 => (Measure::LeaderEpoch(partition), GreaterOrEqual, self.int(1, 4)),
+            9 => (Measure::State(broker), Equal, Operand::State(self.rng.pick(&NodeState::ALL).1)),
+            10 | 11 => (Measure::Acked("orders".to_owned()), GreaterOrEqual, records),
+            12 if !self.faults.is_empty() => {
+                (Measure::AckedSince(self.earlier()), GreaterOrEqual, self.int(1, 50))
             }
-            10 | 11 => format!("acked(orders) >= {few}"),
-            12 if !self.ids.is_empty() => {
-                format!("acked_since({}) >= {}", self.earlier(), self.rng.between(1, 50))
+            13 if !countable.is_empty() => {
+                (Measure::Caught(self.rng.pick(&countable)), GreaterOrEqual, Operand::Int(1))
             }
-            13 if !self.nets.is_empty() => {
-                format!("caught({}) >= 1", self.nets[self.rng.place(self.nets.len())])
+            14 => (
+                Measure::Voters,
+                NotEqual,
+                Operand::Set(vec![self.rng.between(0, self.base.controllers - 1)]),
+            ),
+            15 => return Condition::Event(self.point(Some(broker), 1)),
+            16 => {
+                let time = Micros::from_secs(self.rng.between(5, 20).into());
+                (Measure::Time, GreaterOrEqual, Operand::Duration(time))
             }
-            14 => format!("voters() != [{}]", self.rng.between(0, self.base.controllers - 1)),
-            15 => format!("event({}, node=broker({broker}))", self.point()),
-            16 => format!("time() >= {}s", self.rng.between(5, 20)),
-            _ => self.rng.pick(&["all_isr_full", "drained"]).to_owned(),
-        }
+            _ => return self.rng.pick(&[Condition::AllIsrFull, Condition::Drained]),
+        };
+        Condition::Compare { left: Operand::Measure(measure), op, right }
     }
 
-    /// Samples an injection point.
-    pub fn point(&mut self) -> &'static str {
-        let points = POINTS;
-        let turning = TURNING_POINTS;
-        match self.rng.one_in(2) {
-            true => turning[self.rng.place(turning.len())],
-            false => points[self.rng.place(points.len())].0,
-        }
+    fn int(&mut self, low: u32, high: u32) -> Operand {
+        Operand::Int(self.rng.between(low, high).into())
     }
 
-    /// Samples the id of an earlier fault in the file.
+    /// Returns the ids of the earlier faults that a `caught` condition may refer to.
+    fn ids_for_caught(&self) -> Vec<String> {
+        use Verb::{Clock, Disk, Drop, Fence, Hold, MetadataLag};
+        let faults = self.faults.iter().filter(|fault| {
+            matches!(
+                fault.verb,
+                Hold { .. } | Drop { .. } | MetadataLag { .. } | Fence { .. } | Disk(_) | Clock(_)
+            )
+        });
+        faults.map(|fault| fault.id.clone()).collect()
+    }
+
+    /// Samples an injection point, to be matched at its `nth` occurrence on `node`.
+    pub fn point(&mut self, node: Option<Target>, nth: u32) -> Point {
+        let name = if self.rng.one_in(2) { self.rng.pick(TURNING_POINTS) } else { self.rng.pick(POINTS).0 };
+        Point { point: name.to_owned(), node, partition: None, nth }
+    }
+
+    /// Samples the id of an earlier fault.
     pub fn earlier(&mut self) -> String {
-        self.ids[self.rng.place(self.ids.len())].clone()
+        self.rng.pick(&self.faults).id
     }
 }

@@ -6,18 +6,22 @@ use scenarios::names;
 
 use super::{Kind, file, trial};
 use crate::language::LANGUAGE;
+use crate::plan::Plan;
+use crate::seed::Seed;
 
 const KINDS: [Kind; 2] = [Kind::Safe, Kind::Any];
 
 #[test]
-fn every_file_is_a_plan_without_a_warning() {
+fn every_file_reproduces_its_plan_without_a_warning() {
     for kind in KINDS {
         for seed in 0..1_000 {
             let text = file(kind, seed);
             let parsed =
                 LANGUAGE.parse("plan.toml", &text).unwrap_or_else(|report| panic!("{report}\n{text}"));
             assert_eq!(parsed.warnings.to_string(), "", "{text}");
-            trial::plan(kind, seed).unwrap_or_else(|error| panic!("{error}\n{text}"));
+            let plan = trial::plan(kind, seed).unwrap_or_else(|error| panic!("{error}\n{text}"));
+            let plan = Plan { source_digest: parsed.source_digest.clone(), ..plan };
+            assert_eq!(Plan::draw(&parsed, Seed(seed)).unwrap(), plan, "{text}");
         }
     }
 }

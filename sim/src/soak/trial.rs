@@ -4,7 +4,7 @@ use broker::collections::sort;
 use reports::model::{CauseKind, Verdict};
 use serde::{Deserialize, Serialize};
 
-use super::{Kind, file, second_opinion};
+use super::{Kind, RandomScenario, generate, second_opinion};
 use crate::language::LANGUAGE;
 use crate::plan::{Plan, PlanError};
 use crate::run::Outcome;
@@ -84,8 +84,10 @@ pub enum TrialError {
 
 /// Generates the plan for a kind and a seed.
 pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, TrialError> {
-    let text = file(kind, seed);
-    let parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &text).map_err(TrialError::File)?;
+    let RandomScenario { header, faults, footer } = generate(kind, seed);
+    let text = header + &footer;
+    let mut parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &text).map_err(TrialError::File)?;
+    parsed.scenario.faults = faults;
     Ok(Plan::draw(&parsed, Seed(seed))?)
 }
 

@@ -1,9 +1,9 @@
 //! Generates random faults: the fault types that a seed enables, their rate, and each fault with its time.
 
+use scenarios::faults::{self, HostFault};
 use scenarios::model::{
-    ChaosClock, ChaosNodes, ChaosPartition, ChaosShape, ClockFault, ClockMode, CrashMode, DiskFault,
-    Distribution, Halves, LinkScope, Links, MaxDown, MessageFilter, Micros, PartitionShape, Scenario, Swarm,
-    Target, Verb,
+    ChaosClock, ChaosNodes, ChaosPartition, ChaosShape, ClockFault, ClockMode, Distribution, Halves,
+    LinkScope, Links, MaxDown, MessageFilter, Micros, PartitionShape, Scenario, Swarm, Target, Verb,
 };
 
 use super::draw::place;
@@ -43,12 +43,12 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
     }
     if let Some(pause) = &chaos.pause {
         random_faults.kind("pause", pause.mean_every, &pause.hold, &mut all, |rng| {
-            Some(Verb::Pause { target: weighted(&pause.targets, rng)?.clone(), bind: None })
+            Some(faults::pause(weighted(&pause.targets, rng)?.clone()))
         });
     }
     if let Some(partition) = &chaos.partition {
         random_faults.kind("partition", partition.mean_every, &partition.hold, &mut all, |rng| {
-            Some(cut(*weighted(&partition.shapes, rng)?, partition, rng))
+            Some(network_partition(*weighted(&partition.shapes, rng)?, partition, rng))
         });
     }
     if let Some(link) = &chaos.link {
@@ -67,8 +67,7 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
     if let Some(hold) = &chaos.hold {
         random_faults.kind("hold", hold.mean_every, &hold.hold, &mut all, |rng| {
             let message = weighted(&hold.messages, rng)?.clone();
-            let what = MessageFilter { message, from: None, to: None, nth: Some(1) };
-            Some(Verb::Hold { what, bind: None })
+            Some(faults::hold(MessageFilter { nth: Some(1), ..message.into() }))
         });
     }
     if let Some(disk) = &chaos.disk {
@@ -78,18 +77,17 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
             // The first directory stands for all of them.
             let drawn = if dirs.len() > 1 { place(dirs.len(), rng)? } else { 0 };
             let dir = (drawn > 0).then(|| dirs[drawn].clone());
-            Some(Verb::Disk(DiskFault { target, mode, dir, delay: None, bytes: None, bind: None }))
+            Some(faults::disk_failure(target, mode, dir))
         });
     }
     if let Some(clock) = &chaos.clock {
         random_faults.kind("clock", clock.mean_every, &clock.hold, &mut all, |rng| skew(clock, rng));
     }
-    type Verbs = fn(Target) -> Verb;
-    let nodes: [(&str, &Option<ChaosNodes>, Verbs); 4] = [
-        ("metadata_lag", &chaos.metadata_lag, |target| Verb::MetadataLag { target, bind: None }),
-        ("fence", &chaos.fence, |target| Verb::Fence { target, bind: None }),
-        ("shutdown", &chaos.shutdown, |target| Verb::Shutdown { target, bind: None }),
-        ("wipe", &chaos.wipe, |target| Verb::Crash { target, mode: CrashMode::Wipe, bind: None }),
+    let nodes: [(&str, &Option<ChaosNodes>, HostFault); 4] = [
+        ("metadata_lag", &chaos.metadata_lag, faults::metadata_lag),
+        ("fence", &chaos.fence, faults::fence),
+        ("shutdown", &chaos.shutdown, faults::shutdown),
+        ("wipe", &chaos.wipe, faults::disk_loss),
     ];
     for (kind, table, verb) in nodes {
         let Some(table) = table else { continue };
@@ -135,7 +133,7 @@ impl FaultGenerator<'_> {
             let stream = format!("chaos/{kind}/{n}");
             let mut rng = self.seed.stream(&stream);
             let Some(verb) = verb(&mut rng) else { return };
-            let lasts = !matches!(&verb, Verb::Clock(clock) if clock.speed().is_none());
+            let lasts = verb.lasts();
             all.push(PlannedFault {
                 id: format!("chaos-{kind}-{n}"),
                 trigger: self.trigger(at_us, &stream),
@@ -175,25 +173,18 @@ fn skew(table: &ChaosClock, rng: &mut ChaCha8Rng) -> Option<Verb> {
     }))
 }
 
-fn all_nodes() -> Target {
-    Target::Union(Box::new(Target::Brokers), Box::new(Target::Controllers))
-}
-
-fn cut(shape: ChaosShape, table: &ChaosPartition, rng: &mut ChaCha8Rng) -> Verb {
+fn network_partition(shape: ChaosShape, table: &ChaosPartition, rng: &mut ChaCha8Rng) -> Verb {
     use scenarios::model::Direction::{Inbound, Outbound};
-    let any = || Target::Random { count: 1, of: Box::new(all_nodes()) };
+    let any = || Target::nodes().random(1);
     // Sample only the keys that the scenario has, so that an absent key does not shift other samples.
     let target = table.targets.as_ref().and_then(|targets| weighted(targets, rng)).cloned();
     let links = table.links.as_ref().and_then(|links| weighted(links, rng)).copied();
     let isolate = || PartitionShape::Isolate { isolate: target.unwrap_or_else(any), from: None };
     let (shape, one_way) = match shape {
         ChaosShape::Isolate => (isolate(), None),
-        ChaosShape::Halves => (PartitionShape::Halves(Halves::Drawn { of: all_nodes() }), None),
-        ChaosShape::Bridge => {
-            let bridge = Target::Random { count: 1, of: Box::new(all_nodes()) };
-            (PartitionShape::Bridge { bridge }, None)
-        }
-        ChaosShape::Ring => (PartitionShape::Ring { ring: all_nodes() }, None),
+        ChaosShape::Halves => (PartitionShape::Halves(Halves::Drawn { of: Target::nodes() }), None),
+        ChaosShape::Bridge => (PartitionShape::Bridge { bridge: any() }, None),
+        ChaosShape::Ring => (PartitionShape::Ring { ring: Target::nodes() }, None),
         ChaosShape::OneWay => (isolate(), Some(if below(2, rng) == 0 { Inbound } else { Outbound })),
     };
     Verb::Partition { shape, one_way, links: links.unwrap_or(Links::All), bind: None }

@@ -167,8 +167,5 @@ impl Edit {
 
 /// Formats microseconds as a scenario duration: `"250ms"`, `"12.4s"`.
 pub(super) fn time(us: u64) -> String {
-    match (us / 1_000_000, us % 1_000_000) {
-        (0, _) | (_, 0) => quoted(Micros(us)),
-        (seconds, rest) => quoted(format!("{}s", format!("{seconds}.{rest:06}").trim_end_matches('0'))),
-    }
+    scenarios::print_fault::duration(Micros(us))
 }

@@ -2,8 +2,7 @@
 //! be changed independently.
 
 use reports::model::Fault as Firing;
-use scenarios::model::{CrashMode, Halves, LinkScope, Links, PartitionShape, Point, Target, Verb};
-use serde::Serialize;
+use scenarios::model::{Fault, Halves, Micros, PartitionShape, Point, Target, Trigger, Verb};
 
 use super::case::{Case, Edit, time};
 use crate::nemesis::{ClusterView, point_of, sides_drawn, target_of};
@@ -98,12 +97,13 @@ pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
             let (trigger, lasts) = match &fault.trigger {
                 PlannedTrigger::On { point, .. } if is_exact => {
                     let (_, point) = points_before(&[&point.point], firing, &outcome).pop()?;
-                    (format!("on = {point}"), lasts)
+                    (Trigger::on(point), lasts)
                 }
-                PlannedTrigger::On { .. } => (format!("at = {}", time(at + 1)), lasts - 1),
-                _ => (format!("at = {}", time(at)), lasts),
+                PlannedTrigger::On { .. } => (Trigger::at(Micros(at + 1)), lasts - 1),
+                _ => (Trigger::at(Micros(at)), lasts),
             };
-            Some(format!("{{ {trigger}, {}, for = {} }}", verb(case, fault, firing)?, time(lasts)))
+            let action = pinned_action(case.plan(), fault, firing)?;
+            Some(Fault::new(trigger, action, Some(Micros(lasts))).to_inline_table())
         });
         tables.fold(Edit::default().remove("chaos").remove("swarm"), |edit, table| edit.push("fault", table))
     };
@@ -127,62 +127,31 @@ pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &Outcome) 
     points
 }
 
-/// Returns the action of a random fault in scenario file syntax. Returns `None` for fault types that
-/// `[chaos]` does not have.
-fn verb(case: &Case, fault: &PlannedFault, firing: &Firing) -> Option<String> {
-    let plan = case.plan();
-    let fired = plan.hosts().filter(|(_, host)| firing.targets.contains(&host.name));
-    let whom = names(plan, &fired.map(|(id, _)| id).collect::<Vec<_>>());
-    let value = match &fault.verb {
-        Verb::Crash { mode: CrashMode::Process, .. }
-        | Verb::Pause { .. }
-        | Verb::Shutdown { .. }
-        | Verb::Fence { .. }
-        | Verb::MetadataLag { .. } => whom,
-        Verb::Crash { mode, .. } => format!("{{ target = {whom}, mode = {} }}", word(mode)),
-        Verb::Clock(clock) => {
-            let how = match (clock.jump, clock.back, clock.drift) {
-                (Some(by), ..) => format!("jump = \"{}us\"", by.0),
-                (_, Some(by), _) => format!("back = \"{}us\"", by.0),
-                (.., Some(speed)) => format!("drift = {}.{:03}", speed.0 / 1_000, speed.0 % 1_000),
-                _ => "freeze = true".to_owned(),
-            };
-            format!("{{ target = {whom}, {how} }}")
+/// Returns the action of a random fault, with its targets replaced by the hosts that it affected.
+fn pinned_action(plan: &Plan, fault: &PlannedFault, firing: &Firing) -> Option<Verb> {
+    let affected = plan.hosts().filter(|(_, host)| firing.targets.contains(&host.name));
+    let affected = union_of(plan, affected.map(|(id, _)| id));
+    let mut action = fault.verb.clone();
+    if let Some(target) = action.host_target_mut() {
+        *target = affected?;
+    } else if let Verb::Partition { shape, .. } = &mut action {
+        match shape {
+            PartitionShape::Halves(Halves::Drawn { .. }) | PartitionShape::Bridge { .. } => {
+                let (one, other) = sides_drawn(plan, fault)?;
+                let (one, other) = (union_of(plan, one)?, union_of(plan, other)?);
+                *shape = PartitionShape::Halves(Halves::Given { one, other });
+            }
+            PartitionShape::Ring { ring: target } | PartitionShape::Isolate { isolate: target, .. } => {
+                *target = affected?
+            }
+            PartitionShape::Halves(Halves::Given { .. }) | PartitionShape::Groups(_) => {}
         }
-        Verb::Disk(disk) => {
-            let dir = disk.dir.as_ref().map_or(String::new(), |dir| format!(", dir = {dir:?}"));
-            format!("{{ target = {whom}, mode = {}{dir} }}", word(disk.mode))
-        }
-        Verb::Hold { what, .. } => format!("{{ message = \"{}\", nth = {} }}", what.message, what.nth?),
-        Verb::Link { scope: LinkScope::Between { one, other }, .. } => {
-            let effect = case.draft.get("chaos.link.effect")?.value;
-            format!("{{ between = [\"{one}\", \"{other}\"],{}", effect.strip_prefix('{')?)
-        }
-        Verb::Partition { shape, one_way, links, .. } => {
-            let mut keys = vec![match shape {
-                PartitionShape::Halves(Halves::Drawn { .. }) | PartitionShape::Bridge { .. } => {
-                    let (one, other) = sides_drawn(plan, fault)?;
-                    format!("halves = [{}, {}]", names(plan, &one), names(plan, &other))
-                }
-                PartitionShape::Ring { .. } => format!("ring = {whom}"),
-                _ => format!("isolate = {whom}"),
-            }];
-            keys.extend(one_way.map(|way| format!("one_way = {}", word(way))));
-            keys.extend((*links != Links::All).then(|| format!("links = {}", word(links))));
-            format!("{{ {} }}", keys.join(", "))
-        }
-        _ => return None,
-    };
-    Some(format!("{} = {value}", fault.verb.word()))
+    }
+    Some(action)
 }
 
-fn names(plan: &Plan, hosts: &[HostId]) -> String {
-    let name =
-        |host: &HostId| target_of(*host, plan).unwrap_or(Target::Client(plan.host_name(*host).to_owned()));
-    quoted(hosts.iter().map(|host| name(host).to_string()).collect::<Vec<_>>().join(" + "))
-}
-
-/// Formats an enum value for a scenario file, which spells it as a serialised plan does.
-fn word(word: impl Serialize) -> String {
-    serde_json::json!(word).to_string()
+/// Returns the target that names exactly these hosts, or `None` if there are none.
+fn union_of(plan: &Plan, hosts: impl IntoIterator<Item = HostId>) -> Option<Target> {
+    let target = |host| target_of(host, plan).unwrap_or(Target::Client(plan.host_name(host).to_owned()));
+    hosts.into_iter().map(target).reduce(|all, one| all + one)
 }

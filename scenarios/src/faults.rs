@@ -1,0 +1,105 @@
+//! The catalogue of fault generators: functions that build a fault action for a given target.
+//!
+//! `[chaos]`, soak tests, `explore` and `certify` choose from these, each with its own weights and targets.
+//! The results are typed values. [`Fault`](crate::model::Fault) prints them in scenario file syntax.
+//!
+//! ```
+//! use scenarios::faults;
+//! use scenarios::model::{Fault, Micros, Target, Trigger};
+//!
+//! let action = faults::pause(Target::Brokers - Target::Broker(0));
+//! let fault = Fault::new(Trigger::at(Micros::from_secs(2)), action, None);
+//! assert_eq!(fault.to_string(), "[[fault]]\nat = \"2s\"\npause = \"brokers - broker(0)\"\n");
+//! ```
+
+use crate::model::{
+    CrashMode, DiskFault, DiskMode, Distribution, LinkScope, Links, MessageFilter, Micros, Operation,
+    PartitionShape, Ppm, Target, Verb,
+};
+
+/// A generator that needs only the hosts to affect.
+pub type HostFault = fn(Target) -> Verb;
+
+/// Kills the process. The page cache survives.
+pub fn crash(target: Target) -> Verb {
+    Verb::Crash { target, mode: CrashMode::Process, bind: None }
+}
+
+/// Powers the machine off, which loses unsynced data.
+pub fn power_loss(target: Target) -> Verb {
+    Verb::Crash { target, mode: CrashMode::Power, bind: None }
+}
+
+/// Powers the machine off and replaces its disk with an empty one.
+pub fn disk_loss(target: Target) -> Verb {
+    Verb::Crash { target, mode: CrashMode::Wipe, bind: None }
+}
+
+/// Stops the process with a controlled shutdown.
+pub fn shutdown(target: Target) -> Verb {
+    Verb::Shutdown { target, bind: None }
+}
+
+/// Suspends the process, as a garbage collection pause does.
+pub fn pause(target: Target) -> Verb {
+    Verb::Pause { target, bind: None }
+}
+
+/// Blocks the heartbeats of brokers, so that the controller fences them.
+pub fn fence(target: Target) -> Verb {
+    Verb::Fence { target, bind: None }
+}
+
+/// Withholds metadata updates from brokers.
+pub fn metadata_lag(target: Target) -> Verb {
+    Verb::MetadataLag { target, bind: None }
+}
+
+/// Fails the disk of the log directory `dir`, or all disks if it is `None`.
+pub fn disk_failure(target: Target, mode: DiskMode, dir: Option<String>) -> Verb {
+    Verb::Disk(DiskFault { target, mode, dir, delay: None, bytes: None, bind: None })
+}
+
+/// Adds `delay` to every disk sync.
+pub fn slow_disk(target: Target, delay: Micros) -> Verb {
+    let (mode, delay) = (DiskMode::Slow, Some(delay));
+    Verb::Disk(DiskFault { target, mode, dir: None, delay, bytes: None, bind: None })
+}
+
+/// Blocks all traffic between the target and every other host.
+pub fn isolate(target: Target) -> Verb {
+    let shape = PartitionShape::Isolate { isolate: target, from: None };
+    Verb::Partition { shape, one_way: None, links: Links::All, bind: None }
+}
+
+/// Blocks one class of traffic between the target and the hosts of `from`.
+pub fn isolate_from(target: Target, from: Target, links: Links) -> Verb {
+    let shape = PartitionShape::Isolate { isolate: target, from: Some(from) };
+    Verb::Partition { shape, one_way: None, links, bind: None }
+}
+
+/// Adds `delay` to every message between two hosts of `among`.
+pub fn slow_links(among: Target, delay: Micros) -> Verb {
+    let scope = LinkScope::Between { one: among.clone(), other: among };
+    Verb::Link { scope, delay: Some(Distribution::constant(delay)), loss: Ppm(0), bandwidth: None }
+}
+
+/// Resets all connections of the target.
+pub fn reset(target: Target) -> Verb {
+    Verb::Reset { scope: LinkScope::Node { target } }
+}
+
+/// Holds the matching messages until the fault ends.
+pub fn hold(messages: impl Into<MessageFilter>) -> Verb {
+    Verb::Hold { what: messages.into(), bind: None }
+}
+
+/// Drops the next matching message and resets its connection.
+pub fn drop_next(messages: impl Into<MessageFilter>) -> Verb {
+    Verb::Drop { what: MessageFilter { nth: Some(1), ..messages.into() }, bind: None }
+}
+
+/// Requests an admin operation that is expected to succeed.
+pub fn admin(operation: Operation) -> Verb {
+    Verb::Operate { operation, refused: None }
+}
