@@ -56,7 +56,7 @@ fn region_of(mode: &str, more: &str) -> SearchSpace {
     SearchSpace::of(&parsed).unwrap()
 }
 
-const FEW: Branching = Branching { openings: 2, sequences: 4, when_near: 1, moves: 6 };
+const FEW: Branching = Branching { first_steps: 2, sequences: 4, near_loss: 1, steps: 6 };
 
 /// Returns the leaves of a random walk, using this branching mechanism.
 fn walk(seed: u64, means: BranchMode) -> Vec<Leaf> {
@@ -69,7 +69,7 @@ fn a_branch_is_the_run_that_its_file_describes() {
     for seed in 1..=2 {
         let leaves = walk(seed, BranchMode::BEST);
         assert_eq!(leaves.len(), 8);
-        assert_eq!(leaves, walk(seed, BranchMode::Replays), "seed {seed}");
+        assert_eq!(leaves, walk(seed, BranchMode::Replay), "seed {seed}");
         let different: BTreeSet<&str> = leaves.iter().map(|leaf| leaf.fingerprint.as_str()).collect();
         assert!(different.len() > 4, "seed {seed}");
         for leaf in leaves {
@@ -80,7 +80,7 @@ fn a_branch_is_the_run_that_its_file_describes() {
 
 /// Asserts that the file written for a leaf reproduces its run.
 fn assert_is_told(search_space: &SearchSpace, seed: Seed, leaf: &Leaf) {
-    let file = search_space.file("find", seed, &leaf.moves);
+    let file = search_space.file("find", seed, &leaf.steps);
     let parsed = LANGUAGE.parse("find.toml", &file).unwrap_or_else(|report| panic!("{report}\n{file}"));
     assert_eq!(parsed.scenario.seed, Some(seed.0));
     let plan = Plan::draw(&parsed, seed).unwrap();
@@ -93,31 +93,31 @@ fn assert_is_told(search_space: &SearchSpace, seed: Seed, leaf: &Leaf) {
 fn a_run_near_data_loss_branches_more() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let walk =
-        |means| search_space("").walk(Seed(1), Branching { when_near: 2, ..FEW }, means).unwrap().leaves;
+        |means| search_space("").walk(Seed(1), Branching { near_loss: 2, ..FEW }, means).unwrap().leaves;
     let leaves = walk(BranchMode::BEST);
     assert!(leaves.len() > 8, "{}", leaves.len());
-    assert!(leaves.iter().any(|leaf| leaf.moves.nearest.is_some_and(|steps| steps < 2)));
-    assert_eq!(leaves, walk(BranchMode::Replays));
+    assert!(leaves.iter().any(|leaf| leaf.steps.min_distance.is_some_and(|steps| steps < 2)));
+    assert_eq!(leaves, walk(BranchMode::Replay));
 }
 
 #[test]
-fn a_violation_before_the_last_move_is_in_its_file() {
+fn a_violation_before_the_last_step_is_in_its_file() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let search_space = search_space("defects = [\"R07\"]");
     let mut leaves =
-        search_space.walk(Seed(1), Branching { moves: 20, ..FEW }, BranchMode::BEST).unwrap().leaves;
-    leaves.retain(|leaf| leaf.moves.count < 20);
+        search_space.walk(Seed(1), Branching { steps: 20, ..FEW }, BranchMode::BEST).unwrap().leaves;
+    leaves.retain(|leaf| leaf.steps.count < 20);
     assert!(!leaves.is_empty());
     leaves.iter().for_each(|leaf| assert_is_told(&search_space, Seed(1), leaf));
 }
 
 #[test]
-fn records_deleted_by_a_move_do_not_count_against_the_configuration() {
+fn records_deleted_by_a_step_do_not_count_against_the_configuration() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let path = format!("{}/../scenarios/quickstart.toml", env!("CARGO_MANIFEST_DIR"));
     let search_space = SearchSpace::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
-    let leaves = search_space.walk(Seed(1), Branching::USUAL, BranchMode::BEST).unwrap().leaves;
-    assert!(leaves.iter().any(|leaf| leaf.moves.faults.contains("recreate_topic") && !leaf.harm.is_empty()));
+    let leaves = search_space.walk(Seed(1), Branching::DEFAULT, BranchMode::BEST).unwrap().leaves;
+    assert!(leaves.iter().any(|leaf| leaf.steps.faults.contains("recreate_topic") && !leaf.harm.is_empty()));
     let mut reasons = leaves.iter().flat_map(|leaf| &leaf.permitted);
     assert_eq!(reasons.find(|reason| reason.contains("deletion of")), None);
 }
@@ -128,19 +128,22 @@ fn an_easy_defect_is_found_by_the_first_runs() {
     let search_for_defect =
         search_for_defect(&[search_space("defects = [\"R07\"]")], Seed(1), u64::MAX, BranchMode::BEST)
             .unwrap();
-    assert!(search_for_defect.red_by.is_some() && search_for_defect.runs <= 3, "{search_for_defect:?}");
+    assert!(
+        search_for_defect.violated_check.is_some() && search_for_defect.runs <= 3,
+        "{search_for_defect:?}"
+    );
     assert_eq!([0, 3, 40].map(|starts| Branching::after(starts).sequences), [1, 8, 8]);
 }
 
-/// Moves on voters, groups and internal topics can also be expressed in a scenario file.
+/// Steps on voters, groups and internal topics can also be expressed in a scenario file.
 #[test]
-fn moves_are_valid_on_the_museum_base_scenarios() {
+fn steps_are_valid_on_the_museum_base_scenarios() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for name in ["quorum", "groups", "storage", "streams"] {
         let path = format!("{}/../scenarios/museum/ground-{name}.toml", env!("CARGO_MANIFEST_DIR"));
         let search_space = SearchSpace::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
         for leaf in
-            search_space.walk(Seed(1), Branching { moves: 12, ..FEW }, BranchMode::BEST).unwrap().leaves
+            search_space.walk(Seed(1), Branching { steps: 12, ..FEW }, BranchMode::BEST).unwrap().leaves
         {
             assert!(leaf.find.as_ref().is_none_or(|find| find.check == "permitted"), "{leaf:?}");
             assert_is_told(&search_space, Seed(1), &leaf);
@@ -169,7 +172,7 @@ fn an_injection_point_of_certify_is_reproduced_by_its_file() {
         budget_us: None,
     };
     let (grown, _) = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap();
-    assert!(grown.leaves.iter().any(|leaf| leaf.moves.faults.contains("log.appended.leader")));
+    assert!(grown.leaves.iter().any(|leaf| leaf.steps.faults.contains("log.appended.leader")));
     grown.leaves.iter().for_each(|leaf| assert_is_told(&search_space, Seed(1), leaf));
 }
 
@@ -186,7 +189,7 @@ fn certify_also_covers_the_fault_types_of_the_file() {
             let query =
                 EnumerationQuery { kind, number: 0, with: With::Alone, window, merging, budget_us: None };
             let first = &search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves[0];
-            assert!(first.moves.faults.contains(verb), "{first:?}");
+            assert!(first.steps.faults.contains(verb), "{first:?}");
             assert_is_told(&search_space, Seed(1), first);
         }
     }
@@ -212,7 +215,7 @@ fn any_other_fault_of_the_file_becomes_a_fault_type_as_written() {
         let query =
             EnumerationQuery { kind: usual, number: 0, with: With::Alone, window, merging, budget_us: None };
         let first = &search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves[0];
-        assert!(first.moves.faults.contains(&format!("{word} = ")), "{first:?}");
+        assert!(first.steps.faults.contains(&format!("{word} = ")), "{first:?}");
         assert_is_told(&search_space, Seed(1), first);
     }
 }
@@ -234,14 +237,14 @@ fn each_kind_of_response_to_members_can_be_dropped() {
 fn every_fault_that_changes_the_leader_loses_acks_1_writes() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for (verb, name) in
-        [("crash", "cut off"), ("shutdown", "shutdown"), ("pause", "machine paused"), ("fence", "fenced")]
+        [("crash", "isolated"), ("shutdown", "shutdown"), ("pause", "machine paused"), ("fence", "fenced")]
     {
         let search_space =
             search_space(&format!("[[fault]]\nat = \"1s\"\n{verb} = \"broker(0)\"\nfor = \"1s\""));
         let certified_faults = search_space.certified_faults(Seed(1)).unwrap();
         let kind = certified_faults.iter().position(|trouble| trouble.name.ends_with(name)).unwrap();
         let loses = |number| {
-            let (with, window, merging) = (With::Lateness, Duration::from_millis(5), Merging::Runs);
+            let (with, window, merging) = (With::ReplicationDelay, Duration::from_millis(5), Merging::Runs);
             let query = EnumerationQuery { kind, number, with, window, merging, budget_us: None };
             let leaves = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves;
             leaves.iter().any(|leaf| leaf.harm.contains_key(&reports::model::Anomaly::Lost))
@@ -282,7 +285,7 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
         };
         let (grown, moments) = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap();
         if (merging, with, number) == (Merging::Runs, With::Alone, 0) {
-            let (replayed, again) = search_space.enumeration(Seed(1), &query, BranchMode::Replays).unwrap();
+            let (replayed, again) = search_space.enumeration(Seed(1), &query, BranchMode::Replay).unwrap();
             assert!((&replayed.leaves, again) == (&grown.leaves, moments));
         }
         if with == With::Alone {
@@ -293,7 +296,7 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
             );
         }
         assert_eq!(moments.merged > 0, merging != Merging::Nothing);
-        for leaf in grown.leaves.into_iter().filter(|leaf| !leaf.moves.is_cut || leaf.find.is_some()) {
+        for leaf in grown.leaves.into_iter().filter(|leaf| !leaf.steps.is_pruned || leaf.find.is_some()) {
             runs += 1;
             seen.extend(leaf.harm.keys().map(ToString::to_string));
             seen.extend(leaf.find.filter(|find| find.check != "permitted").map(|find| find.check));
@@ -305,12 +308,12 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
 #[test]
 fn deduplication_hides_no_failure() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    // With delayed replication it takes two moves, and all pairs of injection points would be too many. R02
+    // With delayed replication it takes two steps, and all pairs of injection points would be too many. R02
     // shows only long after runs are compared.
     for (defect, with, least, check) in [
         ("R07", With::Alone, Merging::Nothing, "high-watermark-on-quorum"),
-        ("R06", With::Lateness, Merging::InjectionPoints, "high-watermark-on-quorum"),
-        ("R02", With::Lateness, Merging::InjectionPoints, "replicas-converge"),
+        ("R06", With::ReplicationDelay, Merging::InjectionPoints, "high-watermark-on-quorum"),
+        ("R02", With::ReplicationDelay, Merging::InjectionPoints, "replicas-converge"),
     ] {
         let more = format!("defects = [\"{defect}\"]");
         let [(all, many), (merged, few)] =
@@ -324,7 +327,7 @@ fn deduplication_hides_no_failure() {
 #[test]
 fn one_crash_loses_acks_1_writes() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    assert!(crashes("", With::Lateness, Merging::Runs).0.contains("lost"));
+    assert!(crashes("", With::ReplicationDelay, Merging::Runs).0.contains("lost"));
 }
 
 #[test]

@@ -297,8 +297,7 @@ fn branches() -> Result<u64, BenchError> {
             EnumerationQuery { kind: 0, number: 0, with: With::Alone, window, merging, budget_us: None };
         search_space.enumeration(Seed(1), &query, means).map(|(grown, _)| grown.cpu_us.max(1)).map_err(failed)
     };
-    Ok(cpu_us(BranchMode::Replays, Merging::InjectionPoints)? * 100
-        / cpu_us(BranchMode::BEST, Merging::Runs)?)
+    Ok(cpu_us(BranchMode::Replay, Merging::InjectionPoints)? * 100 / cpu_us(BranchMode::BEST, Merging::Runs)?)
 }
 
 fn check_overhead() -> Result<u64, BenchError> {

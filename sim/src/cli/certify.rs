@@ -13,7 +13,8 @@ use super::screen::Screen;
 use super::tally::{Tally, Tried};
 use super::{Exit, Failure, finds, interrupt};
 use crate::explore::{
-    BranchMode, EnumerationQuery, FaultTypeInfo, InjectionPoints, Merging, SearchSpace, With, WorkerPool,
+    BranchMode, EnumerationQuery, FaultTypeInfo, InjectionPoints, Merging, RENAMED_LABELS, SearchSpace, With,
+    WorkerPool,
 };
 use crate::seed::Seed;
 
@@ -182,6 +183,7 @@ fn run_tasks(
 fn expected_certificate(path: &Path, args: &CertifyArgs, out: &Path) -> Result<Certificate, Failure> {
     let failed = |exit, error: &str| Failure::new(exit, format!("--expect {}: {error}", path.display()));
     let text = std::fs::read_to_string(path).map_err(|error| failed(Exit::Io, &error.to_string()))?;
+    let text = RENAMED_LABELS.iter().fold(text, |text, (former, current)| text.replace(former, current));
     let mut expected: Certificate =
         reports::json::read(&text).map_err(|error| failed(Exit::Io, &error.to_string()))?;
     if path.canonicalize().ok() == out.join(Certificate::FILE_NAME).canonicalize().ok() {
@@ -195,8 +197,14 @@ fn expected_certificate(path: &Path, args: &CertifyArgs, out: &Path) -> Result<C
 }
 
 fn is_wanted(args: &CertifyArgs, line_name: &str) -> bool {
-    let is_named = |name: &str| args.only.iter().any(|only| name.contains(only.as_str()));
+    let is_named = |name: &str| args.only.iter().any(|only| label_contains(name, only));
     args.only.is_empty() || line_name.split(THEN).all(is_named)
+}
+
+/// Returns whether a fault type's label, or its former label, contains `text`.
+fn label_contains(label: &str, text: &str) -> bool {
+    label.contains(text)
+        || RENAMED_LABELS.iter().any(|(former, current)| *current == label && former.contains(text))
 }
 
 /// The fault type, or pair of fault types, of one certificate line.
@@ -214,7 +222,7 @@ struct Kind {
 fn kinds(args: &CertifyArgs, fault_types: &[FaultTypeInfo], has_faults: bool) -> Result<Vec<Kind>, Failure> {
     let alone = |(kind, fault_type): (usize, &FaultTypeInfo)| {
         let FaultTypeInfo { name, count, is_own, moves_leaders } = fault_type.clone();
-        let with = if moves_leaders { vec![With::Alone, With::Lateness] } else { vec![With::Alone] };
+        let with = if moves_leaders { vec![With::Alone, With::ReplicationDelay] } else { vec![With::Alone] };
         Kind { name, kind: Some(kind), count, is_own, with }
     };
     let mut kinds: Vec<Kind> = fault_types.iter().enumerate().map(alone).collect();
@@ -226,7 +234,9 @@ fn kinds(args: &CertifyArgs, fault_types: &[FaultTypeInfo], has_faults: bool) ->
         is_own: true,
         with,
     }));
-    if let Some(only) = args.only.iter().find(|only| kinds.iter().all(|kind| !kind.name.contains(*only))) {
+    if let Some(only) =
+        args.only.iter().find(|only| kinds.iter().all(|kind| !label_contains(&kind.name, only)))
+    {
         let names: Vec<&str> = kinds.iter().map(|kind| kind.name.as_str()).collect();
         let message =
             format!("--only {only} matches no fault type; the fault types are: {}", names.join(", "));

@@ -142,8 +142,11 @@ impl Search {
         let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
         let (next, before_us, clock) = (first.wrapping_add(self.starts), self.spent_us, Stopwatch::start());
         let walk = |start: usize| {
-            let grown =
-                search_space.walk(Seed(next.wrapping_add(start as u64)), Branching::USUAL, BranchMode::BEST);
+            let grown = search_space.walk(
+                Seed(next.wrapping_add(start as u64)),
+                Branching::DEFAULT,
+                BranchMode::BEST,
+            );
             grown.map(|grown| grown.leaves).map_err(|error| error.to_string())
         };
         let pool = WorkerPool::new(usize::MAX, args.jobs.count(), walk).map_err(Failure::explore)?;
@@ -192,14 +195,14 @@ impl Search {
         let seed = first.wrapping_add(self.starts);
         self.starts += 1;
         for (n, leaf) in leaves.iter().enumerate() {
-            self.states.extend(&leaf.moves.states);
-            self.nearest = self.nearest.into_iter().chain(leaf.moves.nearest).min();
+            self.states.extend(&leaf.steps.states);
+            self.nearest = self.nearest.into_iter().chain(leaf.steps.min_distance).min();
             let name = format!("{seed}-{n}");
             // Permitted anomalies get a file too, but are printed only in the final summary.
             let find = leaf.find.as_ref().filter(|find| find.check != "permitted");
             let path = || out.join(format!("{name}.toml")).display().to_string();
             let novelty = self.found.add(find, &leaf.permitted, path);
-            let text = || search_space.file(&name, Seed(seed), &leaf.moves);
+            let text = || search_space.file(&name, Seed(seed), &leaf.steps);
             match find.filter(|_| novelty.has_new_failure) {
                 Some(find) => finds::save_failure(out, &name, find, &text(), screen)?,
                 None if novelty.has_new_anomaly => {

@@ -178,7 +178,7 @@ impl Museum<'_> {
         // As with random faults, continue only if an initial campaign found the defect.
         for numbers in [0..INITIAL_CAMPAIGNS.min(self.args.campaigns), INITIAL_CAMPAIGNS..self.args.campaigns]
         {
-            if !searches.is_empty() && searches.iter().all(|search| search.red_by.is_none()) {
+            if !searches.is_empty() && searches.iter().all(|search| search.violated_check.is_none()) {
                 break;
             }
             let one = |index: usize| {
@@ -202,10 +202,10 @@ impl Museum<'_> {
             }
         }
         let median_to_failure = |what: fn(&SearchResult) -> u64| {
-            median(searches.iter().map(|search| search.red_by.is_some().then(|| what(search))))
+            median(searches.iter().map(|search| search.violated_check.is_some().then(|| what(search))))
         };
         Ok(Explored {
-            red: searches.iter().filter(|search| search.red_by.is_some()).count() as u64,
+            red: searches.iter().filter(|search| search.violated_check.is_some()).count() as u64,
             run: searches.len() as u64,
             runs_to_red_median: median_to_failure(|search| search.runs),
             cpu_s_to_red_median: median_to_failure(|search| search.cpu_us / 1_000)

@@ -48,13 +48,13 @@ impl Tally {
     pub fn add(&mut self, query: Option<&EnumerationQuery>, (leaves, moments): Tried) {
         // Runs with fewer actions did not get the fault: the last run, and those that only delayed
         // metadata.
-        let tried = leaves.iter().filter(|leaf| query.is_none_or(|one| leaf.moves.count == one.with.moves()));
+        let tried = leaves.iter().filter(|leaf| query.is_none_or(|one| leaf.steps.count == one.with.steps()));
         self.took_effect |= tried.clone().any(|leaf| !leaf.is_idle);
         self.line.tried += tried.clone().count() as u64;
-        self.line.joined += tried.filter(|leaf| leaf.moves.is_cut).count() as u64;
+        self.line.joined += tried.filter(|leaf| leaf.steps.is_pruned).count() as u64;
         self.line.merged += moments.merged;
         self.line.span_us = self.line.span_us.max(moments.span_us);
-        match query.filter(|_| moments.is_cut) {
+        match query.filter(|_| moments.is_incomplete) {
             Some(one) if u128::from(moments.span_us) >= one.window.as_micros() => {
                 self.mark_incomplete("--window is too short")
             }
@@ -64,7 +64,7 @@ impl Tally {
         // A run that ended early has no final result, so it counts only if it had already failed.
         leaves
             .into_iter()
-            .filter(|leaf| !leaf.moves.is_cut || leaf.find.is_some())
+            .filter(|leaf| !leaf.steps.is_pruned || leaf.find.is_some())
             .for_each(|leaf| self.record_worst(leaf));
     }
 
@@ -115,7 +115,7 @@ impl Tally {
             let name = slug(&format!("{} {word}", self.line.trouble));
             let about = leaf.find.as_ref().map(|find| find.summary.as_str()).unwrap_or_default();
             let path: PathBuf =
-                finds::write(out, &name, about, &search_space.file(&name, seed, &leaf.moves))?;
+                finds::write(out, &name, about, &search_space.file(&name, seed, &leaf.steps))?;
             Ok(path.display().to_string())
         };
         let files =

@@ -14,7 +14,7 @@ use crate::seed::Seed;
 
 /// The top-level keys that describe a scenario's faults, phases and expectations. They are left out of the
 /// base scenario.
-const SCRIPT: [&str; 12] = [
+const OMITTED_KEYS: [&str; 12] = [
     "about",
     "chaos",
     "expect",
@@ -29,9 +29,9 @@ const SCRIPT: [&str; 12] = [
     "time_limit",
 ];
 /// A phase length longer than any run, for a phase whose end is not known yet.
-const FOR_EVER: Micros = Micros::from_secs(100_000);
+const UNBOUNDED: Micros = Micros::from_secs(100_000);
 /// The run length to use where it does not matter.
-const ANY: Micros = Micros::from_secs(1);
+const PLACEHOLDER_LENGTH: Micros = Micros::from_secs(1);
 
 /// Returns a fault that never fires and exists only to give the run an admin client. A run has one only if
 /// its file contains an admin request, and a random walk does not know at the start whether it will make one.
@@ -61,18 +61,19 @@ pub(super) struct BaseScenario {
     scenario: Scenario,
     digest: String,
     /// The original scenario, with its faults.
-    own: Parsed,
+    original: Parsed,
 }
 
 impl BaseScenario {
     /// Derives the base scenario from a parsed scenario.
     pub fn of(parsed: &Parsed) -> Result<BaseScenario, BaseScenarioError> {
-        let is_wanted = |key: &str| key != "variant" && !SCRIPT.contains(&key);
+        let is_wanted = |key: &str| key != "variant" && !OMITTED_KEYS.contains(&key);
         let name = parsed.scenario.name.clone();
         let text = parsed.to_toml(is_wanted);
-        let own = parsed.clone();
-        let base = BaseScenario { name, text, scenario: own.scenario.clone(), digest: String::new(), own };
-        let bare = base.parse(&base.file("ground", "", ANY))?;
+        let original = parsed.clone();
+        let base =
+            BaseScenario { name, text, scenario: original.scenario.clone(), digest: String::new(), original };
+        let bare = base.parse(&base.file("base", "", PLACEHOLDER_LENGTH))?;
         Ok(BaseScenario { scenario: bare.scenario, digest: bare.source_digest, ..base })
     }
 
@@ -89,25 +90,25 @@ impl BaseScenario {
     }
 
     /// Returns the plan of the original scenario, with its faults.
-    pub fn own_plan(&self, seed: Seed) -> Result<Plan, PlanError> {
-        Plan::draw(&self.own, seed)
+    pub fn original_plan(&self, seed: Seed) -> Result<Plan, PlanError> {
+        Plan::draw(&self.original, seed)
     }
 
     /// Returns the text of the original scenario under another name, with its variant and overrides applied.
-    pub fn own_file(&self, name: &str) -> String {
-        let text = self.own.to_toml(|key| !["name", "seed", "variant"].contains(&key));
+    pub fn original_file(&self, name: &str) -> String {
+        let text = self.original.to_toml(|key| !["name", "seed", "variant"].contains(&key));
         format!("name = \"{}/{name}\"\n{text}", self.name)
     }
 
     /// Returns the `[[fault]]` tables of the original scenario.
-    pub fn own_faults(&self) -> &[Fault] {
-        &self.own.scenario.faults
+    pub fn original_faults(&self) -> &[Fault] {
+        &self.original.scenario.faults
     }
 
     /// Returns whether a scenario file with only this action is valid, so that it can reproduce a run.
     pub fn is_valid_alone(&self, action: &Verb) -> bool {
-        let fault = Fault::new(Trigger::at(ANY), action.clone(), None);
-        self.parse(&self.file("alone", &fault.to_string(), ANY)).is_ok()
+        let fault = Fault::new(Trigger::at(PLACEHOLDER_LENGTH), action.clone(), None);
+        self.parse(&self.file("alone", &fault.to_string(), PLACEHOLDER_LENGTH)).is_ok()
     }
 
     /// Returns a short hash that identifies this cluster and its clients.
@@ -128,7 +129,7 @@ impl BaseScenario {
         let mut scenario = self.scenario.clone();
         scenario.faults.extend_from_slice(faults);
         let run = scenario.phases.iter_mut().find(|phase| phase.kind == PhaseKind::Run);
-        run.into_iter().for_each(|run| run.end = PhaseEnd::For { length: length.unwrap_or(FOR_EVER) });
+        run.into_iter().for_each(|run| run.end = PhaseEnd::For { length: length.unwrap_or(UNBOUNDED) });
         let mut plan = Plan::draw_scenario(&scenario, &self.digest, seed)?;
         let every = LANGUAGE.checks.iter();
         plan.checks = every.map(|check| (check.id.to_owned(), scenario.checks.level(check.id))).collect();

@@ -6,28 +6,36 @@ use broker::wire::ApiKey;
 use scenarios::faults::{self, HostFault};
 use scenarios::model::{Micros, PartitionIndex, Target, Verb};
 
-use super::aim::{applications, brokers, host_target, may_forget, micros, requests};
 use super::base::{BaseScenario, BaseScenarioError};
 use super::script::Step;
+use super::targets::{applications, brokers, host_target, may_lose_disk, micros, requests};
 use crate::language::response;
 use crate::plan::{HostId, Plan};
 use crate::seed::Seed;
 
 /// The maximum number of machines of one kind that are targeted. In a larger cluster the others are assumed
 /// to be equivalent.
-const VICTIMS: usize = 5;
+const MAX_TARGETS: usize = 5;
+
+/// The former and current labels of renamed fault types. Options and saved certificates may use either.
+pub const RENAMED_LABELS: [(&str, &str); 4] = [
+    ("any 1 machine cut off", "any 1 machine isolated"),
+    ("any 1 answer to a producer lost", "any 1 Produce response lost"),
+    ("any 1 answer to a group's member lost", "any 1 response to a group member lost"),
+    ("any 1 broker without news", "any 1 broker with stale metadata"),
+];
 
 /// A fault type, with one fault for each possible target.
 #[derive(Debug, Clone)]
 pub(super) struct FaultType {
     pub name: String,
     /// One fault for each target. Empty if the fault refers to another fault's target.
-    pub moves: Vec<Step>,
+    pub steps: Vec<Step>,
     pub leaders: Leaders,
     /// The time after which the fault ends or is healed.
     pub length: Duration,
     /// The fault's action, if it is one of the scenario file's own faults.
-    pub own: Option<Verb>,
+    pub original: Option<Verb>,
 }
 
 /// The effect of a fault type on partition leaders.
@@ -49,21 +57,21 @@ impl FaultType {
         seed: Seed,
         outage: Duration,
     ) -> Result<Vec<FaultType>, BaseScenarioError> {
-        let own_plan = base.own_plan(seed)?;
-        let own_verbs: Vec<&str> = own_plan.faults.iter().map(|fault| fault.verb.word()).collect();
-        let mut all = FaultType::usual(&base.plan(seed, &[], None)?, outage, &own_verbs);
-        for fault in base.own_faults().iter().filter(|fault| is_unusual(&fault.verb)) {
-            let planned = own_plan.faults.iter().find(|planned| planned.id == fault.id);
+        let original_plan = base.original_plan(seed)?;
+        let original_types: Vec<&str> = original_plan.faults.iter().map(|fault| fault.verb.word()).collect();
+        let mut all = FaultType::standard(&base.plan(seed, &[], None)?, outage, &original_types);
+        for fault in base.original_faults().iter().filter(|fault| is_nonstandard(&fault.verb)) {
+            let planned = original_plan.faults.iter().find(|planned| planned.id == fault.id);
             let length = planned.and_then(|planned| planned.hold_us);
             let step = Step { action: fault.verb.clone(), duration: length.map(Micros) };
-            let moves = Vec::from_iter(base.is_valid_alone(&fault.verb).then_some(step));
-            if moves.is_empty() || all.iter().all(|known| known.moves != moves) {
+            let steps = Vec::from_iter(base.is_valid_alone(&fault.verb).then_some(step));
+            if steps.is_empty() || all.iter().all(|known| known.steps != steps) {
                 all.push(FaultType {
                     name: format!("the file's {} ({})", fault.verb.word(), fault.id),
-                    moves,
+                    steps,
                     leaders: Leaders::Move,
                     length: length.map_or(outage, Duration::from_micros).max(outage),
-                    own: Some(fault.verb.clone()),
+                    original: Some(fault.verb.clone()),
                 });
             }
         }
@@ -72,20 +80,20 @@ impl FaultType {
 
     /// Returns whether the fault needs an admin client.
     pub fn is_request(&self) -> bool {
-        matches!(self.own, Some(Verb::Operate { .. }))
+        matches!(self.original, Some(Verb::Operate { .. }))
     }
 
     /// Returns the standard fault types. The rarer ones are included only if the scenario file has a fault of
     /// that type.
-    fn usual(plan: &Plan, outage: Duration, own_verbs: &[&str]) -> Vec<FaultType> {
+    fn standard(plan: &Plan, outage: Duration, original_types: &[&str]) -> Vec<FaultType> {
         use Leaders::*;
-        let has = |verb| own_verbs.contains(&verb);
-        let some = |hosts: Vec<HostId>| hosts.into_iter().take(VICTIMS).collect::<Vec<_>>();
+        let has = |verb| original_types.contains(&verb);
+        let some = |hosts: Vec<HostId>| hosts.into_iter().take(MAX_TARGETS).collect::<Vec<_>>();
         let (servers, clients) = (some(brokers(plan)), some(applications(plan)));
         let mut machines = [servers.clone(), some(plan.voters())].concat();
         sort(&mut machines);
         machines.dedup();
-        let disks: Vec<HostId> = machines.iter().copied().filter(|host| may_forget(plan, *host)).collect();
+        let disks: Vec<HostId> = machines.iter().copied().filter(|host| may_lose_disk(plan, *host)).collect();
         let duration = Some(Micros::from_millis(outage.as_millis() as u64));
         let each = |hosts: &[HostId], generate: HostFault| -> Vec<Step> {
             let targets = hosts.iter().filter_map(|host| host_target(plan, *host));
@@ -96,10 +104,10 @@ impl FaultType {
             (true, "any 1 crash", Move, each(&machines, faults::crash)),
             (true, "any 1 power loss", Move, each(&machines, faults::power_loss)),
             (true, "loss of any 1 broker's disk", Move, each(&disks, faults::disk_loss)),
-            (true, "any 1 machine cut off", Move, each(&machines, faults::isolate)),
+            (true, "any 1 machine isolated", Move, each(&machines, faults::isolate)),
             (true, "power loss of all machines", Move, vec![all]),
-            (true, "any 1 answer to a producer lost", Stay, vec![lost(ApiKey::Produce)]),
-            (true, "any 1 answer to a group's member lost", Stay, answers_to_members(plan)),
+            (true, "any 1 Produce response lost", Stay, vec![dropped_response(ApiKey::Produce)]),
+            (true, "any 1 response to a group member lost", Stay, dropped_member_responses(plan)),
             (true, "crash of any 1 application", Stay, each(&clients, faults::crash)),
             (
                 has("shutdown") || has("rolling_restart"),
@@ -112,26 +120,27 @@ impl FaultType {
             (has("fence"), "any 1 broker fenced", MoveLater, each(&servers, faults::fence)),
             (
                 has("metadata_lag"),
-                "any 1 broker without news",
+                "any 1 broker with stale metadata",
                 MoveLater,
                 each(&servers, faults::metadata_lag),
             ),
         ];
-        let possible =
-            certified_faults.into_iter().filter(|(is_asked, _, _, moves)| *is_asked && !moves.is_empty());
-        let fault_type = |(_, name, leaders, moves): (_, &str, _, _)| FaultType {
+        let possible = certified_faults
+            .into_iter()
+            .filter(|(is_included, _, _, steps)| *is_included && !steps.is_empty());
+        let fault_type = |(_, name, leaders, steps): (_, &str, _, _)| FaultType {
             name: name.to_owned(),
-            moves,
+            steps,
             leaders,
             length: outage,
-            own: None,
+            original: None,
         };
         possible.map(fault_type).collect()
     }
 }
 
 /// Returns whether a fault is not covered by the standard fault types, which each affect one machine.
-fn is_unusual(verb: &Verb) -> bool {
+fn is_nonstandard(verb: &Verb) -> bool {
     match verb.word() {
         "restart" | "heal" => false,
         "crash" | "shutdown" | "pause" | "fence" | "metadata_lag" => {
@@ -153,31 +162,31 @@ fn may_be_several(target: &Target) -> bool {
 }
 
 /// Returns a fault that drops the next response of this API.
-fn lost(api: ApiKey) -> Step {
+fn dropped_response(api: ApiKey) -> Step {
     Step { action: faults::drop_next(response(api)), duration: None }
 }
 
 /// Returns a fault for each API whose response gives a member its assignment or confirms its offsets or
 /// transactions.
-fn answers_to_members(plan: &Plan) -> Vec<Step> {
+fn dropped_member_responses(plan: &Plan) -> Vec<Step> {
     let mut apis: Vec<ApiKey> =
         plan.members.iter().flat_map(requests).filter(|api| *api != ApiKey::Produce).collect();
     sort_by_key(&mut apis, |api| response(*api).api);
     apis.dedup();
-    apis.into_iter().map(lost).collect()
+    apis.into_iter().map(dropped_response).collect()
 }
 
 /// How long replication is delayed when a fault is combined with network latency. Source: ours; far below
 /// `replica.lag.time.max.ms`.
-pub(super) const LATE: Duration = Duration::from_millis(500);
+pub(super) const REPLICATION_DELAY_DURATION: Duration = Duration::from_millis(500);
 
 /// Returns a fault that delays traffic between brokers, which a network may do at any time.
-pub(super) fn lateness() -> Step {
+pub(super) fn replication_delay() -> Step {
     let action = faults::slow_links(Target::Brokers, Micros::from_millis(300));
-    Step { action, duration: Some(micros(LATE)) }
+    Step { action, duration: Some(micros(REPLICATION_DELAY_DURATION)) }
 }
 
 /// Returns how long a node must be down for other nodes to detect it.
-pub(super) fn absence(plan: &Plan) -> Duration {
+pub(super) fn detection_time(plan: &Plan) -> Duration {
     plan.first_controller().session_timeout * 5 / 4
 }

@@ -1,7 +1,7 @@
 //! Exhaustive enumeration: injects a fault at every injection point whose state has not been seen before.
 //!
 //! Two injection points are equivalent if the cluster state has the same shape and the same kinds of messages
-//! are in flight. Runs are compared once more shortly after their last move, and much more strictly, because
+//! are in flight. Runs are compared once more shortly after their last step, and much more strictly, because
 //! data loss may show only long after the fault that caused it.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -22,11 +22,12 @@ use crate::world::Control;
 /// The enumeration ends when the cluster has reached no new state for this long. Source: ours.
 const QUIET_PERIOD: Duration = Duration::from_secs(1);
 /// How long a run continues before its faults are healed, once it has been told to end. Source: ours.
-const AFTERMATH: Duration = Duration::from_secs(1);
+const HEAL_DELAY: Duration = Duration::from_secs(1);
 /// The interval of the simulated times at which runs are compared, in microseconds. A run is compared at the
-/// first multiple that leaves the messages in flight at its last move `ARRIVAL` time to arrive. Source: ours.
-const MEETINGS_US: u64 = 500_000;
-const ARRIVAL: Duration = Duration::from_millis(100);
+/// first multiple that leaves the messages in flight at its last step `DELIVERY_TIME` to arrive.
+/// Source: ours.
+const COMPARISON_INTERVAL_US: u64 = 500_000;
+const DELIVERY_TIME: Duration = Duration::from_millis(100);
 
 static ALL_POINTS: LazyLock<Vec<&str>> = LazyLock::new(|| POINTS.iter().map(|(name, _)| *name).collect());
 
@@ -46,11 +47,11 @@ pub enum Merging {
 pub struct InjectionPoints {
     /// The number of distinct injection points. The fault was injected at each.
     pub tried: u64,
-    /// The number of injection points before the first move that were skipped because their state had been
+    /// The number of injection points before the first step that were skipped because their state had been
     /// seen.
     pub merged: u64,
     /// Whether time ran out while the cluster was still reaching new states.
-    pub is_cut: bool,
+    pub is_incomplete: bool,
     /// How long the run was observed from the start of its clients, in microseconds.
     pub span_us: u64,
 }
@@ -63,7 +64,7 @@ pub(super) struct Enumeration {
     pub second: Vec<Step>,
     pub between: Duration,
     /// How long a node must be down for other nodes to detect it.
-    pub absence: Duration,
+    pub detection_time: Duration,
     /// The maximum time for which the run is observed.
     pub window: Duration,
     pub merging: Merging,
@@ -80,18 +81,18 @@ pub(super) struct Enumeration {
 pub(super) struct State {
     /// The injection point that the current event has reached.
     reached: Option<Point>,
-    /// The time from which the next move may be made.
+    /// The time from which the next step may be made.
     since: Instant,
     /// The time at which the last new state was seen.
-    news: Instant,
-    /// The index of the last move among the possible moves.
-    way: u32,
+    last_new_state: Instant,
+    /// The index of the last step among the possible steps.
+    choice: u32,
     /// The time at which the run is compared with other runs; `None` once it has been.
-    meeting: Option<Instant>,
+    compare_at: Option<Instant>,
     /// Whether all faults are healed or scheduled to be.
     is_over: bool,
     /// Whether the run was stopped because another run covers the rest of it.
-    is_cut: bool,
+    is_pruned: bool,
 }
 
 impl Enumeration {
@@ -99,8 +100,8 @@ impl Enumeration {
         count(&mut self.points.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
-    /// Returns the possible next moves; empty once all moves have been made.
-    fn moves(&self) -> &[Step] {
+    /// Returns the possible next steps; empty once all steps have been made.
+    fn steps(&self) -> &[Step] {
         match self.script.len() {
             0 => std::slice::from_ref(&self.first),
             1 => &self.second,
@@ -108,27 +109,27 @@ impl Enumeration {
         }
     }
 
-    /// Returns whether the time window for the next move has passed.
+    /// Returns whether the time window for the next step has passed.
     fn is_past(&self, now: Instant) -> bool {
-        let (since, news) = (self.state.since, self.state.news);
+        let (since, last_new_state) = (self.state.since, self.state.last_new_state);
         match self.script.len() {
-            0 => now >= news.max(since) + QUIET_PERIOD || now >= since + self.window,
+            0 => now >= last_new_state.max(since) + QUIET_PERIOD || now >= since + self.window,
             _ => now >= since + self.between,
         }
     }
 
     fn end(&mut self, now: Instant) -> Option<PlanUpdate> {
         self.state.is_over = true;
-        self.script.end(now, AFTERMATH)
+        self.script.end(now, HEAL_DELAY)
     }
 
-    fn cut(&mut self) -> Option<PlanUpdate> {
-        (self.state.is_over, self.state.is_cut) = (true, true);
-        self.script.cut();
+    fn prune(&mut self) -> Option<PlanUpdate> {
+        (self.state.is_over, self.state.is_pruned) = (true, true);
+        self.script.prune();
         None
     }
 
-    /// Returns whether no run has reached a state of this shape after the same number of moves. `more` hashes
+    /// Returns whether no run has reached a state of this shape after the same number of steps. `more` hashes
     /// any further state that must match.
     fn is_new(
         &self,
@@ -140,47 +141,48 @@ impl Enumeration {
         hasher.write_usize(self.script.len());
         run_state.view.shape(&mut hasher);
         // Hash the sender, receiver and kind of the messages in flight, but not their number.
-        let mut passing = world.passing();
-        passing.dedup();
-        passing.hash(&mut hasher);
+        let mut in_flight = world.passing();
+        in_flight.dedup();
+        in_flight.hash(&mut hasher);
         more(&mut hasher);
         self.chooser.is_new(hasher.finish())
     }
 
-    /// Continues the run after its last move until the outcome is visible.
-    fn see_through(&mut self, run_state: &RunState<'_>, world: &dyn Control) -> Option<PlanUpdate> {
+    /// Continues the run after its last step until the outcome is visible.
+    fn run_to_outcome(&mut self, run_state: &RunState<'_>, world: &dyn Control) -> Option<PlanUpdate> {
         let now = run_state.now;
-        if let Some(meeting) = self.state.meeting.take_if(|meeting| now >= *meeting) {
+        if let Some(compare_at) = self.state.compare_at.take_if(|compare_at| now >= *compare_at) {
             let exactly = |hasher: &mut DefaultHasher| {
-                (meeting, self.state.way).hash(hasher);
+                (compare_at, self.state.choice).hash(hasher);
                 run_state.view.progress(hasher);
             };
             if !self.is_new(run_state, world, exactly) {
-                return self.cut();
+                return self.prune();
             }
         }
         // End once the target is back and writes have resumed since the fault, or after three times the
         // outage.
         let has_recovered = || {
-            run_state.view.acked_since(&self.script.last()) > 0 || now >= self.state.since + self.absence * 3
+            run_state.view.acked_since(&self.script.last()) > 0
+                || now >= self.state.since + self.detection_time * 3
         };
-        (now >= self.state.since + self.absence && has_recovered()).then(|| self.end(now))?
+        (now >= self.state.since + self.detection_time && has_recovered()).then(|| self.end(now))?
     }
 
-    /// Branches the run for each possible move at this injection point. The branch without a move comes last.
+    /// Branches the run for each possible step at this injection point. The branch without a step comes last.
     fn branch(&mut self, point: Point, now: Instant, is_new: bool) -> Option<PlanUpdate> {
-        let moves = self.moves();
-        let way = self.chooser.choose(moves.len() as u32 + 1);
+        let steps = self.steps();
+        let choice = self.chooser.choose(steps.len() as u32 + 1);
         self.count(|points| points.tried += 1);
-        let Some(step) = moves.get(way as usize).cloned() else {
+        let Some(step) = steps.get(choice as usize).cloned() else {
             if is_new {
-                self.state.news = now;
+                self.state.last_new_state = now;
             }
             return None;
         };
-        let meeting = Instant((now + ARRIVAL).as_micros().next_multiple_of(MEETINGS_US));
-        (self.state.since, self.state.way) = (now, way);
-        self.state.meeting = (self.merging == Merging::Runs).then_some(meeting);
+        let compare_at = Instant((now + DELIVERY_TIME).as_micros().next_multiple_of(COMPARISON_INTERVAL_US));
+        (self.state.since, self.state.choice) = (now, choice);
+        self.state.compare_at = (self.merging == Merging::Runs).then_some(compare_at);
         self.script.inject(Trigger::on(point), step, now, None)
     }
 }
@@ -188,9 +190,9 @@ impl Enumeration {
 impl SearchStrategy for Enumeration {
     fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, fact: &Fact) {
         if self.script.begins(run_state, fact) {
-            (self.state.since, self.state.news) = (run_state.now, run_state.now);
+            (self.state.since, self.state.last_new_state) = (run_state.now, run_state.now);
         }
-        if !self.state.is_over && !self.moves().is_empty() {
+        if !self.state.is_over && !self.steps().is_empty() {
             let reached = self.script.reached(&ALL_POINTS, run_state, host, fact);
             self.state.reached = self.state.reached.take().or(reached);
         }
@@ -200,17 +202,18 @@ impl SearchStrategy for Enumeration {
         if self.state.is_over {
             return None;
         }
-        if self.moves().is_empty() {
-            return self.see_through(run_state, world);
+        if self.steps().is_empty() {
+            return self.run_to_outcome(run_state, world);
         }
         let (point, now) = (self.state.reached.take()?, run_state.now);
         let is_late = self.budget_us.is_some_and(|budget| self.chooser.cpu_us() >= budget);
         if is_late || self.is_past(now) {
-            let is_cut = is_late || (self.script.len() == 0 && now < self.state.news + QUIET_PERIOD);
+            let is_incomplete =
+                is_late || (self.script.len() == 0 && now < self.state.last_new_state + QUIET_PERIOD);
             let span_us = now.saturating_since(self.state.since).as_micros() as u64;
-            self.count(|points| *points = InjectionPoints { is_cut, span_us, ..*points });
-            // The effect of the first move alone is covered by a separate query.
-            return if self.script.len() == 0 { self.end(now) } else { self.cut() };
+            self.count(|points| *points = InjectionPoints { is_incomplete, span_us, ..*points });
+            // The effect of the first step alone is covered by a separate query.
+            return if self.script.len() == 0 { self.end(now) } else { self.prune() };
         }
         let is_new = self.is_new(run_state, world, |_| ());
         if self.merging >= Merging::InjectionPoints && !is_new {
@@ -225,6 +228,6 @@ impl SearchStrategy for Enumeration {
     }
 
     fn is_done(&self) -> bool {
-        self.state.is_cut
+        self.state.is_pruned
     }
 }

@@ -1,25 +1,25 @@
 //! Searches for failures by branching a run and injecting short fault sequences during state transitions.
 //!
-//! A *move* is one injected fault or admin operation. A *leaf* is the end of one branch.
+//! A *step* is one injected fault or admin operation. A *leaf* is the end of one branch.
 //!
 //! | file | contents |
 //! |---|---|
 //! | `tree.rs` | branches a run by forking the process |
 //! | `base.rs` | the base scenario: cluster and clients without the scenario's faults |
-//! | `moves.rs` | the catalogue of moves |
-//! | `aim.rs` | chooses the target of a move |
-//! | `script.rs` | the moves of one run so far, and the resulting plan |
-//! | `walk.rs` | random sequences of moves |
+//! | `actions.rs` | the actions of a random walk, by theme |
+//! | `targets.rs` | chooses the target of a step |
+//! | `script.rs` | the steps of one run so far, and the resulting plan |
+//! | `walk.rs` | random sequences of steps |
 //! | `certified_faults.rs` | the fault types that `certify` covers |
 //! | `enumeration.rs` | injects a fault at every distinct injection point |
 //! | `workers.rs` | a pool of worker processes |
 
-mod aim;
+mod actions;
 mod base;
 mod certified_faults;
 mod enumeration;
-mod moves;
 mod script;
+mod targets;
 mod tree;
 mod walk;
 mod workers;
@@ -40,13 +40,14 @@ use crate::seed::Seed;
 use crate::soak::{Find, permitted};
 pub use base::BaseScenarioError;
 use base::{BaseScenario, operator_fault};
+pub use certified_faults::RENAMED_LABELS;
 use certified_faults::{FaultType, Leaders};
 use enumeration::Enumeration;
 pub use enumeration::{InjectionPoints, Merging};
-pub use script::Moves;
-use script::{Made, Script};
+pub use script::Steps;
+use script::{Script, StepLog};
 pub use tree::{BranchMode, Branches, TreeError};
-use tree::{Chooser, grow};
+use tree::{Chooser, run_branches};
 pub use walk::Branching;
 use walk::Walk;
 pub use workers::WorkerPool;
@@ -55,7 +56,7 @@ pub use workers::WorkerPool;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leaf {
     /// The faults that were injected in this branch.
-    pub moves: Moves,
+    pub steps: Steps,
     /// The violation or other notable result of this branch, if any.
     pub find: Option<Find>,
     /// Each permitted anomaly that occurred, with its cause.
@@ -66,7 +67,7 @@ pub struct Leaf {
     pub internal: u64,
     /// The longest time for which a partition was unavailable for writes, in microseconds.
     pub standstill_us: u64,
-    /// Whether some move had no effect: it matched no target or message, or was rejected.
+    /// Whether some step had no effect: it matched no target or message, or was rejected.
     pub is_idle: bool,
     /// The fingerprint of the run: a digest of all its events.
     pub fingerprint: String,
@@ -82,7 +83,7 @@ pub struct SearchResult {
     /// The CPU time in microseconds, including all branches of the last seed.
     pub cpu_us: u64,
     /// The check that was violated, or `None` if the search found no violation.
-    pub red_by: Option<String>,
+    pub violated_check: Option<String>,
 }
 
 /// A fault type that `certify` covers.
@@ -106,14 +107,14 @@ pub enum With {
     Alone,
     /// Traffic between brokers is briefly delayed when the fault takes effect, which a network may do at any
     /// time.
-    Lateness,
+    ReplicationDelay,
     /// Each fault of the type with this index follows, at every injection point before the first fault ends.
     Another(usize),
 }
 
 impl With {
-    /// Returns the number of moves in a run in which the fault was injected.
-    pub fn moves(self) -> usize {
+    /// Returns the number of steps in a run in which the fault was injected.
+    pub fn steps(self) -> usize {
         if self == With::Alone { 1 } else { 2 }
     }
 }
@@ -167,7 +168,7 @@ impl SearchSpace {
 
     /// Returns the duration of a fault.
     pub fn outage(&self, seed: Seed) -> Result<Duration, BaseScenarioError> {
-        Ok(self.outage.unwrap_or(certified_faults::absence(&self.base.plan(seed, &[], None)?)))
+        Ok(self.outage.unwrap_or(certified_faults::detection_time(&self.base.plan(seed, &[], None)?)))
     }
 
     /// Returns a short hash that identifies this search space.
@@ -175,48 +176,48 @@ impl SearchSpace {
         self.base.id()
     }
 
-    /// Returns the scenario file that reproduces a branch with these moves.
-    pub fn file(&self, name: &str, seed: Seed, moves: &Moves) -> String {
-        let rest = match moves.is_own {
-            true => self.base.own_file(name),
-            false => self.base.file(name, &moves.faults, Micros(moves.length_us)),
+    /// Returns the scenario file that reproduces a branch with these steps.
+    pub fn file(&self, name: &str, seed: Seed, steps: &Steps) -> String {
+        let rest = match steps.is_own {
+            true => self.base.original_file(name),
+            false => self.base.file(name, &steps.faults, Micros(steps.length_us)),
         };
         format!("seed = \"{seed}\"\n{rest}")
     }
 
-    /// Branches one run into many random sequences of moves.
+    /// Branches one run into many random sequences of steps.
     pub fn walk(
         &self,
         seed: Seed,
-        ways: Branching,
-        means: BranchMode,
+        branching: Branching,
+        mode: BranchMode,
     ) -> Result<Branches<Leaf>, ExploreError> {
         let base = Arc::new(self.base.with_operator());
         let plan = base.plan(seed, &[], None).map_err(BaseScenarioError::Plan)?;
-        let strategy = |chooser: Chooser, made: Made| -> Box<dyn SearchStrategy> {
-            Box::new(Walk::new(&plan, ways, chooser, Script::new(base.clone(), seed, made)))
+        let strategy = |chooser: Chooser, log: StepLog| -> Box<dyn SearchStrategy> {
+            Box::new(Walk::new(&plan, branching, chooser, Script::new(base.clone(), seed, log)))
         };
-        Ok(grow(means, |chooser| leaf(&plan, chooser, &strategy))?)
+        Ok(run_branches(mode, |chooser| leaf(&plan, chooser, &strategy))?)
     }
 
-    /// Returns whether this leaf has a violation that disappears when the same moves run without the injected
+    /// Returns whether this leaf has a violation that disappears when the same steps run without the injected
     /// defects.
     fn shows_defect(&self, seed: Seed, leaf: &Leaf) -> bool {
         let control = || {
-            let mut parsed = self.base.parse(&self.file("control", seed, &leaf.moves)).ok()?;
+            let mut parsed = self.base.parse(&self.file("control", seed, &leaf.steps)).ok()?;
             parsed.scenario.defects.clear();
             Some(simulate(&Plan::draw(&parsed, seed).ok()?, &Stage::kafka(), RunOptions::default()))
         };
-        let is_red = |find: &Option<Find>| find.as_ref().is_some_and(Find::is_violation);
-        is_red(&leaf.find) && control().is_some_and(|outcome| !is_red(&Find::of(&outcome)))
+        let is_violation = |find: &Option<Find>| find.as_ref().is_some_and(Find::is_violation);
+        is_violation(&leaf.find) && control().is_some_and(|outcome| !is_violation(&Find::of(&outcome)))
     }
 
     /// Returns all fault types that apply to this cluster.
     pub fn certified_faults(&self, seed: Seed) -> Result<Vec<FaultTypeInfo>, ExploreError> {
-        let kind = |FaultType { name, moves, leaders, own, .. }: FaultType| FaultTypeInfo {
-            is_own: own.is_some(),
+        let kind = |FaultType { name, steps, leaders, original, .. }: FaultType| FaultTypeInfo {
+            is_own: original.is_some(),
             name,
-            count: moves.len(),
+            count: steps.len(),
             moves_leaders: leaders != Leaders::Stay,
         };
         Ok(FaultType::all(&self.base, seed, self.outage(seed)?)?.into_iter().map(kind).collect())
@@ -224,13 +225,13 @@ impl SearchSpace {
 
     /// Returns whether the original scenario has any faults.
     pub fn has_faults(&self, seed: Seed) -> Result<bool, BaseScenarioError> {
-        Ok(!self.base.own_plan(seed)?.faults.is_empty())
+        Ok(!self.base.original_plan(seed)?.faults.is_empty())
     }
 
     /// Runs the original scenario as written, with its own faults.
     pub fn as_written(&self, seed: Seed) -> Result<Leaf, BaseScenarioError> {
-        let outcome = simulate(&self.base.own_plan(seed)?, &Stage::kafka(), RunOptions::default());
-        Ok(Leaf::of(outcome, Moves { is_own: true, ..Moves::default() }))
+        let outcome = simulate(&self.base.original_plan(seed)?, &Stage::kafka(), RunOptions::default());
+        Ok(Leaf::of(outcome, Steps { is_own: true, ..Steps::default() }))
     }
 
     /// Injects one fault at every distinct injection point of a run, each in its own branch.
@@ -238,7 +239,7 @@ impl SearchSpace {
         &self,
         seed: Seed,
         query: &EnumerationQuery,
-        means: BranchMode,
+        mode: BranchMode,
     ) -> Result<(Branches<Leaf>, InjectionPoints), ExploreError> {
         let EnumerationQuery { kind, number, with, window, merging, budget_us } = *query;
         let certified_faults = FaultType::all(&self.base, seed, self.outage(seed)?)?;
@@ -251,28 +252,32 @@ impl SearchSpace {
             false => self.base.clone(),
         };
         let plan = base.plan(seed, &[], None).map_err(BaseScenarioError::Plan)?;
-        let (fault_type, absence) = (one.moves[number].clone(), one.length.max(other.length));
+        let (fault_type, detection_time) = (one.steps[number].clone(), one.length.max(other.length));
         let (first, second, between) = match with {
             With::Alone => (fault_type, Vec::new(), one.length),
-            With::Lateness if one.leaders == Leaders::MoveLater => {
-                (fault_type, vec![certified_faults::lateness()], one.length)
+            With::ReplicationDelay if one.leaders == Leaders::MoveLater => {
+                (fault_type, vec![certified_faults::replication_delay()], one.length)
             }
-            With::Lateness => (certified_faults::lateness(), vec![fault_type], certified_faults::LATE),
-            With::Another(_) => (fault_type, other.moves.clone(), one.length),
+            With::ReplicationDelay => (
+                certified_faults::replication_delay(),
+                vec![fault_type],
+                certified_faults::REPLICATION_DELAY_DURATION,
+            ),
+            With::Another(_) => (fault_type, other.steps.clone(), one.length),
         };
         let run = |chooser: Chooser| {
             let points = Arc::new(Mutex::new(InjectionPoints::default()));
-            let strategy = |chooser: Chooser, made: Made| -> Box<dyn SearchStrategy> {
+            let strategy = |chooser: Chooser, log: StepLog| -> Box<dyn SearchStrategy> {
                 Box::new(Enumeration {
                     first: first.clone(),
                     second: second.clone(),
                     between,
-                    absence,
+                    detection_time,
                     window,
                     merging,
                     budget_us,
                     chooser,
-                    script: Script::new(base.clone(), seed, made),
+                    script: Script::new(base.clone(), seed, log),
                     points: points.clone(),
                     state: enumeration::State::default(),
                 })
@@ -281,13 +286,13 @@ impl SearchSpace {
             let points = *points.lock().unwrap_or_else(PoisonError::into_inner);
             (leaf, points)
         };
-        let Branches { leaves, cpu_us } = grow(means, run)?;
+        let Branches { leaves, cpu_us } = run_branches(mode, run)?;
         let (leaves, points): (Vec<Leaf>, Vec<InjectionPoints>) = leaves.into_iter().unzip();
         // The last branch has no fault, so it has seen every injection point. Any branch may have run out of
         // time.
-        let is_cut = points.iter().any(|one| one.is_cut);
+        let is_incomplete = points.iter().any(|one| one.is_incomplete);
         let seen = points.last().copied().unwrap_or_default();
-        Ok((Branches { leaves, cpu_us }, InjectionPoints { is_cut, ..seen }))
+        Ok((Branches { leaves, cpu_us }, InjectionPoints { is_incomplete, ..seen }))
     }
 }
 
@@ -297,60 +302,63 @@ pub fn search_for_defect(
     search_spaces: &[SearchSpace],
     first: Seed,
     budget_us: u64,
-    means: BranchMode,
+    mode: BranchMode,
 ) -> Result<SearchResult, ExploreError> {
-    let (mut search_for_defect, mut spent) = (SearchResult::default(), vec![(0, 0); search_spaces.len()]);
+    let (mut result, mut spent) = (SearchResult::default(), vec![(0, 0); search_spaces.len()]);
     for seed in first.0.. {
         let next = search_spaces.iter().zip(&mut spent).min_by_key(|(_, (events, _))| *events);
-        let Some((search_space, (events, starts))) = next.filter(|_| search_for_defect.cpu_us < budget_us)
-        else {
+        let Some((search_space, (events, starts))) = next.filter(|_| result.cpu_us < budget_us) else {
             break;
         };
-        let Branches { leaves, cpu_us } = search_space.walk(Seed(seed), Branching::after(*starts), means)?;
+        let Branches { leaves, cpu_us } = search_space.walk(Seed(seed), Branching::after(*starts), mode)?;
         *starts += 1;
         *events += leaves.iter().map(|leaf| leaf.events).sum::<u64>();
-        search_for_defect.cpu_us += cpu_us;
-        let place = leaves.iter().position(|leaf| search_space.shows_defect(Seed(seed), leaf));
-        search_for_defect.runs += place.map_or(leaves.len(), |place| place + 1) as u64;
-        if let Some(place) = place {
-            search_for_defect.red_by = leaves[place].find.as_ref().map(|find| find.check.clone());
+        result.cpu_us += cpu_us;
+        let index = leaves.iter().position(|leaf| search_space.shows_defect(Seed(seed), leaf));
+        result.runs += index.map_or(leaves.len(), |index| index + 1) as u64;
+        if let Some(index) = index {
+            result.violated_check = leaves[index].find.as_ref().map(|find| find.check.clone());
             break;
         }
     }
-    Ok(search_for_defect)
+    Ok(result)
 }
 
 /// Runs one branch to its end.
-fn leaf(plan: &Plan, chooser: Chooser, strategy: &dyn Fn(Chooser, Made) -> Box<dyn SearchStrategy>) -> Leaf {
-    let made = Made::default();
+fn leaf(
+    plan: &Plan,
+    chooser: Chooser,
+    strategy: &dyn Fn(Chooser, StepLog) -> Box<dyn SearchStrategy>,
+) -> Leaf {
+    let log = StepLog::default();
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
-    let outcome = simulate_with_strategy(plan, &Stage::kafka(), options, strategy(chooser, made.clone()));
-    let mut moves = made.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let outcome = simulate_with_strategy(plan, &Stage::kafka(), options, strategy(chooser, log.clone()));
+    let mut steps = log.lock().unwrap_or_else(PoisonError::into_inner).clone();
     if plan.operator.is_some() {
         let comment = "# This fault never fires. It only gives the run an admin client.";
-        moves.faults.insert_str(0, &format!("{comment}\n{}\n", operator_fault()));
+        steps.faults.insert_str(0, &format!("{comment}\n{}\n", operator_fault()));
     }
-    if moves.length_us == 0 {
-        // The run ended before its last move: nothing may be healed before that time.
+    if steps.length_us == 0 {
+        // The run ended before its last step: nothing may be healed before that time.
         let began = outcome.phases.last().map_or(outcome.at, |phase| phase.start);
-        moves.length_us = outcome.at.saturating_since(began).as_micros() as u64 + 1;
+        steps.length_us = outcome.at.saturating_since(began).as_micros() as u64 + 1;
     }
-    Leaf::of(outcome, moves)
+    Leaf::of(outcome, steps)
 }
 
 impl Leaf {
-    fn of(outcome: Outcome, moves: Moves) -> Leaf {
+    fn of(outcome: Outcome, steps: Steps) -> Leaf {
         let (harm, internal) = harm(&outcome);
         Leaf {
             // A run that was stopped on purpose is notable only if it has a violation.
-            find: Find::of(&outcome).filter(|find| !moves.is_cut || find.is_violation()),
-            moves,
+            find: Find::of(&outcome).filter(|find| !steps.is_pruned || find.is_violation()),
+            steps,
             // Records deleted on request say nothing about a configuration.
             permitted: permitted(&outcome, |cause| cause != CauseKind::DeletedByRequest),
             harm,
             internal,
             standstill_us: standstill_us(&outcome),
-            is_idle: outcome.unfired.iter().any(|fault| script::is_move(&fault.id)),
+            is_idle: outcome.unfired.iter().any(|fault| script::is_step(&fault.id)),
             fingerprint: outcome.fingerprint,
             events: outcome.events,
         }

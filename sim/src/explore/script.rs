@@ -1,4 +1,4 @@
-//! Records the moves of one run and builds the resulting plan.
+//! Records the steps of one run and builds the resulting plan.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,7 +15,10 @@ use crate::seed::Seed;
 use crate::trace::{Fact, WorldFact};
 
 /// The distance to data loss that counts as near: one more failure loses records.
-const NEAR: u32 = 1;
+const NEAR_LOSS: u32 = 1;
+
+/// The prefix of each step's fault id. An id names a random stream, so changing it changes runs.
+const ID_PREFIX: &str = "move-";
 
 /// A fault that has no trigger yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,47 +28,47 @@ pub(super) struct Step {
     pub duration: Option<Micros>,
 }
 
-/// The moves made in a run, in scenario file syntax.
+/// The steps made in a run, in scenario file syntax.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Moves {
+pub struct Steps {
     /// The `[[fault]]` tables, as TOML text.
     pub faults: String,
-    /// The number of moves.
+    /// The number of steps.
     pub count: usize,
     /// The length of the phase in which the faults fire, in microseconds.
     pub length_us: u64,
-    /// Digests of the states in which a random walk made the moves.
+    /// Digests of the states in which a random walk made the steps.
     pub states: Vec<u64>,
     /// The smallest distance to data loss among those states.
-    pub nearest: Option<u32>,
+    pub min_distance: Option<u32>,
     /// Whether the run was stopped because another run covers the rest of it.
-    pub is_cut: bool,
-    /// Whether the run used the scenario file's own faults instead of moves.
+    pub is_pruned: bool,
+    /// Whether the run used the scenario file's own faults instead of steps.
     pub is_own: bool,
 }
 
-/// The shared record of a run's moves, which is read after the run ends.
-pub(super) type Made = Arc<Mutex<Moves>>;
+/// The shared record of a run's steps, which is read after the run ends.
+pub(super) type StepLog = Arc<Mutex<Steps>>;
 
-/// Adds moves to a run in progress and records them.
+/// Adds steps to a run in progress and records them.
 pub(super) struct Script {
     base: Arc<BaseScenario>,
     seed: Seed,
-    made: Made,
+    log: StepLog,
     faults: Vec<Fault>,
     /// The time at which the clients started.
-    began: Option<Instant>,
+    started_at: Option<Instant>,
     /// How often each injection point has been reached since the clients started, keyed by the point without
     /// its `nth`.
     counts: VecMap<String, u32>,
 }
 
 impl Script {
-    pub fn new(base: Arc<BaseScenario>, seed: Seed, made: Made) -> Script {
-        Script { base, seed, made, faults: Vec::new(), began: None, counts: VecMap::new() }
+    pub fn new(base: Arc<BaseScenario>, seed: Seed, log: StepLog) -> Script {
+        Script { base, seed, log, faults: Vec::new(), started_at: None, counts: VecMap::new() }
     }
 
-    /// Returns the number of moves made.
+    /// Returns the number of steps made.
     pub fn len(&self) -> usize {
         self.faults.len()
     }
@@ -76,7 +79,7 @@ impl Script {
         let phase = run_state.plan.phases.iter().find(|phase| phase.name == *name);
         let begins = phase.is_some_and(|phase| phase.kind == PhaseKind::Run);
         if begins {
-            self.began = Some(run_state.now);
+            self.started_at = Some(run_state.now);
         }
         begins
     }
@@ -90,7 +93,7 @@ impl Script {
         host: Option<HostId>,
         fact: &Fact,
     ) -> Option<Point> {
-        let (Fact::Node(fact), Some(host), Some(_)) = (fact, host, self.began) else { return None };
+        let (Fact::Node(fact), Some(host), Some(_)) = (fact, host, self.started_at) else { return None };
         let mut point = point_of(points, host, fact, run_state.plan, run_state.view)?;
         // A scenario file can name only topics that it declares.
         point.partition.take_if(|one| run_state.plan.topics.iter().all(|topic| topic.name != one.topic));
@@ -105,17 +108,17 @@ impl Script {
 
     /// Records a state and its distance to data loss. Returns whether it is the run's first state that is
     /// near a loss.
-    pub fn passes(&self, state: u64, distance: Option<u32>) -> bool {
-        let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = made.nearest;
-        made.states.push(state);
-        made.nearest = before.into_iter().chain(distance).min();
-        let is_near = |distance: Option<u32>| distance.is_some_and(|steps| steps <= NEAR);
+    pub fn record_state(&self, state: u64, distance: Option<u32>) -> bool {
+        let mut log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = log.min_distance;
+        log.states.push(state);
+        log.min_distance = before.into_iter().chain(distance).min();
+        let is_near = |distance: Option<u32>| distance.is_some_and(|steps| steps <= NEAR_LOSS);
         is_near(distance) && !is_near(before)
     }
 
-    /// Makes a move now. `trigger` is the time or injection point it waited for. If `ends_in` is set, this is
-    /// the last move.
+    /// Makes a step now. `trigger` is the time or injection point it waited for. If `ends_in` is set, this is
+    /// the last step.
     pub fn inject(
         &mut self,
         trigger: Trigger,
@@ -123,20 +126,20 @@ impl Script {
         now: Instant,
         ends_in: Option<Duration>,
     ) -> Option<PlanUpdate> {
-        let id = name(self.faults.len() + 1);
+        let id = step_id(self.faults.len() + 1);
         let is_due = matches!(trigger, Trigger::On { .. });
         let fault = Fault { id, ..Fault::new(trigger, step.action, step.duration) };
-        let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
-        made.faults += &format!("{fault}\n");
-        made.count += 1;
-        drop(made);
+        let mut log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
+        log.faults += &format!("{fault}\n");
+        log.count += 1;
+        drop(log);
         self.faults.push(fault);
         self.plan_update(now, ends_in, is_due)
     }
 
-    /// Returns the fault id of the last move.
+    /// Returns the fault id of the last step.
     pub fn last(&self) -> String {
-        name(self.faults.len())
+        step_id(self.faults.len())
     }
 
     /// Schedules all faults to be healed, and the run to end, after `ends_in`.
@@ -145,28 +148,28 @@ impl Script {
     }
 
     /// Marks the run as stopped because another run covers the rest of it.
-    pub fn cut(&self) {
-        self.made.lock().unwrap_or_else(PoisonError::into_inner).is_cut = true;
+    pub fn prune(&self) {
+        self.log.lock().unwrap_or_else(PoisonError::into_inner).is_pruned = true;
     }
 
     fn plan_update(&self, now: Instant, ends_in: Option<Duration>, is_due: bool) -> Option<PlanUpdate> {
         let length = ends_in.map(|rest| {
-            let length = now.saturating_since(self.began.unwrap_or(now)) + rest;
+            let length = now.saturating_since(self.started_at.unwrap_or(now)) + rest;
             Micros(length.as_micros() as u64)
         });
         if let Some(length) = length {
-            self.made.lock().unwrap_or_else(PoisonError::into_inner).length_us = length.0;
+            self.log.lock().unwrap_or_else(PoisonError::into_inner).length_us = length.0;
         }
         let plan = self.base.plan(self.seed, &self.faults, length).ok()?;
         Some(PlanUpdate { due: is_due.then(|| plan.faults.len() - 1), plan })
     }
 }
 
-fn name(number: usize) -> String {
-    format!("move-{number}")
+fn step_id(number: usize) -> String {
+    format!("{ID_PREFIX}{number}")
 }
 
-/// Returns whether a fault id belongs to a move.
-pub(super) fn is_move(id: &str) -> bool {
-    id.starts_with("move-")
+/// Returns whether a fault id belongs to a step.
+pub(super) fn is_step(id: &str) -> bool {
+    id.starts_with(ID_PREFIX)
 }

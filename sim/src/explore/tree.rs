@@ -15,14 +15,14 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BranchMode {
     /// Fork the process for each branch.
-    Copies,
+    Fork,
     /// Replay the run from the start for each branch.
-    Replays,
+    Replay,
 }
 
 impl BranchMode {
     /// The fastest mechanism available on this system.
-    pub const BEST: BranchMode = if cfg!(unix) { BranchMode::Copies } else { BranchMode::Replays };
+    pub const BEST: BranchMode = if cfg!(unix) { BranchMode::Fork } else { BranchMode::Replay };
 }
 
 /// A failure of the branching mechanism, not of the simulated run.
@@ -30,7 +30,7 @@ impl BranchMode {
 pub enum TreeError {
     /// Forking failed, or the forked process's result was lost.
     #[error("failed to continue a run in a forked process: {0}")]
-    Copy(String),
+    Fork(String),
 }
 
 /// The results of all branches of a run.
@@ -46,14 +46,14 @@ pub struct Branches<T> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Decision {
     /// The index of the chosen branch, and the number of branches.
-    Way(u32, u32),
+    Branch(u32, u32),
     /// Whether a state was new.
-    News(bool),
+    IsNew(bool),
 }
 
 /// The CPU time that a forked process used and the states that it saw.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct Effort {
+struct ForkSummary {
     cpu_us: u64,
     known: BTreeSet<u64>,
 }
@@ -64,33 +64,33 @@ pub(super) struct Chooser(Arc<Mutex<Choices>>);
 
 #[derive(Debug)]
 struct Choices {
-    means: BranchMode,
+    mode: BranchMode,
     /// The decisions made in this run so far.
     path: Vec<Decision>,
     /// With replays: how many of the decisions in `path` this run has repeated.
-    made: usize,
+    repeated: usize,
     /// The states that any branch has reached.
     known: BTreeSet<u64>,
     /// With forks: the serialised leaves of each child process.
-    said: Vec<Vec<u8>>,
+    outputs: Vec<Vec<u8>>,
     /// The CPU time of the forked processes, in microseconds.
     cpu_us: u64,
     #[cfg(unix)]
-    answers: Option<std::io::PipeWriter>,
+    to_parent: Option<std::io::PipeWriter>,
     error: Option<String>,
 }
 
 impl Chooser {
-    fn new(means: BranchMode) -> Chooser {
+    fn new(mode: BranchMode) -> Chooser {
         Chooser(Arc::new(Mutex::new(Choices {
-            means,
+            mode,
             path: Vec::new(),
-            made: 0,
+            repeated: 0,
             known: BTreeSet::new(),
-            said: Vec::new(),
+            outputs: Vec::new(),
             cpu_us: 0,
             #[cfg(unix)]
-            answers: None,
+            to_parent: None,
             error: None,
         })))
     }
@@ -99,25 +99,25 @@ impl Chooser {
         work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Branches the run `ways` times, one branch after the other. Returns the index of the branch that the
+    /// Splits the run into `branches`, one after the other. Returns the index of the branch that the
     /// caller is in.
-    pub fn choose(&self, ways: u32) -> u32 {
-        self.with(|choices| match choices.means {
-            _ if ways <= 1 => 0,
-            BranchMode::Copies => choices.copy(ways),
-            BranchMode::Replays => choices.replay(ways),
+    pub fn choose(&self, branches: u32) -> u32 {
+        self.with(|choices| match choices.mode {
+            _ if branches <= 1 => 0,
+            BranchMode::Fork => choices.fork(branches),
+            BranchMode::Replay => choices.replay(branches),
         })
     }
 
     /// Returns whether no branch has reached this state before, and marks it as seen for all later branches.
     pub fn is_new(&self, state: u64) -> bool {
         self.with(|choices| {
-            if let Some(Decision::News(is_new)) = choices.again() {
+            if let Some(Decision::IsNew(is_new)) = choices.next_recorded() {
                 return is_new;
             }
             let is_new = choices.known.insert(state);
-            if choices.means == BranchMode::Replays {
-                choices.decide(Decision::News(is_new));
+            if choices.mode == BranchMode::Replay {
+                choices.decide(Decision::IsNew(is_new));
             }
             is_new
         })
@@ -131,44 +131,44 @@ impl Chooser {
 
     /// Returns the branch indexes that led to the current branch.
     pub fn path(&self) -> Vec<u32> {
-        let way = |decision: &Decision| match decision {
-            Decision::Way(way, _) => Some(*way),
-            Decision::News(_) => None,
+        let branch = |decision: &Decision| match decision {
+            Decision::Branch(branch, _) => Some(*branch),
+            Decision::IsNew(_) => None,
         };
-        self.with(|choices| choices.path.iter().take(choices.made).filter_map(way).collect())
+        self.with(|choices| choices.path.iter().take(choices.repeated).filter_map(branch).collect())
     }
 }
 
 impl Choices {
     /// Returns the decision that the previous replay made at this point.
-    fn again(&mut self) -> Option<Decision> {
-        let decision = self.path.get(self.made).copied();
-        self.made += usize::from(decision.is_some());
+    fn next_recorded(&mut self) -> Option<Decision> {
+        let decision = self.path.get(self.repeated).copied();
+        self.repeated += usize::from(decision.is_some());
         decision
     }
 
     fn decide(&mut self, decision: Decision) {
         self.path.push(decision);
-        self.made += 1;
+        self.repeated += 1;
     }
 
-    fn replay(&mut self, ways: u32) -> u32 {
-        if let Some(Decision::Way(way, _)) = self.again() {
-            return way;
+    fn replay(&mut self, branches: u32) -> u32 {
+        if let Some(Decision::Branch(branch, _)) = self.next_recorded() {
+            return branch;
         }
-        self.decide(Decision::Way(0, ways));
+        self.decide(Decision::Branch(0, branches));
         0
     }
 
     /// With replays: backtracks to the last choice that has untried branches. Returns `false` if there is
     /// none.
-    fn back(&mut self) -> bool {
-        self.made = 0;
+    fn backtrack(&mut self) -> bool {
+        self.repeated = 0;
         while let Some(last) = self.path.pop() {
-            if let Decision::Way(way, ways) = last
-                && way + 1 < ways
+            if let Decision::Branch(branch, branches) = last
+                && branch + 1 < branches
             {
-                self.path.push(Decision::Way(way + 1, ways));
+                self.path.push(Decision::Branch(branch + 1, branches));
                 return true;
             }
         }
@@ -176,52 +176,52 @@ impl Choices {
     }
 
     #[cfg(not(unix))]
-    fn copy(&mut self, ways: u32) -> u32 {
-        self.replay(ways)
+    fn fork(&mut self, branches: u32) -> u32 {
+        self.replay(branches)
     }
 
     #[cfg(unix)]
-    fn copy(&mut self, ways: u32) -> u32 {
+    fn fork(&mut self, branches: u32) -> u32 {
         use std::io::Read;
 
-        for way in 0..ways - 1 {
-            let said = std::io::pipe().and_then(|(mut reader, writer)| match fork::fork()? {
+        for branch in 0..branches - 1 {
+            let output = std::io::pipe().and_then(|(mut reader, writer)| match fork::fork()? {
                 fork::Fork::Child => {
-                    self.answers = Some(writer);
-                    self.said.clear();
+                    self.to_parent = Some(writer);
+                    self.outputs.clear();
                     self.cpu_us = 0;
                     Ok(None)
                 }
-                fork::Fork::Parent(copy) => {
+                fork::Fork::Parent(child) => {
                     drop(writer);
-                    let mut said = Vec::new();
-                    reader.read_to_end(&mut said)?;
-                    fork::waitpid(copy)?;
-                    Ok(Some(said))
+                    let mut output = Vec::new();
+                    reader.read_to_end(&mut output)?;
+                    fork::waitpid(child)?;
+                    Ok(Some(output))
                 }
             });
-            match said {
+            match output {
                 Ok(None) => {
-                    self.decide(Decision::Way(way, ways));
-                    return way;
+                    self.decide(Decision::Branch(branch, branches));
+                    return branch;
                 }
-                Ok(Some(said)) => self.receive(&said),
+                Ok(Some(output)) => self.receive(&output),
                 Err(error) => self.error = Some(error.to_string()),
             }
         }
-        self.decide(Decision::Way(ways - 1, ways));
-        ways - 1
+        self.decide(Decision::Branch(branches - 1, branches));
+        branches - 1
     }
 
-    /// Reads the output of a forked process: one line with its `Effort`, followed by its leaves.
+    /// Reads the output of a forked process: one line with its `ForkSummary`, followed by its leaves.
     #[cfg(unix)]
-    fn receive(&mut self, said: &[u8]) {
-        let end = said.iter().position(|byte| *byte == b'\n').unwrap_or(said.len());
-        match serde_json::from_slice::<Effort>(&said[..end]) {
-            Ok(effort) => {
-                self.cpu_us += effort.cpu_us;
-                self.known.extend(effort.known);
-                self.said.push(said[end..].to_vec());
+    fn receive(&mut self, output: &[u8]) {
+        let end = output.iter().position(|byte| *byte == b'\n').unwrap_or(output.len());
+        match serde_json::from_slice::<ForkSummary>(&output[..end]) {
+            Ok(summary) => {
+                self.cpu_us += summary.cpu_us;
+                self.known.extend(summary.known);
+                self.outputs.push(output[end..].to_vec());
             }
             Err(_) => self.error = Some("forked worker exited without a result".to_owned()),
         }
@@ -230,32 +230,32 @@ impl Choices {
     /// With forks: sends the leaves of this process and its children to the parent and exits. The root
     /// process returns them instead.
     #[cfg(unix)]
-    fn answer<T: Serialize + DeserializeOwned>(&mut self, own: T) -> Result<Branches<T>, TreeError> {
+    fn finish<T: Serialize + DeserializeOwned>(&mut self, own: T) -> Result<Branches<T>, TreeError> {
         use std::io::Write;
 
         let mut leaves = Vec::new();
-        for said in &self.said {
-            let said: Result<Vec<T>, _> = serde_json::from_slice(said);
-            match said {
-                Ok(said) => leaves.extend(said),
+        for output in &self.outputs {
+            let output: Result<Vec<T>, _> = serde_json::from_slice(output);
+            match output {
+                Ok(output) => leaves.extend(output),
                 Err(error) => self.error = Some(error.to_string()),
             }
         }
         leaves.push(own);
-        if let Some(mut answers) = self.answers.take() {
+        if let Some(mut to_parent) = self.to_parent.take() {
             // A process's CPU clock starts at zero when it is forked.
             let cpu_us = self.cpu_us + cpu_us();
-            let effort = Effort { cpu_us, known: std::mem::take(&mut self.known) };
+            let summary = ForkSummary { cpu_us, known: std::mem::take(&mut self.known) };
             // On an error nothing is written, which the parent detects.
-            let is_said = self.error.is_none()
-                && serde_json::to_writer(&mut answers, &effort).is_ok()
-                && answers.write_all(b"\n").is_ok()
-                && serde_json::to_writer(&mut answers, &leaves).is_ok();
-            drop(answers);
-            std::process::exit(i32::from(!is_said));
+            let is_written = self.error.is_none()
+                && serde_json::to_writer(&mut to_parent, &summary).is_ok()
+                && to_parent.write_all(b"\n").is_ok()
+                && serde_json::to_writer(&mut to_parent, &leaves).is_ok();
+            drop(to_parent);
+            std::process::exit(i32::from(!is_written));
         }
         match self.error.take() {
-            Some(error) => Err(TreeError::Copy(error)),
+            Some(error) => Err(TreeError::Fork(error)),
             None => Ok(Branches { leaves, cpu_us: self.cpu_us }),
         }
     }
@@ -268,34 +268,34 @@ fn cpu_us() -> u64 {
 
 /// Runs all branches of a run. `run` is given the handle through which it branches, and returns a leaf.
 /// Leaves are ordered by their paths with either mechanism.
-pub(super) fn grow<T>(
-    means: BranchMode,
+pub(super) fn run_branches<T>(
+    mode: BranchMode,
     run: impl Fn(Chooser) -> T + Send + Sync,
 ) -> Result<Branches<T>, TreeError>
 where
     T: Serialize + DeserializeOwned + Send,
 {
-    let (chooser, before) = (Chooser::new(means), cpu_us());
+    let (chooser, before) = (Chooser::new(mode), cpu_us());
     let own_us = || cpu_us() - before;
     // A simulation needs a fresh thread, and a forked process contains only the thread that forked.
-    let on_its_own = |work: &(dyn Fn() -> Result<Branches<T>, TreeError> + Sync)| {
+    let on_new_thread = |work: &(dyn Fn() -> Result<Branches<T>, TreeError> + Sync)| {
         std::thread::scope(|scope| {
-            scope.spawn(work).join().unwrap_or_else(|_| Err(TreeError::Copy("a run panicked".to_owned())))
+            scope.spawn(work).join().unwrap_or_else(|_| Err(TreeError::Fork("a run panicked".to_owned())))
         })
     };
     #[cfg(unix)]
-    if means == BranchMode::Copies {
-        let grown = on_its_own(&|| {
+    if mode == BranchMode::Fork {
+        let branches = on_new_thread(&|| {
             let leaf = run(chooser.clone());
-            chooser.with(|choices| choices.answer(leaf))
+            chooser.with(|choices| choices.finish(leaf))
         })?;
-        return Ok(Branches { cpu_us: grown.cpu_us + own_us(), ..grown });
+        return Ok(Branches { cpu_us: branches.cpu_us + own_us(), ..branches });
     }
     let mut leaves = Vec::new();
     loop {
         let one = || Ok(Branches { leaves: vec![run(chooser.clone())], cpu_us: 0 });
-        leaves.extend(on_its_own(&one)?.leaves);
-        if !chooser.with(Choices::back) {
+        leaves.extend(on_new_thread(&one)?.leaves);
+        if !chooser.with(Choices::backtrack) {
             return Ok(Branches { leaves, cpu_us: own_us() });
         }
     }
@@ -319,26 +319,26 @@ mod tests {
 
     #[test]
     fn forks_and_replays_take_every_branch_once_and_in_order() {
-        let replayed = grow(BranchMode::Replays, |chooser| words(&chooser)).unwrap().leaves;
+        let replayed = run_branches(BranchMode::Replay, |chooser| words(&chooser)).unwrap().leaves;
         assert_eq!(replayed.len(), 15);
         assert!(replayed.is_sorted(), "{replayed:?}");
-        assert_eq!(grow(BranchMode::Copies, |chooser| words(&chooser)).unwrap().leaves, replayed);
+        assert_eq!(run_branches(BranchMode::Fork, |chooser| words(&chooser)).unwrap().leaves, replayed);
     }
 
     #[test]
     fn states_seen_in_one_branch_are_known_to_later_branches() {
-        for means in [BranchMode::Copies, BranchMode::Replays] {
-            let news = grow(means, |chooser| {
-                let way = chooser.choose(3);
-                chooser.is_new(u64::from(way) / 2)
+        for mode in [BranchMode::Fork, BranchMode::Replay] {
+            let are_new = run_branches(mode, |chooser| {
+                let branch = chooser.choose(3);
+                chooser.is_new(u64::from(branch) / 2)
             });
-            assert_eq!(news.unwrap().leaves, [true, false, true], "{means:?}");
+            assert_eq!(are_new.unwrap().leaves, [true, false, true], "{mode:?}");
         }
     }
 
     #[test]
     fn a_run_knows_its_path() {
-        let paths = grow(BranchMode::BEST, |chooser| {
+        let paths = run_branches(BranchMode::BEST, |chooser| {
             chooser.choose(2);
             chooser.choose(1);
             chooser.choose(2);

@@ -46,12 +46,12 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> WorkerPool<T, W> {
                     let _ = fork::setsid();
                     let _ = writeln!(writer);
                     drop((reader, all));
-                    let is_told = (worker..count).step_by(number).all(|index| {
+                    let is_written = (worker..count).step_by(number).all(|index| {
                         let line = serde_json::to_string(&work(index)).unwrap_or_default();
                         // Stop once the parent has closed the pipe.
                         writeln!(writer, "{line}").is_ok()
                     });
-                    std::process::exit(i32::from(!is_told));
+                    std::process::exit(i32::from(!is_written));
                 }
             }
         }
@@ -61,7 +61,11 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> WorkerPool<T, W> {
     /// Passes the results to the callback in index order as they arrive. Stops once `is_over` returns true,
     /// and discards work in progress.
     #[cfg(unix)]
-    pub fn receive(mut self, is_over: impl Fn() -> bool, mut told: impl FnMut(T)) -> Result<(), TreeError> {
+    pub fn receive(
+        mut self,
+        is_over: impl Fn() -> bool,
+        mut on_result: impl FnMut(T),
+    ) -> Result<(), TreeError> {
         use std::io::BufRead;
         use std::sync::mpsc::{RecvTimeoutError, channel};
 
@@ -77,9 +81,9 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> WorkerPool<T, W> {
         let (mut index, mut result) = (0, Ok(()));
         while index < self.count && result.is_ok() && !is_over() {
             match lines[index % lines.len()].recv_timeout(POLL_INTERVAL) {
-                Ok(line) => result = serde_json::from_str(&line).map(&mut told).map_err(|_| silent()),
+                Ok(line) => result = serde_json::from_str(&line).map(&mut on_result).map_err(|_| no_result()),
                 Err(RecvTimeoutError::Timeout) => continue,
-                Err(RecvTimeoutError::Disconnected) => result = Err(silent()),
+                Err(RecvTimeoutError::Disconnected) => result = Err(no_result()),
             }
             index += 1;
         }
@@ -97,20 +101,20 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> WorkerPool<T, W> {
 
     /// Does the work sequentially and passes each result to the callback.
     #[cfg(not(unix))]
-    pub fn receive(self, is_over: impl Fn() -> bool, mut told: impl FnMut(T)) -> Result<(), TreeError> {
-        (0..self.count).take_while(|_| !is_over()).for_each(|index| told((self.work)(index)));
+    pub fn receive(self, is_over: impl Fn() -> bool, mut on_result: impl FnMut(T)) -> Result<(), TreeError> {
+        (0..self.count).take_while(|_| !is_over()).for_each(|index| on_result((self.work)(index)));
         Ok(())
     }
 }
 
 #[cfg(unix)]
-fn silent() -> TreeError {
-    TreeError::Copy("a worker process exited without a result".to_owned())
+fn no_result() -> TreeError {
+    TreeError::Fork("a worker process exited without a result".to_owned())
 }
 
 #[cfg(unix)]
 fn failed(error: std::io::Error) -> TreeError {
-    TreeError::Copy(error.to_string())
+    TreeError::Fork(error.to_string())
 }
 
 #[cfg(unix)]

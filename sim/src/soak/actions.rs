@@ -7,7 +7,7 @@ use scenarios::model::{
     MessageFilter, Micros, Milli, PartitionShape, Ppm, RollingMode, Target, Verb,
 };
 
-use super::script::{Script, loses_data};
+use super::script::{FaultGenerator, loses_data};
 use crate::language::{request, response};
 
 /// Returns the kinds of messages that are worth delaying or dropping.
@@ -34,7 +34,7 @@ pub fn messages() -> [Message; 18] {
     ]
 }
 
-impl Script<'_> {
+impl FaultGenerator<'_> {
     /// Generates a process crash, which loses no data.
     pub fn crash(&mut self) -> Verb {
         Verb::Crash { target: self.any_host(), mode: CrashMode::Process, bind: self.bind() }
@@ -147,7 +147,7 @@ impl Script<'_> {
 
     pub fn heal(&mut self) -> Verb {
         let heals_all = self.faults.is_empty() || self.rng.one_in(3);
-        Verb::Heal { heal: if heals_all { Heal::All } else { Heal::Faults(vec![self.earlier()]) } }
+        Verb::Heal { heal: if heals_all { Heal::All } else { Heal::Faults(vec![self.earlier_id()]) } }
     }
 
     /// Occasionally returns a new name to which a fault binds its target with `as`.

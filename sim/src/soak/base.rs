@@ -48,7 +48,7 @@ pub(super) struct Topic {
 }
 
 /// A consistent set of timeouts, in milliseconds.
-struct Pace {
+struct Timeouts {
     session: u32,
     heartbeat: u32,
     lag: u32,
@@ -56,11 +56,11 @@ struct Pace {
     fetch_backoff: u32,
 }
 
-const PACES: [Pace; 4] = [
-    Pace { session: 900, heartbeat: 150, lag: 800, fetch_wait: 200, fetch_backoff: 100 },
-    Pace { session: 2_000, heartbeat: 400, lag: 2_000, fetch_wait: 300, fetch_backoff: 200 },
-    Pace { session: 2_000, heartbeat: 400, lag: 8_000, fetch_wait: 200, fetch_backoff: 1_000 },
-    Pace { session: 9_000, heartbeat: 2_000, lag: 30_000, fetch_wait: 500, fetch_backoff: 1_000 },
+const TIMEOUTS: [Timeouts; 4] = [
+    Timeouts { session: 900, heartbeat: 150, lag: 800, fetch_wait: 200, fetch_backoff: 100 },
+    Timeouts { session: 2_000, heartbeat: 400, lag: 2_000, fetch_wait: 300, fetch_backoff: 200 },
+    Timeouts { session: 2_000, heartbeat: 400, lag: 8_000, fetch_wait: 200, fetch_backoff: 1_000 },
+    Timeouts { session: 9_000, heartbeat: 2_000, lag: 30_000, fetch_wait: 500, fetch_backoff: 1_000 },
 ];
 
 /// Short retention settings. Segments are small and roll often, so the log start offset also advances into
@@ -76,12 +76,12 @@ const LATENCIES: [&str; 5] = [
 ];
 
 impl BaseScenario {
-    pub fn draw(kind: Kind, rng: &mut SimRng) -> BaseScenario {
+    pub fn generate(kind: Kind, rng: &mut SimRng) -> BaseScenario {
         let brokers = if kind == Kind::Safe { rng.between(3, 5) } else { rng.between(1, 5) };
         let is_isolated = rng.one_in(2);
         let controllers = rng.pick(if is_isolated || brokers >= 3 { &[1, 3] } else { &[1] });
-        let pace = &PACES[rng.place(PACES.len())];
-        let mut storage = rng.aside();
+        let timeouts = &TIMEOUTS[rng.index(TIMEOUTS.len())];
+        let mut storage = rng.independent();
         let mut base = BaseScenario {
             kind,
             brokers,
@@ -105,10 +105,10 @@ impl BaseScenario {
             clients: Vec::new(),
             text: String::new(),
         };
-        base.cluster(pace, rng);
+        base.cluster(timeouts, rng);
         base.topics(rng);
         base.producers(rng);
-        base.readers(rng);
+        base.consumers(rng);
         base
     }
 
@@ -116,7 +116,7 @@ impl BaseScenario {
         self.kind == Kind::Safe
     }
 
-    fn cluster(&mut self, pace: &Pace, rng: &mut SimRng) {
+    fn cluster(&mut self, timeouts: &Timeouts, rng: &mut SimRng) {
         let mode = if self.is_isolated { "isolated" } else { "combined" };
         let racks = if self.has_racks { self.racks() } else { String::new() };
         let elr = u32::from(self.has_elr);
@@ -135,15 +135,15 @@ impl BaseScenario {
             both.push("unclean.leader.election.enable = true".to_owned());
         }
         let controller = [
-            format!("broker.session.timeout.ms = {}", pace.session),
+            format!("broker.session.timeout.ms = {}", timeouts.session),
             format!("metadata.log.max.record.bytes.between.snapshots = {}", rng.pick(&[2_000, 20_971_520])),
             format!("controller.quorum.fetch.timeout.ms = {}", rng.pick(&[1_000, 2_000])),
         ];
         let broker = [
-            format!("broker.heartbeat.interval.ms = {}", pace.heartbeat),
-            format!("replica.lag.time.max.ms = {}", pace.lag),
-            format!("replica.fetch.wait.max.ms = {}", pace.fetch_wait),
-            format!("replica.fetch.backoff.ms = {}", pace.fetch_backoff),
+            format!("broker.heartbeat.interval.ms = {}", timeouts.heartbeat),
+            format!("replica.lag.time.max.ms = {}", timeouts.lag),
+            format!("replica.fetch.wait.max.ms = {}", timeouts.fetch_wait),
+            format!("replica.fetch.backoff.ms = {}", timeouts.fetch_backoff),
             format!("offsets.topic.num.partitions = {}", rng.between(1, 3)),
             format!("offsets.topic.replication.factor = {internal}"),
             format!("transaction.state.log.num.partitions = {}", rng.between(1, 2)),
@@ -178,7 +178,7 @@ impl BaseScenario {
             (self.retention.is_some(), retention),
             (self.expires_producers, expiry),
         ];
-        parts.into_iter().filter_map(|(is_so, lines)| is_so.then_some(lines)).collect()
+        parts.into_iter().filter_map(|(is_enabled, lines)| is_enabled.then_some(lines)).collect()
     }
 
     /// Returns the line that assigns each broker to one of two racks.
@@ -253,7 +253,7 @@ impl BaseScenario {
         config
     }
 
-    fn readers(&mut self, rng: &mut SimRng) {
+    fn consumers(&mut self, rng: &mut SimRng) {
         if rng.one_in(2) {
             let level = rng.pick(&["read_committed", "read_uncommitted"]);
             self.text += &format!(

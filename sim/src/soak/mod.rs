@@ -9,15 +9,15 @@
 //! | `base.rs` | the cluster, its topics and its clients |
 //! | `script.rs` | the faults, with their triggers and durations |
 //! | `actions.rs` | fault actions on machines and messages |
-//! | `operator.rs` | admin operations |
+//! | `admin.rs` | admin operations |
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
 //! | `second_opinion.rs` | compares the checks with the independent history checker |
 
 mod actions;
+mod admin;
 mod base;
-mod operator;
 mod rng;
 mod script;
 mod second_opinion;
@@ -75,15 +75,16 @@ struct RandomScenario {
 fn generate(kind: Kind, seed: u64) -> RandomScenario {
     // Renaming a random stream would change the scenario of every seed.
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/ground"));
-    let mut base = BaseScenario::draw(kind, &mut rng);
+    let mut base = BaseScenario::generate(kind, &mut rng);
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/stream"));
     if rng.one_in(10) {
         base.stream(&mut rng);
     }
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/script"));
-    let (faults, footer) = script::draw(&base, &mut rng);
+    let (faults, footer) = script::generate(&base, &mut rng);
     let header = format!(
-        "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"10m\"\nallow = {ALLOWED}\n\n{}",
+        "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"10m\"\n\
+         allow = {ALLOWED}\n\n{}",
         base.text
     );
     RandomScenario { header, faults, footer }

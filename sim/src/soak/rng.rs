@@ -13,7 +13,7 @@ impl SimRng {
     }
 
     /// Returns an independent generator. Sampling from it does not advance this one.
-    pub fn aside(&self) -> SimRng {
+    pub fn independent(&self) -> SimRng {
         let mut other = self.0.clone();
         other.set_stream(!self.0.get_stream());
         SimRng(other)
@@ -31,17 +31,17 @@ impl SimRng {
 
     /// Samples one item uniformly. `items` must not be empty.
     pub fn pick<T: Clone>(&mut self, items: &[T]) -> T {
-        items[self.place(items.len())].clone()
+        items[self.index(items.len())].clone()
     }
 
     /// Samples an index below `count` uniformly. `count` must not be zero.
-    pub fn place(&mut self, count: usize) -> usize {
+    pub fn index(&mut self, count: usize) -> usize {
         below(count as u64, &mut self.0) as usize
     }
 
     /// Samples `count` distinct numbers below `end`, in random order; all of them if there are fewer.
     pub fn distinct(&mut self, count: u32, end: u32) -> Vec<u32> {
         let mut left: Vec<u32> = (0..end).collect();
-        (0..count.min(end)).map(|_| left.remove(self.place(left.len()))).collect()
+        (0..count.min(end)).map(|_| left.remove(self.index(left.len()))).collect()
     }
 }

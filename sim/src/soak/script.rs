@@ -9,7 +9,7 @@ use super::base::BaseScenario;
 use super::rng::SimRng;
 
 /// The generator of a scenario's faults.
-pub(super) struct Script<'a> {
+pub(super) struct FaultGenerator<'a> {
     pub base: &'a BaseScenario,
     pub rng: &'a mut SimRng,
     /// The faults generated so far.
@@ -20,10 +20,10 @@ pub(super) struct Script<'a> {
     clock_ms: u64,
 }
 
-type Generator = fn(&mut Script<'_>) -> Verb;
+type ActionGenerator = fn(&mut FaultGenerator<'_>) -> Verb;
 
 /// The generator of each fault action, with its weight.
-const ACTIONS: [(Generator, u32); 20] = [
+const ACTIONS: [(ActionGenerator, u32); 20] = [
     (|s| s.crash(), 6),
     (|s| Verb::Restart { target: s.nodes() }, 2),
     (|s| Verb::Shutdown { target: s.any_host(), bind: s.bind() }, 4),
@@ -47,8 +47,8 @@ const ACTIONS: [(Generator, u32); 20] = [
 ];
 
 /// Generates the faults of a scenario. Also returns the TOML text of its phases, checks and expectations.
-pub(super) fn draw(base: &BaseScenario, rng: &mut SimRng) -> (Vec<Fault>, String) {
-    let mut script = Script { base, rng, faults: Vec::new(), bound: Vec::new(), clock_ms: 0 };
+pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> (Vec<Fault>, String) {
+    let mut script = FaultGenerator { base, rng, faults: Vec::new(), bound: Vec::new(), clock_ms: 0 };
     script.add_faults();
     let chaos_ms = script.clock_ms + 3_000;
     let accepted = accepted(base, &script.faults);
@@ -102,11 +102,11 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
     CauseKind::ALL.iter().filter(is_accepted).map(|cause| cause.name()).collect()
 }
 
-impl Script<'_> {
+impl FaultGenerator<'_> {
     /// Generates two to sixteen faults from a random subset of the fault types, since common types would
     /// otherwise mask rare failures.
     fn add_faults(&mut self) {
-        let mut enabled: Vec<Generator> = Vec::new();
+        let mut enabled: Vec<ActionGenerator> = Vec::new();
         for (generate, weight) in ACTIONS {
             if self.rng.one_in(2) {
                 enabled.extend(std::iter::repeat_n(generate, weight as usize));
@@ -143,12 +143,12 @@ impl Script<'_> {
             },
             1 => Trigger::When { once: !self.rng.one_in(4), condition: self.condition(), within },
             2 => Trigger::on(self.trigger_point()),
-            3 if has_earlier => Trigger::After { fault: self.earlier(), condition: None, within },
+            3 if has_earlier => Trigger::After { fault: self.earlier_id(), condition: None, within },
             4 if has_earlier => {
-                Trigger::After { fault: self.earlier(), condition: Some(self.condition()), within }
+                Trigger::After { fault: self.earlier_id(), condition: Some(self.condition()), within }
             }
             5 if has_earlier => {
-                Trigger::On { after: Some(self.earlier()), point: self.trigger_point(), within }
+                Trigger::On { after: Some(self.earlier_id()), point: self.trigger_point(), within }
             }
             _ => Trigger::at(Micros::from_millis(self.clock_ms)),
         }

@@ -5,10 +5,10 @@ use scenarios::model::{
     Verb,
 };
 
-use super::script::Script;
+use super::script::FaultGenerator;
 use crate::nemesis::{POINTS, TURNING_POINTS};
 
-impl Script<'_> {
+impl FaultGenerator<'_> {
     /// Samples a partition, such as `orders/0`.
     pub fn partition(&mut self) -> PartitionRef {
         let topic = self.rng.pick(&self.base.topics);
@@ -118,7 +118,7 @@ impl Script<'_> {
             9 => (Measure::State(broker), Equal, Operand::State(self.rng.pick(&NodeState::ALL).1)),
             10 | 11 => (Measure::Acked("orders".to_owned()), GreaterOrEqual, records),
             12 if !self.faults.is_empty() => {
-                (Measure::AckedSince(self.earlier()), GreaterOrEqual, self.int(1, 50))
+                (Measure::AckedSince(self.earlier_id()), GreaterOrEqual, self.int(1, 50))
             }
             13 if !countable.is_empty() => {
                 (Measure::Caught(self.rng.pick(&countable)), GreaterOrEqual, Operand::Int(1))
@@ -161,7 +161,7 @@ impl Script<'_> {
     }
 
     /// Samples the id of an earlier fault.
-    pub fn earlier(&mut self) -> String {
+    pub fn earlier_id(&mut self) -> String {
         self.rng.pick(&self.faults).id
     }
 }

@@ -62,7 +62,7 @@ fn twice_tries_every_pair_and_a_time_limit_marks_lines_incomplete() {
     let certificate: Certificate = reports::json::read(&ended.out).unwrap();
     let names: Vec<&str> = certificate.lines.iter().map(|line| line.trouble.as_str()).collect();
     assert_eq!(names.len(), 2 + 4, "{names:?}");
-    assert_eq!(names[3], "power loss of all machines, then any 1 answer to a producer lost");
+    assert_eq!(names[3], "power loss of all machines, then any 1 Produce response lost");
     assert!(ended.code == Some(2) && certificate.lines.iter().all(|line| !line.is_complete), "{ended:?}");
 }
 

@@ -1,24 +1,25 @@
-//! The actions from which a random walk chooses its moves, grouped by theme.
+//! The actions from which a random walk chooses its steps, grouped by theme.
 
 use broker::wire::ApiKey;
 use scenarios::faults::{self, admin};
 use scenarios::model::Target::{Brokers, Controllers};
 use scenarios::model::{DiskMode, Heal, Links, Operation, Target, Verb};
 
-use super::aim::Aim;
-use super::aim::Role::{Any, Broker, Client, Consumer, Controller, Follower, Member, Observer, Voter};
+use super::targets::Role::{Any, Broker, Client, Consumer, Controller, Follower, Member, Observer, Voter};
+use super::targets::TargetPicker;
 use crate::language::{request, response};
 use crate::plan::Plan;
 use crate::soak::SimRng;
 
 /// Builds an action for the current state of the run, or returns `None` if the action has no target now.
-pub(super) type Generator = fn(&mut Aim<'_>) -> Option<Verb>;
+pub(super) type Generator = fn(&mut TargetPicker<'_>) -> Option<Verb>;
 
-/// A kind of move: its weight, and its equally likely generators.
-type Kind = (u32, &'static [Generator]);
+/// A kind of action: its weight, and its equally likely generators.
+type ActionKind = (u32, &'static [Generator]);
 
-/// The first moves of a walk: each takes a node away for long enough that others detect it.
-pub(super) const OPENINGS: &[Generator] = &[CRASH, STARVE, |pick| pick.host(Any).map(faults::crash)];
+/// The first steps of a walk: each takes a node away for long enough that others detect it.
+pub(super) const FIRST_ACTIONS: &[Generator] =
+    &[CRASH, BLOCK_REPLICATION, |pick| pick.host(Any).map(faults::crash)];
 
 const CRASH: Generator = |pick| pick.host(Broker).map(faults::crash);
 const CRASH_OTHERS: Generator = |pick| Some(faults::crash(Brokers - pick.host(Broker)?));
@@ -26,58 +27,60 @@ const POWER_LOSS: Generator = |pick| pick.host(Broker).map(faults::power_loss);
 const DISK_LOSS: Generator = |pick| pick.host(Broker).map(pick.worst_crash());
 const SHUTDOWN: Generator = |pick| pick.host(Broker).map(faults::shutdown);
 const FENCE: Generator = |pick| pick.host(Broker).map(faults::fence);
-const STARVE: Generator = |pick| Some(faults::isolate_from(pick.host(Broker)?, Brokers, Links::Replication));
-const DEPOSE: Generator = |pick| Some(faults::isolate_from(pick.host(Broker)?, Target::nodes(), Links::All));
-const LAG: Generator = |pick| pick.host(Broker).map(faults::metadata_lag);
-const SLOW: Generator = |pick| Some(faults::slow_links(Brokers, pick.delay()));
+const BLOCK_REPLICATION: Generator =
+    |pick| Some(faults::isolate_from(pick.host(Broker)?, Brokers, Links::Replication));
+const ISOLATE_FROM_NODES: Generator =
+    |pick| Some(faults::isolate_from(pick.host(Broker)?, Target::nodes(), Links::All));
+const METADATA_LAG: Generator = |pick| pick.host(Broker).map(faults::metadata_lag);
+const DELAY_REPLICATION: Generator = |pick| Some(faults::slow_links(Brokers, pick.delay()));
 const MOVE_LEADER: Generator =
     |pick| Some(admin(Operation::MoveLeader { partition: pick.partition()?, to: pick.host(Follower)? }));
 const HEAL: Generator = |_| Some(Verb::Heal { heal: Heal::All });
-/// Moves that delay or drop a message that is currently in flight.
-const CATCH: &[Generator] = &[
+/// Actions that delay or drop a message that is currently in flight.
+const INTERCEPT_IN_FLIGHT: &[Generator] = &[
     |pick| pick.in_flight_message().map(faults::hold),
     |pick| pick.in_flight_message().map(faults::hold),
     |pick| pick.in_flight_message().map(faults::drop_next),
 ];
-/// Moves that delay AlterPartition, by which the controller learns of ISR changes.
-const NEWS: &[Generator] = &[
+/// Actions that delay AlterPartition, by which the controller learns of ISR changes.
+const HOLD_ALTER_PARTITION: &[Generator] = &[
     |_| Some(faults::hold(request(ApiKey::AlterPartition))),
     |_| Some(faults::hold(response(ApiKey::AlterPartition))),
 ];
 
-/// Moves that lose replicas while ISR changes are delayed.
-const COPIES: &[Kind] = &[
+/// Actions that lose replicas while ISR changes are delayed.
+const REPLICA_LOSS: &[ActionKind] = &[
     (3, &[DISK_LOSS]),
-    (3, &[STARVE, STARVE, |pick| Some(faults::hold(pick.fetch_among(Brokers)))]),
-    (3, NEWS),
+    (3, &[BLOCK_REPLICATION, BLOCK_REPLICATION, |pick| Some(faults::hold(pick.fetch_among(Brokers)))]),
+    (3, HOLD_ALTER_PARTITION),
     (2, &[CRASH, CRASH_OTHERS, POWER_LOSS]),
     (1, &[FENCE, |pick| Some(faults::hold(pick.message_of(ApiKey::BrokerRegistration)))]),
-    (1, CATCH),
+    (1, INTERCEPT_IN_FLIGHT),
     (1, &[HEAL]),
 ];
 
-/// The faults from which the search picks to change leaders while some nodes have stale metadata.
-const LEADERS: &[Kind] = &[
+/// Actions that change leaders while some nodes have stale metadata.
+const LEADER_CHANGES: &[ActionKind] = &[
     (4, &[MOVE_LEADER]),
-    (3, &[LAG]),
-    (3, &[STARVE, STARVE, SLOW]),
+    (3, &[METADATA_LAG]),
+    (3, &[BLOCK_REPLICATION, BLOCK_REPLICATION, DELAY_REPLICATION]),
     (2, &[CRASH, CRASH_OTHERS, SHUTDOWN]),
-    (2, &[FENCE, |pick| pick.host(Broker).map(faults::pause), DEPOSE]),
-    (1, CATCH),
+    (2, &[FENCE, |pick| pick.host(Broker).map(faults::pause), ISOLATE_FROM_NODES]),
+    (1, INTERCEPT_IN_FLIGHT),
     (1, &[HEAL]),
 ];
 
-/// Moves that change topics while brokers are down or have stale metadata.
-const TOPICS: &[Kind] = &[
+/// Actions that change topics while brokers are down or have stale metadata.
+const TOPICS: &[ActionKind] = &[
     (2, &[|pick| Some(admin(Operation::RecreateTopic { topic: pick.partition()?.topic }))]),
     (1, &[|pick| Some(admin(Operation::DeleteRecords { partition: pick.partition()?, before: -1 }))]),
     (1, &[MOVE_LEADER]),
     (3, &[CRASH, SHUTDOWN]),
-    (2, &[LAG, STARVE]),
+    (2, &[METADATA_LAG, BLOCK_REPLICATION]),
 ];
 
-/// Moves that restart clients and make them rediscover leaders and coordinators.
-const CLIENTS: &[Kind] = &[
+/// Actions that restart clients and make them rediscover leaders and coordinators.
+const CLIENTS: &[ActionKind] = &[
     (
         4,
         &[
@@ -95,19 +98,19 @@ const CLIENTS: &[Kind] = &[
         ],
     ),
     (3, &[MOVE_LEADER, CRASH]),
-    (2, &[DEPOSE, DEPOSE, LAG]),
-    (3, &[STARVE, SLOW]),
+    (2, &[ISOLATE_FROM_NODES, ISOLATE_FROM_NODES, METADATA_LAG]),
+    (3, &[BLOCK_REPLICATION, DELAY_REPLICATION]),
 ];
 
-/// Moves that delay or drop a group member's own requests and responses.
-const OWN: &[Generator] = &[
+/// Actions that delay or drop a group member's own requests and responses.
+const INTERCEPT_MEMBER: &[Generator] = &[
     |pick| pick.member_message().map(faults::hold),
     |pick| pick.member_message().map(faults::hold),
     |pick| pick.member_message().map(faults::drop_next),
 ];
 
-/// Moves that make members join and leave a group while messages of other members are delayed.
-const REBALANCES: &[Kind] = &[
+/// Actions that make members join and leave a group while messages of other members are delayed.
+const REBALANCES: &[ActionKind] = &[
     (
         5,
         &[
@@ -116,54 +119,54 @@ const REBALANCES: &[Kind] = &[
             |pick| pick.host(Member).map(faults::crash),
         ],
     ),
-    (4, OWN),
+    (4, INTERCEPT_MEMBER),
     (1, &[|pick| pick.host(Member).map(faults::pause)]),
-    (1, &[CRASH, LAG]),
+    (1, &[CRASH, METADATA_LAG]),
 ];
 
-/// Moves that stall a member in the middle of its work, so that others take over its partitions.
-const ZOMBIES: &[Kind] = &[
+/// Actions that stall a member in the middle of its work, so that others take over its partitions.
+const ZOMBIES: &[ActionKind] = &[
     (4, &[|pick| pick.host(Member).map(faults::pause), |pick| pick.host(Member).map(faults::crash)]),
-    (3, OWN),
+    (3, INTERCEPT_MEMBER),
     (2, &[|_| Some(faults::hold(request(ApiKey::WriteTxnMarkers)))]),
-    (1, &[CRASH, DEPOSE, SLOW]),
+    (1, &[CRASH, ISOLATE_FROM_NODES, DELAY_REPLICATION]),
 ];
 
-/// Moves that make brokers recover their logs from what was durable.
-const RESTARTS: &[Kind] = &[
+/// Actions that make brokers recover their logs from what was durable.
+const RESTARTS: &[ActionKind] = &[
     (3, &[POWER_LOSS]),
     (4, &[CRASH, SHUTDOWN]),
-    (2, &[STARVE]),
+    (2, &[BLOCK_REPLICATION]),
     (1, &[MOVE_LEADER]),
     (1, &[|pick| Some(faults::disk_failure(pick.host(Broker)?, DiskMode::Stall, None))]),
     (1, &[|pick| pick.host(Client).map(faults::pause), |pick| pick.host(Client).map(faults::crash)]),
 ];
 
-const BEHEAD: &[Generator] = &[
+const FAIL_CONTROLLER: &[Generator] = &[
     |pick| pick.host(Controller).map(faults::power_loss),
     |pick| pick.host(Controller).map(faults::pause),
     |pick| pick.host(Controller).map(faults::isolate),
     |pick| Some(faults::isolate_from(pick.host(Controller)?, Controllers, Links::All)),
 ];
-/// Moves that delay commits in the metadata quorum.
-const STALL: &[Generator] = &[
+/// Actions that delay commits in the metadata quorum.
+const DELAY_QUORUM: &[Generator] = &[
     |pick| Some(faults::hold(pick.fetch_among(Controllers))),
     |pick| Some(faults::slow_links(Controllers, pick.delay())),
 ];
 
-/// Moves that cause a controller failover while broker requests are pending.
-const CONTROLLERS: &[Kind] = &[
-    (3, BEHEAD),
-    (1, STALL),
+/// Actions that cause a controller failover while broker requests are pending.
+const CONTROLLERS: &[ActionKind] = &[
+    (3, FAIL_CONTROLLER),
+    (1, DELAY_QUORUM),
     (1, &[|_| Some(faults::crash(Controllers))]),
-    (2, NEWS),
-    (3, &[STARVE, CRASH]),
-    (1, CATCH),
+    (2, HOLD_ALTER_PARTITION),
+    (3, &[BLOCK_REPLICATION, CRASH]),
+    (1, INTERCEPT_IN_FLIGHT),
     (1, &[HEAL]),
 ];
 
-/// Moves that change the voter set while the quorum is disrupted.
-const VOTERS: &[Kind] = &[
+/// Actions that change the voter set while the quorum is disrupted.
+const VOTERS: &[ActionKind] = &[
     (
         4,
         &[
@@ -171,36 +174,45 @@ const VOTERS: &[Kind] = &[
             |pick| Some(admin(Operation::AddVoter { target: pick.host(Observer)? })),
         ],
     ),
-    (2, BEHEAD),
-    (3, STALL),
+    (2, FAIL_CONTROLLER),
+    (3, DELAY_QUORUM),
     (2, &[|_| Some(faults::reset(Brokers)), |_| Some(faults::reset(Controllers))]),
-    (1, CATCH),
+    (1, INTERCEPT_IN_FLIGHT),
 ];
 
-/// The moves available to one run. They share a theme, because unrelated moves rarely combine into a failure.
+/// The actions available to one run. They share a theme, as unrelated ones rarely combine into a failure.
 /// Some kinds are left out, because one kind can undo what another needs (swarm testing, Groce et al. 2012).
 #[derive(Debug, Clone)]
-pub(super) struct MoveSet(Vec<&'static [Generator]>);
+pub(super) struct ActionSet(Vec<&'static [Generator]>);
 
-impl MoveSet {
-    /// Samples a set of moves that suits this cluster.
-    pub fn deal(plan: &Plan, rng: &mut SimRng) -> MoveSet {
-        let mut subjects = vec![COPIES, COPIES, LEADERS, LEADERS, CLIENTS, CLIENTS, TOPICS, RESTARTS];
+impl ActionSet {
+    /// Samples a set of actions that suits this cluster.
+    pub fn for_plan(plan: &Plan, rng: &mut SimRng) -> ActionSet {
+        let mut themes = vec![
+            REPLICA_LOSS,
+            REPLICA_LOSS,
+            LEADER_CHANGES,
+            LEADER_CHANGES,
+            CLIENTS,
+            CLIENTS,
+            TOPICS,
+            RESTARTS,
+        ];
         if plan.controllers().len() > 1 {
-            subjects.extend([CONTROLLERS, VOTERS].repeat(4));
+            themes.extend([CONTROLLERS, VOTERS].repeat(4));
         }
         if !plan.members.is_empty() {
-            subjects.extend([CLIENTS, REBALANCES].repeat(4));
+            themes.extend([CLIENTS, REBALANCES].repeat(4));
         }
         if plan.members.iter().any(|member| member.number().is_some()) {
-            subjects.extend([ZOMBIES].repeat(8));
+            themes.extend([ZOMBIES].repeat(8));
         }
         if plan.topics.iter().any(|topic| topic.config.iter().any(|(name, _)| name.starts_with("segment."))) {
-            subjects.extend([RESTARTS].repeat(subjects.len() / 2));
+            themes.extend([RESTARTS].repeat(themes.len() / 2));
         }
         // The first kind defines the theme, so it is always kept.
-        let kinds = rng.pick(&subjects).iter().enumerate().filter(|(n, _)| *n == 0 || !rng.one_in(4));
-        MoveSet(
+        let kinds = rng.pick(&themes).iter().enumerate().filter(|(n, _)| *n == 0 || !rng.one_in(4));
+        ActionSet(
             kinds
                 .flat_map(|(_, (weight, generators))| std::iter::repeat_n(*generators, *weight as usize))
                 .collect(),
@@ -208,7 +220,7 @@ impl MoveSet {
     }
 
     /// Samples one generator from the set.
-    pub fn draw(&self, rng: &mut SimRng) -> Generator {
+    pub fn sample(&self, rng: &mut SimRng) -> Generator {
         let generators = rng.pick(&self.0);
         rng.pick(generators)
     }

@@ -2,9 +2,9 @@
 
 use scenarios::model::{Configured, ElectionKind, Operation, Replicas, Target};
 
-use super::script::Script;
+use super::script::FaultGenerator;
 
-impl Script<'_> {
+impl FaultGenerator<'_> {
     pub fn elect(&mut self) -> Operation {
         let partition = self.partitions();
         let is_unclean = !self.base.is_safe() && self.rng.one_in(3);

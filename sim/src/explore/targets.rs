@@ -1,4 +1,4 @@
-//! Chooses the target of a move: usually the previous target, or a leader, coordinator or the active
+//! Chooses the target of a step: usually the previous target, or a leader, coordinator or the active
 //! controller.
 
 use broker::ids::{NodeId, TopicPartition};
@@ -13,15 +13,15 @@ use crate::run::RunState;
 use crate::soak::{SimRng, messages};
 use crate::world::InFlightMessage;
 
-/// The context for choosing a move's targets at one point in the run.
-pub(super) struct Aim<'a> {
+/// The context for choosing a step's targets at one point in the run.
+pub(super) struct TargetPicker<'a> {
     pub run_state: &'a RunState<'a>,
-    pub passing: Vec<InFlightMessage>,
+    pub in_flight: Vec<InFlightMessage>,
     /// The partition that this run focuses on.
     pub partition: Option<&'a TopicPartition>,
     /// The group that this run focuses on.
     pub group: Option<&'a str>,
-    /// The hosts that moves have targeted so far, most recent last.
+    /// The hosts that steps have targeted so far, most recent last.
     pub targeted: &'a mut Vec<HostId>,
     pub rng: &'a mut SimRng,
 }
@@ -45,10 +45,10 @@ pub(super) enum Role {
     Any,
 }
 
-impl Aim<'_> {
+impl TargetPicker<'_> {
     /// Samples a host with this role. Returns `None` if there is none now.
     pub fn host(&mut self, role: Role) -> Option<Target> {
-        host_target(self.run_state.plan, self.victim(&self.hosts(role))?)
+        host_target(self.run_state.plan, self.choose_host(&self.hosts(role))?)
     }
 
     /// Returns the partition that the run focuses on.
@@ -58,13 +58,13 @@ impl Aim<'_> {
 
     /// Samples a network delay that is shorter than the broker session timeout.
     pub fn delay(&mut self) -> Micros {
-        micros(beat(self.run_state.plan) * self.rng.pick(&[1, 3]))
+        micros(tick(self.run_state.plan) * self.rng.pick(&[1, 3]))
     }
 
     /// Returns the generator of a disk loss, or of a power loss if some broker is also a controller.
     pub fn worst_crash(&self) -> HostFault {
         let plan = self.run_state.plan;
-        let may_wipe = brokers(plan).iter().all(|one| may_forget(plan, *one));
+        let may_wipe = brokers(plan).iter().all(|one| may_lose_disk(plan, *one));
         if may_wipe { faults::disk_loss } else { faults::power_loss }
     }
 
@@ -80,26 +80,26 @@ impl Aim<'_> {
 
     /// Samples a kind of message that the plan's clients cause.
     pub fn client_message(&mut self) -> Message {
-        self.rng.pick(&talk(self.run_state.plan))
+        self.rng.pick(&client_messages(self.run_state.plan))
     }
 
     fn hosts(&self, role: Role) -> Vec<HostId> {
         let RunState { plan, view, .. } = self.run_state;
         let hosts =
             |nodes: &[NodeId]| nodes.iter().filter_map(|node| view.host_of(*node)).collect::<Vec<_>>();
-        let but =
+        let except =
             |all: Vec<HostId>, not: Vec<HostId>| all.into_iter().filter(|one| !not.contains(one)).collect();
         let state = self.partition.and_then(|partition| view.partition(partition));
         match role {
             Role::Broker => brokers(plan),
             Role::Follower => {
-                state.map_or(Vec::new(), |one| but(hosts(&one.replicas), hosts(one.leader.as_slice())))
+                state.map_or(Vec::new(), |one| except(hosts(&one.replicas), hosts(one.leader.as_slice())))
             }
             Role::Controller => plan.controllers(),
             Role::Voter => hosts(view.voters()),
-            Role::Observer => but(plan.controllers(), hosts(view.voters())),
+            Role::Observer => except(plan.controllers(), hosts(view.voters())),
             Role::Client => applications(plan),
-            Role::Consumer => but(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
+            Role::Consumer => except(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
             Role::Member => {
                 let members = plan.members.iter().filter(|one| Some(one.group.as_str()) == self.group);
                 members.map(|one| one.host).collect()
@@ -108,20 +108,20 @@ impl Aim<'_> {
         }
     }
 
-    fn victim(&mut self, among: &[HostId]) -> Option<HostId> {
-        let is_one = |host: &HostId| among.contains(host);
+    fn choose_host(&mut self, among: &[HostId]) -> Option<HostId> {
+        let is_candidate = |host: &HostId| among.contains(host);
         let likely: Vec<HostId> = match self.rng.between(1, 4) {
-            1 | 2 => self.targeted.iter().copied().rfind(is_one).into_iter().collect(),
-            3 => self.pillars().into_iter().filter(is_one).collect(),
+            1 | 2 => self.targeted.iter().copied().rfind(is_candidate).into_iter().collect(),
+            3 => self.leaders_and_coordinators().into_iter().filter(is_candidate).collect(),
             _ => Vec::new(),
         };
-        let victim = any(&likely, self.rng).or_else(|| any(among, self.rng))?;
-        self.targeted.push(victim);
-        Some(victim)
+        let host = any(&likely, self.rng).or_else(|| any(among, self.rng))?;
+        self.targeted.push(host);
+        Some(host)
     }
 
     /// Returns the hosts of the partition's leader, the active controller and the group coordinators.
-    fn pillars(&self) -> Vec<HostId> {
+    fn leaders_and_coordinators(&self) -> Vec<HostId> {
         let RunState { plan, view, .. } = self.run_state;
         let leader = self.partition.and_then(|partition| view.partition(partition)?.leader);
         let coordinators = plan.members.iter().map(|member| view.coordinator(&member.group));
@@ -131,7 +131,7 @@ impl Aim<'_> {
 
     /// Returns a filter for one of the messages currently in flight.
     pub fn in_flight_message(&mut self) -> Option<MessageFilter> {
-        let InFlightMessage { from, to, api_key, is_response, .. } = any(&self.passing, self.rng)?;
+        let InFlightMessage { from, to, api_key, is_response, .. } = any(&self.in_flight, self.rng)?;
         let message = Message { is_response, ..request(ApiKey::of_code(api_key)?) };
         let (from, to) = (host_target(self.run_state.plan, from)?, host_target(self.run_state.plan, to)?);
         Some(MessageFilter { message, from: Some(from), to: Some(to), nth: None })
@@ -139,7 +139,7 @@ impl Aim<'_> {
 
     /// Returns a filter for a request that a member of the group sends, or for its response.
     pub fn member_message(&mut self) -> Option<MessageFilter> {
-        let (plan, host) = (self.run_state.plan, self.victim(&self.hosts(Role::Member))?);
+        let (plan, host) = (self.run_state.plan, self.choose_host(&self.hosts(Role::Member))?);
         let api = self.rng.pick(&requests(plan.members.iter().find(|one| one.host == host)?));
         let (message, member) = (self.message_of(api), Some(host_target(plan, host)?));
         let (from, to) = if message.is_response { (None, member) } else { (member, None) };
@@ -152,8 +152,8 @@ pub(super) fn any<T: Clone>(all: &[T], rng: &mut SimRng) -> Option<T> {
     (!all.is_empty()).then(|| rng.pick(all))
 }
 
-/// Returns the time unit of moves, a "beat": a tenth of the broker session timeout.
-pub(super) fn beat(plan: &Plan) -> Duration {
+/// Returns the time unit of steps, a "tick": a tenth of the broker session timeout.
+pub(super) fn tick(plan: &Plan) -> Duration {
     plan.first_controller().session_timeout / 10
 }
 
@@ -184,12 +184,12 @@ pub(super) fn applications(plan: &Plan) -> Vec<HostId> {
 
 /// Returns whether the host's disk may be wiped. Controllers are excluded: a voter that forgets its vote
 /// breaks the quorum's safety.
-pub(super) fn may_forget(plan: &Plan, host: HostId) -> bool {
+pub(super) fn may_lose_disk(plan: &Plan, host: HostId) -> bool {
     !plan.controllers().contains(&host)
 }
 
 /// Returns the kinds of messages that this plan's clients cause.
-fn talk(plan: &Plan) -> Vec<Message> {
+fn client_messages(plan: &Plan) -> Vec<Message> {
     let has_transactions = plan.members.iter().any(|member| member.transactional_id().is_some());
     let is_sent = |message: &Message| match &message.api {
         name if name.contains("Txn") => has_transactions,
