@@ -1,0 +1,214 @@
+//! Chooses the target of a step: usually the previous target, or a leader, coordinator or the active
+//! controller.
+
+use broker::ids::{NodeId, TopicPartition};
+use broker::time::Duration;
+use broker::wire::ApiKey;
+use scenarios::faults::{self, HostFault};
+use scenarios::model::{Message, MessageFilter, Micros, PartitionRef, Target};
+
+use crate::language::{request, response};
+use crate::plan::{HostId, Plan, PlannedMember};
+use crate::run::RunState;
+use crate::soak::{SimRng, messages};
+use crate::world::InFlightMessage;
+
+/// The context for choosing a step's targets at one point in the run.
+pub(super) struct TargetPicker<'a> {
+    pub run_state: &'a RunState<'a>,
+    pub in_flight: Vec<InFlightMessage>,
+    /// The partition that this run focuses on.
+    pub partition: Option<&'a TopicPartition>,
+    /// The group that this run focuses on.
+    pub group: Option<&'a str>,
+    /// The hosts that steps have targeted so far, most recent last.
+    pub targeted: &'a mut Vec<HostId>,
+    pub rng: &'a mut SimRng,
+}
+
+/// A class of hosts from which a target is chosen.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Role {
+    Broker,
+    /// A follower of the partition that the run focuses on.
+    Follower,
+    Controller,
+    Voter,
+    /// A controller that is not a voter.
+    Observer,
+    Client,
+    /// A client that reads records.
+    Consumer,
+    /// A member of the group that the run focuses on.
+    Member,
+    /// A broker, an initial voter or a client.
+    Any,
+}
+
+impl TargetPicker<'_> {
+    /// Samples a host with this role. Returns `None` if there is none now.
+    pub fn host(&mut self, role: Role) -> Option<Target> {
+        host_target(self.run_state.plan, self.choose_host(&self.hosts(role))?)
+    }
+
+    /// Returns the partition that the run focuses on.
+    pub fn partition(&self) -> Option<PartitionRef> {
+        self.partition.map(|one| PartitionRef::new(&one.topic, one.partition as u32))
+    }
+
+    /// Samples a network delay that is shorter than the broker session timeout.
+    pub fn delay(&mut self) -> Micros {
+        micros(tick(self.run_state.plan) * self.rng.pick(&[1, 3]))
+    }
+
+    /// Returns the generator of a disk loss, or of a power loss if some broker is also a controller.
+    pub fn worst_crash(&self) -> HostFault {
+        let plan = self.run_state.plan;
+        let may_wipe = brokers(plan).iter().all(|one| may_lose_disk(plan, *one));
+        if may_wipe { faults::disk_loss } else { faults::power_loss }
+    }
+
+    /// Samples either the requests or the responses of an API.
+    pub fn message_of(&mut self, api: ApiKey) -> Message {
+        if self.rng.one_in(2) { request(api) } else { response(api) }
+    }
+
+    /// Samples a filter for either the Fetch requests or the Fetch responses between these nodes.
+    pub fn fetch_among(&mut self, nodes: Target) -> MessageFilter {
+        MessageFilter { from: Some(nodes.clone()), to: Some(nodes), ..self.message_of(ApiKey::Fetch).into() }
+    }
+
+    /// Samples a kind of message that the plan's clients cause.
+    pub fn client_message(&mut self) -> Message {
+        self.rng.pick(&client_messages(self.run_state.plan))
+    }
+
+    fn hosts(&self, role: Role) -> Vec<HostId> {
+        let RunState { plan, view, .. } = self.run_state;
+        let hosts =
+            |nodes: &[NodeId]| nodes.iter().filter_map(|node| view.host_of(*node)).collect::<Vec<_>>();
+        let except =
+            |all: Vec<HostId>, not: Vec<HostId>| all.into_iter().filter(|one| !not.contains(one)).collect();
+        let state = self.partition.and_then(|partition| view.partition(partition));
+        match role {
+            Role::Broker => brokers(plan),
+            Role::Follower => {
+                state.map_or(Vec::new(), |one| except(hosts(&one.replicas), hosts(one.leader.as_slice())))
+            }
+            Role::Controller => plan.controllers(),
+            Role::Voter => hosts(view.voters()),
+            Role::Observer => except(plan.controllers(), hosts(view.voters())),
+            Role::Client => applications(plan),
+            Role::Consumer => except(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
+            Role::Member => {
+                let members = plan.members.iter().filter(|one| Some(one.group.as_str()) == self.group);
+                members.map(|one| one.host).collect()
+            }
+            Role::Any => [brokers(plan), plan.voters(), applications(plan)].concat(),
+        }
+    }
+
+    fn choose_host(&mut self, among: &[HostId]) -> Option<HostId> {
+        let is_candidate = |host: &HostId| among.contains(host);
+        let likely: Vec<HostId> = match self.rng.between(1, 4) {
+            1 | 2 => self.targeted.iter().copied().rfind(is_candidate).into_iter().collect(),
+            3 => self.leaders_and_coordinators().into_iter().filter(is_candidate).collect(),
+            _ => Vec::new(),
+        };
+        let host = any(&likely, self.rng).or_else(|| any(among, self.rng))?;
+        self.targeted.push(host);
+        Some(host)
+    }
+
+    /// Returns the hosts of the partition's leader, the active controller and the group coordinators.
+    fn leaders_and_coordinators(&self) -> Vec<HostId> {
+        let RunState { plan, view, .. } = self.run_state;
+        let leader = self.partition.and_then(|partition| view.partition(partition)?.leader);
+        let coordinators = plan.members.iter().map(|member| view.coordinator(&member.group));
+        let nodes = [leader, view.active_controller()].into_iter().chain(coordinators);
+        nodes.filter_map(|node| view.host_of(node?)).collect()
+    }
+
+    /// Returns a filter for one of the messages currently in flight.
+    pub fn in_flight_message(&mut self) -> Option<MessageFilter> {
+        let InFlightMessage { from, to, api_key, is_response, .. } = any(&self.in_flight, self.rng)?;
+        let message = Message { is_response, ..request(ApiKey::of_code(api_key)?) };
+        let (from, to) = (host_target(self.run_state.plan, from)?, host_target(self.run_state.plan, to)?);
+        Some(MessageFilter { message, from: Some(from), to: Some(to), nth: None })
+    }
+
+    /// Returns a filter for a request that a member of the group sends, or for its response.
+    pub fn member_message(&mut self) -> Option<MessageFilter> {
+        let (plan, host) = (self.run_state.plan, self.choose_host(&self.hosts(Role::Member))?);
+        let api = self.rng.pick(&requests(plan.members.iter().find(|one| one.host == host)?));
+        let (message, member) = (self.message_of(api), Some(host_target(plan, host)?));
+        let (from, to) = if message.is_response { (None, member) } else { (member, None) };
+        Some(MessageFilter { message, from, to, nth: None })
+    }
+}
+
+/// Returns a random element, or `None` if the slice is empty.
+pub(super) fn any<T: Clone>(all: &[T], rng: &mut SimRng) -> Option<T> {
+    (!all.is_empty()).then(|| rng.pick(all))
+}
+
+/// Returns the time unit of steps, a "tick": a tenth of the broker session timeout.
+pub(super) fn tick(plan: &Plan) -> Duration {
+    plan.first_controller().session_timeout / 10
+}
+
+/// Converts a duration to the scenario language's type.
+pub(super) fn micros(duration: Duration) -> Micros {
+    Micros(duration.as_micros() as u64)
+}
+
+/// Returns the target that names a host; `None` for a client that the scenario does not declare.
+pub(super) fn host_target(plan: &Plan, host: HostId) -> Option<Target> {
+    let client =
+        || applications(plan).contains(&host).then(|| Target::Client(plan.host_name(host).to_owned()));
+    let index = |all: Vec<HostId>| Some(all.iter().position(|one| *one == host)? as u32);
+    let controller = || index(plan.controllers()).map(Target::Controller);
+    index(plan.brokers()).map(Target::Broker).or_else(controller).or_else(client)
+}
+
+/// Returns the brokers that are in service, excluding standby brokers.
+pub(super) fn brokers(plan: &Plan) -> Vec<HostId> {
+    plan.brokers().into_iter().filter(|host| !plan.standby.contains(host)).collect()
+}
+
+/// Returns the clients that the scenario declares, excluding verifying consumers.
+pub(super) fn applications(plan: &Plan) -> Vec<HostId> {
+    let is_verifier = |host: &HostId| plan.consumers.iter().any(|one| one.host == *host && one.is_verifier);
+    plan.clients().into_iter().filter(|host| !is_verifier(host)).collect()
+}
+
+/// Returns whether the host's disk may be wiped. Controllers are excluded: a voter that forgets its vote
+/// breaks the quorum's safety.
+pub(super) fn may_lose_disk(plan: &Plan, host: HostId) -> bool {
+    !plan.controllers().contains(&host)
+}
+
+/// Returns the kinds of messages that this plan's clients cause.
+fn client_messages(plan: &Plan) -> Vec<Message> {
+    let has_transactions = plan.members.iter().any(|member| member.transactional_id().is_some());
+    let is_sent = |message: &Message| match &message.api {
+        name if name.contains("Txn") => has_transactions,
+        name if name.contains("Group") || name.contains("Offset") => !plan.members.is_empty(),
+        name => name.contains("Produce"),
+    };
+    messages().into_iter().filter(is_sent).collect()
+}
+
+/// Returns the APIs by which a group member gets its assignment and commits its progress.
+pub(super) fn requests(member: &PlannedMember) -> Vec<ApiKey> {
+    let joins: &[ApiKey] = match member.config.get("group.protocol").is_none_or(|name| name == "classic") {
+        true => &[ApiKey::JoinGroup, ApiKey::SyncGroup],
+        false => &[ApiKey::ConsumerGroupHeartbeat],
+    };
+    let commits: &[ApiKey] = match (member.transactional_id(), member.number()) {
+        (Some(_), _) => &[ApiKey::Produce, ApiKey::TxnOffsetCommit, ApiKey::EndTxn],
+        (None, Some(_)) => &[ApiKey::Produce, ApiKey::OffsetCommit],
+        (None, None) => &[ApiKey::OffsetCommit],
+    };
+    [joins, commits].concat()
+}

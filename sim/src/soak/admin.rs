@@ -1,0 +1,89 @@
+//! Generates random admin operations.
+
+use scenarios::model::{Configured, ElectionKind, Operation, Replicas, Target};
+
+use super::script::FaultGenerator;
+
+impl FaultGenerator<'_> {
+    pub fn elect(&mut self) -> Operation {
+        let partition = self.partitions();
+        let is_unclean = !self.base.is_safe() && self.rng.one_in(3);
+        let kind = if is_unclean { ElectionKind::Unclean } else { ElectionKind::Preferred };
+        Operation::Elect { partition, kind }
+    }
+
+    /// Generates a reassignment or a move between log directories. A safe plan keeps the replication factor.
+    pub fn reassign(&mut self) -> Operation {
+        let (base, partition) = (self.base, self.partitions());
+        if base.has_log_dirs && self.rng.one_in(2) {
+            let (target, dir) = (self.brokers(), self.rng.pick(&["/a", "/b"]).to_owned());
+            return Operation::MoveLog { partition, target, dir };
+        }
+        let count = if base.is_safe() { 3 } else { self.rng.between(1, base.brokers) };
+        let replicas = match self.rng.one_in(3) && !base.is_safe() {
+            true => Replicas::Target(Target::Brokers.random(count)),
+            false => Replicas::Listed(self.rng.distinct(count, base.brokers + base.standby)),
+        };
+        Operation::Reassign { partition, replicas }
+    }
+
+    pub fn alter(&mut self) -> Operation {
+        let whose = match self.rng.between(0, 3) {
+            0 => Configured::Brokers,
+            1 => Configured::Broker(self.rng.between(0, self.base.brokers - 1)),
+            _ => Configured::Topic(self.topic()),
+        };
+        let (is_topic, is_safe) = (matches!(whose, Configured::Topic(_)), self.base.is_safe());
+        let (name, value) = match self.rng.between(0, 3) {
+            0 if is_topic => ("flush.messages", "1"),
+            0 => ("log.flush.interval.messages", "1"),
+            // If the ISR is empty, this change makes the controller clear the eligible leader replicas, even
+            // if the value stays the same.
+            1 if !is_safe => ("min.insync.replicas", self.rng.pick(&["1", "2"])),
+            2 if !is_safe => ("unclean.leader.election.enable", self.rng.pick(&["true", "false"])),
+            _ if is_topic => ("max.message.bytes", "500000"),
+            _ => ("message.max.bytes", "500000"),
+        };
+        Operation::Alter { whose, config: [(name.to_owned(), value.to_owned())].into() }
+    }
+
+    /// Generates an operation that deletes records: DeleteRecords, or re-creating the topic.
+    pub fn delete(&mut self) -> Operation {
+        let (topic, partition, before) = (self.topic(), self.partitions(), self.rng.pick(&[1, 20, 100]));
+        match self.rng.between(0, 3) {
+            0 => Operation::RecreateTopic { topic },
+            1 => Operation::DeleteRecords { partition, before },
+            _ => Operation::DeleteRecords { partition, before: -1 },
+        }
+    }
+
+    pub fn add_partitions(&mut self) -> Operation {
+        let topic = self.rng.pick(&self.base.topics);
+        let count = topic.partitions + self.rng.between(1, 2);
+        Operation::AddPartitions { topic: topic.name.to_owned(), count }
+    }
+
+    pub fn quota(&mut self) -> Operation {
+        let client = self.rng.one_in(2).then(|| self.rng.pick(&self.base.clients));
+        let rate = self.rng.pick(&["producer_byte_rate", "consumer_byte_rate"]).to_owned();
+        Operation::Quota { client, rates: [(rate, self.rng.pick(&[0, 5_000, 100_000]))].into() }
+    }
+
+    /// Generates a change of a feature level, of the registered brokers or of the quorum's voters.
+    pub fn membership(&mut self) -> Operation {
+        let base = self.base;
+        let level = if base.is_safe() { 1 } else { self.rng.pick(&[0, 1]) };
+        // Enabling eligible leader replicas while a partition's last replica is down leaves it permanently
+        // without a leader (findings/elr-turned-on-while-down.sh), and the time at which a request takes
+        // effect cannot be controlled.
+        let features = ["eligible.leader.replicas.version", "transaction.version", "group.version"];
+        let feature = self.rng.pick(&features[usize::from(base.is_safe())..]);
+        let observer = base.controllers + self.rng.between(0, base.observers.max(1) - 1);
+        match self.rng.between(0, 4) {
+            0 | 1 if base.observers > 0 => Operation::AddVoter { target: Target::Controller(observer) },
+            2 if base.controllers > 1 => Operation::RemoveVoter { target: Target::Controllers.random(1) },
+            3 if !base.is_safe() => Operation::Unregister { target: self.broker() },
+            _ => Operation::UpdateFeature { name: feature.to_owned(), level },
+        }
+    }
+}
