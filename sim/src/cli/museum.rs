@@ -205,7 +205,8 @@ impl Museum<'_> {
             median(searches.iter().map(|search| search.violated_check.is_some().then(|| what(search))))
         };
         Ok(ExploreResult {
-            campaigns_detected: searches.iter().filter(|search| search.violated_check.is_some()).count() as u64,
+            campaigns_detected: searches.iter().filter(|search| search.violated_check.is_some()).count()
+                as u64,
             campaigns_run: searches.len() as u64,
             runs_to_detect_median: median_to_failure(|search| search.runs),
             cpu_s_to_detect_median: median_to_failure(|search| search.cpu_us / 1_000)

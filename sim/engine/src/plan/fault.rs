@@ -22,6 +22,7 @@ pub struct PlannedFault {
     /// The trigger that makes the fault fire.
     pub trigger: PlannedTrigger,
     /// The fault type and its parameters.
+    #[serde(rename = "verb")] // Part of the plan digest in reports.
     pub verb: Verb,
     /// The duration in microseconds after which the fault is undone automatically.
     pub hold_us: Option<u64>,
