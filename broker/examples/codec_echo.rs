@@ -22,18 +22,18 @@ use broker::wire::{self, ApiKey};
 use bytes::Bytes;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let mut answers = std::io::stdout().lock();
+    let mut responses = std::io::stdout().lock();
     for case in std::io::stdin().lock().lines() {
-        match answer(&case?) {
-            Ok(fields) => writeln!(answers, "{}", fields.join("\t"))?,
-            Err(error) => writeln!(answers, "error\t{error}")?,
+        match respond(&case?) {
+            Ok(fields) => writeln!(responses, "{}", fields.join("\t"))?,
+            Err(error) => writeln!(responses, "error\t{error}")?,
         }
-        answers.flush()?;
+        responses.flush()?;
     }
     Ok(())
 }
 
-fn answer(case: &str) -> Result<Vec<String>, Box<dyn Error>> {
+fn respond(case: &str) -> Result<Vec<String>, Box<dyn Error>> {
     let words: Vec<&str> = case.split(' ').collect();
     match words[..] {
         ["apis"] => Ok(vec![apis()]),
@@ -44,7 +44,7 @@ fn answer(case: &str) -> Result<Vec<String>, Box<dyn Error>> {
             Ok(vec![format!("{request:?}"), to_hex(&again)])
         }
         ["response", key, version, frame] => {
-            let api_key = ApiKey::of_code(key.parse()?).ok_or("unknown API key")?;
+            let api_key = ApiKey::from_code(key.parse()?).ok_or("unknown API key")?;
             let version = version.parse()?;
             let (correlation_id, response) = wire::decode_response(api_key, version, from_hex(frame)?)?;
             let again = wire::encode_response(&response, version, correlation_id)?;

@@ -19,7 +19,7 @@ use crate::ids::NodeId;
 use crate::io::Address;
 use crate::time::Duration;
 
-pub use catalogue::{ConfigDef, InvalidConfig, check_configs, words};
+pub use catalogue::{ConfigDef, InvalidConfig, check_configs, split_list};
 pub use cleanup::{CleanupPolicy, MILLION};
 pub use delays::{Delay, Delays};
 pub use kind::{CONTROLLERS, ConfigKind, ConfigRow, INT, LONG, LONG_OR_NONE, LONG_POSITIVE, POSITIVE};
@@ -241,7 +241,7 @@ fn long(name: &str, value: &str) -> Result<i64, ConfigError> {
 }
 
 fn paths(name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
-    let paths: Vec<String> = words(value).filter(|word| *word != "null").map(str::to_owned).collect();
+    let paths: Vec<String> = split_list(value).filter(|word| *word != "null").map(str::to_owned).collect();
     let is_repeated = paths.iter().enumerate().any(|(place, path)| paths[..place].contains(path));
     if is_repeated || paths.is_empty() && name == "log.dir" {
         fail(name, value, "paths, each once")
@@ -460,7 +460,7 @@ settings! {
 }
 
 settings! {
-    /// Settings of a topic. Values that are not set come from the corresponding broker config: see [`TopicConfig::over`].
+    /// Settings of a topic. Values that are not set come from the corresponding broker config: see [`TopicConfig::resolve`].
     TopicConfig {
         /// Minimum ISR size for accepting a write with acks=all.
         min_insync_replicas: i32 = positive("min.insync.replicas", "1", "count", POSITIVE),
@@ -514,7 +514,7 @@ impl BrokerConfig {
 
     /// Returns these settings overridden by `layers` of dynamic configs, with later layers taking precedence
     /// (KIP-226). Invalid values are skipped, but validation rejects them earlier.
-    pub fn overlaid<'a>(&self, layers: impl IntoIterator<Item = &'a BTreeMap<String, String>>) -> Self {
+    pub fn with_overrides<'a>(&self, layers: impl IntoIterator<Item = &'a BTreeMap<String, String>>) -> Self {
         let mut settings = self.clone();
         for (name, value) in layers.into_iter().flatten() {
             let _ = settings.set(name, value);
@@ -590,7 +590,7 @@ impl TopicConfig {
     /// # Errors
     ///
     /// Fails if a value is invalid.
-    pub fn over(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
+    pub fn resolve(broker: &BrokerConfig, overrides: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         let mut settings = TopicConfig {
             min_insync_replicas: broker.min_insync_replicas,
             unclean_leader_election: broker.unclean_leader_election,
@@ -612,7 +612,7 @@ impl TopicConfig {
             index_interval_bytes: broker.index_interval_bytes,
             given: BTreeMap::new(),
         };
-        for (name, value) in own {
+        for (name, value) in overrides {
             settings.set(name, value)?;
         }
         Ok(settings)
@@ -632,8 +632,8 @@ mod tests {
     #[test]
     fn a_topic_value_overrides_the_broker_default() {
         let broker = BrokerConfig { min_insync_replicas: 2, ..BrokerConfig::default() };
-        let own = BTreeMap::from([("segment.bytes".to_string(), "4096".to_string())]);
-        let topic = TopicConfig::over(&broker, &own).unwrap();
+        let overrides = BTreeMap::from([("segment.bytes".to_string(), "4096".to_string())]);
+        let topic = TopicConfig::resolve(&broker, &overrides).unwrap();
         assert_eq!((topic.min_insync_replicas, topic.segment_bytes), (2, 4096));
     }
 
@@ -646,15 +646,16 @@ mod tests {
         assert_eq!(broker(&[]).effective_retention_ms(), 604_800_000);
         let minutes = broker(&[("log.retention.minutes", "2"), ("log.retention.hours", "1")]);
         assert_eq!(minutes.effective_retention_ms(), 120_000);
-        let ms = minutes.overlaid([&BTreeMap::from([("log.retention.ms".to_string(), "5".to_string())])]);
-        assert_eq!(TopicConfig::over(&ms, &BTreeMap::new()).unwrap().retention_ms, 5);
+        let ms =
+            minutes.with_overrides([&BTreeMap::from([("log.retention.ms".to_string(), "5".to_string())])]);
+        assert_eq!(TopicConfig::resolve(&ms, &BTreeMap::new()).unwrap().retention_ms, 5);
         assert_eq!(broker(&[("log.retention.hours", "-1")]).effective_retention_ms(), -1);
     }
 
     #[test]
     fn a_bad_value_names_the_config_and_the_remedy() {
-        let own = BTreeMap::from([("min.insync.replicas".to_string(), "two".to_string())]);
-        let error = TopicConfig::from_map(&own).unwrap_err();
+        let overrides = BTreeMap::from([("min.insync.replicas".to_string(), "two".to_string())]);
+        let error = TopicConfig::from_map(&overrides).unwrap_err();
         assert_eq!(
             error.to_string(),
             "config min.insync.replicas = \"two\": a whole number from 1 to 2147483647"

@@ -82,7 +82,7 @@ defects! {
         "retention deletes segments above the high watermark (KAFKA-5634)";
     OldLogForNewTopic = "R22", "old-log-for-new-topic",
         "a broker serves the log of a deleted topic for a re-created topic with the same name (KAFKA-14616, KIP-516)";
-    UnmatchedIsrAnswer = "R23", "unmatched-isr-answer",
+    UnmatchedIsrResponse = "R23", "unmatched-isr-answer",
         "an AlterPartition response is applied to a different proposal than the one it belongs to";
     RemoveEpochsAfterAdd = "G01", "remove-epochs-after-add",
         "a partition whose pending revocation was cancelled is treated as unowned (KAFKA-16147, KIP-848)";

@@ -64,7 +64,7 @@ impl Listener {
     }
 
     /// Returns the listener that uses this port by convention (9091 to 9093), if any.
-    pub fn of_port(port: u16) -> Option<Listener> {
+    pub fn from_port(port: u16) -> Option<Listener> {
         [Listener::Client, Listener::Replication, Listener::Controller].into_iter().find(|l| l.port() == port)
     }
 }

@@ -92,7 +92,7 @@ pub enum Outgoing {
     /// Send the response to a request.
     Reply { to: ReplyTo, response: Response },
     /// Send a response whose body was already encoded by [`crate::wire::encode_body`].
-    ReplyWritten { to: ReplyTo, body: Bytes },
+    ReplyEncoded { to: ReplyTo, body: Bytes },
     /// Finish a request that has no response (acks=0), so that the connection's next request can be read.
     NoReply { to: ReplyTo },
     /// Close the connection, because no response in the request's own format is possible.
@@ -100,7 +100,7 @@ pub enum Outgoing {
     /// Send a request to another node.
     Call(Call),
     /// Emit an event to observers.
-    Fact(Observation),
+    Event(Observation),
     /// Halt the node after a fatal error (disk failure, inconsistent quorum).
     Halt { reason: String },
     /// Take one of several log directories offline (`LogDirFailureChannel`).
@@ -126,13 +126,13 @@ impl Outbox {
     }
 
     /// Emits an event to observers.
-    pub fn fact(&mut self, fact: Observation) {
-        self.list.push(Outgoing::Fact(fact));
+    pub fn emit(&mut self, observation: Observation) {
+        self.list.push(Outgoing::Event(observation));
     }
 
     /// Reports a failed log directory. The first directory holds the metadata log, so its failure halts the
     /// node (KIP-858).
-    pub fn fail(&mut self, log_dir: LogDir, reason: String) {
+    pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String) {
         match log_dir {
             LogDir::FIRST => self.halt(reason),
             _ => self.list.push(Outgoing::LogDirFailed { log_dir, reason }),

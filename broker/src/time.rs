@@ -38,9 +38,9 @@ impl Instant {
     }
 
     /// Returns the wall-clock time in milliseconds since the Unix epoch on a machine whose wall clock was set
-    /// back by `behind`.
-    pub fn date_ms(self, behind: Duration) -> i64 {
-        (self.as_unix_ms() - behind.as_millis() as i64).max(0)
+    /// back by `lag`.
+    pub fn wall_clock_ms(self, lag: Duration) -> i64 {
+        (self.as_unix_ms() - lag.as_millis() as i64).max(0)
     }
 
     /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.

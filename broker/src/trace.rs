@@ -11,7 +11,7 @@ use crate::time::Duration;
 
 /// One batch of a log, without its payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BatchFact {
+pub struct BatchSummary {
     /// Offset of the first record.
     pub base_offset: Offset,
     /// Offset of the last record (inclusive).
@@ -35,7 +35,7 @@ pub struct BatchFact {
 }
 
 /// Leaves out size and timestamp, which the checksum already covers.
-impl Hash for BatchFact {
+impl Hash for BatchSummary {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.base_offset, self.last_offset, self.leader_epoch).hash(state);
         (self.producer_id, self.producer_epoch, self.base_sequence, self.crc, self.is_control).hash(state);
@@ -44,7 +44,7 @@ impl Hash for BatchFact {
 
 /// One record of a compacted log, without its payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct RecordFact {
+pub struct RecordSummary {
     /// The record's offset.
     pub offset: Offset,
     /// The record's role in compaction.
@@ -92,7 +92,7 @@ pub struct ExpiredSegment {
 
 /// The state of one idempotent producer in a partition's log (IDM-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct ProducerFact {
+pub struct ProducerSummary {
     /// The producer id.
     pub producer_id: ProducerId,
     /// The producer epoch.
@@ -165,7 +165,7 @@ pub enum Election {
 
 /// The state of one partition in the metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct PartitionFact {
+pub struct PartitionSnapshot {
     /// The leader, or `None` if there is none.
     pub leader: Option<NodeId>,
     /// Epoch of the leader.
@@ -190,7 +190,7 @@ pub struct PartitionFact {
     pub is_recovering: bool,
 }
 
-impl PartitionFact {
+impl PartitionSnapshot {
     /// Returns whether no replica can ever be elected without an explicit unclean election (KIP-966). The
     /// last known leader counts only if eligible leader replicas are enabled (`has_elr`).
     pub fn has_no_eligible_leader(&self, has_elr: bool) -> bool {
@@ -200,7 +200,7 @@ impl PartitionFact {
 
 /// A summary of a committed metadata record, as it appears in the trace.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum MetadataFact {
+pub enum MetadataEvent {
     /// A broker registered; it starts fenced.
     BrokerRegistered { broker: NodeId, broker_epoch: BrokerEpoch },
     /// A broker was unregistered.
@@ -222,7 +222,7 @@ pub enum MetadataFact {
     /// A topic was deleted.
     TopicDeleted { topic: String, topic_id: TopicId },
     /// A partition was created or changed.
-    PartitionChanged { log: LogId, election: Election, state: PartitionFact },
+    PartitionChanged { log: LogId, election: Election, state: PartitionSnapshot },
     /// A block of producer ids `[first, first + size)` was handed to a broker.
     ProducerIdsAllocated { broker: NodeId, first: ProducerId, size: i32 },
 }
@@ -265,7 +265,7 @@ pub enum QuorumRole {
 
 /// The epoch and assignment of a consumer group member (KIP-848).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct MemberFact {
+pub struct MemberSnapshot {
     /// The member id.
     pub member: Arc<str>,
     /// The member epoch, or `None` if the member has left or was removed.
@@ -310,14 +310,14 @@ pub enum Observation {
         log_start: Offset,
         log_end: Offset,
         high_watermark: Offset,
-        batches: Vec<BatchFact>,
+        batches: Vec<BatchSummary>,
     },
     /// A new, empty log was created.
     LogCreated { log: LogId },
     /// A log was deleted with its topic or replica.
     LogDeleted { log: LogId },
     /// A batch was appended.
-    Appended { log: LogId, role: AppendRole, batch: BatchFact },
+    Appended { log: LogId, role: AppendRole, batch: BatchSummary },
     /// The log was truncated from log end offset `from` to `to`.
     Truncated { log: LogId, from: Offset, to: Offset, reason: TruncationReason },
     /// The log start offset advanced because of retention, DeleteRecords (RET-1, RET-2), a snapshot
@@ -325,7 +325,7 @@ pub enum Observation {
     LogStartAdvanced { log: LogId, from: Offset, to: Offset },
     /// The node's producer state for the log below `log_end`, ordered by producer id. Emitted after the state
     /// is rebuilt (boot, truncation) and on becoming leader (IDM-4).
-    ProducerStates { log: LogId, log_end: Offset, states: Vec<ProducerFact> },
+    ProducerStates { log: LogId, log_end: Offset, states: Vec<ProducerSummary> },
     /// Everything below `up_to` is durable on this node's disk.
     Flushed { log: LogId, up_to: Offset },
     /// The node's high watermark moved; `leader` is set if the node leads the log.
@@ -385,7 +385,7 @@ pub enum Observation {
     /// The node became (or ceased to be) the active controller.
     ControllerActive { epoch: LeaderEpoch, active: bool },
     /// A committed metadata record was applied by this node's controller.
-    MetadataCommitted { offset: Offset, fact: MetadataFact },
+    MetadataCommitted { offset: Offset, record: MetadataEvent },
     /// The broker's own view of its state changed ("starting", "recovery", "running", "fenced", "shutting-down").
     BrokerState { state: &'static str },
     /// The full partition list of a follower's fetch session at this session epoch, ordered by log: what the
@@ -410,7 +410,7 @@ pub enum Observation {
     /// The committed state of these members of a consumer group. If `is_all`, the group has no other members.
     /// Epoch 0 means that the group starts over (CG-7). A group that changes protocol while it has members
     /// does not start over: its epochs continue its generations, and vice versa.
-    GroupMembers { group: Arc<str>, group_epoch: i32, is_all: bool, members: Vec<MemberFact> },
+    GroupMembers { group: Arc<str>, group_epoch: i32, is_all: bool, members: Vec<MemberSnapshot> },
     /// The coordinator validated an offset commit and is persisting it (OFF-1). For a client outside any
     /// group, `member` is empty and `generation` is -1. In a consumer group, `generation` is the member
     /// epoch.
@@ -446,10 +446,22 @@ pub enum Observation {
     SegmentsExpired { log: LogId, segments: Vec<ExpiredSegment> },
     /// A cleaning pass started on the offsets below `to`, at `now_ms` (milliseconds since the Unix epoch, by
     /// the broker's clock). `records` holds the records in that range and the markers above it.
-    CleaningBegan { log: LogId, to: Offset, now_ms: i64, delete_retention_ms: i64, records: Vec<RecordFact> },
+    CleaningBegan {
+        log: LogId,
+        to: Offset,
+        now_ms: i64,
+        delete_retention_ms: i64,
+        records: Vec<RecordSummary>,
+    },
     /// The cleaner has written a segment with the retained records of `from..to`. The other records in that
     /// range may disappear from now on.
-    SegmentCleaned { log: LogId, from: Offset, to: Offset, batches: Vec<BatchFact>, records: Vec<RecordFact> },
+    SegmentCleaned {
+        log: LogId,
+        from: Offset,
+        to: Offset,
+        batches: Vec<BatchSummary>,
+        records: Vec<RecordSummary>,
+    },
     /// A cleaning pass reached its next step.
     Cleaning { log: LogId, step: CleaningStep },
     /// The cleaner cannot read the log, and skips it until the broker restarts (KIP-346).

@@ -118,7 +118,8 @@ impl Report {
             .with_context_lines(1);
         let mut text = String::new();
         for diagnostic in &self.diagnostics {
-            let shown = Shown { diagnostic, source: NamedSource::new(&self.name, self.source.clone()) };
+            let shown =
+                MietteDiagnostic { diagnostic, source: NamedSource::new(&self.name, self.source.clone()) };
             // Writing to a `String` cannot fail. A diagnostic that cannot be rendered falls back to plain
             // text.
             if handler.render_report(&mut text, &shown).is_err() {
@@ -153,20 +154,20 @@ impl std::error::Error for Report {}
 
 /// A diagnostic with its source, in the form that miette renders.
 #[derive(Debug)]
-struct Shown<'a> {
+struct MietteDiagnostic<'a> {
     diagnostic: &'a Diagnostic,
     source: NamedSource<String>,
 }
 
-impl fmt::Display for Shown<'_> {
+impl fmt::Display for MietteDiagnostic<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.diagnostic.message)
     }
 }
 
-impl std::error::Error for Shown<'_> {}
+impl std::error::Error for MietteDiagnostic<'_> {}
 
-impl miette::Diagnostic for Shown<'_> {
+impl miette::Diagnostic for MietteDiagnostic<'_> {
     fn code<'b>(&'b self) -> Option<Box<dyn fmt::Display + 'b>> {
         Some(Box::new(self.diagnostic.code))
     }

@@ -27,14 +27,14 @@ pub struct Part {
     /// Whether the value is a scalar, an empty table or an empty list.
     pub is_leaf: bool,
     /// The child index at each level from the root to this part.
-    place: Vec<usize>,
+    index_path: Vec<usize>,
 }
 
 impl Part {
     /// Returns the nesting depth, which is 1 for a top-level key. A dotted Kafka config name counts as one
     /// level.
     pub fn depth(&self) -> usize {
-        self.place.len()
+        self.index_path.len()
     }
 
     /// Returns the part's value if it is a duration.
@@ -64,21 +64,21 @@ impl Draft {
     /// remaining paths valid.
     pub fn parts(&self) -> Vec<Part> {
         let mut parts = Vec::new();
-        note(&self.root, "", &[], &mut parts);
+        collect_parts(&self.root, "", &[], &mut parts);
         parts
     }
 
     /// Returns the table, key or list element at a dotted path, such as `fault.2.for`.
     pub fn get(&self, path: &str) -> Option<Part> {
-        let place = place(&self.root, path)?;
-        let node = place.iter().fold(&self.root, |node, at| children(node)[*at].1);
-        Some(part(node, path.to_owned(), place))
+        let index_path = index_path(&self.root, path)?;
+        let node = index_path.iter().fold(&self.root, |node, at| children(node)[*at].1);
+        Some(part(node, path.to_owned(), index_path))
     }
 
     /// Removes the part at a path, if there is one, along with any keys whose list or table becomes empty.
     pub fn remove(&mut self, path: &str) {
-        if let Some(place) = place(&self.root, path) {
-            remove(&mut self.root, &place);
+        if let Some(index_path) = index_path(&self.root, path) {
+            remove(&mut self.root, &index_path);
         }
     }
 
@@ -90,8 +90,10 @@ impl Draft {
     pub fn set(&mut self, path: &str, value: &str) {
         let mut value = toml::parse_value(value).expect("the value is valid TOML");
         flatten_configs(&mut value);
-        match place(&self.root, path) {
-            Some(place) => *place.iter().fold(&mut self.root, |node, at| child_mut(node, *at)) = value,
+        match index_path(&self.root, path) {
+            Some(index_path) => {
+                *index_path.iter().fold(&mut self.root, |node, at| child_mut(node, *at)) = value
+            }
             None => overrides::set(&mut self.root, path, value, Span::default())
                 .expect("the path exists in the language"),
         }
@@ -151,27 +153,27 @@ fn child_mut(node: &mut Node, at: usize) -> &mut Node {
     }
 }
 
-fn place(node: &Node, path: &str) -> Option<Vec<usize>> {
+fn index_path(node: &Node, path: &str) -> Option<Vec<usize>> {
     children(node).into_iter().enumerate().find_map(|(at, (name, child))| match path.strip_prefix(&name)? {
         "" => Some(vec![at]),
-        rest => Some([vec![at], place(child, rest.strip_prefix('.')?)?].concat()),
+        rest => Some([vec![at], index_path(child, rest.strip_prefix('.')?)?].concat()),
     })
 }
 
-fn part(node: &Node, path: String, place: Vec<usize>) -> Part {
-    Part { path, value: print::value(node, false), is_leaf: children(node).is_empty(), place }
+fn part(node: &Node, path: String, index_path: Vec<usize>) -> Part {
+    Part { path, value: print::value(node, false), is_leaf: children(node).is_empty(), index_path }
 }
 
-fn note(node: &Node, prefix: &str, around: &[usize], parts: &mut Vec<Part>) {
+fn collect_parts(node: &Node, prefix: &str, parent: &[usize], parts: &mut Vec<Part>) {
     for (at, (name, child)) in children(node).into_iter().enumerate() {
-        let place = [around, &[at]].concat();
-        parts.push(part(child, format!("{prefix}{name}"), place.clone()));
-        note(child, &format!("{prefix}{name}."), &place, parts);
+        let index_path = [parent, &[at]].concat();
+        parts.push(part(child, format!("{prefix}{name}"), index_path.clone()));
+        collect_parts(child, &format!("{prefix}{name}."), &index_path, parts);
     }
 }
 
-fn remove(node: &mut Node, place: &[usize]) {
-    let Some((at, rest)) = place.split_first() else { return };
+fn remove(node: &mut Node, index_path: &[usize]) {
+    let Some((at, rest)) = index_path.split_first() else { return };
     let child = child_mut(node, *at);
     remove(child, rest);
     let is_empty = children(child).is_empty();

@@ -13,93 +13,93 @@
 //! ```
 
 use crate::model::{
-    CrashMode, DiskFault, DiskMode, Distribution, LinkScope, Links, MessageFilter, Micros, Operation,
-    PartitionShape, Ppm, Target, Verb,
+    CrashMode, DiskFault, DiskMode, Distribution, FaultAction, LinkScope, Links, MessageFilter, Micros,
+    Operation, PartitionShape, Ppm, Target,
 };
 
 /// A generator that needs only the hosts to affect.
-pub type HostFault = fn(Target) -> Verb;
+pub type HostFault = fn(Target) -> FaultAction;
 
 /// Kills the process. The page cache survives.
-pub fn crash(target: Target) -> Verb {
-    Verb::Crash { target, mode: CrashMode::Process, bind: None }
+pub fn crash(target: Target) -> FaultAction {
+    FaultAction::Crash { target, mode: CrashMode::Process, bind: None }
 }
 
 /// Powers the machine off, which loses unsynced data.
-pub fn power_loss(target: Target) -> Verb {
-    Verb::Crash { target, mode: CrashMode::Power, bind: None }
+pub fn power_loss(target: Target) -> FaultAction {
+    FaultAction::Crash { target, mode: CrashMode::Power, bind: None }
 }
 
 /// Powers the machine off and replaces its disk with an empty one.
-pub fn disk_loss(target: Target) -> Verb {
-    Verb::Crash { target, mode: CrashMode::Wipe, bind: None }
+pub fn disk_loss(target: Target) -> FaultAction {
+    FaultAction::Crash { target, mode: CrashMode::Wipe, bind: None }
 }
 
 /// Stops the process with a controlled shutdown.
-pub fn shutdown(target: Target) -> Verb {
-    Verb::Shutdown { target, bind: None }
+pub fn shutdown(target: Target) -> FaultAction {
+    FaultAction::Shutdown { target, bind: None }
 }
 
 /// Suspends the process, as a garbage collection pause does.
-pub fn pause(target: Target) -> Verb {
-    Verb::Pause { target, bind: None }
+pub fn pause(target: Target) -> FaultAction {
+    FaultAction::Pause { target, bind: None }
 }
 
 /// Blocks the heartbeats of brokers, so that the controller fences them.
-pub fn fence(target: Target) -> Verb {
-    Verb::Fence { target, bind: None }
+pub fn fence(target: Target) -> FaultAction {
+    FaultAction::Fence { target, bind: None }
 }
 
 /// Withholds metadata updates from brokers.
-pub fn metadata_lag(target: Target) -> Verb {
-    Verb::MetadataLag { target, bind: None }
+pub fn metadata_lag(target: Target) -> FaultAction {
+    FaultAction::MetadataLag { target, bind: None }
 }
 
 /// Fails the disk of the log directory `dir`, or all disks if it is `None`.
-pub fn disk_failure(target: Target, mode: DiskMode, dir: Option<String>) -> Verb {
-    Verb::Disk(DiskFault { target, mode, dir, delay: None, bytes: None, bind: None })
+pub fn disk_failure(target: Target, mode: DiskMode, dir: Option<String>) -> FaultAction {
+    FaultAction::Disk(DiskFault { target, mode, dir, delay: None, bytes: None, bind: None })
 }
 
 /// Adds `delay` to every disk sync.
-pub fn slow_disk(target: Target, delay: Micros) -> Verb {
+pub fn slow_disk(target: Target, delay: Micros) -> FaultAction {
     let (mode, delay) = (DiskMode::Slow, Some(delay));
-    Verb::Disk(DiskFault { target, mode, dir: None, delay, bytes: None, bind: None })
+    FaultAction::Disk(DiskFault { target, mode, dir: None, delay, bytes: None, bind: None })
 }
 
 /// Blocks all traffic between the target and every other host.
-pub fn isolate(target: Target) -> Verb {
+pub fn isolate(target: Target) -> FaultAction {
     let shape = PartitionShape::Isolate { isolate: target, from: None };
-    Verb::Partition { shape, one_way: None, links: Links::All, bind: None }
+    FaultAction::Partition { shape, one_way: None, links: Links::All, bind: None }
 }
 
 /// Blocks one class of traffic between the target and the hosts of `from`.
-pub fn isolate_from(target: Target, from: Target, links: Links) -> Verb {
+pub fn isolate_from(target: Target, from: Target, links: Links) -> FaultAction {
     let shape = PartitionShape::Isolate { isolate: target, from: Some(from) };
-    Verb::Partition { shape, one_way: None, links, bind: None }
+    FaultAction::Partition { shape, one_way: None, links, bind: None }
 }
 
 /// Adds `delay` to every message between two hosts of `among`.
-pub fn slow_links(among: Target, delay: Micros) -> Verb {
+pub fn slow_links(among: Target, delay: Micros) -> FaultAction {
     let scope = LinkScope::Between { one: among.clone(), other: among };
-    Verb::Link { scope, delay: Some(Distribution::constant(delay)), loss: Ppm(0), bandwidth: None }
+    FaultAction::Link { scope, delay: Some(Distribution::constant(delay)), loss: Ppm(0), bandwidth: None }
 }
 
 /// Resets all connections of the target.
-pub fn reset(target: Target) -> Verb {
-    Verb::Reset { scope: LinkScope::Node { target } }
+pub fn reset(target: Target) -> FaultAction {
+    FaultAction::Reset { scope: LinkScope::Node { target } }
 }
 
 /// Holds the matching messages until the fault ends.
-pub fn hold(messages: impl Into<MessageFilter>) -> Verb {
-    Verb::Hold { what: messages.into(), bind: None }
+pub fn hold(messages: impl Into<MessageFilter>) -> FaultAction {
+    FaultAction::Hold { what: messages.into(), bind: None }
 }
 
 /// Drops the next matching message and resets its connection.
-pub fn drop_next(messages: impl Into<MessageFilter>) -> Verb {
-    Verb::Drop { what: MessageFilter { nth: Some(1), ..messages.into() }, bind: None }
+pub fn drop_next(messages: impl Into<MessageFilter>) -> FaultAction {
+    FaultAction::Drop { what: MessageFilter { nth: Some(1), ..messages.into() }, bind: None }
 }
 
 /// Requests an admin operation that is expected to succeed.
-pub fn admin(operation: Operation) -> Verb {
-    Verb::Operate { operation, refused: None }
+pub fn admin(operation: Operation) -> FaultAction {
+    FaultAction::Operate { operation, refused: None }
 }

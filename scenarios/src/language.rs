@@ -31,7 +31,7 @@ pub struct Language {
     pub points: &'static [(&'static str, &'static str)],
     /// The node events, mostly role changes, that random faults may wait for unless `[swarm] points` names
     /// others.
-    pub turning_points: &'static [&'static str],
+    pub transition_points: &'static [&'static str],
     /// The cluster features (KIP-584), each with its valid initial levels.
     pub features: Vec<(&'static str, RangeInclusive<i16>)>,
     /// Kafka's configs, and which of them have an effect.
@@ -134,7 +134,7 @@ pub(crate) mod tests {
         defects: vec![DefectName { id: "R06", name: "no-maximal-isr" }],
         apis: vec![("Fetch".to_owned(), 1)],
         points: &[("isr.proposed", "a leader asked for another ISR"), ("broker.fenced", "a broker is out")],
-        turning_points: &["isr.proposed"],
+        transition_points: &["isr.proposed"],
         features: vec![("group.version", 0..=1)],
         configs: Configs::new([(
             Section::Topic,

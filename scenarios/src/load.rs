@@ -112,9 +112,9 @@ impl Language {
             findings.extend(toml_1_1(text, &original));
         }
         if overrides.variant.is_none() && syntax_errors.is_empty() {
-            findings.extend(variant_findings(self, &source, &original, &findings));
+            findings.extend(variant_errors(self, &source, &original, &findings));
         }
-        let findings = without_echoes(text, syntax_errors, findings);
+        let findings = without_follow_on_errors(text, syntax_errors, findings);
         let report = Report::new(name, source, findings);
         match scenario {
             Some(scenario) if report.error_count() == 0 => Ok(Parsed {
@@ -147,7 +147,7 @@ impl Parsed {
 
     /// Returns the span of a top-level key, or of the override that replaces it; `None` if there is no such
     /// key.
-    pub fn place_of(&self, key: &str) -> Option<crate::model::Span> {
+    pub fn span_of(&self, key: &str) -> Option<crate::model::Span> {
         Some(self.tree().as_table()?.get(key)?.key_span)
     }
 
@@ -202,7 +202,7 @@ fn toml_1_1(text: &str, root: &Node) -> Vec<Diagnostic> {
 }
 
 /// Returns the errors of the file's variants, excluding those of the file itself.
-fn variant_findings(
+fn variant_errors(
     language: &Language,
     source: &str,
     original: &Node,
@@ -228,22 +228,22 @@ fn variant_findings(
 
 /// Merges syntax errors into the diagnostics and drops their follow-on errors: those on the same line, and
 /// those about missing keys.
-fn without_echoes(
+fn without_follow_on_errors(
     text: &str,
     syntax_errors: Vec<Diagnostic>,
     mut findings: Vec<Diagnostic>,
 ) -> Vec<Diagnostic> {
     // A duplicate JSON key leaves the tree complete.
-    let (doubled, syntax_errors): (Vec<_>, Vec<_>) =
+    let (duplicates, syntax_errors): (Vec<_>, Vec<_>) =
         syntax_errors.into_iter().partition(|finding| finding.code == "scn::duplicate_key");
-    findings.extend(doubled);
+    findings.extend(duplicates);
     if syntax_errors.is_empty() {
         return findings;
     }
     let line = |finding: &Diagnostic| text.get(..finding.start()).unwrap_or(text).matches('\n').count();
     let broken: BTreeSet<usize> = syntax_errors.iter().map(line).collect();
-    let echoes = ["scn::missing_key", "scn::no_trigger", "scn::no_verb", "scn::toml_1_1"];
-    findings.retain(|finding| !broken.contains(&line(finding)) && !echoes.contains(&finding.code));
+    let follow_on_codes = ["scn::missing_key", "scn::no_trigger", "scn::no_action", "scn::toml_1_1"];
+    findings.retain(|finding| !broken.contains(&line(finding)) && !follow_on_codes.contains(&finding.code));
     // Report at most one syntax error per line.
     let mut seen = BTreeSet::new();
     findings.extend(syntax_errors.into_iter().filter(|finding| seen.insert(line(finding))));

@@ -4,9 +4,9 @@
 pub const CHECKS_NOT_YET: &[&str] = &["partition-order", "duplicates"];
 
 /// Returns every implemented fault type of `[[fault]]`, with a one-line description.
-pub fn verbs() -> impl Iterator<Item = (&'static str, &'static str)> {
-    let verbs = crate::spec::FAULT.keys.iter().filter(|key| key.verb.is_some());
-    verbs.map(|key| (key.name, key.doc.trim_start_matches("Action: ")))
+pub fn actions() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let actions = crate::spec::FAULT.keys.iter().filter(|key| key.action.is_some());
+    actions.map(|key| (key.name, key.doc.trim_start_matches("Action: ")))
 }
 
 /// Returns every implemented trigger of `[[fault]]`, with a one-line description.
@@ -78,13 +78,13 @@ mod tests {
     }
 
     #[test]
-    fn verbs_and_triggers_come_from_the_language() {
+    fn actions_and_triggers_come_from_the_language() {
         fn names<'a>(list: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<&'a str> {
             list.map(|(name, _)| name).collect()
         }
         let expected = "crash restart shutdown rolling_restart pause partition link reset half_open hold drop metadata_lag fence heal elect move_leader \
                         reassign alter admin disk clock";
-        assert_eq!(names(verbs()).join(" "), expected);
+        assert_eq!(names(actions()).join(" "), expected);
         assert_eq!(names(triggers()), ["at", "every", "when", "after", "on"]);
         assert_eq!(
             names(chaos_kinds()),

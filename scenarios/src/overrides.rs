@@ -6,7 +6,7 @@
 //! path is one Kafka config name.
 
 use crate::diagnostic::Diagnostic;
-use crate::model::{OF_CLASSIC_INSTANCES, OF_CLASSIC_MEMBERS, Span};
+use crate::model::{CLASSIC_CONSUMER_CONFIGS, CLASSIC_STREAMS_CONFIGS, Span};
 use crate::names::nearest;
 use crate::spec::{self, Kind, TableSpec};
 use crate::syntax::toml;
@@ -60,9 +60,9 @@ fn descend(
             }
         }
         Some(Kind::Config(_)) => {
-            let outdated = outdated(table, rest, &value);
+            let incompatible_configs = incompatible_configs(table, rest, &value);
             let table = child(table, key, at)?;
-            outdated.iter().chain([&rest]).for_each(|name| remove_config(table, "", name));
+            incompatible_configs.iter().chain([&rest]).for_each(|name| remove_config(table, "", name));
             put(table, rest, value, at);
             Ok(())
         }
@@ -75,11 +75,11 @@ fn descend(
 
 /// Returns the configs to remove when this one is set: switching a group's protocol drops the configs of the
 /// other protocol.
-fn outdated(clients: &Table, name: &str, value: &Node) -> Vec<&'static str> {
+fn incompatible_configs(clients: &Table, name: &str, value: &Node) -> Vec<&'static str> {
     match (name, &value.value) {
         ("group.protocol", Val::Str(protocol)) if protocol == "classic" => vec!["group.remote.assignor"],
         ("group.protocol", _) if clients.get("classic_members").is_none() => {
-            [&OF_CLASSIC_MEMBERS[..], &OF_CLASSIC_INSTANCES].concat()
+            [&CLASSIC_CONSUMER_CONFIGS[..], &CLASSIC_STREAMS_CONFIGS].concat()
         }
         _ => Vec::new(),
     }
@@ -163,13 +163,13 @@ fn remove_config(table: &mut Table, prefix: &str, name: &str) {
 }
 
 /// Calls `visit` with each path of a variant's `set` (quoted or dotted), the span of the path, and the value.
-pub(crate) fn flat_set(node: &Node, prefix: &str, visit: &mut dyn FnMut(&str, Span, &Node)) {
+pub(crate) fn visit_overrides(node: &Node, prefix: &str, visit: &mut dyn FnMut(&str, Span, &Node)) {
     let Val::Table(table) = &node.value else { return };
     for entry in &table.entries {
         let path = format!("{prefix}{}", entry.key);
         let is_dotted = !entry.key.contains('.') && matches!(entry.node.value, Val::Table(_));
         if is_dotted {
-            flat_set(&entry.node, &format!("{path}."), visit);
+            visit_overrides(&entry.node, &format!("{path}."), visit);
         } else {
             visit(&path, entry.key_span, &entry.node);
         }
@@ -196,7 +196,7 @@ pub(crate) fn apply_variant(root: &mut Node, name: &str) -> Vec<Diagnostic> {
     let table = variant.as_table();
     if let Some(node) = table.and_then(|table| table.get("set")).map(|entry| &entry.node) {
         let mut changes = Vec::new();
-        flat_set(node, "", &mut |path, at, value| changes.push((path.to_owned(), at, value.clone())));
+        visit_overrides(node, "", &mut |path, at, value| changes.push((path.to_owned(), at, value.clone())));
         for (path, at, value) in changes {
             findings.extend(set(root, &path, value, at).err());
         }

@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use serde::Serialize;
 
 use crate::model::{
-    ClockFault, Configured, CrashMode, DiskFault, Distribution, Fault, Halves, Heal, LinkScope, Links,
-    MessageFilter, Micros, Operation, PartitionShape, Replicas, Target, Trigger, Value, Verb,
+    AlterTarget, ClockFault, CrashMode, DiskFault, Distribution, Fault, FaultAction, Halves, Heal, LinkScope,
+    Links, MessageFilter, Micros, Operation, PartitionShape, Replicas, Target, Trigger, Value,
 };
 use crate::syntax::print;
 
@@ -28,7 +28,7 @@ impl Fault {
             .optional("id", (!self.id.is_empty()).then(|| quoted(&self.id)))
             .text("phase", &self.phase)
             .extend(trigger(&self.trigger))
-            .with(self.verb.word(), action(&self.verb))
+            .with(self.action.keyword(), action(&self.action))
             .optional("for", self.duration.as_ref().map(sampled_duration))
     }
 }
@@ -90,28 +90,28 @@ fn trigger(trigger: &Trigger) -> Table {
 }
 
 /// Returns the value of the action's key, in the short form if there is one.
-fn action(verb: &Verb) -> String {
+fn action(action: &FaultAction) -> String {
     let on = |target: &Target| table("target", quoted(target));
-    let keys = match verb {
-        Verb::Crash { target, mode: CrashMode::Process, .. }
-        | Verb::Restart { target }
-        | Verb::Shutdown { target, .. }
-        | Verb::Pause { target, .. }
-        | Verb::MetadataLag { target, .. }
-        | Verb::Fence { target, .. }
-        | Verb::Reset { scope: LinkScope::Node { target } }
-        | Verb::HalfOpen { scope: LinkScope::Node { target } } => match verb.binds() {
+    let keys = match action {
+        FaultAction::Crash { target, mode: CrashMode::Process, .. }
+        | FaultAction::Restart { target }
+        | FaultAction::Shutdown { target, .. }
+        | FaultAction::Pause { target, .. }
+        | FaultAction::MetadataLag { target, .. }
+        | FaultAction::Fence { target, .. }
+        | FaultAction::Reset { scope: LinkScope::Node { target } }
+        | FaultAction::HalfOpen { scope: LinkScope::Node { target } } => match action.binding() {
             None => return quoted(target),
             Some(_) => on(target),
         },
-        Verb::Crash { target, mode, .. } => on(target).with("mode", keyword(mode)),
-        Verb::RollingRestart { target, mode, gap, down } => {
+        FaultAction::Crash { target, mode, .. } => on(target).with("mode", keyword(mode)),
+        FaultAction::RollingRestart { target, mode, gap, down } => {
             on(target).with("mode", keyword(mode)).with("gap", duration(*gap)).with("down", duration(*down))
         }
-        Verb::Partition { shape, one_way, links, bind: _ } => partition_shape(shape)
+        FaultAction::Partition { shape, one_way, links, bind: _ } => partition_shape(shape)
             .optional("one_way", one_way.map(keyword))
             .optional("links", (*links != Links::All).then(|| keyword(links))),
-        Verb::Link { scope, delay, loss, bandwidth } => {
+        FaultAction::Link { scope, delay, loss, bandwidth } => {
             // The parser requires at least one effect, even if it is zero.
             let has_loss = loss.0 > 0 || (delay.is_none() && bandwidth.is_none());
             link_scope(scope)
@@ -119,26 +119,26 @@ fn action(verb: &Verb) -> String {
                 .optional("loss", has_loss.then(|| decimal(loss.0.into(), 6)))
                 .text("bandwidth", &bandwidth.map(|bits| format!("{bits}bit")))
         }
-        Verb::Reset { scope } | Verb::HalfOpen { scope } => link_scope(scope),
-        Verb::Hold { what, .. } | Verb::Drop { what, .. } => {
+        FaultAction::Reset { scope } | FaultAction::HalfOpen { scope } => link_scope(scope),
+        FaultAction::Hold { what, .. } | FaultAction::Drop { what, .. } => {
             let MessageFilter { message, from, to, nth } = what;
             table("message", quoted(message)).text("from", from).text("to", to).optional("nth", *nth)
         }
-        Verb::Disk(DiskFault { target, mode, dir, delay, bytes, bind: _ }) => on(target)
+        FaultAction::Disk(DiskFault { target, mode, dir, delay, bytes, bind: _ }) => on(target)
             .with("mode", keyword(mode))
             .text("dir", dir)
             .optional("delay", delay.map(duration))
             .optional("bytes", *bytes),
-        Verb::Clock(ClockFault { target, jump, back, drift, freeze, bind: _ }) => on(target)
+        FaultAction::Clock(ClockFault { target, jump, back, drift, freeze, bind: _ }) => on(target)
             .optional("jump", jump.map(duration))
             .optional("back", back.map(duration))
             .optional("drift", drift.map(|speed| decimal(speed.0, 3)))
             .optional("freeze", freeze.then_some(true)),
-        Verb::Heal { heal: Heal::All } => return quoted("all"),
-        Verb::Heal { heal: Heal::Faults(ids) } => return list(ids.iter().map(quoted)),
-        Verb::Operate { operation, refused } => admin_operation(operation).text("refused", refused),
+        FaultAction::Heal { heal: Heal::All } => return quoted("all"),
+        FaultAction::Heal { heal: Heal::Faults(ids) } => return list(ids.iter().map(quoted)),
+        FaultAction::Operate { operation, refused } => admin_operation(operation).text("refused", refused),
     };
-    keys.text("as", &verb.binds()).to_string()
+    keys.text("as", &action.binding()).to_string()
 }
 
 fn partition_shape(shape: &PartitionShape) -> Table {
@@ -172,9 +172,9 @@ fn admin_operation(operation: &Operation) -> Table {
         },
         Operation::Alter { whose, config } => {
             let resource = match whose {
-                Configured::Topic(topic) => table("topic", quoted(topic)),
-                Configured::Broker(id) => table("broker", id),
-                Configured::Brokers => table("brokers", true),
+                AlterTarget::Topic(topic) => table("topic", quoted(topic)),
+                AlterTarget::Broker(id) => table("broker", id),
+                AlterTarget::Brokers => table("brokers", true),
             };
             let config = config.iter().map(|(name, value)| table(name, quoted(value)));
             resource.with("config", config.fold(Table::default(), Table::extend))

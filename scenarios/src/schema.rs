@@ -300,7 +300,7 @@ impl Language {
 }
 
 fn config_name(section: Section) -> String {
-    format!("{}_config", section.word())
+    format!("{}_config", section.name())
 }
 
 /// Returns the schema of a section's configs in both forms: flat for quoted keys and JSON, and nested for

@@ -25,7 +25,7 @@
 //! | `rule expect_rules();` | a method of [`Walk`] for constraints across keys |
 //! | `..span` | a field that holds the table's span |
 //! | `or Default` | a file may omit the table |
-//! | `make Verb::Crash` | builds an existing type instead of declaring one; rows need no types |
+//! | `make FaultAction::Crash` | builds an existing type instead of declaring one; rows need no types |
 //!
 //! Every key is read even if others are invalid, so all errors in a file are reported at once. Tables that do
 //! not map one key to one field are declared as lists in `spec/`, with readers in `walk/`.
@@ -108,7 +108,7 @@ macro_rules! table {
                             kind: Kind::$kind $(($what))?,
                             need: table!(@need $($text)?),
                             doc: $doc.trim_ascii(),
-                            verb: None,
+                            action: None,
                         },)+
                         $($shared,)?
                         $(crate::spec::not_yet(stringify!($later)),)*

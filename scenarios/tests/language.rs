@@ -26,7 +26,7 @@ fn an_almost_empty_file_has_the_documented_defaults() {
     assert_eq!(scenario.time_limit, Micros::from_secs(600));
     assert_eq!(scenario.cluster.brokers, Value::Fixed(3));
     assert_eq!(scenario.cluster.controllers, None);
-    assert_eq!((controllers_by_default(1), controllers_by_default(5)), (1, 3));
+    assert_eq!((default_controller_count(1), default_controller_count(5)), (1, 3));
     assert_eq!(scenario.cluster.mode, Value::Fixed(Mode::Combined));
     assert_eq!(scenario.topics[0].partitions, Value::Fixed(1));
     assert_eq!(scenario.topics[0].replication_factor, Value::Fixed(1));
@@ -100,13 +100,13 @@ fn values_keep_their_ranges_and_configs_are_canonical() {
 }
 
 #[test]
-fn spans_point_at_faults_triggers_verbs_and_checks() {
+fn spans_point_at_faults_triggers_actions_and_checks() {
     let parsed = all_keys();
     let text = |span: Span| &parsed.text[span.start..span.end];
     let fault = parsed.scenario.fault("chase-leader").unwrap();
     assert!(text(fault.span).starts_with("[[fault]]") && text(fault.span).ends_with("\"15s\""));
     assert_eq!(text(fault.trigger_span), "every  = { uniform = [\"20s\", \"30s\"] }");
-    assert!(text(fault.verb_span).starts_with("crash  = { target"));
+    assert!(text(fault.action_span).starts_with("crash  = { target"));
     assert!(text(parsed.scenario.checks.checks["liveness"].span).starts_with("liveness "));
     assert!(parsed.scenario.fault("fault-3").is_some(), "faults without an id are numbered");
 }
@@ -144,8 +144,8 @@ fn set_reaches_every_kind_of_table() {
     assert_eq!(set("topic.1.config.min.insync.replicas", "3").topics[1].config["min.insync.replicas"], "3");
     assert_eq!(set("producer.p2.count", "9").producers[1].count, Value::Fixed(9));
     assert_eq!(
-        set("fault.chase-leader.crash.mode", "process").fault("chase-leader").unwrap().verb,
-        Verb::Crash {
+        set("fault.chase-leader.crash.mode", "process").fault("chase-leader").unwrap().action,
+        FaultAction::Crash {
             target: Target::Leader(PartitionRef {
                 topic: "orders".to_owned(),
                 partition: PartitionIndex::One(0)
@@ -276,8 +276,8 @@ fn misplaced_kafka_configs_and_report_names_get_a_hint() {
         ("[[fault]]\nat = \"9s\"\npause = \"billing-0\"", "write `client(billing-0)`"),
     ] {
         let report = LANGUAGE.parse("test.toml", &format!("{HEAD}{text}")).unwrap_err();
-        let told = report.render_plain(200);
-        assert!(told.contains(help), "{told}");
+        let rendered = report.render_plain(200);
+        assert!(rendered.contains(help), "{rendered}");
     }
 }
 

@@ -34,24 +34,24 @@ fn every_shipped_file_parses_without_a_warning() {
 #[test]
 fn the_reference_documents_every_fault_type_and_trigger() {
     let page = include_str!("../../docs/reference/scenario-format.md");
-    for (name, _) in scenarios::names::verbs().chain(scenarios::names::triggers()) {
+    for (name, _) in scenarios::names::actions().chain(scenarios::names::triggers()) {
         assert!(page.contains(&format!("`{name} = ")), "{name} is not in scenario-format.md");
     }
 }
 
 /// Returns whether a name is that of a known-bug scenario. Swarm and base scenarios inject no defect
 /// themselves.
-fn is_piece(name: &str) -> bool {
-    let plants_nothing = ["museum/swarm-", "museum/ground-"].iter().any(|start| name.starts_with(start));
-    name.starts_with("museum/") && !plants_nothing
+fn is_known_bug(name: &str) -> bool {
+    let has_no_defect = ["museum/swarm-", "museum/ground-"].iter().any(|start| name.starts_with(start));
+    name.starts_with("museum/") && !has_no_defect
 }
 
 #[test]
 fn known_bug_scenarios_inject_the_defect_of_their_name_and_have_a_control() {
     let files = shipped::files(root()).unwrap();
-    let pieces: Vec<_> = files.iter().filter(|file| is_piece(&file.name)).collect();
-    assert!(pieces.len() >= 3);
-    for file in pieces {
+    let known_bugs: Vec<_> = files.iter().filter(|file| is_known_bug(&file.name)).collect();
+    assert!(known_bugs.len() >= 3);
+    for file in known_bugs {
         let parsed = LANGUAGE.load(&file.path).unwrap();
         let planted = &parsed.scenario.defects;
         let defect = LANGUAGE.defect(&planted[0]).unwrap();
@@ -68,7 +68,7 @@ fn the_examples_are_rejected_only_for_unmodelled_features() {
         ("3-chaos-soak", include_str!("examples/3-chaos-soak.toml")),
         ("4-museum-unclean", include_str!("examples/4-museum-unclean.toml")),
     ] {
-        let told = match LANGUAGE.parse(name, text) {
+        let rendered = match LANGUAGE.parse(name, text) {
             Ok(parsed) => format!("accepted\n{}", parsed.warnings),
             Err(report) => {
                 let mut errors = report.diagnostics.iter().filter(|d| d.severity == Severity::Error);
@@ -77,7 +77,7 @@ fn the_examples_are_rejected_only_for_unmodelled_features() {
                 report.to_string()
             }
         };
-        insta::assert_snapshot!(format!("example_{name}"), told);
+        insta::assert_snapshot!(format!("example_{name}"), rendered);
     }
 }
 
@@ -96,7 +96,7 @@ fn the_committed_schema_is_fresh() {
 fn assert_faults_round_trip(parsed: &Parsed) {
     let without_spans = |parsed: &Parsed| -> Vec<Fault> {
         let (faults, span) = (parsed.scenario.faults.iter().cloned(), Span::default());
-        faults.map(|fault| Fault { span, trigger_span: span, verb_span: span, ..fault }).collect()
+        faults.map(|fault| Fault { span, trigger_span: span, action_span: span, ..fault }).collect()
     };
     let (faults, rest) =
         (without_spans(parsed), parsed.to_toml(|key| !["fault", "variant", "sweep"].contains(&key)));

@@ -18,7 +18,7 @@ use streams::topology::Topology;
 
 use crate::check::{CHECKS, Coverage};
 use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
-use crate::nemesis::{POINTS, TURNING_POINTS};
+use crate::nemesis::{POINTS, TRANSITION_POINTS};
 
 /// The language of every scenario file. `LANGUAGE.load(path)` and `LANGUAGE.parse(name, text)` read one.
 pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
@@ -31,10 +31,10 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
         .collect(),
     goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
     defects: Defect::ALL.iter().map(|one| DefectName { id: one.id(), name: one.name() }).collect(),
-    apis: (0..i16::MAX).filter_map(|key| Some((format!("{:?}", ApiKey::of_code(key)?), key))).collect(),
+    apis: (0..i16::MAX).filter_map(|key| Some((format!("{:?}", ApiKey::from_code(key)?), key))).collect(),
     points: POINTS,
     sql: SqlReader(topics_of),
-    turning_points: TURNING_POINTS,
+    transition_points: TRANSITION_POINTS,
     features: FEATURES
         .iter()
         .chain([&KRAFT_VERSION])
@@ -84,19 +84,19 @@ fn config_rule(section: Section, values: &ConfigMap) -> Result<(), scenarios::Ru
 }
 
 /// Converts an SQL error into a diagnostic for the scenario file.
-pub fn sql_finding(SqlError { span, message, help }: SqlError) -> Diagnostic {
+pub fn sql_diagnostic(SqlError { span, message, help }: SqlError) -> Diagnostic {
     Diagnostic::error("scn::sql", message).at(Span::new(span.start, span.end), "").help(help)
 }
 
 fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<Diagnostic>> {
     let script =
-        compile(&stream.sql, &[]).map_err(|all| all.into_iter().map(sql_finding).collect::<Vec<_>>())?;
+        compile(&stream.sql, &[]).map_err(|all| all.into_iter().map(sql_diagnostic).collect::<Vec<_>>())?;
     let topology = Topology::new(&stream.name, script);
     let refuse = |topic: usize, message: String, help: &str| {
         let span = topology.script.relations.get(topic).map_or(0..0, |relation| relation.span.clone());
-        vec![sql_finding(SqlError { span, message, help: help.to_owned() })]
+        vec![sql_diagnostic(SqlError { span, message, help: help.to_owned() })]
     };
-    if topology.parts.is_empty() {
+    if topology.subtopologies.is_empty() {
         return Err(refuse(
             0,
             "the script has no persistent query".to_owned(),
@@ -115,7 +115,7 @@ fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<D
 /// cluster's config files can be used unchanged.
 fn documented() -> impl Iterator<Item = (Section, ConfigSpec)> {
     Section::ALL.into_iter().flat_map(|section| {
-        ConfigDef::all(section.word()).map(move |known| {
+        ConfigDef::all(section.name()).map(move |known| {
             let (name, default, about) = (known.name, known.default, "As Kafka documents it.");
             let row = ConfigRow {
                 name,

@@ -126,7 +126,7 @@ fn layering_violations_are_detected() {
     assert_eq!(broken_rules("plan", "use crate::nemesis::Director;").len(), 1);
     assert_eq!(broken_rules("plan", "use crate::{seed::Seed, run::{self, simulate}};").len(), 1);
     assert_eq!(broken_rules("check", "fn f(c: &engine::world::Cut) {}").len(), 1);
-    assert_eq!(broken_rules("check", "use engine::history::Value; use engine::trace::Fact;"), [""; 0]);
+    assert_eq!(broken_rules("check", "use engine::history::Value; use engine::trace::EventData;"), [""; 0]);
     assert_eq!(broken_rules("client", "use madsim::time;").len(), 1);
     assert_eq!(broken_rules("world", "use madsim::time;"), [""; 0]);
     assert_eq!(broken_rules("seed", "// use crate::cli::main;"), [""; 0]);

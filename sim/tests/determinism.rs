@@ -28,7 +28,9 @@ use scenarios::Overrides;
 use sim::plan::{HostId, Plan};
 use sim::report::report;
 use sim::run::determinism::{self, Comparison, Divergence};
-use sim::run::{KafkaChecker, KafkaPrograms, Outcome, ProgramFactory, RunError, RunOptions, Stage, simulate};
+use sim::run::{
+    KafkaChecker, KafkaPrograms, Outcome, ProgramFactory, RunError, RunOptions, RunSetup, simulate,
+};
 use sim::trace::Fingerprint;
 use sim::world::{Boot, Machine, Outputs, Program, StartError};
 
@@ -79,19 +81,19 @@ static RUNS: AtomicU64 = AtomicU64::new(0);
 
 /// A deliberately nondeterministic client: it creates the topics and also sends a broker one frame with a
 /// number.
-struct Telltale {
+struct NondeterministicFactory {
     at: Instant,
     number: fn() -> u64,
 }
 
-struct TelltaleProgram {
+struct NondeterministicProgram {
     inner: Box<dyn Program>,
     at: Instant,
     number: fn() -> u64,
     to: Address,
 }
 
-struct TelltaleMachine {
+struct NondeterministicMachine {
     inner: Box<dyn Machine>,
     /// The time at which it connects; `None` once it has.
     at: Option<Instant>,
@@ -100,30 +102,30 @@ struct TelltaleMachine {
 }
 
 /// A connection id far above those that the client itself allocates.
-const TELLTALE: u64 = 1 << 40;
+const NONDETERMINISTIC: u64 = 1 << 40;
 
-impl ProgramFactory for Telltale {
+impl ProgramFactory for NondeterministicFactory {
     fn program(&self, plan: &Plan, host: HostId) -> Result<Box<dyn Program>, RunError> {
         let inner = KafkaPrograms.program(plan, host)?;
         if host != plan.setup {
             return Ok(inner);
         }
         let to = Address::new(Arc::from(plan.host_name(plan.brokers()[0])), Listener::Client.port());
-        Ok(Box::new(TelltaleProgram { inner, at: self.at, number: self.number, to }))
+        Ok(Box::new(NondeterministicProgram { inner, at: self.at, number: self.number, to }))
     }
 }
 
-impl Program for TelltaleProgram {
+impl Program for NondeterministicProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let inner = self.inner.boot(boot)?;
         let (at, number, to) = (Some(self.at), self.number, self.to.clone());
-        Ok(Box::new(TelltaleMachine { inner, at, number, to }))
+        Ok(Box::new(NondeterministicMachine { inner, at, number, to }))
     }
 }
 
-impl Machine for TelltaleMachine {
+impl Machine for NondeterministicMachine {
     fn step(&mut self, now: Instant, input: Input, disk: &mut dyn Disk, out: &mut Outputs) {
-        let connection = ConnectionId::outgoing(TELLTALE);
+        let connection = ConnectionId::outgoing(NONDETERMINISTIC);
         match input {
             Input::ConnectionOpened { connection: of } if of == connection => {
                 let mut frame = 8_u32.to_be_bytes().to_vec();
@@ -145,7 +147,7 @@ impl Machine for TelltaleMachine {
 }
 
 fn compare(plan: &Plan, at: Instant, number: fn() -> u64) -> Comparison {
-    let stage = Stage { factory: &Telltale { at, number }, checker: &KafkaChecker::boxed };
+    let stage = RunSetup { factory: &NondeterministicFactory { at, number }, checker: &KafkaChecker::boxed };
     determinism::check(plan, &stage, RunOptions::default())
 }
 
@@ -183,7 +185,7 @@ fn a_late_divergence_is_found_behind_the_checkpoints_that_agree() {
     let overrides = Overrides { variant: Some("control".to_owned()), ..Overrides::default() };
     let parsed = scenario("museum/R06-no-maximal-isr.toml", &overrides);
     let plan = planned_runs(&parsed, [1]).remove(0).plan;
-    let whole = simulate(&plan, &Stage::kafka(), RunOptions::default());
+    let whole = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
     let checkpoint = whole.checkpoints.first().expect("the run is longer than one interval");
     let at = checkpoint.at + Duration::from_secs(1);
     assert!(at + Duration::from_secs(1) < whole.at, "the run ends before the frame can be sent");

@@ -10,7 +10,7 @@ use sim::explore::{
 };
 use sim::language::LANGUAGE;
 use sim::plan::Plan;
-use sim::run::{RunOptions, Stage, simulate};
+use sim::run::{RunOptions, RunSetup, simulate};
 use sim::seed::Seed;
 
 /// A forked process has only one thread, so no other test may run concurrently.
@@ -18,10 +18,10 @@ static ALONE: Mutex<()> = Mutex::new(());
 
 /// Returns a search space with short timeouts and few records. `more` is added to its scenario.
 fn search_space(more: &str) -> SearchSpace {
-    region_of("isolated", more)
+    search_space_of("isolated", more)
 }
 
-fn region_of(mode: &str, more: &str) -> SearchSpace {
+fn search_space_of(mode: &str, more: &str) -> SearchSpace {
     let text = format!(
         r#"
         format = 1
@@ -73,19 +73,19 @@ fn a_branch_is_the_run_that_its_file_describes() {
         let different: BTreeSet<&str> = leaves.iter().map(|leaf| leaf.fingerprint.as_str()).collect();
         assert!(different.len() > 4, "seed {seed}");
         for leaf in leaves {
-            assert_is_told(&search_space(""), Seed(seed), &leaf);
+            assert_file_reproduces(&search_space(""), Seed(seed), &leaf);
         }
     }
 }
 
 /// Asserts that the file written for a leaf reproduces its run.
-fn assert_is_told(search_space: &SearchSpace, seed: Seed, leaf: &Leaf) {
+fn assert_file_reproduces(search_space: &SearchSpace, seed: Seed, leaf: &Leaf) {
     let file = search_space.file("find", seed, &leaf.steps);
     let parsed = LANGUAGE.parse("find.toml", &file).unwrap_or_else(|report| panic!("{report}\n{file}"));
     assert_eq!(parsed.scenario.seed, Some(seed.0));
-    let plan = Plan::draw(&parsed, seed).unwrap();
+    let plan = Plan::build(&parsed, seed).unwrap();
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
-    let outcome = simulate(&plan, &Stage::kafka(), options);
+    let outcome = simulate(&plan, &RunSetup::kafka(), options);
     assert_eq!(outcome.fingerprint, leaf.fingerprint, "seed {seed}\n{file}");
 }
 
@@ -108,7 +108,7 @@ fn a_violation_before_the_last_step_is_in_its_file() {
         search_space.walk(Seed(1), Branching { steps: 20, ..FEW }, BranchMode::BEST).unwrap().leaves;
     leaves.retain(|leaf| leaf.steps.count < 20);
     assert!(!leaves.is_empty());
-    leaves.iter().for_each(|leaf| assert_is_told(&search_space, Seed(1), leaf));
+    leaves.iter().for_each(|leaf| assert_file_reproduces(&search_space, Seed(1), leaf));
 }
 
 #[test]
@@ -117,7 +117,11 @@ fn records_deleted_by_a_step_do_not_count_against_the_configuration() {
     let path = format!("{}/../scenarios/quickstart.toml", env!("CARGO_MANIFEST_DIR"));
     let search_space = SearchSpace::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
     let leaves = search_space.walk(Seed(1), Branching::DEFAULT, BranchMode::BEST).unwrap().leaves;
-    assert!(leaves.iter().any(|leaf| leaf.steps.faults.contains("recreate_topic") && !leaf.harm.is_empty()));
+    assert!(
+        leaves
+            .iter()
+            .any(|leaf| leaf.steps.faults.contains("recreate_topic") && !leaf.affected_records.is_empty())
+    );
     let mut reasons = leaves.iter().flat_map(|leaf| &leaf.permitted);
     assert_eq!(reasons.find(|reason| reason.contains("deletion of")), None);
 }
@@ -145,8 +149,8 @@ fn steps_are_valid_on_the_museum_base_scenarios() {
         for leaf in
             search_space.walk(Seed(1), Branching { steps: 12, ..FEW }, BranchMode::BEST).unwrap().leaves
         {
-            assert!(leaf.find.as_ref().is_none_or(|find| find.check == "permitted"), "{leaf:?}");
-            assert_is_told(&search_space, Seed(1), &leaf);
+            assert!(leaf.problem.as_ref().is_none_or(|find| find.check == "permitted"), "{leaf:?}");
+            assert_file_reproduces(&search_space, Seed(1), &leaf);
         }
     }
 }
@@ -156,7 +160,7 @@ fn steps_are_valid_on_the_museum_base_scenarios() {
 #[test]
 fn an_injection_point_of_certify_is_reproduced_by_its_file() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let search_space = region_of("combined", "");
+    let search_space = search_space_of("combined", "");
     let kind = search_space
         .certified_faults(Seed(1))
         .unwrap()
@@ -173,24 +177,24 @@ fn an_injection_point_of_certify_is_reproduced_by_its_file() {
     };
     let (grown, _) = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap();
     assert!(grown.leaves.iter().any(|leaf| leaf.steps.faults.contains("log.appended.leader")));
-    grown.leaves.iter().for_each(|leaf| assert_is_told(&search_space, Seed(1), leaf));
+    grown.leaves.iter().for_each(|leaf| assert_file_reproduces(&search_space, Seed(1), leaf));
 }
 
 #[test]
 fn certify_also_covers_the_fault_types_of_the_file() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let usual = search_space("").certified_faults(Seed(1)).unwrap().len();
-    for (verb, more) in [("shutdown", 1), ("pause", 2), ("fence", 1), ("metadata_lag", 1), ("crash", 0)] {
+    for (action, more) in [("shutdown", 1), ("pause", 2), ("fence", 1), ("metadata_lag", 1), ("crash", 0)] {
         let search_space =
-            search_space(&format!("[[fault]]\nat = \"1s\"\n{verb} = \"broker(0)\"\nfor = \"1s\""));
-        assert_eq!(search_space.certified_faults(Seed(1)).unwrap().len(), usual + more, "{verb}");
+            search_space(&format!("[[fault]]\nat = \"1s\"\n{action} = \"broker(0)\"\nfor = \"1s\""));
+        assert_eq!(search_space.certified_faults(Seed(1)).unwrap().len(), usual + more, "{action}");
         for kind in usual..usual + more {
             let (window, merging) = (Duration::from_millis(5), Merging::InjectionPoints);
             let query =
                 EnumerationQuery { kind, number: 0, with: With::Alone, window, merging, budget_us: None };
             let first = &search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves[0];
-            assert!(first.steps.faults.contains(verb), "{first:?}");
-            assert_is_told(&search_space, Seed(1), first);
+            assert!(first.steps.faults.contains(action), "{first:?}");
+            assert_file_reproduces(&search_space, Seed(1), first);
         }
     }
 }
@@ -199,14 +203,14 @@ fn certify_also_covers_the_fault_types_of_the_file() {
 fn any_other_fault_of_the_file_becomes_a_fault_type_as_written() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let usual = search_space("").certified_faults(Seed(1)).unwrap().len();
-    for (word, verb) in [
+    for (word, action) in [
         ("hold", "{ message = \"Fetch response\" }\nfor = \"1s\""),
         ("disk", "{ target = \"leader(orders/0)\", mode = \"stall\" }\nfor = \"1s\""),
         ("crash", "\"brokers\"\nfor = \"3s\""),
         ("clock", "{ target = \"broker(0)\", jump = \"1h\" }"),
         ("move_leader", "{ partition = \"orders/0\", to = \"broker(1)\" }"),
     ] {
-        let fault = format!("[[fault]]\nat = \"1s\"\n{word} = {verb}\n");
+        let fault = format!("[[fault]]\nat = \"1s\"\n{word} = {action}\n");
         let search_space = search_space(&fault.repeat(2));
         let certified_faults = search_space.certified_faults(Seed(1)).unwrap();
         assert_eq!(certified_faults.len(), usual + 1, "{word}: a duplicate fault counts once");
@@ -216,38 +220,41 @@ fn any_other_fault_of_the_file_becomes_a_fault_type_as_written() {
             EnumerationQuery { kind: usual, number: 0, with: With::Alone, window, merging, budget_us: None };
         let first = &search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves[0];
         assert!(first.steps.faults.contains(&format!("{word} = ")), "{first:?}");
-        assert_is_told(&search_space, Seed(1), first);
+        assert_file_reproduces(&search_space, Seed(1), first);
     }
 }
 
 #[test]
 fn each_kind_of_response_to_members_can_be_dropped() {
-    let answers = |more: &str| {
+    let response_kinds = |more: &str| {
         let certified_faults = search_space(more).certified_faults(Seed(1)).unwrap();
-        certified_faults.iter().find(|trouble| trouble.name.contains("member")).map(|trouble| trouble.count)
+        certified_faults
+            .iter()
+            .find(|fault_type| fault_type.name.contains("member"))
+            .map(|fault_type| fault_type.count)
     };
-    assert_eq!(answers(""), None);
+    assert_eq!(response_kinds(""), None);
     let group = "[[group]]\nid = \"a\"\ntopics = [\"orders\"]";
-    assert_eq!(answers(group), Some(3), "JoinGroup, SyncGroup, OffsetCommit");
-    assert_eq!(answers(&format!("{group}\nconfig = {{ group.protocol = \"consumer\" }}")), Some(2));
+    assert_eq!(response_kinds(group), Some(3), "JoinGroup, SyncGroup, OffsetCommit");
+    assert_eq!(response_kinds(&format!("{group}\nconfig = {{ group.protocol = \"consumer\" }}")), Some(2));
 }
 
 /// Some of these faults take effect only after a delay.
 #[test]
 fn every_fault_that_changes_the_leader_loses_acks_1_writes() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    for (verb, name) in
+    for (action, name) in
         [("crash", "isolated"), ("shutdown", "shutdown"), ("pause", "machine paused"), ("fence", "fenced")]
     {
         let search_space =
-            search_space(&format!("[[fault]]\nat = \"1s\"\n{verb} = \"broker(0)\"\nfor = \"1s\""));
+            search_space(&format!("[[fault]]\nat = \"1s\"\n{action} = \"broker(0)\"\nfor = \"1s\""));
         let certified_faults = search_space.certified_faults(Seed(1)).unwrap();
-        let kind = certified_faults.iter().position(|trouble| trouble.name.ends_with(name)).unwrap();
+        let kind = certified_faults.iter().position(|fault_type| fault_type.name.ends_with(name)).unwrap();
         let loses = |number| {
             let (with, window, merging) = (With::ReplicationDelay, Duration::from_millis(5), Merging::Runs);
             let query = EnumerationQuery { kind, number, with, window, merging, budget_us: None };
             let leaves = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves;
-            leaves.iter().any(|leaf| leaf.harm.contains_key(&reports::model::Anomaly::Lost))
+            leaves.iter().any(|leaf| leaf.affected_records.contains_key(&reports::model::Anomaly::Lost))
         };
         assert!(certified_faults[kind].moves_leaders && (0..3).any(loses), "{name}");
     }
@@ -271,7 +278,7 @@ fn results_do_not_depend_on_the_number_of_workers() {
 fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize) {
     let search_space = search_space(more);
     let certified_faults = search_space.certified_faults(Seed(1)).unwrap();
-    let kind = certified_faults.iter().position(|trouble| trouble.name == "any 1 crash").unwrap();
+    let kind = certified_faults.iter().position(|fault_type| fault_type.name == "any 1 crash").unwrap();
     let (mut seen, mut runs) = (BTreeSet::new(), 0);
     // Only the brokers; the last machine is the controller.
     for number in 0..certified_faults[kind].count - 1 {
@@ -283,23 +290,23 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
             merging,
             budget_us: None,
         };
-        let (grown, moments) = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap();
+        let (grown, points) = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap();
         if (merging, with, number) == (Merging::Runs, With::Alone, 0) {
             let (replayed, again) = search_space.enumeration(Seed(1), &query, BranchMode::Replay).unwrap();
-            assert!((&replayed.leaves, again) == (&grown.leaves, moments));
+            assert!((&replayed.leaves, again) == (&grown.leaves, points));
         }
         if with == With::Alone {
             assert_eq!(
                 grown.leaves.len() as u64,
-                moments.tried + 1,
+                points.tried + 1,
                 "one run per injection point, and one without a fault"
             );
         }
-        assert_eq!(moments.merged > 0, merging != Merging::Nothing);
-        for leaf in grown.leaves.into_iter().filter(|leaf| !leaf.steps.is_pruned || leaf.find.is_some()) {
+        assert_eq!(points.merged > 0, merging != Merging::Nothing);
+        for leaf in grown.leaves.into_iter().filter(|leaf| !leaf.steps.is_pruned || leaf.problem.is_some()) {
             runs += 1;
-            seen.extend(leaf.harm.keys().map(ToString::to_string));
-            seen.extend(leaf.find.filter(|find| find.check != "permitted").map(|find| find.check));
+            seen.extend(leaf.affected_records.keys().map(ToString::to_string));
+            seen.extend(leaf.problem.filter(|find| find.check != "permitted").map(|find| find.check));
         }
     }
     (seen, runs)
@@ -335,7 +342,7 @@ fn a_scenario_that_is_written_out_means_the_same() {
     let shipped = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
     let plan = |parsed: &scenarios::Parsed| {
         let plan =
-            Plan::draw(parsed, Seed(1)).unwrap_or_else(|error| panic!("{}: {error}", parsed.file_name));
+            Plan::build(parsed, Seed(1)).unwrap_or_else(|error| panic!("{}: {error}", parsed.file_name));
         Plan { source_digest: String::new(), variant: None, ..plan }
     };
     for file in scenarios::shipped::files(&shipped).unwrap() {

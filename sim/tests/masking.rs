@@ -11,15 +11,15 @@ mod proof;
 use std::sync::atomic::AtomicBool;
 
 use broker::ids::LogId;
-use broker::trace::{MetadataFact, Observation};
+use broker::trace::{MetadataEvent, Observation};
 use reports::model::{CauseKind, CheckResult, UnfiredFault, UnfiredReason};
 use scenarios::model::{Condition, Measure, Micros, Operand, PhaseEnd, PhaseKind};
 use sim::language::LANGUAGE;
 use sim::plan::{FaultScope, HostKind, Plan, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger};
 use sim::run::suite::{self, SuiteOptions};
-use sim::run::{Outcome, RunOptions, Stage, simulate};
+use sim::run::{Outcome, RunOptions, RunSetup, simulate};
 use sim::seed::Seed;
-use sim::trace::Fact;
+use sim::trace::EventData;
 use toml::{Table, Value};
 
 /// The name of the phase, and the prefix of the prelude's faults.
@@ -171,7 +171,7 @@ fn list<'a>(table: &'a mut Table, key: &str) -> &'a mut Vec<Value> {
 
 fn draw(name: &str, text: &str, seed: u64) -> Plan {
     let parsed = LANGUAGE.parse(name, text).unwrap_or_else(|error| panic!("{name}: {error}"));
-    Plan::draw(&parsed, Seed(seed)).unwrap_or_else(|error| panic!("{name}: {error}"))
+    Plan::build(&parsed, Seed(seed)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
 impl Case {
@@ -282,18 +282,18 @@ fn shift_epochs(plan: &mut Plan) {
     preludes.phases.retain(|phase| phase.kind == PhaseKind::Start);
     let outcome = simulate(
         &preludes,
-        &Stage::kafka(),
+        &RunSetup::kafka(),
         RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() },
     );
     let (mut epoch, mut end) = (0, 0);
     let is_first = |log: &LogId| *log.partition.topic == plan.topics[0].name && log.partition.partition == 0;
     for event in outcome.trace.iter().flatten() {
-        match &event.fact {
-            Fact::Node(Observation::MetadataCommitted {
-                fact: MetadataFact::PartitionChanged { log, state, .. },
+        match &event.data {
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::PartitionChanged { log, state, .. },
                 ..
             }) if is_first(log) => epoch = state.leader_epoch,
-            Fact::Node(Observation::Appended { log, batch, .. }) if is_first(log) => {
+            EventData::Node(Observation::Appended { log, batch, .. }) if is_first(log) => {
                 end = batch.last_offset + 1
             }
             _ => {}
@@ -330,7 +330,10 @@ fn run<T: Send>(cases: &[Case], seed: u64, keep: impl Fn(&Outcome) -> T + Sync) 
     let plans: Vec<Plan> = cases.iter().map(|case| case.plan(seed)).collect();
     let run = RunOptions { until_violation: true, ..RunOptions::default() };
     let options = SuiteOptions { workers: 2, run, interrupted: &AtomicBool::new(false) };
-    suite::run(&plans, &Stage::kafka(), &options, |_, outcome| keep(&outcome)).into_iter().flatten().collect()
+    suite::run(&plans, &RunSetup::kafka(), &options, |_, outcome| keep(&outcome))
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// Returns what the checks reported, unless the scenario's own check is violated.
@@ -412,7 +415,7 @@ fn museum_bugs_are_caught(is_in_sequence: bool) {
 #[test]
 fn every_prelude_has_its_effect() {
     let plan = cases_of("transactions/copy.toml", true)[0].plan(1);
-    let outcome = &simulate(&plan, &Stage::kafka(), RunOptions::default());
+    let outcome = &simulate(&plan, &RunSetup::kafka(), RunOptions::default());
     assert_eq!(violations(outcome), [""; 0]);
     let is_restoring = |fault: &&UnfiredFault| fault.detail.contains("ELECTION_NOT_NEEDED");
     let unfired: Vec<_> = outcome

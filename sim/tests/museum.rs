@@ -17,7 +17,7 @@ use scenarios::{Overrides, Parsed};
 use sim::plan::Plan;
 use sim::report::report;
 use sim::run::suite::{self, SuiteOptions};
-use sim::run::{Outcome, RunOptions, Stage};
+use sim::run::{Outcome, RunOptions, RunSetup};
 
 /// The seeds on which a campaign runs every scenario.
 const CAMPAIGN: RangeInclusive<u64> = 1..=20;
@@ -90,17 +90,17 @@ fn every_museum_scenario_fails_its_check() {
 #[ignore = "a campaign"]
 fn every_museum_scenario_fails_on_every_seed_and_its_control_passes() {
     defects_are_caught(CAMPAIGN);
-    controls_are_green(CAMPAIGN);
+    controls_pass(CAMPAIGN);
 }
 
-fn museum_pieces() -> impl Iterator<Item = String> {
-    let plants = |file: &String| !file.contains("/swarm-") && !file.contains("/ground-");
-    files("museum/").into_iter().filter(plants)
+fn known_bug_scenarios() -> impl Iterator<Item = String> {
+    let has_defect = |file: &String| !file.contains("/swarm-") && !file.contains("/ground-");
+    files("museum/").into_iter().filter(has_defect)
 }
 
 fn defects_are_caught(seeds: RangeInclusive<u64>) {
     let mut wrong = Vec::new();
-    for file in museum_pieces() {
+    for file in known_bug_scenarios() {
         let directed = scenario(&file, &Overrides::default());
         let check = expected(&directed);
         let is_caught = |outcome: &Outcome| result_of(outcome, &check) == Some(CheckResult::Violated);
@@ -109,20 +109,20 @@ fn defects_are_caught(seeds: RangeInclusive<u64>) {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-fn controls_are_green(seeds: RangeInclusive<u64>) {
+fn controls_pass(seeds: RangeInclusive<u64>) {
     let mut wrong = Vec::new();
-    for file in museum_pieces() {
+    for file in known_bug_scenarios() {
         let is_clean = |outcome: &Outcome| {
             let findings = &outcome.check_results.findings;
             findings.iter().all(|finding| finding.result != CheckResult::Violated)
         };
         // Records of a topic that the scenario deletes are lost on request, with or without the defect.
         let control = variant(&file, "control");
-        let green = match control.scenario.expect.verdict {
+        let passing = match control.scenario.expect.verdict {
             ExpectedVerdict::PermittedLoss => Verdict::PermittedLoss,
             _ => Verdict::Pass,
         };
-        wrong.extend(failures(&control, &seeds, green, is_clean));
+        wrong.extend(failures(&control, &seeds, passing, is_clean));
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
@@ -193,7 +193,7 @@ fn shown_by_random_faults(defect: &str, seeds: u64) -> Option<u64> {
     let plans: Vec<Plan> = planned_runs(&parsed, 1..=seeds).into_iter().map(|planned| planned.plan).collect();
     let is_shown = AtomicBool::new(false);
     let options = SuiteOptions { workers: WORKERS, run: RunOptions::default(), interrupted: &is_shown };
-    let results = suite::run(&plans, &Stage::kafka(), &options, |_, outcome| {
+    let results = suite::run(&plans, &RunSetup::kafka(), &options, |_, outcome| {
         let is_violated = |check: &&str| result_of(&outcome, check) == Some(CheckResult::Violated);
         let seed = LOSS_CHECKS.iter().any(is_violated).then_some(outcome.plan.seed.0);
         is_shown.fetch_or(seed.is_some(), Ordering::Relaxed);
@@ -245,7 +245,7 @@ fn nothing_is_proven_without_faults() {
         let exit_code = if outcome.plan.expect.verdict == ExpectedVerdict::Inconclusive { 0 } else { 2 };
         (got.verdict != Verdict::Inconclusive
             || got.exit_code != exit_code
-            || !outcome.tally.faults.is_empty())
+            || !outcome.stats.faults.is_empty())
         .then(|| format!("{}: {} {:?}", outcome.key(), got.verdict, got.reasons))
     });
     let wrong: Vec<String> = wrong.into_iter().flatten().collect();

@@ -28,8 +28,8 @@ fn every_shipped_scenario_has_a_plan() {
     for file in &files {
         let parsed = LANGUAGE.load(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
         for seed in 1..=20 {
-            let plan =
-                Plan::draw(&parsed, Seed(seed)).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+            let plan = Plan::build(&parsed, Seed(seed))
+                .unwrap_or_else(|error| panic!("{}: {error}", file.display()));
             let back: Plan = serde_json::from_str(&plan.to_json()).unwrap();
             assert_eq!(back, plan, "{}", file.display());
             for fault in &parsed.scenario.faults {

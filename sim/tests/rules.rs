@@ -34,7 +34,7 @@ fn read(directory: &Path, text: &mut String) {
 fn every_cited_rule_is_documented_and_every_documented_rule_is_cited() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut code = String::new();
-    for room in [
+    for dir in [
         "broker/src",
         "broker/tests",
         "sim/src",
@@ -44,10 +44,10 @@ fn every_cited_rule_is_documented_and_every_documented_rule_is_cited() {
         "reports/src",
         "scenarios/src",
     ] {
-        read(&root.join(room), &mut code);
+        read(&root.join(dir), &mut code);
     }
-    let told = std::fs::read_to_string(root.join("docs/internals/rules.md")).unwrap();
-    let rows: BTreeSet<&str> = told
+    let documented = std::fs::read_to_string(root.join("docs/internals/rules.md")).unwrap();
+    let rows: BTreeSet<&str> = documented
         .lines()
         .filter_map(|line| line.strip_prefix("| ")?.split(' ').next())
         .filter(|id| rules(id).len() == 1)

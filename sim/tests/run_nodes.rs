@@ -10,10 +10,10 @@ use sim::plan::{HostId, Plan};
 use sim::run::determinism::{self, Comparison};
 use sim::run::suite::{self, SuiteOptions};
 use sim::run::{
-    NoChecker, Outcome, ProgramFactory, RunError, RunOptions, Stage, Until, node_program, simulate,
+    NoChecker, Outcome, ProgramFactory, RunError, RunOptions, RunSetup, Until, node_program, simulate,
 };
 use sim::seed::Seed;
-use sim::trace::{Fact, WorldFact};
+use sim::trace::{EventData, WorldEvent};
 use sim::world::{Boot, Machine, Outputs, Program, StartError};
 
 /// A program factory for Kafka nodes, with clients that do nothing.
@@ -63,7 +63,7 @@ for = "3s"
 
 fn plan(seed: u64) -> Plan {
     let parsed = LANGUAGE.parse("test.toml", SCENARIO).unwrap_or_else(|report| panic!("{report}"));
-    let mut plan = Plan::draw(&parsed, Seed(seed)).unwrap();
+    let mut plan = Plan::build(&parsed, Seed(seed)).unwrap();
     // No client creates topics here.
     plan.topics.clear();
     plan.consumers.clear();
@@ -71,8 +71,8 @@ fn plan(seed: u64) -> Plan {
     plan
 }
 
-fn stage() -> Stage<'static> {
-    Stage { factory: &Nodes, checker: &|_| Box::new(NoChecker) }
+fn stage() -> RunSetup<'static> {
+    RunSetup { factory: &Nodes, checker: &|_| Box::new(NoChecker) }
 }
 
 fn run(plan: &Plan, options: RunOptions) -> Outcome {
@@ -87,13 +87,13 @@ fn a_run_goes_through_its_phases_and_targets_faults_by_role() {
     let phases: Vec<&str> = outcome.phases.iter().map(|phase| phase.name.as_str()).collect();
     assert_eq!(phases, ["start", "run", "settle"]);
     assert_eq!(outcome.unfired, []);
-    assert_eq!(outcome.tally.panics, []);
-    let fault = &outcome.tally.faults[0];
+    assert_eq!(outcome.stats.panics, []);
+    let fault = &outcome.stats.faults[0];
     assert_eq!((fault.fired_at_us, fault.targets.len()), (6_000_000, 1));
     assert_eq!(fault.healed_at_us, Some(9_000_000));
     let trace = outcome.trace.expect("a trace was requested");
-    let stopped = |fact: &Fact| matches!(fact, Fact::World(WorldFact::Stopped { .. }));
-    assert!(trace.iter().any(|event| stopped(&event.fact) && event.at.0 == fault.fired_at_us));
+    let stopped = |data: &EventData| matches!(data, EventData::World(WorldEvent::Stopped { .. }));
+    assert!(trace.iter().any(|event| stopped(&event.data) && event.at.0 == fault.fired_at_us));
     assert!(trace.windows(2).all(|pair| pair[0].event < pair[1].event && pair[0].at <= pair[1].at));
 }
 
@@ -140,7 +140,7 @@ fn a_run_stopped_early_is_a_prefix_of_the_full_run() {
 #[test]
 fn inert_faults_leave_the_run_inconclusive_and_all_nodes_up() {
     let outcome = run(&plan(1), RunOptions { inert_faults: true, ..RunOptions::default() });
-    assert_eq!(outcome.tally.faults, []);
+    assert_eq!(outcome.stats.faults, []);
     assert_eq!(outcome.unfired.len(), 1);
     assert_eq!(outcome.conclusion.verdict, Verdict::Inconclusive);
 }

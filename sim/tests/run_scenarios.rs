@@ -8,43 +8,43 @@ use reports::model::{CheckResult, EndReason, Verdict};
 use sim::language::LANGUAGE;
 use sim::plan::Plan;
 use sim::run::determinism::{self, Comparison};
-use sim::run::{Outcome, RunOptions, Stage, simulate, simulate_and_explain};
+use sim::run::{Outcome, RunOptions, RunSetup, simulate, simulate_and_explain};
 use sim::seed::Seed;
 
 fn plan(file: &str, seed: u64) -> Plan {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(file);
     let parsed = LANGUAGE.load(&path).unwrap_or_else(|error| panic!("{error}"));
-    Plan::draw(&parsed, Seed(seed)).unwrap()
+    Plan::build(&parsed, Seed(seed)).unwrap()
 }
 
 fn run(file: &str, seed: u64) -> Outcome {
-    simulate(&plan(file, seed), &Stage::kafka(), RunOptions::default())
+    simulate(&plan(file, seed), &RunSetup::kafka(), RunOptions::default())
 }
 
-fn assert_lively(outcome: &Outcome) {
-    let story = format!(
+fn assert_makes_progress(outcome: &Outcome) {
+    let context = format!(
         "{}\n{:?} {:?} at {}\n{:?}\n{:?}\n{:?}\n{:?}\n{:?}",
         outcome.key(),
         outcome.end_reason,
         outcome.failure,
         outcome.at,
-        (&outcome.unsettled, outcome.tally.acked, outcome.tally.consumed),
-        outcome.tally.faults,
-        outcome.tally.panics,
-        outcome.tally.halts,
+        (&outcome.unsettled, outcome.stats.acked, outcome.stats.consumed),
+        outcome.stats.faults,
+        outcome.stats.panics,
+        outcome.stats.halts,
         outcome.unfired,
     );
-    assert_eq!(outcome.end_reason, EndReason::Settled, "{story}");
-    assert!(outcome.phases.iter().all(|phase| phase.is_met), "{story}");
-    assert!(outcome.tally.panics.is_empty(), "{story}");
-    assert!(outcome.check_results.coverage.acked_records > 0, "{story}");
-    assert!(outcome.tally.acked > 0 && outcome.tally.consumed > 0, "{story}");
+    assert_eq!(outcome.end_reason, EndReason::Settled, "{context}");
+    assert!(outcome.phases.iter().all(|phase| phase.is_met), "{context}");
+    assert!(outcome.stats.panics.is_empty(), "{context}");
+    assert!(outcome.check_results.coverage.acked_records > 0, "{context}");
+    assert!(outcome.stats.acked > 0 && outcome.stats.consumed > 0, "{context}");
 }
 
 #[test]
 fn the_quickstart_runs() {
     let outcome = run("quickstart.toml", 1);
-    assert_lively(&outcome);
+    assert_makes_progress(&outcome);
     assert_eq!(outcome.unfired, []);
     assert_eq!(outcome.conclusion.verdict, Verdict::Pass, "{:#?}", outcome.conclusion);
 }
@@ -52,13 +52,13 @@ fn the_quickstart_runs() {
 #[test]
 fn a_leader_crash_is_survived() {
     let outcome = run("failover/leader-crash.toml", 1);
-    assert_lively(&outcome);
+    assert_makes_progress(&outcome);
     assert_eq!(outcome.unfired, []);
 }
 
 #[test]
 fn a_run_with_clients_is_the_same_twice() {
-    match determinism::check(&plan("quickstart.toml", 2), &Stage::kafka(), RunOptions::default()) {
+    match determinism::check(&plan("quickstart.toml", 2), &RunSetup::kafka(), RunOptions::default()) {
         Comparison::Same { .. } => {}
         Comparison::Differs(divergence) => panic!("{divergence:#?}"),
     }
@@ -67,14 +67,15 @@ fn a_run_with_clients_is_the_same_twice() {
 #[test]
 fn a_museum_scenario_is_explained_by_the_same_run_and_proves_nothing_without_its_faults() {
     let plan = plan("museum/R01-truncate-to-high-watermark.toml", 1);
-    let explained = simulate_and_explain(&plan, &Stage::kafka(), RunOptions::default());
+    let explained = simulate_and_explain(&plan, &RunSetup::kafka(), RunOptions::default());
     let is_violated =
         explained.check_results.findings.iter().any(|finding| finding.result == CheckResult::Violated);
     assert_eq!(is_violated, explained.trace.is_some());
     assert_eq!(explained.warnings, [""; 0]);
-    let inert = simulate(&plan, &Stage::kafka(), RunOptions { inert_faults: true, ..RunOptions::default() });
+    let inert =
+        simulate(&plan, &RunSetup::kafka(), RunOptions { inert_faults: true, ..RunOptions::default() });
     assert_eq!(inert.conclusion.verdict, Verdict::Inconclusive, "{:#?}", inert.conclusion);
-    assert_eq!(inert.tally.faults, []);
+    assert_eq!(inert.stats.faults, []);
 }
 
 /// One instance of every fault type of `[[fault]]`, in each of its modes.
@@ -127,14 +128,14 @@ const FAULTS: &[&str] = &[
 
 fn with_one_fault(fault: &str) -> Plan {
     let lasts = ["crash", "shutdown", "pause", "partition", "link", "hold", "metadata_lag", "fence"];
-    let verb = fault.split(' ').next().unwrap_or_default();
-    let length = if lasts.contains(&verb) { "for = \"10s\"" } else { "" };
-    let to_heal = if verb == "heal" { "[[fault]]\nat = \"8s\"\npause = \"broker(1)\"" } else { "" };
+    let action = fault.split(' ').next().unwrap_or_default();
+    let length = if lasts.contains(&action) { "for = \"10s\"" } else { "" };
+    let to_heal = if action == "heal" { "[[fault]]\nat = \"8s\"\npause = \"broker(1)\"" } else { "" };
     let text = format!(
         r#"
 format = 1
-name   = "test/one-strike"
-about  = "One verb."
+name   = "test/one-fault"
+about  = "One fault."
 allow  = ["crash_shorter_than_session", "partition_shorter_than_lag"]
 [cluster]
 brokers     = 3
@@ -159,21 +160,21 @@ at = "10s"
 "#
     );
     let parsed = LANGUAGE.parse("test.toml", &text).unwrap_or_else(|error| panic!("{fault}: {error}"));
-    Plan::draw(&parsed, Seed(1)).unwrap()
+    Plan::build(&parsed, Seed(1)).unwrap()
 }
 
 #[test]
 fn every_fault_type_fires_and_the_cluster_settles_after_it() {
     let injected: Vec<&str> = FAULTS.iter().filter_map(|fault| fault.split(' ').next()).collect();
-    for (verb, _) in scenarios::names::verbs() {
-        assert!(injected.contains(&verb), "{verb} has no instance here");
+    for (action, _) in scenarios::names::actions() {
+        assert!(injected.contains(&action), "{action} has no instance here");
     }
     for fault in FAULTS {
-        let outcome = simulate(&with_one_fault(fault), &Stage::kafka(), RunOptions::default());
+        let outcome = simulate(&with_one_fault(fault), &RunSetup::kafka(), RunOptions::default());
         assert_eq!(outcome.unfired, [], "{fault}");
         assert_eq!(outcome.end_reason, EndReason::Settled, "{fault}: {:?}", outcome.unsettled);
         let wrong =
             outcome.check_results.findings.iter().find(|finding| finding.result == CheckResult::Violated);
-        assert!(wrong.is_none() && outcome.tally.panics.is_empty(), "{fault}: {wrong:?}");
+        assert!(wrong.is_none() && outcome.stats.panics.is_empty(), "{fault}: {wrong:?}");
     }
 }

@@ -21,10 +21,10 @@ fn many_random_plans_show_only_permitted_anomalies() {
 fn soak(plans: usize) {
     let go = AtomicBool::new(false);
     let workers = std::thread::available_parallelism().map_or(1, usize::from);
-    let finds = suite::spread(2 * plans, workers, &go, |index| {
+    let finds = suite::parallel_map(2 * plans, workers, &go, |index| {
         let kind = [Kind::Safe, Kind::Any][index % 2];
         let trial = Trial::run(kind, 1 + index as u64 / 2).unwrap_or_else(|error| panic!("{error}"));
-        trial.find.map(|find| {
+        trial.problem.map(|find| {
             format!("kafkasim soak --kind {kind} --first {} --plans 1: {}", trial.seed, find.cause())
         })
     });

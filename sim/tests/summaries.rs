@@ -12,7 +12,7 @@ use scenarios::Overrides;
 use sim::check::CheckerConfig;
 use sim::language::LANGUAGE;
 use sim::plan::Plan;
-use sim::run::{KafkaChecker, RunChecker, RunOptions, Stage, simulate, suite};
+use sim::run::{KafkaChecker, RunChecker, RunOptions, RunSetup, simulate, suite};
 use sim::seed::Seed;
 use sim::soak::{Kind, file};
 
@@ -21,15 +21,15 @@ fn forgetful(plan: &Plan) -> Box<dyn RunChecker> {
 }
 
 /// Returns the violated checks, each with its first message.
-fn violations(plan: &Plan, stage: &Stage<'_>) -> Vec<(&'static str, String)> {
+fn violations(plan: &Plan, stage: &RunSetup<'_>) -> Vec<(&'static str, String)> {
     let outcome = simulate(plan, stage, RunOptions::default());
     let violated = outcome.check_results.findings.iter().filter(|one| one.result == CheckResult::Violated);
     violated.map(|one| (one.check, one.summary().unwrap_or_default().to_owned())).collect()
 }
 
-fn assert_none(count: usize, problem: impl Fn(usize, &Stage<'_>) -> Option<String> + Sync) {
-    let stage = || Stage { checker: &forgetful, ..Stage::kafka() };
-    let problems = suite::spread(count, 2, &AtomicBool::new(false), |index| problem(index, &stage()));
+fn assert_none(count: usize, problem: impl Fn(usize, &RunSetup<'_>) -> Option<String> + Sync) {
+    let stage = || RunSetup { checker: &forgetful, ..RunSetup::kafka() };
+    let problems = suite::parallel_map(count, 2, &AtomicBool::new(false), |index| problem(index, &stage()));
     let problems: Vec<String> = problems.into_iter().flatten().flatten().collect();
     assert!(problems.is_empty(), "\n{}", problems.join("\n"));
 }
@@ -38,7 +38,7 @@ fn assert_no_false_alarm(seeds: Range<u64>) {
     assert_none(seeds.clone().count(), |index, stage| {
         let seed = seeds.start + index as u64;
         let parsed = LANGUAGE.parse("plan.toml", &file(Kind::Any, seed)).expect("soak writes valid files");
-        let found = violations(&Plan::draw(&parsed, Seed(seed)).expect("soak writes valid plans"), stage);
+        let found = violations(&Plan::build(&parsed, Seed(seed)).expect("soak writes valid plans"), stage);
         (!found.is_empty()).then(|| format!("any-{seed}: {found:?}"))
     });
 }
@@ -61,12 +61,12 @@ fn summaries_hide_no_museum_bug() {
     assert_none(defects.len(), |index, stage| {
         let name = format!("museum/{}-{}.toml", defects[index].id(), defects[index].name());
         let planned_runs = proof::planned_runs(&proof::scenario(&name, &Overrides::default()), 1..=3);
-        let is_caught = |plan: &Plan, stage: &Stage<'_>| {
+        let is_caught = |plan: &Plan, stage: &RunSetup<'_>| {
             violations(plan, stage).iter().any(|(check, _)| Some(*check) == plan.expect.check.as_deref())
         };
         let hidden = planned_runs
             .iter()
-            .find(|one| !is_caught(&one.plan, stage) && is_caught(&one.plan, &Stage::kafka()));
+            .find(|one| !is_caught(&one.plan, stage) && is_caught(&one.plan, &RunSetup::kafka()));
         hidden.map(|one| format!("{name} passes on seed {}", one.plan.seed))
     });
 }

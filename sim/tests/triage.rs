@@ -8,12 +8,12 @@ use proptest::prelude::*;
 use reports::model::{Effect, Explanation};
 use scenarios::Parsed;
 use sim::language::LANGUAGE;
-use sim::nemesis::LeftOut;
+use sim::nemesis::SuppressedFaults;
 use sim::plan::Plan;
-use sim::report::Origin;
-use sim::run::{BranchPoint, Outcome, RunOptions, Stage, median, simulate, suite};
+use sim::report::ScenarioSource;
+use sim::run::{BranchPoint, Outcome, RunOptions, RunSetup, median, simulate, suite};
 use sim::seed::Seed;
-use sim::triage::{Effort, Shrinker, Symptom, explain, traced};
+use sim::triage::{ExplainOptions, Shrinker, Symptom, explain, run_traced};
 
 /// A scenario in which the only broker with every record is isolated. The rest of the file is irrelevant to
 /// the failure.
@@ -56,12 +56,12 @@ fn shipped(name: &str) -> Parsed {
     LANGUAGE.load(&Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/{name}.toml"))).unwrap()
 }
 
-fn planted(ground: &str, defect: &str) -> Parsed {
-    shipped(&format!("museum/swarm-{ground}")).apply_set("defects", &format!("[\"{defect}\"]")).unwrap()
+fn with_defect(base: &str, defect: &str) -> Parsed {
+    shipped(&format!("museum/swarm-{base}")).apply_set("defects", &format!("[\"{defect}\"]")).unwrap()
 }
 
 fn run(parsed: &Parsed, seed: u64) -> Outcome {
-    traced(&Plan::draw(parsed, Seed(seed)).unwrap())
+    run_traced(&Plan::build(parsed, Seed(seed)).unwrap())
 }
 
 /// Returns the runs with a violation, from this seed on.
@@ -88,7 +88,7 @@ fn shrinks_well(parsed: &Parsed, outcome: &Outcome) -> String {
     assert_eq!((own.conclusion.exit_code, own.events), (1, small.size().events), "{text}");
     let named = file.scenario.about.split_once("seeds that show it:").map_or("", |(_, seeds)| seeds);
     for seed in named.split([' ', ',', '.']).filter_map(|seed| seed.parse().ok()).chain(file.scenario.seed) {
-        assert!(symptom.again_in(&run(&file, seed)).is_some(), "seed {seed} of {text}");
+        assert!(symptom.find_in(&run(&file, seed)).is_some(), "seed {seed} of {text}");
     }
     assert_eq!(shrunk(&file, &own, u64::MAX).file(), text);
     text
@@ -106,7 +106,7 @@ fn shrinking_removes_irrelevant_parts() {
 fn shrinking_a_permitted_loss_does_not_weaken_the_configuration() {
     let parsed = shipped("replaced-disk");
     let small = run(&parse(&shrunk(&parsed, &run(&parsed, 1), u64::MAX).file()), 1);
-    assert_eq!((small.plan.topics[0].replication_factor, small.tally.faults.len()), (2, 2));
+    assert_eq!((small.plan.topics[0].replication_factor, small.stats.faults.len()), (2, 2));
 }
 
 #[test]
@@ -119,13 +119,13 @@ fn shrinking_introduces_no_second_cause() {
 
 #[test]
 fn random_faults_are_pinned_as_they_fired() {
-    let parsed = planted("replication", "R01");
+    let parsed = with_defect("replication", "R01");
     let mut kinds = std::collections::BTreeSet::new();
     for outcome in finds(&parsed, 1).take(8) {
         let file = parse(&shrunk(&parsed, &outcome, 3).file());
         let again = run(&file, outcome.plan.seed.0);
         assert!(again.plan.faults.iter().all(|fault| !fault.is_chaos), "{}", file.text);
-        for (old, new) in outcome.tally.faults.iter().zip(&again.tally.faults) {
+        for (old, new) in outcome.stats.faults.iter().zip(&again.stats.faults) {
             assert!(
                 old.kind == new.kind && old.fired_at_us.abs_diff(new.fired_at_us) <= 1,
                 "{old:?} {new:?}"
@@ -145,7 +145,7 @@ proptest! {
     #[test]
     #[ignore = "a campaign"]
     fn any_failure_shrinks_well(defect in prop::sample::select(&["R01", "R06", "R07", "R09", "R11", "K15"][..]), first in 1..1_000_000_u64) {
-        let parsed = planted("replication", defect);
+        let parsed = with_defect("replication", defect);
         shrinks_well(&parsed, &finds(&parsed, first).next().expect("random faults reach it"));
     }
 }
@@ -163,13 +163,12 @@ fn forty_failures_shrink_to_four_faults_and_a_fifth_of_their_events() {
         ("coordinators", "G02"),
         ("replication", "K13 K14 K15 R01 R02 R06 R07 R09 R10 R11 R12 R12b R13 R14 R16 R18"),
     ];
-    let defects = || {
-        grounds.iter().flat_map(|(ground, defects)| defects.split(' ').map(move |defect| (*ground, defect)))
-    };
+    let defects =
+        || grounds.iter().flat_map(|(base, defects)| defects.split(' ').map(move |defect| (*base, defect)));
     let all: Vec<_> = defects().map(|one| (one, 0)).chain(defects().step_by(4).map(|one| (one, 1))).collect();
-    let sizes = suite::spread(all.len(), 2, &AtomicBool::new(false), |n| {
-        let ((ground, defect), nth) = all[n];
-        let parsed = planted(ground, defect);
+    let sizes = suite::parallel_map(all.len(), 2, &AtomicBool::new(false), |n| {
+        let ((base, defect), nth) = all[n];
+        let parsed = with_defect(base, defect);
         let small = shrunk(&parsed, &finds(&parsed, 1).nth(nth).expect("random faults reach it"), 200);
         println!("{defect}: {:?} -> {:?} in {} runs", small.original, small.size(), small.runs);
         (small.size().faults, (100 * small.size().events).div_ceil(small.original.events))
@@ -183,40 +182,43 @@ fn forty_failures_shrink_to_four_faults_and_a_fifth_of_their_events() {
 #[test]
 fn a_run_is_unchanged_up_to_a_branch_point_and_differs_after_it() {
     let plain = run(&parse(CROWDED), 1);
-    let after = plain.tally.faults[0].event;
+    let after = plain.stats.faults[0].event;
     let branch_point = |seed, left_out| {
         let branch_point = Some(BranchPoint { after, seed: Seed(seed), left_out });
         simulate(
             &plain.plan,
-            &Stage::kafka(),
+            &RunSetup::kafka(),
             RunOptions { branch_point, trace_until: Some(after), ..RunOptions::default() },
         )
     };
-    let [one, same, other] = [7, 7, 8].map(|seed| branch_point(seed, LeftOut::Nothing));
+    let [one, same, other] = [7, 7, 8].map(|seed| branch_point(seed, SuppressedFaults::Nothing));
     let before = one.trace.as_deref().unwrap();
     assert!(before.last().unwrap().event == after && plain.trace.as_deref().unwrap().starts_with(before));
     assert!(one.fingerprint == same.fingerprint && one.fingerprint != other.fingerprint);
-    assert!(!Symptom::all(&one).is_empty() && Symptom::all(&branch_point(7, LeftOut::AllHarm)).is_empty());
+    assert!(
+        !Symptom::all(&one).is_empty()
+            && Symptom::all(&branch_point(7, SuppressedFaults::AllHarmful)).is_empty()
+    );
 }
 
 #[test]
 fn a_fault_is_left_out_even_if_it_fires_as_another_one_ends() {
     let plain = run(&parse(&CROWDED.replace("at = \"5s\"", "after = \"fault-1\"")), 1);
     let branch_point = Some(BranchPoint {
-        after: plain.tally.faults[1].event - 1,
+        after: plain.stats.faults[1].event - 1,
         seed: Seed(1),
-        left_out: LeftOut::Fault(1),
+        left_out: SuppressedFaults::Fault(1),
     });
     let without =
-        simulate(&plain.plan, &Stage::kafka(), RunOptions { branch_point, ..RunOptions::default() });
-    assert_eq!([&plain, &without].map(|run| run.tally.faults[1].kind.as_str()), ["partition", "none"]);
+        simulate(&plain.plan, &RunSetup::kafka(), RunOptions { branch_point, ..RunOptions::default() });
+    assert_eq!([&plain, &without].map(|run| run.stats.faults[1].kind.as_str()), ["partition", "none"]);
 }
 
 fn explained(name: &str, workers: usize) -> Explanation {
-    let origin = Origin::new(shipped(name), Path::new(env!("CARGO_MANIFEST_DIR")));
+    let origin = ScenarioSource::new(shipped(name), Path::new(env!("CARGO_MANIFEST_DIR")));
     let outcome = run(&origin.parsed, 1);
     let symptom = Symptom::main(&origin.parsed.scenario, &outcome).unwrap();
-    let effort = Effort { runs: 4, workers, interrupted: &AtomicBool::new(false), progress: &|_| () };
+    let effort = ExplainOptions { runs: 4, workers, interrupted: &AtomicBool::new(false), progress: &|_| () };
     explain(&origin, &outcome, &symptom, &effort).unwrap()
 }
 
@@ -246,12 +248,12 @@ fn detecting_an_outage_later_is_not_suggested_as_a_remedy() {
 #[test]
 #[ignore = "a campaign"]
 fn six_lines_name_the_mechanism_of_an_injected_defect() {
-    for (piece, mechanism) in [
+    for (known_bug, mechanism) in [
         ("R01-truncate-to-high-watermark", "to its own high watermark"),
         ("R06-no-maximal-isr", "have not reached that offset"),
         ("K01-vote-not-durable", "before it is durable"),
     ] {
-        let why = explained(&format!("museum/{piece}"), 2);
+        let why = explained(&format!("museum/{known_bug}"), 2);
         assert!(
             why.events.len() <= 6 && why.events.iter().any(|line| line.description.contains(mechanism)),
             "{why:#?}"

@@ -144,21 +144,21 @@ impl<K: Ord, V> VecMap<K, V> {
     }
 
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
-        Entry { place: self.find(&key), key, pairs: &mut self.0 }
+        Entry { index: self.find(&key), key, pairs: &mut self.0 }
     }
 
     /// Iterates over the entries in a key range. Unlike with `BTreeMap`, a range that ends before it starts
     /// is empty.
     pub fn range(&self, keys: impl RangeBounds<K>) -> Iter<'_, K, V> {
-        Iter(self.0[self.places(keys.start_bound(), keys.end_bound())].iter())
+        Iter(self.0[self.index_range(keys.start_bound(), keys.end_bound())].iter())
     }
 
     pub fn range_mut(&mut self, keys: impl RangeBounds<K>) -> IterMut<'_, K, V> {
-        let places = self.places(keys.start_bound(), keys.end_bound());
-        IterMut(self.0[places].iter_mut())
+        let index_range = self.index_range(keys.start_bound(), keys.end_bound());
+        IterMut(self.0[index_range].iter_mut())
     }
 
-    fn places(&self, from: Bound<&K>, to: Bound<&K>) -> Range<usize> {
+    fn index_range(&self, from: Bound<&K>, to: Bound<&K>) -> Range<usize> {
         let before = |key| self.find(key).unwrap_or_else(|at| at);
         let after = |key| self.find(key).map_or_else(|at| at, |at| at + 1);
         let start = match from {
@@ -186,7 +186,7 @@ impl<K: Ord, V> VecMap<K, V> {
     /// Inserts all pairs. For duplicate keys the last value wins.
     fn add(&mut self, mut pairs: Vec<(K, V)>) {
         // Sorting visits every entry, so inserting a few pairs one by one is faster.
-        if pairs.len() <= FEW && !self.is_empty() {
+        if pairs.len() <= MAX_SINGLE_INSERTS && !self.is_empty() {
             return pairs.into_iter().for_each(|(key, value)| _ = self.insert(key, value));
         }
         if self.is_empty() {
@@ -206,19 +206,19 @@ impl<K: Ord, V> VecMap<K, V> {
     }
 }
 
-const FEW: usize = 16;
+const MAX_SINGLE_INSERTS: usize = 16;
 
 /// An occupied or vacant entry of a [`VecMap`].
 pub struct Entry<'a, K, V> {
     pairs: &'a mut Vec<(K, V)>,
-    place: Result<usize, usize>,
+    index: Result<usize, usize>,
     key: K,
 }
 
 impl<'a, K, V> Entry<'a, K, V> {
     pub fn or_insert_with(self, make: impl FnOnce() -> V) -> &'a mut V {
-        let (Ok(at) | Err(at)) = self.place;
-        if self.place.is_err() {
+        let (Ok(at) | Err(at)) = self.index;
+        if self.index.is_err() {
             self.pairs.insert(at, (self.key, make()));
         }
         &mut self.pairs[at].1
@@ -236,7 +236,7 @@ impl<'a, K, V> Entry<'a, K, V> {
     }
 
     pub fn and_modify(self, change: impl FnOnce(&mut V)) -> Self {
-        if let Ok(at) = self.place {
+        if let Ok(at) = self.index {
             change(&mut self.pairs[at].1);
         }
         self
@@ -314,13 +314,13 @@ impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V> Index<&Q> for VecMap<K, V> {
 
 impl<K: Ord, V> Extend<(K, V)> for VecMap<K, V> {
     fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, pairs: I) {
-        self.add(gather(pairs.into_iter()));
+        self.add(collect_vec(pairs.into_iter()));
     }
 }
 
 /// Collects into a vector with a plain loop. `collect` would compile several specialisations for each
 /// iterator type.
-fn gather<T>(items: impl Iterator<Item = T>) -> Vec<T> {
+fn collect_vec<T>(items: impl Iterator<Item = T>) -> Vec<T> {
     let mut all = Vec::new();
     for item in items {
         all.push(item);

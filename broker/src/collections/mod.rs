@@ -13,7 +13,7 @@
 //! |---|---|
 //! | [`VecMap`], [`Entry`] (`map.rs`) | the map |
 //! | [`VecSet`] (`set.rs`) | the set |
-//! | [`sort_by_key`], [`sort`], [`tree`] (`order.rs`) | stable sorting that is compiled once |
+//! | [`sort_by_key`], [`sort`], [`btree_map`] (`order.rs`) | stable sorting that is compiled once |
 
 mod map;
 mod order;
@@ -22,5 +22,5 @@ mod set;
 mod tests;
 
 pub use map::{Entry, VecMap};
-pub use order::{sort, sort_by, sort_by_key, tree};
+pub use order::{btree_map, sort, sort_by, sort_by_key};
 pub use set::VecSet;

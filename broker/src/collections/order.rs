@@ -21,15 +21,15 @@ pub fn sort<T: Ord>(items: &mut [T]) {
 }
 
 /// Collects pairs into a `BTreeMap` without instantiating the sort that `collect` would use.
-pub fn tree<K: Ord, V>(pairs: impl IntoIterator<Item = (K, V)>) -> BTreeMap<K, V> {
-    let mut tree = BTreeMap::new();
-    tree.extend(pairs);
-    tree
+pub fn btree_map<K: Ord, V>(pairs: impl IntoIterator<Item = (K, V)>) -> BTreeMap<K, V> {
+    let mut btree_map = BTreeMap::new();
+    btree_map.extend(pairs);
+    btree_map
 }
 
 /// Returns the sequence of index swaps that sorts `count` items.
 fn swaps(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<(usize, usize)> {
-    if (1..count).all(|place| compare(place - 1, place).is_le()) {
+    if (1..count).all(|index| compare(index - 1, index).is_le()) {
         return Vec::new();
     }
     let mut sources: Vec<usize> = (0..count).collect();
@@ -37,14 +37,14 @@ fn swaps(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<(usize
     let mut swaps = Vec::new();
     for start in 0..count {
         // Follow the permutation's cycle, moving the right item into each position.
-        let mut place = start;
+        let mut index = start;
         loop {
-            let source = std::mem::replace(&mut sources[place], place);
-            if source == start || source == place {
+            let source = std::mem::replace(&mut sources[index], index);
+            if source == start || source == index {
                 break;
             }
-            swaps.push((place, source));
-            place = source;
+            swaps.push((index, source));
+            index = source;
         }
     }
     swaps

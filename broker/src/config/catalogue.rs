@@ -19,7 +19,7 @@ const TYPES: [&str; 9] = ["boolean", "string", "int", "short", "long", "double",
 pub struct ConfigDef {
     /// The config's scope: `broker`, `topic`, `group`, `client-metrics`, `producer` or `consumer`, or
     /// `throttle` for broker configs that can only be set dynamically (KIP-73).
-    pub whose: &'static str,
+    pub scope: &'static str,
     /// The config's name in Kafka.
     pub name: &'static str,
     /// The default value as Kafka prints it, or `null` if there is none.
@@ -35,27 +35,27 @@ static DOCUMENTED: LazyLock<Vec<ConfigDef>> = LazyLock::new(|| {
     let lines = include_str!("documented.tsv").lines().filter(|line| !line.starts_with('#'));
     let rows = lines.map(|line| {
         let mut cells = line.split('\t');
-        let [whose, name, type_name, default, valid, update_mode, synonyms] =
+        let [scope, name, type_name, default, valid, update_mode, synonyms] =
             [(); 7].map(|()| cells.next().unwrap_or(""));
-        ConfigDef { whose, name, default, type_name, valid, update_mode, synonyms }
+        ConfigDef { scope, name, default, type_name, valid, update_mode, synonyms }
     });
     let mut rows: Vec<_> = rows.collect();
-    sort_by_key(&mut rows, |row| (row.whose, row.name));
+    sort_by_key(&mut rows, |row| (row.scope, row.name));
     rows
 });
 
 impl ConfigDef {
-    /// Returns all configs of one scope ([`ConfigDef::whose`]), sorted by name.
-    pub fn all(whose: &str) -> impl Iterator<Item = &'static ConfigDef> {
-        DOCUMENTED.iter().filter(move |row| row.whose == whose)
+    /// Returns all configs of one scope ([`ConfigDef::scope`]), sorted by name.
+    pub fn all(scope: &str) -> impl Iterator<Item = &'static ConfigDef> {
+        DOCUMENTED.iter().filter(move |row| row.scope == scope)
     }
 
     /// Returns the definition of the config with this scope and name.
-    pub fn find(whose: &str, name: &str) -> Option<&'static ConfigDef> {
-        let at = DOCUMENTED.binary_search_by_key(&(whose, name), |row| (row.whose, row.name));
+    pub fn find(scope: &str, name: &str) -> Option<&'static ConfigDef> {
+        let at = DOCUMENTED.binary_search_by_key(&(scope, name), |row| (row.scope, row.name));
         match at {
             Ok(at) => Some(&DOCUMENTED[at]),
-            Err(_) if whose == "broker" => Self::find("throttle", name),
+            Err(_) if scope == "broker" => Self::find("throttle", name),
             Err(_) => None,
         }
     }
@@ -78,8 +78,8 @@ impl ConfigDef {
     /// Returns the broker configs from which this config takes its value, in order of precedence.
     pub fn synonyms(&self) -> impl Iterator<Item = &'static str> + Clone + use<> {
         let names =
-            if self.whose == "broker" && self.synonyms.is_empty() { self.name } else { self.synonyms };
-        words(names)
+            if self.scope == "broker" && self.synonyms.is_empty() { self.name } else { self.synonyms };
+        split_list(names)
     }
 
     /// Returns the config's type, with the valid range if it is an integer.
@@ -102,7 +102,7 @@ impl ConfigDef {
         match self.kind() {
             ConfigKind::Bool => value.trim().to_lowercase(),
             ConfigKind::Decimal if value.parse::<i32>().is_ok() => format!("{value}.0"),
-            ConfigKind::List => words(value).collect::<Vec<_>>().join(","),
+            ConfigKind::List => split_list(value).collect::<Vec<_>>().join(","),
             _ => value.trim().to_owned(),
         }
     }
@@ -121,8 +121,8 @@ impl ConfigDef {
     fn accepts(&self, value: &str) -> bool {
         // For a value like `by_duration:PnDTnHnMn.nS`, only the part before the colon is compared.
         let is_word = |word: &str| {
-            let is_it = |known: &str| known.split(':').next() == word.split(':').next();
-            self.valid().is_none_or(|known| words(known).any(is_it))
+            let is_match = |known: &str| known.split(':').next() == word.split(':').next();
+            self.valid().is_none_or(|known| split_list(known).any(is_match))
         };
         match self.kind() {
             ConfigKind::Bool => matches!(value, "true" | "false"),
@@ -137,16 +137,16 @@ impl ConfigDef {
                 let is_number = |text: &str| text.parse::<u32>().is_ok();
                 let is_replica =
                     |one: &str| one.split_once(':').is_some_and(|(a, b)| is_number(a) && is_number(b));
-                value == "*" || words(value).all(is_replica)
+                value == "*" || split_list(value).all(is_replica)
             }
-            ConfigKind::List => words(value).all(is_word),
+            ConfigKind::List => split_list(value).all(is_word),
             _ => is_word(value),
         }
     }
 }
 
 /// Splits a comma-separated list into its trimmed, non-empty items.
-pub fn words(list: &str) -> impl Iterator<Item = &str> + Clone {
+pub fn split_list(list: &str) -> impl Iterator<Item = &str> + Clone {
     list.split(',').map(str::trim).filter(|word| !word.is_empty())
 }
 
@@ -167,23 +167,23 @@ pub enum InvalidConfig {
     Parse(#[from] super::ConfigError),
 }
 
-/// Validates config values for one scope ([`ConfigDef::whose`]). A broker accepts unknown names, since
+/// Validates config values for one scope ([`ConfigDef::scope`]). A broker accepts unknown names, since
 /// plugins have configs too. Source: `LogConfig.validate`, `DynamicBrokerConfig.validateConfigs`.
 ///
 /// # Errors
 ///
 /// Fails on the first invalid config.
-pub fn check_configs(whose: &str, values: &BTreeMap<String, String>) -> Result<(), InvalidConfig> {
+pub fn check_configs(scope: &str, values: &BTreeMap<String, String>) -> Result<(), InvalidConfig> {
     for (name, value) in values {
-        let is_ours = || whose == "topic" && TopicConfig::ROWS.iter().any(|row| row.name == name);
-        match ConfigDef::find(whose, name) {
+        let is_modelled = || scope == "topic" && TopicConfig::ROWS.iter().any(|row| row.name == name);
+        match ConfigDef::find(scope, name) {
             Some(known) if !known.accepts(&known.canonical(value)) => {
                 let valid = format!("{} {}", known.type_name, known.valid);
                 let (name, value, expected) = (name.clone(), value.clone(), valid.trim().to_owned());
                 return Err(InvalidConfig::Value { name, value, expected });
             }
-            None if whose != "broker" && !is_ours() => {
-                return Err(InvalidConfig::UnknownName { scope: whose.to_owned(), name: name.clone() });
+            None if scope != "broker" && !is_modelled() => {
+                return Err(InvalidConfig::UnknownName { scope: scope.to_owned(), name: name.clone() });
             }
             _ => {}
         }
@@ -194,7 +194,7 @@ pub fn check_configs(whose: &str, values: &BTreeMap<String, String>) -> Result<(
     {
         return Err(InvalidConfig::CompactionLag { min, max });
     }
-    let parsed = match whose {
+    let parsed = match scope {
         "topic" => TopicConfig::from_map(values).map(drop),
         "broker" => BrokerConfig::from_map(values).map(drop),
         _ => Ok(()),
@@ -206,8 +206,8 @@ pub fn check_configs(whose: &str, values: &BTreeMap<String, String>) -> Result<(
 mod tests {
     use super::*;
 
-    fn check(whose: &str, name: &str, value: &str) -> Result<(), String> {
-        check_configs(whose, &BTreeMap::from([(name.into(), value.into())]))
+    fn check(scope: &str, name: &str, value: &str) -> Result<(), String> {
+        check_configs(scope, &BTreeMap::from([(name.into(), value.into())]))
             .map_err(|error| error.to_string())
     }
 
@@ -218,7 +218,7 @@ mod tests {
             .flat_map(ConfigDef::all)
             .filter(|config| config.default != "null")
         {
-            assert_eq!(check(config.whose, config.name, config.default), Ok(()));
+            assert_eq!(check(config.scope, config.name, config.default), Ok(()));
         }
     }
 

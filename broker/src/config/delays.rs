@@ -13,7 +13,7 @@ impl Delay {
     pub const NONE: Delay = Delay(0, 0);
 
     /// Samples the delay uniformly from its range.
-    pub fn draw(self, rng: &mut impl Rng) -> Duration {
+    pub fn sample(self, rng: &mut impl Rng) -> Duration {
         Duration::from_micros(rng.gen_range(self.0..=self.1))
     }
 }

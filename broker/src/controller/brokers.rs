@@ -2,7 +2,7 @@
 
 use super::elections::{on_broker_down, on_broker_unfenced, on_unclean_shutdown};
 use super::sessions::Sessions;
-use super::{Decision, View};
+use super::{ControllerContext, ControllerResult};
 use crate::defects::Defect;
 use crate::ids::{BrokerEpoch, NodeId, Offset};
 use crate::metadata::{
@@ -19,15 +19,15 @@ use crate::wire::{ErrorCode, NO_ERROR};
 #[derive(Debug)]
 pub(super) struct Cluster<'a> {
     pub(super) id: &'a str,
-    pub(super) view: View<'a>,
+    pub(super) context: ControllerContext<'a>,
     pub(super) sessions: &'a Sessions,
 }
 
 /// The result of a BrokerRegistration request. The session of the broker in `registered` starts once the
 /// records are written.
 #[derive(Debug)]
-pub(super) struct Registration {
-    pub(super) decision: Decision,
+pub(super) struct RegistrationResult {
+    pub(super) result: ControllerResult,
     pub(super) registered: Option<(NodeId, BrokerEpoch)>,
 }
 
@@ -61,9 +61,9 @@ pub(super) fn register(
     next_offset: Offset,
     request: &BrokerRegistrationRequest,
     now: Instant,
-) -> Registration {
-    let refuse = |code: ErrorCode| Registration {
-        decision: Decision {
+) -> RegistrationResult {
+    let reject = |code: ErrorCode| RegistrationResult {
+        result: ControllerResult {
             records: Vec::new(),
             response: BrokerRegistrationResponse::default()
                 .with_error_code(code.code())
@@ -73,20 +73,20 @@ pub(super) fn register(
         registered: None,
     };
     if request.cluster_id.as_str() != cluster.id {
-        return refuse(ErrorCode::InconsistentClusterId);
+        return reject(ErrorCode::InconsistentClusterId);
     }
     let id = NodeId(request.broker_id.0);
-    let existing = cluster.view.image.broker(id);
+    let existing = cluster.context.image.broker(id);
     let same = existing.filter(|b| b.incarnation_id == request.incarnation_id);
-    let unnoticed = cluster.view.defects.has(Defect::RegisterWithoutFencing);
-    let is_new = same.is_none() && !unnoticed;
+    let skips_fencing = cluster.context.defects.has(Defect::RegisterWithoutFencing);
+    let is_new = same.is_none() && !skips_fencing;
     let replaced = existing.filter(|_| is_new);
     if replaced.is_some_and(|old| cluster.sessions.is_valid(id, old.broker_epoch, now)) {
-        return refuse(ErrorCode::DuplicateBrokerRegistration);
+        return reject(ErrorCode::DuplicateBrokerRegistration);
     }
     let mut records = match replaced {
-        Some(old) if old.broker_epoch == request.previous_broker_epoch => on_broker_down(cluster.view, id),
-        _ if is_new => on_unclean_shutdown(cluster.view, id),
+        Some(old) if old.broker_epoch == request.previous_broker_epoch => on_broker_down(cluster.context, id),
+        _ if is_new => on_unclean_shutdown(cluster.context, id),
         _ => Vec::new(),
     };
     let broker_epoch = same.map_or(next_offset + records.len() as i64, |b| b.broker_epoch);
@@ -96,8 +96,8 @@ pub(super) fn register(
         record.in_controlled_shutdown = same.in_controlled_shutdown;
     }
     records.push(record.into());
-    Registration {
-        decision: Decision {
+    RegistrationResult {
+        result: ControllerResult {
             records,
             response: BrokerRegistrationResponse::default()
                 .with_error_code(NO_ERROR)
@@ -154,31 +154,39 @@ pub(super) enum BrokerState {
 
 /// The result of a BrokerHeartbeat request. `next` is `None` if the request was rejected.
 #[derive(Debug)]
-pub(super) struct Heartbeat {
-    pub(super) decision: Decision,
+pub(super) struct HeartbeatResult {
+    pub(super) result: ControllerResult,
     pub(super) broker: NodeId,
     pub(super) next: Option<BrokerState>,
 }
 
 /// Handles a BrokerHeartbeat request. Error in the response: STALE_BROKER_EPOCH. Source: CTL-3, KIP-631.
-pub(super) fn heartbeat(view: View<'_>, sessions: &Sessions, request: &BrokerHeartbeatRequest) -> Heartbeat {
+pub(super) fn heartbeat(
+    context: ControllerContext<'_>,
+    sessions: &Sessions,
+    request: &BrokerHeartbeatRequest,
+) -> HeartbeatResult {
     let id = NodeId(request.broker_id.0);
-    let broker = match check_broker_epoch(view.image, id, request.broker_epoch) {
+    let broker = match check_broker_epoch(context.image, id, request.broker_epoch) {
         Ok(broker) => broker,
         Err(code) => {
             let response = BrokerHeartbeatResponse::default().with_error_code(code.code());
-            let decision = Decision { records: Vec::new(), response: response.into() };
-            return Heartbeat { decision, broker: id, next: None };
+            let result = ControllerResult { records: Vec::new(), response: response.into() };
+            return HeartbeatResult { result, broker: id, next: None };
         }
     };
-    let next = next_state(view.image, sessions, broker, request);
+    let next = next_state(context.image, sessions, broker, request);
     let response = BrokerHeartbeatResponse::default()
         .with_error_code(NO_ERROR)
         .with_is_caught_up(request.current_metadata_offset >= broker.registration_offset)
         .with_is_fenced(matches!(next, BrokerState::Fenced | BrokerState::ShutdownNow))
         .with_should_shut_down(next == BrokerState::ShutdownNow);
-    let records = transition(view, broker, next);
-    Heartbeat { decision: Decision { records, response: response.into() }, broker: id, next: Some(next) }
+    let records = transition(context, broker, next);
+    HeartbeatResult {
+        result: ControllerResult { records, response: response.into() },
+        broker: id,
+        next: Some(next),
+    }
 }
 
 /// Returns the broker's state after this heartbeat (`BrokerHeartbeatManager.calculateNextBrokerState`).
@@ -190,8 +198,12 @@ fn next_state(
 ) -> BrokerState {
     let leads = || image.partitions().any(|(_, _, p)| p.leader == Some(broker.id));
     if let Some(shutdown_offset) = sessions.shutdown_offset(broker.id) {
-        let all_know = shutdown_offset <= sessions.lowest_active_offset(image);
-        return if !leads() && all_know { BrokerState::ShutdownNow } else { BrokerState::ControlledShutdown };
+        let is_propagated = shutdown_offset <= sessions.lowest_active_offset(image);
+        return if !leads() && is_propagated {
+            BrokerState::ShutdownNow
+        } else {
+            BrokerState::ControlledShutdown
+        };
     }
     match (broker.fenced, request.want_fence, request.want_shut_down) {
         (true, _, true) | (false, true, true) => BrokerState::ShutdownNow,
@@ -206,13 +218,17 @@ fn next_state(
 }
 
 /// Returns the records that move the broker to state `next`, or none if it is already in that state.
-fn transition(view: View<'_>, broker: &BrokerRegistration, next: BrokerState) -> Vec<MetadataRecord> {
+fn transition(
+    context: ControllerContext<'_>,
+    broker: &BrokerRegistration,
+    next: BrokerState,
+) -> Vec<MetadataRecord> {
     let (id, epoch) = (broker.id, broker.broker_epoch);
     match next {
-        BrokerState::Fenced | BrokerState::ShutdownNow if !broker.fenced => fence(view, broker),
+        BrokerState::Fenced | BrokerState::ShutdownNow if !broker.fenced => fence(context, broker),
         BrokerState::Unfenced if broker.fenced => {
             let mut records = vec![BrokerRegistrationChangeRecord::fenced(id, epoch, false).into()];
-            records.extend(on_broker_unfenced(view, id));
+            records.extend(on_broker_unfenced(context, id));
             records
         }
         BrokerState::ControlledShutdown => {
@@ -220,24 +236,28 @@ fn transition(view: View<'_>, broker: &BrokerRegistration, next: BrokerState) ->
             if !broker.in_controlled_shutdown {
                 records.push(BrokerRegistrationChangeRecord::controlled_shutdown(id, epoch).into());
             }
-            records.extend(on_broker_down(view, id));
+            records.extend(on_broker_down(context, id));
             records
         }
         BrokerState::Fenced | BrokerState::ShutdownNow | BrokerState::Unfenced => Vec::new(),
     }
 }
 
-fn fence(view: View<'_>, broker: &BrokerRegistration) -> Vec<MetadataRecord> {
-    let mut records = on_broker_down(view, broker.id);
+fn fence(context: ControllerContext<'_>, broker: &BrokerRegistration) -> Vec<MetadataRecord> {
+    let mut records = on_broker_down(context, broker.id);
     records.push(BrokerRegistrationChangeRecord::fenced(broker.id, broker.broker_epoch, true).into());
     records
 }
 
 /// Returns the records that fence a broker whose session expired, or none if it is already fenced or has
 /// re-registered.
-pub(super) fn fence_expired(view: View<'_>, broker: NodeId, epoch: BrokerEpoch) -> Vec<MetadataRecord> {
-    match check_broker_epoch(view.image, broker, epoch) {
-        Ok(broker) if !broker.fenced => fence(view, broker),
+pub(super) fn fence_expired(
+    context: ControllerContext<'_>,
+    broker: NodeId,
+    epoch: BrokerEpoch,
+) -> Vec<MetadataRecord> {
+    match check_broker_epoch(context.image, broker, epoch) {
+        Ok(broker) if !broker.fenced => fence(context, broker),
         _ => Vec::new(),
     }
 }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::View;
-use super::placement::Refusal;
-use crate::config::{ConfigDef, check_configs, words};
+use super::ControllerContext;
+use super::placement::ApiError;
+use crate::config::{ConfigDef, check_configs, split_list};
 use crate::metadata::{ConfigLayers, ResourceType};
 use crate::wire::ErrorCode;
 
@@ -21,17 +21,17 @@ const SELECTORS: [&str; 6] = [
 /// Validates the complete set of dynamic configs of a resource. Fails with INVALID_CONFIG, INVALID_REQUEST or
 /// UNKNOWN_TOPIC_OR_PARTITION. Source: `ControllerConfigurationValidator`, `ConfigAdminManager.preprocess`.
 pub(super) fn check(
-    view: View<'_>,
+    context: ControllerContext<'_>,
     resource: ResourceType,
     name: &str,
     values: &BTreeMap<String, String>,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     if name.is_empty() && resource != ResourceType::Broker {
-        return Err(Refusal::new(ErrorCode::InvalidRequest, format!("A {} needs a name.", resource.word())));
+        return Err(ApiError::new(ErrorCode::InvalidRequest, format!("A {} needs a name.", resource.name())));
     }
-    check_values(view, resource, values)?;
-    if resource == ResourceType::Topic && view.image.topic_id(name).is_none() {
-        return Err(Refusal::new(
+    check_values(context, resource, values)?;
+    if resource == ResourceType::Topic && context.image.topic_id(name).is_none() {
+        return Err(ApiError::new(
             ErrorCode::UnknownTopicOrPartition,
             format!("The topic '{name}' does not exist."),
         ));
@@ -40,27 +40,27 @@ pub(super) fn check(
 }
 
 fn check_values(
-    view: View<'_>,
+    context: ControllerContext<'_>,
     resource: ResourceType,
     values: &BTreeMap<String, String>,
-) -> Result<(), Refusal> {
-    let known = |name: &str| ConfigDef::find(resource.word(), name);
+) -> Result<(), ApiError> {
+    let known = |name: &str| ConfigDef::find(resource.name(), name);
     let is_request = resource == ResourceType::Broker
         || resource == ResourceType::ClientMetrics && values.keys().any(|name| known(name).is_none());
     let code = if is_request { ErrorCode::InvalidRequest } else { ErrorCode::InvalidConfig };
-    check_configs(resource.word(), values).map_err(|why| Refusal::new(code, why.to_string()))?;
+    check_configs(resource.name(), values).map_err(|reason| ApiError::new(code, reason.to_string()))?;
     values.iter().try_for_each(|(name, value)| match (resource, name.as_str()) {
         (ResourceType::Broker, _) if known(name).is_some_and(ConfigDef::is_read_only) => {
-            Err(Refusal::new(code, format!("Cannot update these configs dynamically: [{name}]")))
+            Err(ApiError::new(code, format!("Cannot update these configs dynamically: [{name}]")))
         }
         (ResourceType::Group, _) => {
-            let (min, max) = (group_bound(view, name, "min"), group_bound(view, name, "max"));
-            within(name, value, min.unwrap_or(i64::MIN), max.unwrap_or(i64::MAX), code)
+            let (min, max) = (group_bound(context, name, "min"), group_bound(context, name, "max"));
+            check_range(name, value, min.unwrap_or(i64::MIN), max.unwrap_or(i64::MAX), code)
         }
         (ResourceType::ClientMetrics, "interval.ms") => {
-            within(name, value, 100, 3_600_000, ErrorCode::InvalidRequest)
+            check_range(name, value, 100, 3_600_000, ErrorCode::InvalidRequest)
         }
-        (ResourceType::ClientMetrics, "match") if !words(value).all(is_selector) => Err(Refusal::new(
+        (ResourceType::ClientMetrics, "match") if !split_list(value).all(is_selector) => Err(ApiError::new(
             code,
             format!("Each match is NAME=PATTERN, with one of {}.", SELECTORS.join(", ")),
         )),
@@ -74,16 +74,16 @@ fn is_selector(text: &str) -> bool {
 
 /// Returns the broker's `min` or `max` bound for a group config. For example,
 /// `group.consumer.min.session.timeout.ms` is the `min` of `consumer.session.timeout.ms`.
-fn group_bound(view: View<'_>, name: &str, end: &str) -> Option<i64> {
+fn group_bound(context: ControllerContext<'_>, name: &str, end: &str) -> Option<i64> {
     let (protocol, rest) = name.split_once('.')?;
     let bound = ConfigDef::find("broker", &format!("group.{protocol}.{end}.{rest}"))?;
-    ConfigLayers::new(view.image, None, view.settings).of_broker(bound).value?.parse().ok()
+    ConfigLayers::new(context.image, None, context.settings).resolve_broker(bound).value?.parse().ok()
 }
 
-fn within(name: &str, value: &str, min: i64, max: i64, code: ErrorCode) -> Result<(), Refusal> {
+fn check_range(name: &str, value: &str, min: i64, max: i64, code: ErrorCode) -> Result<(), ApiError> {
     match value.trim().parse() {
         Ok(number) if !(min..=max).contains(&number) => {
-            Err(Refusal::new(code, format!("{name} must be from {min} to {max}, not {number}.")))
+            Err(ApiError::new(code, format!("{name} must be from {min} to {max}, not {number}.")))
         }
         _ => Ok(()),
     }

@@ -1,8 +1,8 @@
 //! ElectLeaders: preferred and unclean leader elections requested by an operator.
 
-use super::elections::{Election, PartitionChange};
-use super::placement::Refusal;
-use super::{Decision, View};
+use super::elections::{Election, PartitionChangeBuilder};
+use super::placement::ApiError;
+use super::{ControllerContext, ControllerResult};
 use crate::collections::VecSet;
 use crate::metadata::{MetadataRecord, PartitionRegistration, TopicImage};
 use crate::wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
@@ -16,40 +16,45 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 ///
 /// A null partition list means all partitions. Those that need no election are then omitted from the
 /// response.
-pub(super) fn elect_leaders(view: View<'_>, version: i16, request: &ElectLeadersRequest) -> Decision {
+pub(super) fn elect_leaders(
+    context: ControllerContext<'_>,
+    version: i16,
+    request: &ElectLeadersRequest,
+) -> ControllerResult {
     let kind = match request.election_type {
         0 => Election::Preferred,
         1 => Election::Unclean,
         _ => {
-            let response = refuse_all(version, request, ErrorCode::InvalidRequest);
-            return Decision { records: Vec::new(), response: response.into() };
+            let response = error_response(version, request, ErrorCode::InvalidRequest);
+            return ControllerResult { records: Vec::new(), response: response.into() };
         }
     };
     let mut records = Vec::new();
     let mut topics = Vec::new();
     match &request.topic_partitions {
         None => {
-            for topic in view.image.topics.values() {
+            for topic in context.image.topics.values() {
                 let elections = topic.partitions.iter().filter_map(|(number, partition)| {
-                    let elected = elect(view, kind, topic, *number, partition);
-                    let idle = matches!(&elected, Err(why) if why.code == ErrorCode::ElectionNotNeeded);
-                    (!idle).then(|| answer(*number, elected, &mut records))
+                    let elected = elect(context, kind, topic, *number, partition);
+                    let is_not_needed =
+                        matches!(&elected, Err(error) if error.code == ErrorCode::ElectionNotNeeded);
+                    (!is_not_needed).then(|| partition_result(*number, elected, &mut records))
                 });
                 let results: Vec<PartitionResult> = elections.collect();
                 let name = TopicName(StrBytes::from_string(topic.name.to_string()));
                 topics.push(ReplicaElectionResult::default().with_topic(name).with_partition_result(results));
             }
         }
-        Some(asked) => {
+        Some(requested) => {
             let mut seen = VecSet::new();
-            for named in asked {
+            for named in requested {
                 let results = named.partitions.iter().map(|number| {
                     let elected = if seen.insert((named.topic.as_str(), *number)) {
-                        elect_named(view, kind, named.topic.as_str(), *number)
+                        elect_named(context, kind, named.topic.as_str(), *number)
                     } else {
-                        Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate partition."))
+                        Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate partition."))
                     };
-                    answer(*number, elected, &mut records)
+                    partition_result(*number, elected, &mut records)
                 });
                 let results = results.collect();
                 topics.push(
@@ -62,12 +67,12 @@ pub(super) fn elect_leaders(view: View<'_>, version: i16, request: &ElectLeaders
     }
     let response =
         ElectLeadersResponse::default().with_error_code(NO_ERROR).with_replica_election_results(topics);
-    Decision { records, response: response.into() }
+    ControllerResult { records, response: response.into() }
 }
 
-fn answer(
+fn partition_result(
     number: i32,
-    elected: Result<MetadataRecord, Refusal>,
+    elected: Result<MetadataRecord, ApiError>,
     records: &mut Vec<MetadataRecord>,
 ) -> PartitionResult {
     let result = PartitionResult::default().with_partition_id(number);
@@ -76,47 +81,52 @@ fn answer(
             records.push(record);
             result.with_error_code(NO_ERROR).with_error_message(None)
         }
-        Err(refusal) => result
-            .with_error_code(refusal.code.code())
-            .with_error_message(Some(StrBytes::from_string(refusal.message))),
+        Err(error) => result
+            .with_error_code(error.code.code())
+            .with_error_message(Some(StrBytes::from_string(error.message))),
     }
 }
 
-fn elect_named(view: View<'_>, kind: Election, topic: &str, number: i32) -> Result<MetadataRecord, Refusal> {
-    let unknown = |what: String| Refusal::new(ErrorCode::UnknownTopicOrPartition, what);
+fn elect_named(
+    context: ControllerContext<'_>,
+    kind: Election,
+    topic: &str,
+    number: i32,
+) -> Result<MetadataRecord, ApiError> {
+    let unknown = |what: String| ApiError::new(ErrorCode::UnknownTopicOrPartition, what);
     let topic =
-        view.image.topic_by_name(topic).ok_or_else(|| unknown(format!("No such topic as {topic}")))?;
+        context.image.topic_by_name(topic).ok_or_else(|| unknown(format!("No such topic as {topic}")))?;
     let partition = topic
         .partitions
         .get(&number)
         .ok_or_else(|| unknown(format!("No such partition as {}-{number}", topic.name)))?;
-    elect(view, kind, topic, number, partition)
+    elect(context, kind, topic, number, partition)
 }
 
 /// Runs an election of the given type for one partition and returns the record that changes its leader.
 fn elect(
-    view: View<'_>,
+    context: ControllerContext<'_>,
     kind: Election,
     topic: &TopicImage,
     number: i32,
     partition: &PartitionRegistration,
-) -> Result<MetadataRecord, Refusal> {
-    let is_content = match kind {
+) -> Result<MetadataRecord, ApiError> {
+    let is_not_needed = match kind {
         Election::Preferred => partition.leader.is_some() && partition.leader == partition.preferred(),
         Election::Online | Election::Unclean => partition.leader.is_some(),
     };
-    if is_content {
+    if is_not_needed {
         let message = "Leader election not needed for topic partition.";
-        return Err(Refusal::new(ErrorCode::ElectionNotNeeded, message));
+        return Err(ApiError::new(ErrorCode::ElectionNotNeeded, message));
     }
-    let change = PartitionChange::new(view, topic, number, partition)
+    let change = PartitionChangeBuilder::new(context, topic, number, partition)
         .election(kind)
-        .build(|n| view.image.is_active(n));
+        .build(|n| context.image.is_active(n));
     change.map(MetadataRecord::from).ok_or_else(|| match kind {
         Election::Preferred => {
-            Refusal::new(ErrorCode::PreferredLeaderNotAvailable, "The preferred leader was not available.")
+            ApiError::new(ErrorCode::PreferredLeaderNotAvailable, "The preferred leader was not available.")
         }
-        Election::Online | Election::Unclean => Refusal::new(
+        Election::Online | Election::Unclean => ApiError::new(
             ErrorCode::EligibleLeadersNotAvailable,
             "Eligible topic partition leaders are not available.",
         ),
@@ -125,7 +135,7 @@ fn elect(
 
 /// Builds a response with the same error for every requested partition. Version 0 has no top-level error
 /// code.
-pub(crate) fn refuse_all(
+pub(crate) fn error_response(
     version: i16,
     request: &ElectLeadersRequest,
     code: ErrorCode,

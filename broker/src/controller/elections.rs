@@ -1,8 +1,8 @@
 //! Partition leader election and ISR updates.
 
-use super::configs::effective_broker;
-use super::reassignment::{Assignment, completed};
-use super::{View, elr};
+use super::configs::effective_broker_config;
+use super::reassignment::{Assignment, try_complete};
+use super::{ControllerContext, elr};
 use crate::config::TopicConfig;
 use crate::defects::Defect;
 use crate::ids::{NodeId, TopicId, Uuid};
@@ -12,15 +12,15 @@ use crate::metadata::{
 
 /// Returns a topic's effective config. Values are validated on creation. If one is still invalid, the
 /// broker's defaults are used.
-pub(super) fn topic_settings(view: View<'_>, topic: &str) -> TopicConfig {
-    let broker = effective_broker(view.image, view.settings);
+pub(super) fn effective_topic_config(context: ControllerContext<'_>, topic: &str) -> TopicConfig {
+    let broker = effective_broker_config(context.image, context.settings);
     let mut config =
-        TopicConfig::over(&broker, view.image.topic_config(topic)).unwrap_or_else(|_| TopicConfig {
+        TopicConfig::resolve(&broker, context.image.topic_config(topic)).unwrap_or_else(|_| TopicConfig {
             min_insync_replicas: broker.min_insync_replicas,
             unclean_leader_election: broker.unclean_leader_election,
             ..TopicConfig::default()
         });
-    if view.defects.has(Defect::ControllerIgnoresMinIsr) {
+    if context.defects.has(Defect::ControllerIgnoresMinIsr) {
         config.min_insync_replicas = 1;
     }
     config
@@ -40,20 +40,20 @@ pub(super) enum Election {
 
 /// The set of replicas from which a leader was elected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Origin {
+enum LeaderSource {
     /// The elected leader was in the ISR, so the election is clean.
     Isr,
     /// The leader is in the ELR. It has all acknowledged records and becomes the only ISR member.
-    Eligible,
+    Elr,
     /// The leader is in neither the ISR nor the ELR. It becomes the only ISR member and may lack acknowledged
     /// records.
-    Outside,
+    Unclean,
 }
 
-/// A builder for a change to one partition's state (`PartitionChangeBuilder`). [`PartitionChange::build`]
+/// A builder for a change to one partition's state (`PartitionChangeBuilder`). [`PartitionChangeBuilder::build`]
 /// computes the record to write. Source: CTL-5.
 #[derive(Debug)]
-pub(super) struct PartitionChange<'a> {
+pub(super) struct PartitionChangeBuilder<'a> {
     topic_id: TopicId,
     number: i32,
     partition: &'a PartitionRegistration,
@@ -66,33 +66,33 @@ pub(super) struct PartitionChange<'a> {
     /// Whether eligible leader replicas (ELR) are enabled.
     elr_enabled: bool,
     /// A replica that may have lost the tail of its log in an unclean shutdown.
-    lost: Option<NodeId>,
+    unclean_shutdown: Option<NodeId>,
     /// Whether the last known leader is elected even if it cannot lead (injected bug R12b, KAFKA-19522).
-    trusts_last_leader: bool,
+    elects_fenced_last_leader: bool,
     /// Whether a replica stays in the ELR after an unclean shutdown (injected bug R12).
-    trusts_lost: bool,
+    keeps_unclean_in_elr: bool,
     /// Replicas whose log directories are offline. They cannot lead (KIP-858).
     offline: Vec<NodeId>,
     /// A replica that was assigned to another log directory, and that directory's id.
-    moved: Option<(NodeId, Uuid)>,
+    new_directory: Option<(NodeId, Uuid)>,
 }
 
-impl<'a> PartitionChange<'a> {
+impl<'a> PartitionChangeBuilder<'a> {
     /// Creates a builder that changes nothing yet. The election type is online or unclean, depending on the
     /// topic's config.
     pub(super) fn new(
-        view: View<'_>,
+        context: ControllerContext<'_>,
         topic: &TopicImage,
         number: i32,
         partition: &'a PartitionRegistration,
     ) -> Self {
-        let settings = topic_settings(view, &topic.name);
+        let settings = effective_topic_config(context, &topic.name);
         let is_offline = |id: &NodeId| {
-            view.image.broker(*id).is_some_and(|broker| !broker.has_online_dir(partition.directory(*id)))
+            context.image.broker(*id).is_some_and(|broker| !broker.has_online_dir(partition.directory(*id)))
         };
-        PartitionChange {
+        PartitionChangeBuilder {
             offline: partition.replicas.iter().copied().filter(is_offline).collect(),
-            moved: None,
+            new_directory: None,
             topic_id: topic.id,
             number,
             partition,
@@ -100,10 +100,10 @@ impl<'a> PartitionChange<'a> {
             target_isr: partition.isr.clone(),
             target_recovery: partition.leader_recovery_state,
             min_isr: usize::try_from(settings.min_insync_replicas).unwrap_or(1).max(1),
-            elr_enabled: elr::is_enabled(view),
-            lost: None,
-            trusts_last_leader: view.defects.has(Defect::FencedLastKnownLeader),
-            trusts_lost: view.defects.has(Defect::UncleanBrokerStaysEligible),
+            elr_enabled: elr::is_enabled(context),
+            unclean_shutdown: None,
+            elects_fenced_last_leader: context.defects.has(Defect::FencedLastKnownLeader),
+            keeps_unclean_in_elr: context.defects.has(Defect::UncleanBrokerStaysEligible),
             election: if settings.unclean_leader_election { Election::Unclean } else { Election::Online },
         }
     }
@@ -115,8 +115,8 @@ impl<'a> PartitionChange<'a> {
     }
 
     /// Marks a replica as having possibly lost the tail of its log, which keeps it out of the ELR (KIP-966).
-    pub(super) fn lost(mut self, replica: Option<NodeId>) -> Self {
-        self.lost = replica.filter(|_| !self.trusts_lost);
+    pub(super) fn unclean_shutdown(mut self, replica: Option<NodeId>) -> Self {
+        self.unclean_shutdown = replica.filter(|_| !self.keeps_unclean_in_elr);
         self
     }
 
@@ -128,7 +128,7 @@ impl<'a> PartitionChange<'a> {
 
     /// Sets a replica's log directory. If the directory is offline, the replica is removed from the ISR.
     pub(super) fn directory(mut self, replica: NodeId, directory: Uuid, is_online: bool) -> Self {
-        self.moved = Some((replica, directory));
+        self.new_directory = Some((replica, directory));
         self.offline.retain(|id| *id != replica);
         if !is_online {
             self.offline.push(replica);
@@ -139,11 +139,13 @@ impl<'a> PartitionChange<'a> {
 
     /// Returns the log directories of the target replicas, or `None` if they are unchanged.
     fn directories(&self) -> Option<Vec<Uuid>> {
-        if self.moved.is_none() && self.partition.directories.is_empty() {
+        if self.new_directory.is_none() && self.partition.directories.is_empty() {
             return None;
         }
         let of = |id: &NodeId| {
-            self.moved.filter(|(moved, _)| moved == id).map_or(self.partition.directory(*id), |(_, to)| to)
+            self.new_directory
+                .filter(|(new_directory, _)| new_directory == id)
+                .map_or(self.partition.directory(*id), |(_, to)| to)
         };
         Some(self.target.replicas.iter().map(of).collect()).filter(|now| *now != self.partition.directories)
     }
@@ -163,12 +165,16 @@ impl<'a> PartitionChange<'a> {
     /// Elects a leader and returns it with its origin. Candidates are tried in this order: the preferred
     /// replica (in a preferred election); the current leader; the first replica in the ISR, or in the ELR if
     /// the ISR is empty; the last known leader; and, in an unclean election, the first replica that can lead.
-    fn elect(&self, eligible: &[NodeId], can_lead: &impl Fn(NodeId) -> bool) -> Option<(NodeId, Origin)> {
+    fn elect(
+        &self,
+        eligible: &[NodeId],
+        can_lead: &impl Fn(NodeId) -> bool,
+    ) -> Option<(NodeId, LeaderSource)> {
         let in_sync = |n: &NodeId| self.target_isr.contains(n) && can_lead(*n);
         let is_eligible = |n: &NodeId| self.target_isr.is_empty() && eligible.contains(n) && can_lead(*n);
         let clean = |n: NodeId| match () {
-            () if in_sync(&n) => Some((n, Origin::Isr)),
-            () if is_eligible(&n) => Some((n, Origin::Eligible)),
+            () if in_sync(&n) => Some((n, LeaderSource::Isr)),
+            () if is_eligible(&n) => Some((n, LeaderSource::Elr)),
             () => None,
         };
         let replicas = &self.target.replicas;
@@ -177,10 +183,10 @@ impl<'a> PartitionChange<'a> {
             .and_then(clean)
             .or_else(|| self.partition.leader.and_then(clean))
             .or_else(|| replicas.iter().copied().find_map(clean))
-            .or_else(|| self.last_known_leader(eligible, can_lead).map(|n| (n, Origin::Outside)))
+            .or_else(|| self.last_known_leader(eligible, can_lead).map(|n| (n, LeaderSource::Unclean)))
             .or_else(|| {
                 let any = replicas.iter().copied().find(|n| can_lead(*n));
-                any.filter(|_| self.election == Election::Unclean).map(|n| (n, Origin::Outside))
+                any.filter(|_| self.election == Election::Unclean).map(|n| (n, LeaderSource::Unclean))
             })
     }
 
@@ -190,7 +196,7 @@ impl<'a> PartitionChange<'a> {
     fn last_known_leader(&self, eligible: &[NodeId], can_lead: &impl Fn(NodeId) -> bool) -> Option<NodeId> {
         let [last] = self.partition.last_known_elr[..] else { return None };
         let is_needed = self.elr_enabled && self.target_isr.is_empty() && eligible.is_empty();
-        (is_needed && (can_lead(last) || self.trusts_last_leader)).then_some(last)
+        (is_needed && (can_lead(last) || self.elects_fenced_last_leader)).then_some(last)
     }
 
     /// Returns the ELR after this change. If ELR has been disabled, returns the previous ELR: its members can
@@ -198,7 +204,7 @@ impl<'a> PartitionChange<'a> {
     fn eligible(&self) -> Vec<NodeId> {
         let (before, replicas, isr) = (self.partition, &self.target.replicas, &self.target_isr);
         match self.elr_enabled {
-            true => elr::eligible_after(before, replicas, isr, self.min_isr, self.lost),
+            true => elr::eligible_after(before, replicas, isr, self.min_isr, self.unclean_shutdown),
             false => before.elr.clone(),
         }
     }
@@ -207,8 +213,8 @@ impl<'a> PartitionChange<'a> {
     /// the last member stays, even if it cannot lead (CTL-6). A change that adds the last new replica of a
     /// reassignment to the ISR completes the reassignment (CTL-7).
     pub(super) fn build(mut self, can_lead: impl Fn(NodeId) -> bool) -> Option<PartitionChangeRecord> {
-        if let Some((replicas, isr)) = completed(&self.target, &self.target_isr) {
-            (self.target, self.target_isr) = (Assignment::settled(replicas), isr);
+        if let Some((replicas, isr)) = try_complete(&self.target, &self.target_isr) {
+            (self.target, self.target_isr) = (Assignment::stable(replicas), isr);
         }
         let before = self.partition;
         let mut eligible = self.eligible();
@@ -219,18 +225,18 @@ impl<'a> PartitionChange<'a> {
             record.leader = Some(leader);
         }
         record.directories = self.directories();
-        self.target.note_changes(before, &mut record);
+        self.target.record_changes(before, &mut record);
         let (mut isr, mut recovery) = (self.target_isr, self.target_recovery);
         match elected {
-            Some((leader, Origin::Eligible)) => {
+            Some((leader, LeaderSource::Elr)) => {
                 isr = vec![leader];
                 eligible.retain(|n| *n != leader);
             }
-            Some((leader, Origin::Outside)) => {
+            Some((leader, LeaderSource::Unclean)) => {
                 (isr, recovery) = (vec![leader], LeaderRecoveryState::Recovering);
                 eligible.clear();
             }
-            Some((_, Origin::Isr)) | None => {}
+            Some((_, LeaderSource::Isr)) | None => {}
         }
         if !self.elr_enabled {
             eligible.clear();
@@ -256,7 +262,7 @@ enum BrokerChange {
     /// The broker is removed from every ISR and cannot lead.
     Down(NodeId),
     /// The broker may have lost the tails of its logs. It is removed from every ISR and ELR and cannot lead.
-    Lost(NodeId),
+    UncleanShutdown(NodeId),
     /// The broker is being unfenced. It can lead, although the metadata image still shows it as fenced.
     Unfenced(NodeId),
 }
@@ -266,29 +272,34 @@ enum BrokerChange {
 ///
 /// Differs from Kafka: a broker that is unfenced during its controlled shutdown cannot lead. Kafka allows it,
 /// since its brokers never make that request.
-fn leader_and_isr_updates(view: View<'_>, what: BrokerChange) -> Vec<MetadataRecord> {
-    let image = view.image;
-    let (leaves, lost, comes) = match what {
+fn leader_and_isr_updates(
+    context: ControllerContext<'_>,
+    broker_change: BrokerChange,
+) -> Vec<MetadataRecord> {
+    let image = context.image;
+    let (removed, unclean_shutdown, unfenced) = match broker_change {
         BrokerChange::Down(broker) => (Some(broker), None, None),
-        BrokerChange::Lost(broker) => (Some(broker), Some(broker), None),
+        BrokerChange::UncleanShutdown(broker) => (Some(broker), Some(broker), None),
         BrokerChange::Unfenced(broker) => (None, None, Some(broker)),
     };
-    let elr_enabled = elr::is_enabled(view);
+    let elr_enabled = elr::is_enabled(context);
     let stays = |n: NodeId| image.broker(n).is_some_and(|b| !b.in_controlled_shutdown);
-    let can_lead = |n: NodeId| Some(n) != leaves && (image.is_active(n) || Some(n) == comes && stays(n));
-    let is_concerned = |p: &PartitionRegistration| match what {
+    let can_lead = |n: NodeId| Some(n) != removed && (image.is_active(n) || Some(n) == unfenced && stays(n));
+    let is_affected = |p: &PartitionRegistration| match broker_change {
         BrokerChange::Down(broker) => p.isr.contains(&broker),
-        BrokerChange::Lost(broker) => p.isr.contains(&broker) || elr_enabled && p.elr.contains(&broker),
+        BrokerChange::UncleanShutdown(broker) => {
+            p.isr.contains(&broker) || elr_enabled && p.elr.contains(&broker)
+        }
         BrokerChange::Unfenced(_) => p.leader.is_none(),
     };
     image
         .partitions()
-        .filter(|(_, _, partition)| is_concerned(partition))
+        .filter(|(_, _, partition)| is_affected(partition))
         .filter_map(|(topic, number, partition)| {
-            let isr = partition.isr.iter().copied().filter(|n| Some(*n) != leaves).collect();
-            let skips_election = matches!(what, BrokerChange::Down(broker) if partition.leader == Some(broker))
-                && view.defects.has(Defect::NoElectionOnFencing);
-            let change = PartitionChange::new(view, topic, number, partition).target_isr(isr).lost(lost);
+            let isr = partition.isr.iter().copied().filter(|n| Some(*n) != removed).collect();
+            let skips_election = matches!(broker_change, BrokerChange::Down(broker) if partition.leader == Some(broker))
+                && context.defects.has(Defect::NoElectionOnFencing);
+            let change = PartitionChangeBuilder::new(context, topic, number, partition).target_isr(isr).unclean_shutdown(unclean_shutdown);
             change.build(|n| can_lead(n) && !skips_election)
         })
         .map(MetadataRecord::from)
@@ -298,20 +309,20 @@ fn leader_and_isr_updates(view: View<'_>, what: BrokerChange) -> Vec<MetadataRec
 /// Returns the records for a broker that is fenced, shutting down, or replaced by a new incarnation after a
 /// clean shutdown. It is removed from every ISR, and the partitions it led get another leader or none
 /// (CTL-6).
-pub(super) fn on_broker_down(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
-    leader_and_isr_updates(view, BrokerChange::Down(broker))
+pub(super) fn on_broker_down(context: ControllerContext<'_>, broker: NodeId) -> Vec<MetadataRecord> {
+    leader_and_isr_updates(context, BrokerChange::Down(broker))
 }
 
 /// Returns the records for a broker that registers after an unclean shutdown and may have lost the tails of
 /// its logs. It is removed from every ISR and ELR (KIP-966).
-pub(super) fn on_unclean_shutdown(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
-    leader_and_isr_updates(view, BrokerChange::Lost(broker))
+pub(super) fn on_unclean_shutdown(context: ControllerContext<'_>, broker: NodeId) -> Vec<MetadataRecord> {
+    leader_and_isr_updates(context, BrokerChange::UncleanShutdown(broker))
 }
 
 /// Returns the records for a broker that is unfenced. Leaderless partitions may get a leader, uncleanly where
 /// that is enabled.
-pub(super) fn on_broker_unfenced(view: View<'_>, broker: NodeId) -> Vec<MetadataRecord> {
-    leader_and_isr_updates(view, BrokerChange::Unfenced(broker))
+pub(super) fn on_broker_unfenced(context: ControllerContext<'_>, broker: NodeId) -> Vec<MetadataRecord> {
+    leader_and_isr_updates(context, BrokerChange::Unfenced(broker))
 }
 
 /// Returns a recovered partition with leader and partition epoch 1 and an empty ELR.
@@ -324,13 +335,14 @@ pub(super) fn registration(replicas: &[i32], isr: &[i32], leader: Option<i32>) -
 
 /// Returns a change builder for partition 0 of a topic without configs.
 #[cfg(test)]
-pub(super) fn change_of(partition: &PartitionRegistration) -> PartitionChange<'_> {
+pub(super) fn change_of(partition: &PartitionRegistration) -> PartitionChangeBuilder<'_> {
     let (image, settings) =
         (crate::metadata::MetadataImage::default(), crate::config::BrokerConfig::default());
     let topic =
         TopicImage { name: "t".into(), id: crate::ids::Uuid::from_u128(5), partitions: Default::default() };
-    let view = View { image: &image, settings: &settings, defects: &crate::defects::DefectSet::none() };
-    PartitionChange::new(view, &topic, 0, partition)
+    let context =
+        ControllerContext { image: &image, settings: &settings, defects: &crate::defects::DefectSet::none() };
+    PartitionChangeBuilder::new(context, &topic, 0, partition)
 }
 
 #[cfg(test)]
@@ -390,8 +402,8 @@ mod tests {
     }
 
     /// Returns a change builder for a partition with min.insync.replicas=2 and ELR enabled.
-    fn eligible(p: &PartitionRegistration) -> PartitionChange<'_> {
-        PartitionChange { min_isr: 2, elr_enabled: true, ..change_of(p) }
+    fn eligible(p: &PartitionRegistration) -> PartitionChangeBuilder<'_> {
+        PartitionChangeBuilder { min_isr: 2, elr_enabled: true, ..change_of(p) }
     }
 
     #[test]
@@ -442,18 +454,19 @@ mod tests {
         let record = eligible(&p).build(|_| true).unwrap();
         assert_eq!((record.leader, record.isr), (Some(Some(NodeId(1))), Some(nodes(&[1]))));
         assert_eq!(record.leader_recovery_state, Some(LeaderRecoveryState::Recovering));
-        let trusting = PartitionChange { trusts_last_leader: true, ..eligible(&p) };
-        assert_eq!(trusting.build(|_| false).unwrap().leader, Some(Some(NodeId(1))), "R12b");
+        let defective = PartitionChangeBuilder { elects_fenced_last_leader: true, ..eligible(&p) };
+        assert_eq!(defective.build(|_| false).unwrap().leader, Some(Some(NodeId(1))), "R12b");
     }
 
     #[test]
     fn an_uncleanly_shut_down_replica_leaves_the_isr_and_the_elr() {
         let p = registration(&[1, 2, 3], &[1], Some(1));
-        let gone = |p| eligible(p).target_isr(vec![]).lost(Some(NodeId(1))).build(|_| false).unwrap();
-        let record = gone(&p);
+        let removed =
+            |p| eligible(p).target_isr(vec![]).unclean_shutdown(Some(NodeId(1))).build(|_| false).unwrap();
+        let record = removed(&p);
         assert_eq!((record.isr, record.elr, record.last_known_elr), (Some(vec![]), None, Some(nodes(&[1]))));
-        let trusting = PartitionChange { trusts_lost: true, ..eligible(&p) };
-        let record = trusting.target_isr(vec![]).lost(Some(NodeId(1))).build(|_| false).unwrap();
+        let defective = PartitionChangeBuilder { keeps_unclean_in_elr: true, ..eligible(&p) };
+        let record = defective.target_isr(vec![]).unclean_shutdown(Some(NodeId(1))).build(|_| false).unwrap();
         assert_eq!(record.elr, Some(nodes(&[1])), "R12");
     }
 

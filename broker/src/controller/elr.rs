@@ -7,7 +7,7 @@
 //! ISR is empty. A replica whose broker shut down uncleanly may have lost the tail of its log, and is removed
 //! from the ELR when the broker registers again.
 
-use super::View;
+use super::ControllerContext;
 use crate::defects::Defect;
 use crate::ids::NodeId;
 use crate::metadata::{
@@ -16,26 +16,26 @@ use crate::metadata::{
 
 /// Returns whether ELR is enabled. Without it the last member of an ISR stays in the ISR, even after an
 /// unclean shutdown. Injected bug R10 disables ELR.
-pub(super) fn is_enabled(view: View<'_>) -> bool {
-    let level = view.image.features.get(ELIGIBLE_LEADER_REPLICAS).copied().unwrap_or(0);
-    level >= 1 && !view.defects.has(Defect::LastReplicaStanding)
+pub(super) fn is_enabled(context: ControllerContext<'_>) -> bool {
+    let level = context.image.features.get(ELIGIBLE_LEADER_REPLICAS).copied().unwrap_or(0);
+    level >= 1 && !context.defects.has(Defect::LastReplicaStanding)
 }
 
 /// Returns the ELR after the ISR changes to `isr`, in assignment order. It is empty if `isr` has at least
-/// `min_isr` members (ELR-1, ELR-2). `lost` is a replica that may have lost the tail of its log, and is
+/// `min_isr` members (ELR-1, ELR-2). `unclean_shutdown` is a replica that may have lost the tail of its log, and is
 /// excluded.
 pub(super) fn eligible_after(
     before: &PartitionRegistration,
     replicas: &[NodeId],
     isr: &[NodeId],
     min_isr: usize,
-    lost: Option<NodeId>,
+    unclean_shutdown: Option<NodeId>,
 ) -> Vec<NodeId> {
     if isr.len() >= min_isr.min(replicas.len()) {
         return Vec::new();
     }
     let had_all = |n: &NodeId| before.elr.contains(n) || before.isr.contains(n);
-    let stays = |n: &NodeId| had_all(n) && !isr.contains(n) && Some(*n) != lost;
+    let stays = |n: &NodeId| had_all(n) && !isr.contains(n) && Some(*n) != unclean_shutdown;
     replicas.iter().copied().filter(stays).collect()
 }
 
@@ -62,12 +62,12 @@ pub(super) fn last_known_after(
 ///
 /// Differs from Kafka: writes one PartitionChange per partition instead of one ClearElr record. The resulting
 /// state is the same.
-pub(super) fn forget(view: View<'_>, topic: Option<&str>) -> Vec<MetadataRecord> {
-    let forgotten = |list: &[NodeId]| (!list.is_empty()).then(Vec::new);
-    let partitions = view.image.partitions().filter(|(t, ..)| topic.is_none_or(|name| name == &*t.name));
+pub(super) fn clear(context: ControllerContext<'_>, topic: Option<&str>) -> Vec<MetadataRecord> {
+    let cleared = |list: &[NodeId]| (!list.is_empty()).then(Vec::new);
+    let partitions = context.image.partitions().filter(|(t, ..)| topic.is_none_or(|name| name == &*t.name));
     let changes = partitions.map(|(topic, number, partition)| PartitionChangeRecord {
-        elr: forgotten(&partition.elr),
-        last_known_elr: forgotten(&partition.last_known_elr),
+        elr: cleared(&partition.elr),
+        last_known_elr: cleared(&partition.last_known_elr),
         ..PartitionChangeRecord::new(topic.id, number)
     });
     changes.filter(|change| !change.is_noop()).map(MetadataRecord::from).collect()
@@ -125,11 +125,11 @@ mod tests {
         p.elr = nodes(&[2]);
         let partitions = [(0, registration(&[1, 2], &[1], Some(1))), (1, p)].into_iter().collect();
         image.topics.insert(id, TopicImage { name: "t".into(), id, partitions });
-        let view = View { image: &image, settings: &settings, defects: &DefectSet::none() };
+        let context = ControllerContext { image: &image, settings: &settings, defects: &DefectSet::none() };
         let change = PartitionChangeRecord { elr: Some(vec![]), ..PartitionChangeRecord::new(id, 1) };
-        assert_eq!(forget(view, Some("t")), [change.clone().into()]);
-        assert_eq!(forget(view, None), [change.into()]);
-        assert_eq!(forget(view, Some("other")), []);
+        assert_eq!(clear(context, Some("t")), [change.clone().into()]);
+        assert_eq!(clear(context, None), [change.into()]);
+        assert_eq!(clear(context, Some("other")), []);
     }
 
     #[test]

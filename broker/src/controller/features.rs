@@ -1,7 +1,7 @@
 //! The cluster's finalized feature levels (KIP-584, KIP-778, KIP-1022).
 
-use super::Decision;
-use super::placement::Refusal;
+use super::ControllerResult;
+use super::placement::ApiError;
 use crate::collections::{VecMap, VecSet};
 use crate::metadata::{
     FEATURES, Feature, FeatureLevelRecord, METADATA_VERSION, MetadataImage, MetadataRecord, find_feature,
@@ -36,12 +36,12 @@ impl UpgradeType {
 }
 
 /// Returns the records with a new cluster's feature levels, which its first active controller writes. Kafka's
-/// defaults apply unless `asked` overrides them. Disabled features get no record. Unsupported names and
-/// levels in `asked` are ignored.
-pub(super) fn initial_levels(asked: &VecMap<String, i16>) -> Vec<MetadataRecord> {
+/// defaults apply unless `overrides` overrides them. Disabled features get no record. Unsupported names and
+/// levels in `overrides` are ignored.
+pub(super) fn initial_levels(overrides: &VecMap<String, i16>) -> Vec<MetadataRecord> {
     let level_of = |feature: &Feature| {
         let supported = |level: &i16| feature.supports(*level);
-        asked.get(feature.name).copied().filter(supported).unwrap_or(feature.initial)
+        overrides.get(feature.name).copied().filter(supported).unwrap_or(feature.initial)
     };
     FEATURES
         .iter()
@@ -60,18 +60,18 @@ pub(super) fn update_features(
     image: &MetadataImage,
     version: i16,
     request: &UpdateFeaturesRequest,
-) -> Decision {
+) -> ControllerResult {
     let mut seen = VecSet::new();
     let mut records = Vec::new();
     for update in &request.feature_updates {
         let record = if seen.insert(update.feature.as_str()) {
             check_update(image, version, update)
         } else {
-            Err(Refusal::new(ErrorCode::InvalidRequest, "The feature is named more than once."))
+            Err(ApiError::new(ErrorCode::InvalidRequest, "The feature is named more than once."))
         };
         match record {
             Ok(record) => records.extend(record.map(MetadataRecord::from)),
-            Err(refusal) => return refused(version, request, &refusal),
+            Err(error) => return error_result(version, request, &error),
         }
     }
     if request.validate_only {
@@ -80,21 +80,21 @@ pub(super) fn update_features(
     let response = UpdateFeaturesResponse::default()
         .with_error_message(None)
         .with_results(results(version, request, NO_ERROR, None));
-    Decision { records, response: response.into() }
+    ControllerResult { records, response: response.into() }
 }
 
-fn refused(version: i16, request: &UpdateFeaturesRequest, refusal: &Refusal) -> Decision {
+fn error_result(version: i16, request: &UpdateFeaturesRequest, error: &ApiError) -> ControllerResult {
     let message = format!(
         "The update failed for all features since the following feature had an error: {}",
-        refusal.message
+        error.message
     );
     let message = Some(StrBytes::from_string(message));
-    let code = refusal.code.code();
+    let code = error.code.code();
     let response = UpdateFeaturesResponse::default()
         .with_error_code(code)
         .with_results(results(version, request, code, message.clone()))
         .with_error_message(message);
-    Decision { records: Vec::new(), response: response.into() }
+    ControllerResult { records: Vec::new(), response: response.into() }
 }
 
 fn results(
@@ -120,11 +120,11 @@ fn check_update(
     image: &MetadataImage,
     version: i16,
     update: &FeatureUpdateKey,
-) -> Result<Option<FeatureLevelRecord>, Refusal> {
+) -> Result<Option<FeatureLevelRecord>, ApiError> {
     let (name, wanted) = (update.feature.as_str(), update.max_version_level);
-    let invalid = |why: &str| {
-        let message = format!("Invalid update version {wanted} for feature {name}. {why}");
-        Err(Refusal::new(ErrorCode::InvalidUpdateVersion, message))
+    let invalid = |reason: &str| {
+        let message = format!("Invalid update version {wanted} for feature {name}. {reason}");
+        Err(ApiError::new(ErrorCode::InvalidUpdateVersion, message))
     };
     let Some(kind) = UpgradeType::of(update, version) else {
         return invalid("The controller does not support the given upgrade type.");
@@ -141,8 +141,8 @@ fn check_update(
     if let Some(broker) = unable {
         return invalid(&format!("Broker {} does not support this version.", broker.id));
     }
-    let present = image.features.get(name).copied().unwrap_or(0);
-    match (wanted.cmp(&present), kind) {
+    let current = image.features.get(name).copied().unwrap_or(0);
+    match (wanted.cmp(&current), kind) {
         (std::cmp::Ordering::Less, UpgradeType::Upgrade) => invalid(
             "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe \
              downgrade.",
@@ -173,11 +173,12 @@ mod tests {
     #[test]
     fn a_new_cluster_has_kafkas_default_levels_unless_overridden() {
         let own = |name: &str, level| (name.to_string(), level);
-        let kafkas = levels(initial_levels(&VecMap::new()));
-        assert_eq!(kafkas[0], own("metadata.version", 33));
-        assert!(kafkas.contains(&own("eligible.leader.replicas.version", 1)));
-        let asked = [own("eligible.leader.replicas.version", 0), own("group.version", 99), own("what", 1)];
-        let ours = levels(initial_levels(&asked.into_iter().collect()));
+        let defaults = levels(initial_levels(&VecMap::new()));
+        assert_eq!(defaults[0], own("metadata.version", 33));
+        assert!(defaults.contains(&own("eligible.leader.replicas.version", 1)));
+        let overrides =
+            [own("eligible.leader.replicas.version", 0), own("group.version", 99), own("what", 1)];
+        let ours = levels(initial_levels(&overrides.into_iter().collect()));
         assert_eq!(
             ours,
             [

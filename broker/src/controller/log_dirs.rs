@@ -1,8 +1,8 @@
 //! Tracks each replica's log directory, and which directories are offline (KIP-858) or cordoned (KIP-1066).
 
 use super::brokers::check_broker_epoch;
-use super::elections::PartitionChange;
-use super::{Decision, View};
+use super::elections::PartitionChangeBuilder;
+use super::{ControllerContext, ControllerResult};
 use crate::collections::VecMap;
 use crate::ids::{NodeId, TopicId, Uuid};
 use crate::metadata::{BrokerRegistrationChangeRecord, CORDONED_TAG, MetadataImage, MetadataRecord};
@@ -19,20 +19,26 @@ use crate::wire::{ErrorCode, NO_ERROR};
 ///
 /// Differs from Kafka: a replica that this assignment brings online can be elected in the same change. In
 /// Kafka it waits for the next election.
-pub(super) fn assign(view: View<'_>, request: &AssignReplicasToDirsRequest) -> Decision {
+pub(super) fn assign(
+    context: ControllerContext<'_>,
+    request: &AssignReplicasToDirsRequest,
+) -> ControllerResult {
     let mut response = AssignReplicasToDirsResponse::default();
-    let broker = match check_broker_epoch(view.image, NodeId(request.broker_id.0), request.broker_epoch) {
+    let broker = match check_broker_epoch(context.image, NodeId(request.broker_id.0), request.broker_epoch) {
         Ok(broker) => broker,
         Err(error) => {
-            return Decision { records: Vec::new(), response: response.with_error_code(error.code()).into() };
+            return ControllerResult {
+                records: Vec::new(),
+                response: response.with_error_code(error.code()).into(),
+            };
         }
     };
     let mut assigned = VecMap::new();
     for directory in &request.directories {
         let topics = directory.topics.iter().map(|topic| {
-            let partitions = topic.partitions.iter().map(|asked| {
-                let key = (topic.topic_id, asked.partition_index);
-                let error = check_replica(view.image, key, broker.id).err();
+            let partitions = topic.partitions.iter().map(|requested| {
+                let key = (topic.topic_id, requested.partition_index);
+                let error = check_replica(context.image, key, broker.id).err();
                 assigned.extend(error.is_none().then_some((key, directory.id)));
                 PartitionData::default()
                     .with_partition_index(key.1)
@@ -44,13 +50,13 @@ pub(super) fn assign(view: View<'_>, request: &AssignReplicasToDirsRequest) -> D
             .directories
             .push(DirectoryData::default().with_id(directory.id).with_topics(topics.collect()));
     }
-    let changes = view.image.partitions().filter_map(|(topic, number, partition)| {
+    let changes = context.image.partitions().filter_map(|(topic, number, partition)| {
         let directory = *assigned.get(&(topic.id, number))?;
-        PartitionChange::new(view, topic, number, partition)
+        PartitionChangeBuilder::new(context, topic, number, partition)
             .directory(broker.id, directory, broker.has_online_dir(directory))
-            .build(|id| view.image.is_active(id))
+            .build(|id| context.image.is_active(id))
     });
-    Decision { records: changes.map(MetadataRecord::from).collect(), response: response.into() }
+    ControllerResult { records: changes.map(MetadataRecord::from).collect(), response: response.into() }
 }
 
 fn check_replica(
@@ -66,8 +72,12 @@ fn check_replica(
 /// Returns the records for the newly offline or cordoned log directories in a heartbeat. Replicas in a failed
 /// directory leave their ISRs and lose leadership. Source: `handleDirectoriesOffline`,
 /// `handleDirectoriesCordoned`.
-pub(super) fn reported(view: View<'_>, request: &BrokerHeartbeatRequest) -> Vec<MetadataRecord> {
-    let Ok(broker) = check_broker_epoch(view.image, NodeId(request.broker_id.0), request.broker_epoch) else {
+pub(super) fn heartbeat_records(
+    context: ControllerContext<'_>,
+    request: &BrokerHeartbeatRequest,
+) -> Vec<MetadataRecord> {
+    let Ok(broker) = check_broker_epoch(context.image, NodeId(request.broker_id.0), request.broker_epoch)
+    else {
         return Vec::new();
     };
     let unchanged = || BrokerRegistrationChangeRecord::new(broker.id, broker.broker_epoch);
@@ -75,11 +85,11 @@ pub(super) fn reported(view: View<'_>, request: &BrokerHeartbeatRequest) -> Vec<
     let (failed, log_dirs): (Vec<Uuid>, Vec<Uuid>) =
         broker.log_dirs.iter().partition(|id| request.offline_log_dirs.contains(id));
     if !failed.is_empty() {
-        let changes = view.image.partitions().filter_map(|(topic, number, partition)| {
+        let changes = context.image.partitions().filter_map(|(topic, number, partition)| {
             let directory = Some(partition.directory(broker.id)).filter(|id| failed.contains(id))?;
-            PartitionChange::new(view, topic, number, partition)
+            PartitionChangeBuilder::new(context, topic, number, partition)
                 .directory(broker.id, directory, false)
-                .build(|id| view.image.is_active(id))
+                .build(|id| context.image.is_active(id))
         });
         records.extend(changes.map(MetadataRecord::from));
         records.push(BrokerRegistrationChangeRecord { log_dirs, ..unchanged() }.into());

@@ -29,8 +29,8 @@
 //! | `log_dirs` | replica log directories, and offline or cordoned directories (KIP-858) |
 //! | `unregister` | UnregisterBroker: permanent removal of a broker |
 //! | `producer_ids` | producer id block allocation (IDM-5) |
-//! | `facts` | observer events for committed records |
-//! | `refusals` | the NOT_CONTROLLER response of each API |
+//! | `events` | observer events for committed records |
+//! | `not_controller` | the NOT_CONTROLLER response of each API |
 //! | `config_rules.rs` | validation of dynamic configs for each resource type |
 
 mod alter_partition;
@@ -42,17 +42,17 @@ mod deferred;
 mod elect_leaders;
 mod elections;
 mod elr;
-mod facts;
+mod events;
 mod features;
 mod legacy_configs;
 mod log_dirs;
+pub(crate) mod not_controller;
 mod partitions;
 mod placement;
 mod preferred;
 mod producer_ids;
 mod quorum_controller;
 mod reassignment;
-pub(crate) mod refusals;
 mod sessions;
 mod term;
 mod topic_rules;
@@ -71,7 +71,7 @@ use crate::wire::Response;
 /// The inputs for handling a request: the uncommitted metadata image, the static config, and the enabled
 /// defects (deliberately reintroduced Kafka bugs).
 #[derive(Debug, Clone, Copy)]
-struct View<'a> {
+struct ControllerContext<'a> {
     image: &'a MetadataImage,
     settings: &'a BrokerConfig,
     defects: &'a DefectSet,
@@ -79,7 +79,7 @@ struct View<'a> {
 
 /// The result of handling a request: the records to write, and the response to send once they are committed.
 #[derive(Debug)]
-struct Decision {
+struct ControllerResult {
     records: Vec<MetadataRecord>,
     response: Response,
 }

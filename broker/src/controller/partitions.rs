@@ -2,10 +2,10 @@
 
 use rand::Rng;
 
-use super::placement::{Refusal, place};
+use super::placement::{ApiError, place};
 use super::topic_rules::check_replicas;
-use super::topics::{check_total, first_state};
-use super::{Decision, View};
+use super::topics::{check_total, initial_partition_record};
+use super::{ControllerContext, ControllerResult};
 use crate::collections::VecSet;
 use crate::ids::NodeId;
 use crate::metadata::{MetadataRecord, TopicImage};
@@ -22,93 +22,95 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 /// Differs from Kafka: Kafka returns UNKNOWN_SERVER_ERROR for too many partitions, and may create some of
 /// them.
 pub(super) fn create_partitions(
-    view: View<'_>,
+    context: ControllerContext<'_>,
     rng: &mut impl Rng,
     request: &CreatePartitionsRequest,
-) -> Decision {
+) -> ControllerResult {
     let mut records = Vec::new();
     let mut results = Vec::with_capacity(request.topics.len());
     let mut seen = VecSet::new();
     let repeated: VecSet<&str> =
         request.topics.iter().map(|t| t.name.as_str()).filter(|name| !seen.insert(*name)).collect();
-    let total = check_total(request.topics.iter().map(|asked| i64::from(added(view, asked).max(0))).sum());
-    let mut answered = VecSet::new();
-    for asked in request.topics.iter().filter(|asked| answered.insert(asked.name.as_str())) {
-        let created = if repeated.contains(asked.name.as_str()) {
-            Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+    let total =
+        check_total(request.topics.iter().map(|requested| i64::from(added(context, requested).max(0))).sum());
+    let mut responded = VecSet::new();
+    for requested in request.topics.iter().filter(|requested| responded.insert(requested.name.as_str())) {
+        let created = if repeated.contains(requested.name.as_str()) {
+            Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
         } else {
-            total.clone().and_then(|()| grow(view, rng, asked))
+            total.clone().and_then(|()| new_partition_records(context, rng, requested))
         };
-        let result = CreatePartitionsTopicResult::default().with_name(asked.name.clone());
+        let result = CreatePartitionsTopicResult::default().with_name(requested.name.clone());
         results.push(match created {
             Ok(created) => {
                 records.extend(created);
                 result.with_error_code(NO_ERROR).with_error_message(None)
             }
-            Err(refusal) => result
-                .with_error_code(refusal.code.code())
-                .with_error_message(Some(StrBytes::from_string(refusal.message))),
+            Err(error) => result
+                .with_error_code(error.code.code())
+                .with_error_message(Some(StrBytes::from_string(error.message))),
         });
     }
     if request.validate_only {
         records.clear();
     }
     let response = CreatePartitionsResponse::default().with_results(results);
-    Decision { records, response: response.into() }
+    ControllerResult { records, response: response.into() }
 }
 
 /// Returns the number of partitions that the request adds to the topic. A value below 1 means that it is not
 /// an increase.
-fn added(view: View<'_>, asked: &CreatePartitionsTopic) -> i32 {
-    let present = view.image.topic_by_name(asked.name.as_str()).map_or(0, |topic| topic.partitions.len());
-    asked.count.saturating_sub(i32::try_from(present).unwrap_or(i32::MAX))
+fn added(context: ControllerContext<'_>, requested: &CreatePartitionsTopic) -> i32 {
+    let current =
+        context.image.topic_by_name(requested.name.as_str()).map_or(0, |topic| topic.partitions.len());
+    requested.count.saturating_sub(i32::try_from(current).unwrap_or(i32::MAX))
 }
 
-fn grow(
-    view: View<'_>,
+fn new_partition_records(
+    context: ControllerContext<'_>,
     rng: &mut impl Rng,
-    asked: &CreatePartitionsTopic,
-) -> Result<Vec<MetadataRecord>, Refusal> {
-    let name = asked.name.as_str();
-    let Some(topic) = view.image.topic_by_name(name) else {
+    requested: &CreatePartitionsTopic,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    let name = requested.name.as_str();
+    let Some(topic) = context.image.topic_by_name(name) else {
         let message = "This server does not host this topic-partition.";
-        return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message));
+        return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, message));
     };
-    let present = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-    let added = added(view, asked);
-    let invalid = |message: String| Err(Refusal::new(ErrorCode::InvalidPartitions, message));
+    let current = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+    let added = added(context, requested);
+    let invalid = |message: String| Err(ApiError::new(ErrorCode::InvalidPartitions, message));
     if added == 0 {
-        return invalid(format!("Topic already has {present} partition(s)."));
+        return invalid(format!("Topic already has {current} partition(s)."));
     }
     if added < 0 {
-        let wanted = asked.count;
+        let wanted = requested.count;
         return invalid(format!(
-            "The topic {name} currently has {present} partition(s); {wanted} would not be an increase."
+            "The topic {name} currently has {current} partition(s); {wanted} would not be an increase."
         ));
     }
     let replication_factor = topic.partitions.first_key_value().map_or(1, |(_, p)| p.replicas.len());
-    let replicas = match &asked.assignments {
-        Some(assignments) => check_assignments(view, topic, assignments, added, replication_factor)?,
+    let replicas = match &requested.assignments {
+        Some(assignments) => check_assignments(context, topic, assignments, added, replication_factor)?,
         None => {
             let replication_factor = i16::try_from(replication_factor).unwrap_or(i16::MAX);
-            place(view.image, added, replication_factor, rng)?
+            place(context.image, added, replication_factor, rng)?
         }
     };
-    let numbered = (present..).zip(replicas);
+    let numbered = (current..).zip(replicas);
     Ok(numbered
-        .map(|(number, replicas)| first_state(view.image, topic.id, number, &replicas).into())
+        .map(|(number, replicas)| initial_partition_record(context.image, topic.id, number, &replicas).into())
         .collect())
 }
 
 /// Validates the request's manual assignment and returns the replicas of each new partition.
 fn check_assignments(
-    view: View<'_>,
+    context: ControllerContext<'_>,
     topic: &TopicImage,
     assignments: &[CreatePartitionsAssignment],
     added: i32,
     replication_factor: usize,
-) -> Result<Vec<Vec<NodeId>>, Refusal> {
-    let invalid = |message: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
+) -> Result<Vec<Vec<NodeId>>, ApiError> {
+    let invalid = |message: String| Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message));
     if i32::try_from(assignments.len()) != Ok(added) {
         let given = assignments.len();
         return invalid(format!(
@@ -118,7 +120,7 @@ fn check_assignments(
     let mut all = Vec::with_capacity(assignments.len());
     for (number, assignment) in (topic.partitions.len()..).zip(assignments) {
         let replicas: Vec<NodeId> = assignment.broker_ids.iter().map(|b| NodeId(b.0)).collect();
-        check_replicas(view.image, &replicas)?;
+        check_replicas(context.image, &replicas)?;
         if replicas.len() != replication_factor {
             let given = replicas.len();
             return invalid(format!(
@@ -126,7 +128,7 @@ fn check_assignments(
                  consistent with previous partitions, which have {replication_factor} replica(s)."
             ));
         }
-        if !replicas.iter().any(|n| view.image.is_active(*n)) {
+        if !replicas.iter().any(|n| context.image.is_active(*n)) {
             return invalid(format!(
                 "All brokers specified in the manual partition assignment for partition {number} are fenced or in \
                  controlled shutdown."

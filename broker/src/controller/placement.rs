@@ -9,15 +9,15 @@ use crate::wire::ErrorCode;
 
 /// The reason why a request, or a part of it, is rejected: an error code and an error message.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Refusal {
+pub(super) struct ApiError {
     pub(super) code: ErrorCode,
     pub(super) message: String,
 }
 
-impl Refusal {
+impl ApiError {
     /// Creates a rejection with the given error code and message.
     pub(super) fn new(code: ErrorCode, message: impl Into<String>) -> Self {
-        Refusal { code, message: message.into() }
+        ApiError { code, message: message.into() }
     }
 }
 
@@ -30,14 +30,14 @@ struct Rack {
 
 impl Rack {
     /// Returns the rack's live brokers followed by its fenced ones, each list rotated left by `by`.
-    fn turned(&self, by: usize) -> impl Iterator<Item = NodeId> + use<> {
-        let turn = |list: &Vec<NodeId>| {
+    fn rotated(&self, by: usize) -> impl Iterator<Item = NodeId> + use<> {
+        let rotate = |list: &Vec<NodeId>| {
             let mut list = list.clone();
             let by = by % list.len().max(1);
             list.rotate_left(by);
             list.into_iter()
         };
-        turn(&self.live).chain(turn(&self.fenced))
+        rotate(&self.live).chain(rotate(&self.fenced))
     }
 }
 
@@ -57,7 +57,7 @@ pub(super) fn place(
     partitions: i32,
     replication_factor: i16,
     rng: &mut impl Rng,
-) -> Result<Vec<Vec<NodeId>>, Refusal> {
+) -> Result<Vec<Vec<NodeId>>, ApiError> {
     let mut by_name: VecMap<Option<&str>, Rack> = VecMap::new();
     for broker in image.brokers.values().filter(|b| !b.in_controlled_shutdown && !b.is_cordoned()) {
         let rack = by_name.entry(broker.rack.as_deref()).or_default();
@@ -67,19 +67,19 @@ pub(super) fn place(
     let live: usize = racks.iter().map(|rack| rack.live.len()).sum();
     let registered = live + racks.iter().map(|rack| rack.fenced.len()).sum::<usize>();
     let wanted = usize::try_from(replication_factor).unwrap_or(0);
-    let refuse = |why: String| {
-        let message = format!("Unable to replicate the partition {replication_factor} time(s): {why}");
-        Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message))
+    let reject = |reason: String| {
+        let message = format!("Unable to replicate the partition {replication_factor} time(s): {reason}");
+        Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message))
     };
     if wanted > registered {
         let usable = if image.brokers.values().any(|b| b.is_cordoned()) { " and not cordoned" } else { "" };
-        return refuse(format!(
+        return reject(format!(
             "The target replication factor of {replication_factor} cannot be reached because only \
              {registered} broker(s) are registered{usable}."
         ));
     }
     if live == 0 {
-        return refuse("All brokers are currently fenced.".into());
+        return reject("All brokers are currently fenced.".into());
     }
     let start = rng.gen_range(0..live);
     let numbers = 0..usize::try_from(partitions).unwrap_or(0);
@@ -90,9 +90,9 @@ pub(super) fn place(
 /// total.
 fn stripe(racks: &[Rack], start: usize, number: usize, wanted: usize) -> Vec<NodeId> {
     let count = racks.len();
-    let mut brokers: Vec<_> = racks.iter().map(|rack| rack.turned(start + number / count)).collect();
-    let in_turn = (0..count).map(|i| (start + number + i) % count);
-    let first = in_turn.clone().find(|rack| !racks[*rack].live.is_empty()).unwrap_or(0);
+    let mut brokers: Vec<_> = racks.iter().map(|rack| rack.rotated(start + number / count)).collect();
+    let rack_order = (0..count).map(|i| (start + number + i) % count);
+    let first = rack_order.clone().find(|rack| !racks[*rack].live.is_empty()).unwrap_or(0);
     let mut replicas = Vec::with_capacity(wanted);
     for rack in (first..).map(|i| i % count) {
         if replicas.len() == wanted {

@@ -1,7 +1,7 @@
 //! The controller's interface to the node that hosts it.
 
-use super::facts;
-use super::refusals;
+use super::events;
+use super::not_controller;
 use super::term::Term;
 use crate::config::NodeConfig;
 use crate::defects::Defect;
@@ -46,9 +46,9 @@ impl Controller {
     ///
     /// A batch from a later epoch ends the term, even before the resignation is signalled. Its offsets may be
     /// those of records that this controller wrote and lost, which must not be reported as committed.
-    pub fn committed(&mut self, batch: &CommittedBatch, now: Instant, out: &mut Outbox) {
+    pub fn handle_commit(&mut self, batch: &CommittedBatch, now: Instant, out: &mut Outbox) {
         if self.term.as_ref().is_some_and(|term| term.epoch() < batch.epoch) {
-            self.resigned(now, out);
+            self.on_resignation(now, out);
         }
         let mut delta = MetadataDelta::default();
         for (offset, bytes) in &batch.records {
@@ -59,21 +59,21 @@ impl Controller {
             if let Some(kept) = &mut self.unreverted {
                 kept.apply(*offset, &record, &mut MetadataDelta::default());
             }
-            let fact = facts::apply(&mut self.committed, *offset, &record, &mut delta, &self.config);
-            if let Some(fact) = fact {
-                out.fact(Observation::MetadataCommitted { offset: *offset, fact });
+            let observation = events::apply(&mut self.committed, *offset, &record, &mut delta, &self.config);
+            if let Some(observation) = observation {
+                out.emit(Observation::MetadataCommitted { offset: *offset, record: observation });
             }
         }
-        self.committed.applied_to(batch.last_offset, batch.epoch);
+        self.committed.advance_applied(batch.last_offset, batch.epoch);
         if let Some(term) = &mut self.term {
-            term.committed_to(batch.last_offset, out);
+            term.complete_up_to(batch.last_offset, out);
         }
     }
 
     /// Replaces the committed image with a snapshot. The snapshot comes from another leader, so any current
     /// term ends. A record that cannot be decoded halts the node.
     pub fn load_snapshot(&mut self, snapshot: &MetadataSnapshot, now: Instant, out: &mut Outbox) {
-        self.resigned(now, out);
+        self.on_resignation(now, out);
         match MetadataImage::from_snapshot(snapshot) {
             Ok(image) => self.committed = image,
             Err(error) => out.halt(format!("metadata snapshot at offset {}: {error}", snapshot.end_offset)),
@@ -81,35 +81,35 @@ impl Controller {
     }
 
     /// Makes this the active controller. Call it once the node leads the quorum and all records of earlier
-    /// leaders have been passed to [`Controller::committed`].
-    pub fn became_leader(
+    /// leaders have been passed to [`Controller::handle_commit`].
+    pub fn on_election(
         &mut self,
         epoch: LeaderEpoch,
         now: Instant,
         log: &mut dyn MetadataLog,
         out: &mut Outbox,
     ) {
-        self.resigned(now, out);
+        self.on_resignation(now, out);
         let base = self.unreverted.as_ref().unwrap_or(&self.committed);
         // If the first write is rejected, leadership is already lost and no term begins.
         if let Ok(term) = Term::begin(&self.config, self.seed, base, epoch, now, log) {
             self.term = Some(term);
-            out.fact(Observation::ControllerActive { epoch, active: true });
+            out.emit(Observation::ControllerActive { epoch, active: true });
         }
     }
 
     /// Handles the loss of quorum leadership: discards uncommitted state and fails pending requests with
     /// NOT_CONTROLLER (CTL-1).
-    pub fn resigned(&mut self, _now: Instant, out: &mut Outbox) {
+    pub fn on_resignation(&mut self, _now: Instant, out: &mut Outbox) {
         if let Some(term) = self.term.take() {
             let epoch = term.epoch();
-            let ahead = term.end(out);
-            self.unreverted = self.config.defects.has(Defect::NoRevertOnResign).then_some(ahead);
-            out.fact(Observation::ControllerActive { epoch, active: false });
+            let uncommitted = term.end(out);
+            self.unreverted = self.config.defects.has(Defect::NoRevertOnResign).then_some(uncommitted);
+            out.emit(Observation::ControllerActive { epoch, active: false });
         }
     }
 
-    /// Handles a controller request (any API listed in `refusals`) from a broker, or forwarded by one.
+    /// Handles a controller request (any API listed in `not_controller`) from a broker, or forwarded by one.
     /// Responds with NOT_CONTROLLER if this is not the active controller. Any other request closes the
     /// connection.
     pub fn handle_request(
@@ -120,13 +120,13 @@ impl Controller {
         log: &mut dyn MetadataLog,
         out: &mut Outbox,
     ) {
-        let Some(refusal) = refusals::not_controller(to.api_version, &request) else {
+        let Some(error_response) = not_controller::not_controller(to.api_version, &request) else {
             out.list.push(Outgoing::Disconnect { to });
             return;
         };
         match &mut self.term {
-            Some(term) => term.handle_request(to, request, refusal, now, log, out),
-            None => out.reply(to, refusal),
+            Some(term) => term.handle_request(to, request, error_response, now, log, out),
+            None => out.reply(to, error_response),
         }
     }
 

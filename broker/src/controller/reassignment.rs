@@ -5,10 +5,10 @@
 //! the last of them is the second record: it leaves only target replicas in the replica list and the ISR
 //! (CTL-7). If the target is already in sync, only the second record is written.
 
-use super::elections::{Election, PartitionChange, topic_settings};
-use super::placement::Refusal;
+use super::elections::{Election, PartitionChangeBuilder, effective_topic_config};
+use super::placement::ApiError;
 use super::topic_rules::check_replicas;
-use super::{Decision, View, elr};
+use super::{ControllerContext, ControllerResult, elr};
 use crate::collections::VecSet;
 use crate::ids::NodeId;
 use crate::metadata::{
@@ -50,7 +50,7 @@ impl Assignment {
     }
 
     /// Returns an assignment with no reassignment in progress.
-    pub(super) fn settled(replicas: Vec<NodeId>) -> Self {
+    pub(super) fn stable(replicas: Vec<NodeId>) -> Self {
         Assignment { replicas, adding: Vec::new(), removing: Vec::new() }
     }
 
@@ -60,10 +60,10 @@ impl Assignment {
     /// Differs from Kafka: a replica that an earlier reassignment was adding stays marked as adding if the
     /// new target also contains it. Kafka compares with all current replicas and unmarks it, so a
     /// cancellation would keep it.
-    fn towards(target: &[NodeId], partition: &PartitionRegistration) -> Self {
-        let present = &partition.replicas;
-        let is_new = |n: &NodeId| !present.contains(n) || partition.adding.contains(n);
-        let removing: Vec<NodeId> = present.iter().copied().filter(|n| !target.contains(n)).collect();
+    fn reassigning_to(target: &[NodeId], partition: &PartitionRegistration) -> Self {
+        let current = &partition.replicas;
+        let is_new = |n: &NodeId| !current.contains(n) || partition.adding.contains(n);
+        let removing: Vec<NodeId> = current.iter().copied().filter(|n| !target.contains(n)).collect();
         Assignment {
             replicas: target.iter().chain(&removing).copied().collect(),
             adding: target.iter().copied().filter(is_new).collect(),
@@ -74,7 +74,11 @@ impl Assignment {
     /// Writes into `record` the differences from the partition's current assignment. Removing a replica bumps
     /// the leader epoch even if the leader is unchanged, because the removed replica may still consider
     /// itself in sync (CTL-7, KAFKA-14190).
-    pub(super) fn note_changes(&self, partition: &PartitionRegistration, record: &mut PartitionChangeRecord) {
+    pub(super) fn record_changes(
+        &self,
+        partition: &PartitionRegistration,
+        record: &mut PartitionChangeRecord,
+    ) {
         let changed = |new: &Vec<NodeId>, old: &Vec<NodeId>| (new != old).then(|| new.clone());
         record.replicas = changed(&self.replicas, &partition.replicas);
         record.adding = changed(&self.adding, &partition.adding);
@@ -90,7 +94,7 @@ impl Assignment {
 /// in the ISR, and so must all remaining replicas if the replication factor decreases. Otherwise a remaining
 /// replica that is out of sync does not delay completion. Source:
 /// `PartitionReassignmentReplicas.maybeCompleteReassignment`.
-pub(super) fn completed(assignment: &Assignment, isr: &[NodeId]) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
+pub(super) fn try_complete(assignment: &Assignment, isr: &[NodeId]) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
     if assignment.adding.is_empty() && assignment.removing.is_empty() {
         return None;
     }
@@ -110,29 +114,33 @@ pub(super) fn completed(assignment: &Assignment, isr: &[NodeId]) -> Option<(Vec<
 /// Source: KIP-455, KIP-860, `alterPartitionReassignments`.
 ///
 /// Differs from Kafka: if a partition appears twice in a request, the second entry is rejected.
-pub(super) fn alter_reassignments(view: View<'_>, request: &AlterPartitionReassignmentsRequest) -> Decision {
+pub(super) fn alter_reassignments(
+    context: ControllerContext<'_>,
+    request: &AlterPartitionReassignmentsRequest,
+) -> ControllerResult {
     let mut records: Vec<MetadataRecord> = Vec::new();
     let mut responses = Vec::with_capacity(request.topics.len());
     let mut seen = VecSet::new();
     for topic in &request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        for asked in &topic.partitions {
+        for requested in &topic.partitions {
             let name = topic.name.as_str();
-            let change = if seen.insert((name, asked.partition_index)) {
+            let change = if seen.insert((name, requested.partition_index)) {
                 let keep_count = !request.allow_replication_factor_change;
-                alter_one(view, name, asked, keep_count)
+                alter_one(context, name, requested, keep_count)
             } else {
-                Err(Refusal::new(ErrorCode::InvalidRequest, "The partition is named more than once."))
+                Err(ApiError::new(ErrorCode::InvalidRequest, "The partition is named more than once."))
             };
-            let answer = ReassignablePartitionResponse::default().with_partition_index(asked.partition_index);
+            let result =
+                ReassignablePartitionResponse::default().with_partition_index(requested.partition_index);
             partitions.push(match change {
                 Ok(record) => {
                     records.extend(record.map(MetadataRecord::from));
-                    answer.with_error_code(NO_ERROR).with_error_message(None)
+                    result.with_error_code(NO_ERROR).with_error_message(None)
                 }
-                Err(refusal) => answer
-                    .with_error_code(refusal.code.code())
-                    .with_error_message(Some(StrBytes::from_string(refusal.message))),
+                Err(error) => result
+                    .with_error_code(error.code.code())
+                    .with_error_message(Some(StrBytes::from_string(error.message))),
             });
         }
         responses.push(
@@ -143,47 +151,51 @@ pub(super) fn alter_reassignments(view: View<'_>, request: &AlterPartitionReassi
         .with_allow_replication_factor_change(request.allow_replication_factor_change)
         .with_error_message(None)
         .with_responses(responses);
-    Decision { records, response: response.into() }
+    ControllerResult { records, response: response.into() }
 }
 
 fn alter_one(
-    view: View<'_>,
+    context: ControllerContext<'_>,
     topic: &str,
-    asked: &ReassignablePartition,
+    requested: &ReassignablePartition,
     keep_count: bool,
-) -> Result<Option<PartitionChangeRecord>, Refusal> {
-    let found = view.image.topic_by_name(topic).and_then(|topic| {
-        let partition = topic.partitions.get(&asked.partition_index)?;
+) -> Result<Option<PartitionChangeRecord>, ApiError> {
+    let found = context.image.topic_by_name(topic).and_then(|topic| {
+        let partition = topic.partitions.get(&requested.partition_index)?;
         Some((topic, partition))
     });
     let Some((topic, partition)) = found else {
-        let message = format!("Unable to find partition {topic}:{}.", asked.partition_index);
-        return Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message));
+        let message = format!("Unable to find partition {topic}:{}.", requested.partition_index);
+        return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, message));
     };
-    let change = PartitionChange::new(view, topic, asked.partition_index, partition);
+    let change = PartitionChangeBuilder::new(context, topic, requested.partition_index, partition);
     let change = change.election(Election::Online);
-    let change = match &asked.replicas {
-        None => cancel(view, topic, partition, change)?,
+    let change = match &requested.replicas {
+        None => cancel(context, topic, partition, change)?,
         Some(target) => {
             let target: Vec<NodeId> = target.iter().map(|b| NodeId(b.0)).collect();
-            check_replicas(view.image, &target)?;
-            check_count(partition, &target, keep_count)?;
-            change.target_assignment(Assignment::towards(&target, partition))
+            check_replicas(context.image, &target)?;
+            check_replication_factor(partition, &target, keep_count)?;
+            change.target_assignment(Assignment::reassigning_to(&target, partition))
         }
     };
-    Ok(change.build(|n| view.image.is_active(n)))
+    Ok(change.build(|n| context.image.is_active(n)))
 }
 
 /// Rejects a change of the replication factor if `keep` is set, that is, if `allow_replication_factor_change`
 /// is false (KIP-860).
-fn check_count(partition: &PartitionRegistration, target: &[NodeId], keep: bool) -> Result<(), Refusal> {
-    let present = partition.replicas.len() - partition.adding.len();
-    if keep && present != target.len() {
+fn check_replication_factor(
+    partition: &PartitionRegistration,
+    target: &[NodeId],
+    keep: bool,
+) -> Result<(), ApiError> {
+    let current = partition.replicas.len() - partition.adding.len();
+    if keep && current != target.len() {
         let message = format!(
-            "The replication factor is changed from {present} to {} and that is not allowed.",
+            "The replication factor is changed from {current} to {} and that is not allowed.",
             target.len()
         );
-        return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
+        return Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message));
     }
     Ok(())
 }
@@ -192,28 +204,28 @@ fn check_count(partition: &PartitionRegistration, target: &[NodeId], keep: bool)
 /// them is in sync, the first becomes the ISR. That is an unclean election and requires
 /// `unclean.leader.election.enable`.
 fn cancel<'a>(
-    view: View<'_>,
+    context: ControllerContext<'_>,
     topic: &TopicImage,
     partition: &PartitionRegistration,
-    change: PartitionChange<'a>,
-) -> Result<PartitionChange<'a>, Refusal> {
+    change: PartitionChangeBuilder<'a>,
+) -> Result<PartitionChangeBuilder<'a>, ApiError> {
     if partition.adding.is_empty() && partition.removing.is_empty() {
         let message = "No partition reassignment is in progress.";
-        return Err(Refusal::new(ErrorCode::NoReassignmentInProgress, message));
+        return Err(ApiError::new(ErrorCode::NoReassignmentInProgress, message));
     }
     let original = |list: &[NodeId]| -> Vec<NodeId> {
         list.iter().copied().filter(|n| !partition.adding.contains(n)).collect()
     };
     let (replicas, isr) = (original(&partition.replicas), original(&partition.isr));
-    let may_lose = topic_settings(view, &topic.name).unclean_leader_election;
+    let may_lose = effective_topic_config(context, &topic.name).unclean_leader_election;
     if isr.is_empty() && !may_lose {
         let message = "Unable to revert the assignment, because it would require an unclean leader election.";
-        return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
+        return Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message));
     }
-    if isr.is_empty() && elr::is_enabled(view) {
+    if isr.is_empty() && elr::is_enabled(context) {
         // The ISR may stay empty until an original replica can lead. A fenced replica must not be put in it.
         let change = change.target_isr(Vec::new()).election(Election::Unclean);
-        return Ok(change.target_assignment(Assignment::settled(replicas)));
+        return Ok(change.target_assignment(Assignment::stable(replicas)));
     }
     if isr.is_empty() {
         let first = replicas[..1].to_vec();
@@ -221,9 +233,9 @@ fn cancel<'a>(
             .target_isr(first)
             .target_recovery(LeaderRecoveryState::Recovering)
             .election(Election::Unclean);
-        return Ok(change.target_assignment(Assignment::settled(replicas)));
+        return Ok(change.target_assignment(Assignment::stable(replicas)));
     }
-    Ok(change.target_isr(isr).target_assignment(Assignment::settled(replicas)))
+    Ok(change.target_isr(isr).target_assignment(Assignment::stable(replicas)))
 }
 
 /// Handles a ListPartitionReassignments request. A null topic list means all topics. Topics and partitions
@@ -231,7 +243,7 @@ fn cancel<'a>(
 pub(super) fn list_reassignments(
     image: &MetadataImage,
     request: &ListPartitionReassignmentsRequest,
-) -> Decision {
+) -> ControllerResult {
     let of_topic = |topic: &TopicImage, only: Option<&[i32]>| {
         let partitions: Vec<_> = topic
             .partitions
@@ -243,18 +255,20 @@ pub(super) fn list_reassignments(
             .map(|(number, p)| ongoing(*number, p))
             .collect();
         let name = TopicName(StrBytes::from_string(topic.name.to_string()));
-        let answer = OngoingTopicReassignment::default().with_name(name).with_partitions(partitions);
-        (!answer.partitions.is_empty()).then_some(answer)
+        let result = OngoingTopicReassignment::default().with_name(name).with_partitions(partitions);
+        (!result.partitions.is_empty()).then_some(result)
     };
     let topics = match &request.topics {
         None => image.topics.values().filter_map(|topic| of_topic(topic, None)).collect(),
         Some(topics) => topics
             .iter()
-            .filter_map(|asked| of_topic(image.topic_by_name(&asked.name)?, Some(&asked.partition_indexes)))
+            .filter_map(|requested| {
+                of_topic(image.topic_by_name(&requested.name)?, Some(&requested.partition_indexes))
+            })
             .collect(),
     };
     let response = ListPartitionReassignmentsResponse::default().with_error_message(None).with_topics(topics);
-    Decision { records: Vec::new(), response: response.into() }
+    ControllerResult { records: Vec::new(), response: response.into() }
 }
 
 fn ongoing(number: i32, partition: &PartitionRegistration) -> OngoingPartitionReassignment {
@@ -281,7 +295,7 @@ mod tests {
 
     fn reassign(p: &mut PartitionRegistration, target: &[i32]) -> Option<PartitionChangeRecord> {
         let change = change_of(p);
-        let change = change.target_assignment(Assignment::towards(&nodes(target), p)).build(|_| true);
+        let change = change.target_assignment(Assignment::reassigning_to(&nodes(target), p)).build(|_| true);
         if let Some(change) = &change {
             p.merge(change);
         }

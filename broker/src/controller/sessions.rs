@@ -8,7 +8,7 @@ use crate::metadata::MetadataImage;
 use crate::time::{Duration, Instant, TimerQueue};
 
 #[derive(Debug, Clone, Copy)]
-struct Contact {
+struct HeartbeatState {
     broker_epoch: BrokerEpoch,
     /// The metadata offset in the broker's last heartbeat, or -1 if there was none yet.
     metadata_offset: Offset,
@@ -25,7 +25,7 @@ pub(super) struct Sessions {
     /// The schedule of checks for expired sessions: the start time and the period in microseconds. Source:
     /// `QuorumController.maybeFenceStaleBrokerPeriodNs`.
     checks: (Instant, u64),
-    contacts: VecMap<NodeId, Contact>,
+    brokers: VecMap<NodeId, HeartbeatState>,
     expiry: TimerQueue<NodeId>,
 }
 
@@ -38,7 +38,7 @@ impl Sessions {
         let period = config.delays.session_checks.map_or(0, |count| (timeout / count).as_micros() as u64);
         let checks = (now, period.max(1));
         let mut sessions =
-            Sessions { timeout, checks, contacts: VecMap::new(), expiry: TimerQueue::default() };
+            Sessions { timeout, checks, brokers: VecMap::new(), expiry: TimerQueue::default() };
         for broker in image.brokers.values() {
             sessions.register(broker.id, broker.broker_epoch);
             if !broker.fenced {
@@ -52,14 +52,14 @@ impl Sessions {
     /// brokers that keep sending heartbeats. A session also outlasts a controlled shutdown, so the next
     /// incarnation must wait for it to expire. Source: `BrokerHeartbeatTracker.hasValidSession`.
     pub(super) fn is_valid(&self, broker: NodeId, epoch: BrokerEpoch, now: Instant) -> bool {
-        self.contacts.get(&broker).is_some_and(|c| c.broker_epoch == epoch)
+        self.brokers.get(&broker).is_some_and(|c| c.broker_epoch == epoch)
             && self.expiry.deadline(&broker).is_some_and(|at| at > now)
     }
 
     /// Records a broker registration. The session of a new broker epoch starts with its first heartbeat.
     pub(super) fn register(&mut self, broker: NodeId, epoch: BrokerEpoch) {
-        let contact = Contact { broker_epoch: epoch, metadata_offset: -1, shutdown_offset: None };
-        let before = self.contacts.insert(broker, contact);
+        let state = HeartbeatState { broker_epoch: epoch, metadata_offset: -1, shutdown_offset: None };
+        let before = self.brokers.insert(broker, state);
         if before.is_some_and(|old| old.broker_epoch != epoch) {
             self.expiry.cancel(&broker);
         }
@@ -75,12 +75,12 @@ impl Sessions {
         written: Offset,
         now: Instant,
     ) {
-        let Some(contact) = self.contacts.get_mut(&broker) else { return };
-        contact.metadata_offset = metadata_offset;
+        let Some(state) = self.brokers.get_mut(&broker) else { return };
+        state.metadata_offset = metadata_offset;
         match next {
-            BrokerState::Fenced | BrokerState::ShutdownNow => contact.shutdown_offset = None,
+            BrokerState::Fenced | BrokerState::ShutdownNow => state.shutdown_offset = None,
             BrokerState::ControlledShutdown => {
-                contact.shutdown_offset.get_or_insert(written);
+                state.shutdown_offset.get_or_insert(written);
             }
             BrokerState::Unfenced => {}
         }
@@ -90,13 +90,13 @@ impl Sessions {
     /// Returns the metadata offset that all active brokers must reach before this broker may shut down, or
     /// `None` if it has not requested a controlled shutdown since this controller became active.
     pub(super) fn shutdown_offset(&self, broker: NodeId) -> Option<Offset> {
-        self.contacts.get(&broker)?.shutdown_offset
+        self.brokers.get(&broker)?.shutdown_offset
     }
 
     /// Returns the lowest metadata offset reported by an active broker, or `Offset::MAX` if there is no
     /// active broker.
     pub(super) fn lowest_active_offset(&self, image: &MetadataImage) -> Offset {
-        self.contacts
+        self.brokers
             .iter()
             .filter(|(id, c)| c.shutdown_offset.is_none() && image.broker(**id).is_some_and(|b| !b.fenced))
             .map(|(_, c)| c.metadata_offset)
@@ -109,9 +109,9 @@ impl Sessions {
         while self.next_deadline().is_some_and(|at| at <= now)
             && let Some(broker) = self.expiry.pop_due(now)
         {
-            if let Some(contact) = self.contacts.get_mut(&broker) {
-                contact.shutdown_offset = None;
-                return Some((broker, contact.broker_epoch));
+            if let Some(state) = self.brokers.get_mut(&broker) {
+                state.shutdown_offset = None;
+                return Some((broker, state.broker_epoch));
             }
         }
         None

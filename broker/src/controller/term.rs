@@ -4,16 +4,17 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
 use super::alter_partition::alter_partition;
-use super::brokers::{self, Heartbeat};
+use super::brokers::{self, HeartbeatResult};
 use super::client_quotas::alter_client_quotas;
-use super::deferred::Deferred;
+use super::deferred::DeferredQueue;
 use super::elect_leaders::elect_leaders;
 use super::preferred::balance_leaders;
 use super::producer_ids::allocate_producer_ids;
 use super::sessions::Sessions;
 use super::unclean::elect_unclean_leaders;
 use super::{
-    Decision, View, configs, features, legacy_configs, log_dirs, partitions, reassignment, topics, unregister,
+    ControllerContext, ControllerResult, configs, features, legacy_configs, log_dirs, partitions,
+    reassignment, topics, unregister,
 };
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::defects::{Defect, DefectSet};
@@ -40,7 +41,7 @@ pub(super) struct Term {
     current: MetadataImage,
     next_offset: Offset,
     sessions: Sessions,
-    deferred: Deferred,
+    deferred: DeferredQueue,
     next_noop: Option<Instant>,
     next_balance: Option<Instant>,
     next_unclean: Instant,
@@ -89,7 +90,7 @@ impl Term {
         for (offset, record) in (last + 1 - first.len() as i64..).zip(&first) {
             current.apply(offset, record, &mut MetadataDelta::default());
         }
-        current.applied_to(last, epoch);
+        current.advance_applied(last, epoch);
         // One random stream per term, so a node that boots twice with the same seed never generates a
         // duplicate topic id.
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -102,7 +103,7 @@ impl Term {
             sessions: Sessions::begin(config, &current, now),
             current,
             next_offset: last + 1,
-            deferred: Deferred::new(committed.applied_offset),
+            deferred: DeferredQueue::new(committed.applied_offset),
             next_noop: next_noop(&config.broker, now),
             next_balance: next_balance(&config.broker, now),
             next_unclean: next_unclean(&config.broker, now),
@@ -120,20 +121,20 @@ impl Term {
         &self.current
     }
 
-    fn view(&self) -> View<'_> {
-        View { image: &self.current, settings: &self.settings, defects: &self.defects }
+    fn context(&self) -> ControllerContext<'_> {
+        ControllerContext { image: &self.current, settings: &self.settings, defects: &self.defects }
     }
 
     /// Ends the term and fails all pending requests with NOT_CONTROLLER. Returns the term's image, whose
     /// uncommitted changes must be discarded.
     pub(super) fn end(self, out: &mut Outbox) -> MetadataImage {
-        self.deferred.refuse_all(out);
+        self.deferred.fail_all(out);
         self.current
     }
 
     /// Sends the pending responses that wait for an offset up to `offset`, which is now committed.
-    pub(super) fn committed_to(&mut self, offset: Offset, out: &mut Outbox) {
-        self.deferred.committed_to(offset, out);
+    pub(super) fn complete_up_to(&mut self, offset: Offset, out: &mut Outbox) {
+        self.deferred.complete_up_to(offset, out);
     }
 
     /// Advances `next_offset` past any control records that the Raft layer has appended itself (KIP-853).
@@ -163,7 +164,7 @@ impl Term {
         for (offset, record) in (self.next_offset..).zip(records) {
             self.current.apply(offset, record, &mut delta);
         }
-        self.current.applied_to(last, self.epoch);
+        self.current.advance_applied(last, self.epoch);
         self.next_offset = last + 1;
         Ok(())
     }
@@ -174,74 +175,79 @@ impl Term {
     fn write_and_respond(
         &mut self,
         to: ReplyTo,
-        decision: Decision,
-        refusal: Response,
+        result: ControllerResult,
+        error_response: Response,
         now: Instant,
         log: &mut dyn MetadataLog,
         out: &mut Outbox,
     ) -> bool {
-        if self.write(&decision.records, now, log).is_err() {
-            out.reply(to, refusal);
+        if self.write(&result.records, now, log).is_err() {
+            out.reply(to, error_response);
             return false;
         }
         let offset = match self.defects.has(Defect::UncommittedReads) {
             true => self.deferred.committed(),
             false => self.next_offset - 1,
         };
-        self.deferred.answer_at(offset, to, decision.response, refusal, out);
+        self.deferred.respond_at(offset, to, result.response, error_response, out);
         true
     }
 
-    /// Handles one request. `refusal` is its NOT_CONTROLLER response.
+    /// Handles one request. `error_response` is its NOT_CONTROLLER response.
     pub(super) fn handle_request(
         &mut self,
         to: ReplyTo,
         request: Request,
-        refusal: Response,
+        error_response: Response,
         now: Instant,
         log: &mut dyn MetadataLog,
         out: &mut Outbox,
     ) {
         self.catch_up_with(log);
-        let decision = match &request {
-            Request::BrokerRegistration(r) => return self.register(to, r, refusal, now, log, out),
-            Request::BrokerHeartbeat(r) => return self.heartbeat(to, r, refusal, now, log, out),
-            Request::AlterPartition(r) => alter_partition(self.view(), to.api_version, r),
-            Request::ElectLeaders(r) => elect_leaders(self.view(), to.api_version, r),
+        let result = match &request {
+            Request::BrokerRegistration(r) => return self.register(to, r, error_response, now, log, out),
+            Request::BrokerHeartbeat(r) => return self.heartbeat(to, r, error_response, now, log, out),
+            Request::AlterPartition(r) => alter_partition(self.context(), to.api_version, r),
+            Request::ElectLeaders(r) => elect_leaders(self.context(), to.api_version, r),
             Request::CreateTopics(r) => {
                 topics::create_topics(&self.current, &self.settings, &mut self.rng, r)
             }
             Request::DeleteTopics(r) => topics::delete_topics(&self.current, to.api_version, r),
             Request::CreatePartitions(r) => {
-                let view = View { image: &self.current, settings: &self.settings, defects: &self.defects };
-                partitions::create_partitions(view, &mut self.rng, r)
+                let context = ControllerContext {
+                    image: &self.current,
+                    settings: &self.settings,
+                    defects: &self.defects,
+                };
+                partitions::create_partitions(context, &mut self.rng, r)
             }
-            Request::AssignReplicasToDirs(r) => log_dirs::assign(self.view(), r),
-            Request::UnregisterBroker(r) => unregister::unregister_broker(self.view(), r),
-            Request::AlterConfigs(r) => legacy_configs::replace_configs(self.view(), r),
-            Request::IncrementalAlterConfigs(r) => configs::alter_configs(self.view(), r),
-            Request::AlterClientQuotas(r) => alter_client_quotas(self.view(), r),
+            Request::AssignReplicasToDirs(r) => log_dirs::assign(self.context(), r),
+            Request::UnregisterBroker(r) => unregister::unregister_broker(self.context(), r),
+            Request::AlterConfigs(r) => legacy_configs::replace_configs(self.context(), r),
+            Request::IncrementalAlterConfigs(r) => configs::alter_configs(self.context(), r),
+            Request::AlterClientQuotas(r) => alter_client_quotas(self.context(), r),
             Request::UpdateFeatures(r) => features::update_features(&self.current, to.api_version, r),
-            Request::AlterPartitionReassignments(r) => reassignment::alter_reassignments(self.view(), r),
+            Request::AlterPartitionReassignments(r) => reassignment::alter_reassignments(self.context(), r),
             Request::ListPartitionReassignments(r) => reassignment::list_reassignments(&self.current, r),
             Request::AllocateProducerIds(r) => allocate_producer_ids(&self.current, r),
-            _ => return out.reply(to, refusal),
+            _ => return out.reply(to, error_response),
         };
-        self.write_and_respond(to, decision, refusal, now, log, out);
+        self.write_and_respond(to, result, error_response, now, log, out);
     }
 
     fn register(
         &mut self,
         to: ReplyTo,
         request: &BrokerRegistrationRequest,
-        refusal: Response,
+        error_response: Response,
         now: Instant,
         log: &mut dyn MetadataLog,
         out: &mut Outbox,
     ) {
-        let cluster = brokers::Cluster { id: &self.cluster_id, view: self.view(), sessions: &self.sessions };
+        let cluster =
+            brokers::Cluster { id: &self.cluster_id, context: self.context(), sessions: &self.sessions };
         let registration = brokers::register(&cluster, self.next_offset, request, now);
-        let written = self.write_and_respond(to, registration.decision, refusal, now, log, out);
+        let written = self.write_and_respond(to, registration.result, error_response, now, log, out);
         if let (true, Some((broker, epoch))) = (written, registration.registered) {
             self.sessions.register(broker, epoch);
         }
@@ -251,16 +257,17 @@ impl Term {
         &mut self,
         to: ReplyTo,
         request: &BrokerHeartbeatRequest,
-        refusal: Response,
+        error_response: Response,
         now: Instant,
         log: &mut dyn MetadataLog,
         out: &mut Outbox,
     ) {
-        if self.write(&log_dirs::reported(self.view(), request), now, log).is_err() {
-            return out.reply(to, refusal);
+        if self.write(&log_dirs::heartbeat_records(self.context(), request), now, log).is_err() {
+            return out.reply(to, error_response);
         }
-        let Heartbeat { decision, broker, next } = brokers::heartbeat(self.view(), &self.sessions, request);
-        if !self.write_and_respond(to, decision, refusal, now, log, out) {
+        let HeartbeatResult { result, broker, next } =
+            brokers::heartbeat(self.context(), &self.sessions, request);
+        if !self.write_and_respond(to, result, error_response, now, log, out) {
             return;
         }
         if let Some(next) = next {
@@ -273,7 +280,7 @@ impl Term {
     pub(super) fn handle_timer(&mut self, now: Instant, log: &mut dyn MetadataLog) {
         self.catch_up_with(log);
         while let Some((broker, epoch)) = self.sessions.pop_expired(now) {
-            let records = brokers::fence_expired(self.view(), broker, epoch);
+            let records = brokers::fence_expired(self.context(), broker, epoch);
             // A rejected write means that the term is over. The resignation will follow.
             if self.write(&records, now, log).is_err() {
                 return;
@@ -286,12 +293,12 @@ impl Term {
         }
         if self.next_balance.is_some_and(|at| at <= now) {
             self.next_balance = next_balance(&self.settings, now);
-            let records = balance_leaders(self.view());
+            let records = balance_leaders(self.context());
             let _ = self.write(&records, now, log);
         }
         if self.next_unclean <= now {
             self.next_unclean = next_unclean(&self.settings, now);
-            let records = elect_unclean_leaders(self.view());
+            let records = elect_unclean_leaders(self.context());
             let _ = self.write(&records, now, log);
         }
     }

@@ -1,6 +1,6 @@
 //! Validation of topic names and manual replica assignments.
 
-use super::placement::Refusal;
+use super::placement::ApiError;
 use crate::collections::{VecSet, sort_by_key};
 use crate::ids::{METADATA_TOPIC, NodeId, topic_name_error};
 use crate::metadata::MetadataImage;
@@ -9,17 +9,17 @@ use crate::wire::messages::create_topics_request::CreatableReplicaAssignment;
 
 /// Validates the name of a new topic. Fails with INVALID_TOPIC_EXCEPTION or TOPIC_ALREADY_EXISTS. Source:
 /// Kafka's `Topic.validate`, `ReplicationControlManager.validateNewTopicNames`.
-pub(super) fn check_name(image: &MetadataImage, name: &str) -> Result<(), Refusal> {
-    let invalid = |why: &str| Err(Refusal::new(ErrorCode::InvalidTopicException, why));
-    if let Some(flaw) = topic_name_error(name) {
-        return invalid(&format!("Topic name is invalid: {flaw}"));
+pub(super) fn check_name(image: &MetadataImage, name: &str) -> Result<(), ApiError> {
+    let invalid = |reason: &str| Err(ApiError::new(ErrorCode::InvalidTopicException, reason));
+    if let Some(error) = topic_name_error(name) {
+        return invalid(&format!("Topic name is invalid: {error}"));
     }
     if name == METADATA_TOPIC {
         return invalid("Topic name is invalid: it is the metadata log's");
     }
     if image.topic_id(name).is_some() {
         let message = format!("Topic '{name}' already exists.");
-        return Err(Refusal::new(ErrorCode::TopicAlreadyExists, message));
+        return Err(ApiError::new(ErrorCode::TopicAlreadyExists, message));
     }
     // '.' and '_' collide in metric names.
     let plain = |s: &str| s.replace('.', "_");
@@ -36,8 +36,8 @@ pub(super) fn check_name(image: &MetadataImage, name: &str) -> Result<(), Refusa
 pub(super) fn check_assignments(
     image: &MetadataImage,
     assignments: &[CreatableReplicaAssignment],
-) -> Result<Vec<Vec<NodeId>>, Refusal> {
-    let invalid = |why: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, why));
+) -> Result<Vec<Vec<NodeId>>, ApiError> {
+    let invalid = |reason: String| Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, reason));
     let mut sorted: Vec<_> = assignments.iter().collect();
     sort_by_key(&mut sorted, |a| a.partition_index);
     let mut all: Vec<Vec<NodeId>> = Vec::with_capacity(sorted.len());
@@ -58,8 +58,8 @@ pub(super) fn check_assignments(
 /// Validates the replica list of one partition. Fails with INVALID_REPLICA_ASSIGNMENT if it is empty or
 /// contains a duplicate, unregistered or cordoned broker. Source:
 /// `ReplicationControlManager.validateManualPartitionAssignment`.
-pub(super) fn check_replicas(image: &MetadataImage, replicas: &[NodeId]) -> Result<(), Refusal> {
-    let invalid = |why: String| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, why));
+pub(super) fn check_replicas(image: &MetadataImage, replicas: &[NodeId]) -> Result<(), ApiError> {
+    let invalid = |reason: String| Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, reason));
     if replicas.is_empty() {
         return invalid("The manual partition assignment includes an empty replica list.".into());
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use rand::Rng;
 
-use super::Decision;
-use super::placement::{Refusal, place};
+use super::ControllerResult;
+use super::placement::{ApiError, place};
 use super::topic_rules::{check_assignments, check_name};
 use crate::collections::VecSet;
 use crate::config::{self, BrokerConfig, ConfigDef};
@@ -40,15 +40,15 @@ struct NewTopic {
 
 /// Checks the total number of partitions that one request creates. Above the limit, the whole request fails
 /// with POLICY_VIOLATION. Source: `ReplicationControlManager.validateTotalNumberOfPartitions`, KAFKA-17870.
-pub(super) fn check_total(partitions: i64) -> Result<(), Refusal> {
+pub(super) fn check_total(partitions: i64) -> Result<(), ApiError> {
     let message = "Excessively large number of partitions per request.";
-    let is_too_much = partitions > MAX_PARTITIONS_PER_REQUEST;
-    if is_too_much { Err(Refusal::new(ErrorCode::PolicyViolation, message)) } else { Ok(()) }
+    let exceeds_limit = partitions > MAX_PARTITIONS_PER_REQUEST;
+    if exceeds_limit { Err(ApiError::new(ErrorCode::PolicyViolation, message)) } else { Ok(()) }
 }
 
 /// Returns the number of partitions requested for a topic. An invalid count is treated as 0.
-fn partitions_asked(settings: &BrokerConfig, asked: &CreatableTopic) -> i64 {
-    match (asked.assignments.len(), asked.num_partitions) {
+fn requested_partitions(settings: &BrokerConfig, requested: &CreatableTopic) -> i64 {
+    match (requested.assignments.len(), requested.num_partitions) {
         (0, -1) => i64::from(settings.num_partitions),
         (0, count) => i64::from(count.max(0)),
         (assigned, _) => i64::try_from(assigned).unwrap_or(i64::MAX),
@@ -65,25 +65,25 @@ pub(super) fn create_topics(
     settings: &BrokerConfig,
     rng: &mut impl Rng,
     request: &CreateTopicsRequest,
-) -> Decision {
+) -> ControllerResult {
     let mut records = Vec::new();
     let mut results = Vec::with_capacity(request.topics.len());
     let mut seen = VecSet::new();
     let repeated: VecSet<&str> =
         request.topics.iter().map(|t| t.name.as_str()).filter(|name| !seen.insert(*name)).collect();
-    let total = check_total(request.topics.iter().map(|topic| partitions_asked(settings, topic)).sum());
-    let mut answered = VecSet::new();
-    for asked in &request.topics {
-        let name = asked.name.as_str();
-        if !answered.insert(name) {
+    let total = check_total(request.topics.iter().map(|topic| requested_partitions(settings, topic)).sum());
+    let mut responded = VecSet::new();
+    for requested in &request.topics {
+        let name = requested.name.as_str();
+        if !responded.insert(name) {
             continue;
         }
         let topic = if repeated.contains(name) {
-            Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+            Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
         } else {
-            total.clone().and_then(|()| new_topic(image, settings, rng, asked))
+            total.clone().and_then(|()| new_topic(image, settings, rng, requested))
         };
-        let result = CreatableTopicResult::default().with_name(asked.name.clone());
+        let result = CreatableTopicResult::default().with_name(requested.name.clone());
         results.push(match topic {
             Ok(topic) => {
                 if !request.validate_only {
@@ -91,77 +91,76 @@ pub(super) fn create_topics(
                 }
                 topic.describe(result, &ConfigLayers::new(image, None, settings))
             }
-            Err(refusal) => refused(result, refusal),
+            Err(error) => with_error(result, error),
         });
     }
     let response = CreateTopicsResponse::default().with_topics(results);
-    Decision { records, response: response.into() }
+    ControllerResult { records, response: response.into() }
 }
 
-fn refused(result: CreatableTopicResult, refusal: Refusal) -> CreatableTopicResult {
-    result
-        .with_error_code(refusal.code.code())
-        .with_error_message(Some(StrBytes::from_string(refusal.message)))
+fn with_error(result: CreatableTopicResult, error: ApiError) -> CreatableTopicResult {
+    result.with_error_code(error.code.code()).with_error_message(Some(StrBytes::from_string(error.message)))
 }
 
 fn new_topic(
     image: &MetadataImage,
     settings: &BrokerConfig,
     rng: &mut impl Rng,
-    asked: &CreatableTopic,
-) -> Result<NewTopic, Refusal> {
-    check_name(image, &asked.name)?;
-    let configs = check_configs(asked)?;
-    let replicas = if asked.assignments.is_empty() {
-        let (partitions, replication_factor) = check_numbers(settings, asked)?;
+    requested: &CreatableTopic,
+) -> Result<NewTopic, ApiError> {
+    check_name(image, &requested.name)?;
+    let configs = check_configs(requested)?;
+    let replicas = if requested.assignments.is_empty() {
+        let (partitions, replication_factor) = check_numbers(settings, requested)?;
         place(image, partitions, replication_factor, rng)?
     } else {
-        if asked.replication_factor != -1 || asked.num_partitions != -1 {
+        if requested.replication_factor != -1 || requested.num_partitions != -1 {
             let message = "With a manual partition assignment, the number of partitions and the replication \
                            factor must be -1.";
-            return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+            return Err(ApiError::new(ErrorCode::InvalidRequest, message));
         }
-        check_assignments(image, &asked.assignments)?
+        check_assignments(image, &requested.assignments)?
     };
     if let Some(number) = replicas.iter().position(|r| !r.iter().any(|n| image.is_active(*n))) {
         let message = format!(
             "All brokers specified in the partition assignment for partition {number} are fenced or in \
              controlled shutdown."
         );
-        return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
+        return Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message));
     }
-    Ok(NewTopic { name: asked.name.to_string(), id: random_topic_id(image, rng), replicas, configs })
+    Ok(NewTopic { name: requested.name.to_string(), id: random_topic_id(image, rng), replicas, configs })
 }
 
-fn check_configs(asked: &CreatableTopic) -> Result<BTreeMap<String, String>, Refusal> {
+fn check_configs(requested: &CreatableTopic) -> Result<BTreeMap<String, String>, ApiError> {
     let mut configs = BTreeMap::new();
-    for config in &asked.configs {
+    for config in &requested.configs {
         let Some(value) = &config.value else {
             let message = format!("Null value not supported for topic configs: {}", config.name);
-            return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+            return Err(ApiError::new(ErrorCode::InvalidConfig, message));
         };
         configs.insert(config.name.to_string(), value.to_string());
     }
     config::check_configs("topic", &configs)
-        .map_err(|why| Refusal::new(ErrorCode::InvalidConfig, why.to_string()))?;
+        .map_err(|reason| ApiError::new(ErrorCode::InvalidConfig, reason.to_string()))?;
     Ok(configs)
 }
 
 /// Validates and returns the number of partitions and the replication factor. -1 selects the broker's default
 /// (KIP-464).
-fn check_numbers(settings: &BrokerConfig, asked: &CreatableTopic) -> Result<(i32, i16), Refusal> {
-    let replication_factor = match asked.replication_factor {
+fn check_numbers(settings: &BrokerConfig, requested: &CreatableTopic) -> Result<(i32, i16), ApiError> {
+    let replication_factor = match requested.replication_factor {
         -1 => i16::try_from(settings.default_replication_factor).unwrap_or(i16::MAX),
         n => n,
     };
     if replication_factor < 1 {
         let message = "Replication factor must be larger than 0, or -1 to use the default value.";
-        return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
+        return Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message));
     }
-    let partitions = if asked.num_partitions == -1 { settings.num_partitions } else { asked.num_partitions };
+    let partitions =
+        if requested.num_partitions == -1 { settings.num_partitions } else { requested.num_partitions };
     if partitions < 1 {
         let message = "Number of partitions was set to an invalid non-positive value.";
-        return Err(Refusal::new(ErrorCode::InvalidPartitions, message));
+        return Err(ApiError::new(ErrorCode::InvalidPartitions, message));
     }
     Ok((partitions, replication_factor))
 }
@@ -179,7 +178,7 @@ fn random_topic_id(image: &MetadataImage, rng: &mut impl Rng) -> TopicId {
 
 /// Returns a new partition's initial state: the ISR contains every active replica, and the first of them is
 /// the leader.
-pub(super) fn first_state(
+pub(super) fn initial_partition_record(
     image: &MetadataImage,
     topic_id: TopicId,
     partition: i32,
@@ -212,14 +211,16 @@ impl NewTopic {
         };
         records.extend(self.configs.iter().map(config));
         let partitions = (0..).zip(&self.replicas);
-        records.extend(partitions.map(|(number, list)| first_state(image, self.id, number, list).into()));
+        records.extend(
+            partitions.map(|(number, list)| initial_partition_record(image, self.id, number, list).into()),
+        );
         records
     }
 
     /// Fills in the topic's CreateTopics result, including all its effective configs (KIP-525).
     fn describe(&self, result: CreatableTopicResult, layers: &ConfigLayers<'_>) -> CreatableTopicResult {
         let config = |known: &ConfigDef| {
-            let effective = layers.of(ResourceType::Topic, known, &self.configs);
+            let effective = layers.resolve(ResourceType::Topic, known, &self.configs);
             CreatableTopicConfigs::default()
                 .with_name(StrBytes::from_static_str(known.name))
                 .with_config_source(effective.source() as i8)
@@ -247,57 +248,65 @@ pub(super) fn topics_to_delete(version: i16, request: &DeleteTopicsRequest) -> V
 
 /// Handles a DeleteTopics request. All valid deletions are written as one atomic batch. Errors per topic:
 /// UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID, INVALID_REQUEST. Source: KIP-4, KIP-516.
-pub(super) fn delete_topics(image: &MetadataImage, version: i16, request: &DeleteTopicsRequest) -> Decision {
+pub(super) fn delete_topics(
+    image: &MetadataImage,
+    version: i16,
+    request: &DeleteTopicsRequest,
+) -> ControllerResult {
     let mut records: Vec<MetadataRecord> = Vec::new();
     let mut results = Vec::new();
     let all = topics_to_delete(version, request);
-    let (mut named, mut answered) = (VecSet::new(), VecSet::new());
-    let ids = all.iter().filter_map(|asked| find_topic(image, asked).ok()).map(|(_, id)| id);
-    let twice: VecSet<TopicId> = ids.filter(|id| !named.insert(*id)).collect();
-    for asked in all.iter().filter(|asked| answered.insert((asked.name.clone(), asked.topic_id))) {
-        let result =
-            DeletableTopicResult::default().with_name(asked.name.clone()).with_topic_id(asked.topic_id);
-        let found = find_topic(image, asked).and_then(|(name, id)| {
-            let again = Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name or topic id.");
-            if twice.contains(&id) { Err(again) } else { Ok((name, id)) }
+    let (mut named, mut responded) = (VecSet::new(), VecSet::new());
+    let ids = all.iter().filter_map(|requested| find_topic(image, requested).ok()).map(|(_, id)| id);
+    let duplicates: VecSet<TopicId> = ids.filter(|id| !named.insert(*id)).collect();
+    for requested in
+        all.iter().filter(|requested| responded.insert((requested.name.clone(), requested.topic_id)))
+    {
+        let result = DeletableTopicResult::default()
+            .with_name(requested.name.clone())
+            .with_topic_id(requested.topic_id);
+        let found = find_topic(image, requested).and_then(|(name, id)| {
+            let duplicate_error =
+                ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name or topic id.");
+            if duplicates.contains(&id) { Err(duplicate_error) } else { Ok((name, id)) }
         });
         results.push(match found {
             Ok((name, topic_id)) => {
                 records.push(RemoveTopicRecord { topic_id }.into());
                 result.with_name(Some(name)).with_topic_id(topic_id).with_error_message(None)
             }
-            Err(refusal) => result
-                .with_error_code(refusal.code.code())
-                .with_error_message(Some(StrBytes::from_string(refusal.message))),
+            Err(error) => result
+                .with_error_code(error.code.code())
+                .with_error_message(Some(StrBytes::from_string(error.message))),
         });
     }
     let response = DeleteTopicsResponse::default().with_responses(results);
-    Decision { records, response: response.into() }
+    ControllerResult { records, response: response.into() }
 }
 
-fn find_topic(image: &MetadataImage, asked: &DeleteTopicState) -> Result<(TopicName, TopicId), Refusal> {
-    match (&asked.name, asked.topic_id.is_nil()) {
+fn find_topic(image: &MetadataImage, requested: &DeleteTopicState) -> Result<(TopicName, TopicId), ApiError> {
+    match (&requested.name, requested.topic_id.is_nil()) {
         (Some(name), true) => match image.topic_id(name.as_str()) {
             Some(id) => Ok((name.clone(), id)),
             None => {
                 let message = "This server does not host this topic-partition.";
-                Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message))
+                Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, message))
             }
         },
-        (None, false) => match image.topic(&asked.topic_id) {
+        (None, false) => match image.topic(&requested.topic_id) {
             Some(topic) => Ok((TopicName(StrBytes::from_string(topic.name.to_string())), topic.id)),
             None => {
                 let message = "This server does not host this topic ID.";
-                Err(Refusal::new(ErrorCode::UnknownTopicId, message))
+                Err(ApiError::new(ErrorCode::UnknownTopicId, message))
             }
         },
         (Some(_), false) => {
             let message = "You may not specify both topic name and topic id.";
-            Err(Refusal::new(ErrorCode::InvalidRequest, message))
+            Err(ApiError::new(ErrorCode::InvalidRequest, message))
         }
         (None, true) => {
             let message = "Neither topic name nor id were specified.";
-            Err(Refusal::new(ErrorCode::InvalidRequest, message))
+            Err(ApiError::new(ErrorCode::InvalidRequest, message))
         }
     }
 }

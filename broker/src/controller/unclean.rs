@@ -1,19 +1,20 @@
 //! Periodic unclean leader election for leaderless partitions (`unclean.leader.election.enable`).
 
-use super::View;
-use super::elections::{PartitionChange, topic_settings};
+use super::ControllerContext;
+use super::elections::{PartitionChangeBuilder, effective_topic_config};
 use crate::metadata::MetadataRecord;
 
 /// Returns the records that elect an unclean leader for each leaderless partition whose topic allows it. This
 /// covers topics on which unclean election was enabled after the leader was lost. Source:
 /// `ReplicationControlManager.maybeElectUncleanLeaders`, KIP-966.
-pub(super) fn elect_unclean_leaders(view: View<'_>) -> Vec<MetadataRecord> {
-    let is_allowed = |topic: &str| topic_settings(view, topic).unclean_leader_election;
-    let leaderless = view.image.partitions().filter(|(_, _, p)| p.leader.is_none());
+pub(super) fn elect_unclean_leaders(context: ControllerContext<'_>) -> Vec<MetadataRecord> {
+    let is_allowed = |topic: &str| effective_topic_config(context, topic).unclean_leader_election;
+    let leaderless = context.image.partitions().filter(|(_, _, p)| p.leader.is_none());
     leaderless
         .filter(|(topic, _, _)| is_allowed(&topic.name))
         .filter_map(|(topic, number, partition)| {
-            PartitionChange::new(view, topic, number, partition).build(|n| view.image.is_active(n))
+            PartitionChangeBuilder::new(context, topic, number, partition)
+                .build(|n| context.image.is_active(n))
         })
         .map(MetadataRecord::from)
         .collect()
@@ -57,7 +58,11 @@ mod tests {
             .insert(id, TopicImage { name: "t".into(), id, partitions: partitions.into_iter().collect() });
         let elected = |unclean_leader_election| {
             let settings = BrokerConfig { unclean_leader_election, ..BrokerConfig::default() };
-            elect_unclean_leaders(View { image: &image, settings: &settings, defects: &DefectSet::none() })
+            elect_unclean_leaders(ControllerContext {
+                image: &image,
+                settings: &settings,
+                defects: &DefectSet::none(),
+            })
         };
         assert_eq!(elected(false), []);
         let [MetadataRecord::PartitionChange(PartitionChangeRecord { partition: 0, leader, .. })] =

@@ -12,13 +12,13 @@ use crate::time::Instant;
 struct Waiter<W> {
     required: Offset,
     deadline: Instant,
-    who: W,
+    operation: W,
 }
 
 /// A coordinator's state for one loaded partition of its internal topic, and the operations that wait for its
 /// records to be committed.
 #[derive(Debug)]
-pub struct Active<S: Shard, W> {
+pub struct LoadedShard<S: Shard, W> {
     /// The coordinator epoch: the leader epoch in which this broker leads the partition.
     pub epoch: LeaderEpoch,
     /// The state with all written records, committed or not. Write operations are decided on it.
@@ -27,20 +27,20 @@ pub struct Active<S: Shard, W> {
     /// it.
     pub committed: S,
     /// The entries that are written but not yet committed, each with its end offset.
-    open: VecDeque<(Offset, Entry<S::Record>)>,
+    uncommitted: VecDeque<(Offset, Entry<S::Record>)>,
     end: Offset,
     high_watermark: Offset,
     /// The waiting operations, sorted by `required` since the end offset only grows.
     waiting: VecDeque<Waiter<W>>,
 }
 
-impl<S: Shard, W> Active<S, W> {
-    pub(super) fn new(epoch: LeaderEpoch, blank: &S) -> Self {
-        Active {
+impl<S: Shard, W> LoadedShard<S, W> {
+    pub(super) fn new(epoch: LeaderEpoch, empty: &S) -> Self {
+        LoadedShard {
             epoch,
-            written: blank.clone(),
-            committed: blank.clone(),
-            open: VecDeque::new(),
+            written: empty.clone(),
+            committed: empty.clone(),
+            uncommitted: VecDeque::new(),
             end: 0,
             high_watermark: 0,
             waiting: VecDeque::new(),
@@ -53,48 +53,48 @@ impl<S: Shard, W> Active<S, W> {
     }
 
     /// Applies to the written state a batch that is now in the log and ends at offset `end`.
-    pub(super) fn wrote(&mut self, end: Offset, entry: Entry<S::Record>) {
-        entry.fold_into(&mut self.written);
+    pub(super) fn apply_written(&mut self, end: Offset, entry: Entry<S::Record>) {
+        entry.replay_into(&mut self.written);
         self.end = end;
-        self.open.push_back((end, entry));
+        self.uncommitted.push_back((end, entry));
     }
 
     /// Discards all state, as if the log were empty. Used only by injected bug G02.
-    pub(super) fn forget(&mut self, blank: &S) {
-        (self.written, self.committed) = (blank.clone(), blank.clone());
-        self.open.clear();
+    pub(super) fn reset(&mut self, empty: &S) {
+        (self.written, self.committed) = (empty.clone(), empty.clone());
+        self.uncommitted.clear();
     }
 
     /// Registers an operation to complete once all records written so far are committed.
-    pub(super) fn wait(&mut self, who: W, deadline: Instant) {
-        self.waiting.push_back(Waiter { required: self.end, deadline, who });
+    pub(super) fn wait(&mut self, operation: W, deadline: Instant) {
+        self.waiting.push_back(Waiter { required: self.end, deadline, operation });
     }
 
     /// Advances the committed state to `high_watermark` and returns the operations that this completes, in
     /// order.
     pub(super) fn commit(&mut self, high_watermark: Offset) -> Vec<W> {
         self.high_watermark = high_watermark;
-        while let Some((end, _)) = self.open.front()
+        while let Some((end, _)) = self.uncommitted.front()
             && *end <= high_watermark
-            && let Some((_, entry)) = self.open.pop_front()
+            && let Some((_, entry)) = self.uncommitted.pop_front()
         {
-            entry.fold_into(&mut self.committed);
+            entry.replay_into(&mut self.committed);
         }
         let count = self.waiting.iter().take_while(|waiting| waiting.required <= high_watermark).count();
-        self.waiting.drain(..count).map(|waiting| waiting.who).collect()
+        self.waiting.drain(..count).map(|waiting| waiting.operation).collect()
     }
 
     /// Removes and returns the operations whose records are already committed.
-    pub(super) fn settled(&mut self) -> Vec<W> {
+    pub(super) fn take_completed(&mut self) -> Vec<W> {
         self.commit(self.high_watermark)
     }
 
     /// Removes and returns the operations that have timed out. Their records may still be committed later.
     pub(super) fn expire(&mut self, now: Instant) -> Vec<W> {
-        let (late, rest): (VecDeque<_>, VecDeque<_>) =
+        let (expired, rest): (VecDeque<_>, VecDeque<_>) =
             std::mem::take(&mut self.waiting).into_iter().partition(|waiting| waiting.deadline <= now);
         self.waiting = rest;
-        late.into_iter().map(|waiting| waiting.who).collect()
+        expired.into_iter().map(|waiting| waiting.operation).collect()
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
@@ -103,6 +103,6 @@ impl<S: Shard, W> Active<S, W> {
 
     /// Returns all operations that are still waiting, for when leadership is lost.
     pub(super) fn into_waiting(self) -> Vec<W> {
-        self.waiting.into_iter().map(|waiting| waiting.who).collect()
+        self.waiting.into_iter().map(|waiting| waiting.operation).collect()
     }
 }

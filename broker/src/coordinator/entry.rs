@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::runtime::{Shard, Unreadable};
+use super::runtime::{Shard, ShardLoadError};
 use crate::ids::{ProducerEpoch, ProducerId};
 use crate::log::{Batch, BatchBuilder, Marker};
 use crate::records::Malformed;
@@ -48,7 +48,7 @@ pub(super) enum Entry<R> {
     /// Coordinator records. With a producer id, they take effect when that producer's transaction commits.
     Records { transaction: Option<ProducerId>, records: Vec<R> },
     /// A marker that ends the producer's transaction.
-    Ended { producer: ProducerId, is_commit: bool },
+    EndTransaction { producer: ProducerId, is_commit: bool },
 }
 
 impl<R> Entry<R> {
@@ -57,22 +57,22 @@ impl<R> Entry<R> {
     /// # Errors
     ///
     /// Fails if a record is corrupt or malformed.
-    pub(super) fn read<S: Shard<Record = R>>(batch: &Batch) -> Result<Entry<R>, Unreadable> {
+    pub(super) fn read<S: Shard<Record = R>>(batch: &Batch) -> Result<Entry<R>, ShardLoadError> {
         let producer = batch.header.producer_id;
         if let Some(Marker { is_commit, .. }) = Marker::of(batch) {
-            return Ok(Entry::Ended { producer, is_commit });
+            return Ok(Entry::EndTransaction { producer, is_commit });
         }
         let mut records = Vec::new();
         for record in batch.records().filter(|_| !batch.header.is_control()) {
             let record = record?;
-            let key = record.key.ok_or(Unreadable::Record(Malformed("a record without a key")))?;
+            let key = record.key.ok_or(ShardLoadError::Record(Malformed("a record without a key")))?;
             records.extend(S::decode(key, record.value)?);
         }
         Ok(Entry::Records { transaction: batch.header.is_transactional().then_some(producer), records })
     }
 
     /// Replays the entry into a shard.
-    pub(super) fn fold_into<S: Shard<Record = R>>(&self, shard: &mut S) {
+    pub(super) fn replay_into<S: Shard<Record = R>>(&self, shard: &mut S) {
         match self {
             Entry::Records { transaction: None, records } => {
                 records.iter().for_each(|record| shard.replay(record));
@@ -80,7 +80,7 @@ impl<R> Entry<R> {
             Entry::Records { transaction: Some(producer), records } => {
                 records.iter().for_each(|record| shard.replay_in_transaction(*producer, record));
             }
-            Entry::Ended { producer, is_commit } => shard.end_transaction(*producer, *is_commit),
+            Entry::EndTransaction { producer, is_commit } => shard.end_transaction(*producer, *is_commit),
         }
     }
 }

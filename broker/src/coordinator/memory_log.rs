@@ -16,7 +16,7 @@ use crate::wire::ErrorCode;
 pub struct MemoryLog {
     partitions: VecMap<i32, Vec<Bytes>>,
     /// The errors with which the next appends fail.
-    pub refusals: VecDeque<ErrorCode>,
+    pub append_errors: VecDeque<ErrorCode>,
 }
 
 impl MemoryLog {
@@ -37,7 +37,7 @@ impl MemoryLog {
 
 impl CoordinatorLog for MemoryLog {
     fn append(&mut self, partition: i32, batch: Bytes, _: &mut Outbox) -> Result<Offset, ErrorCode> {
-        if let Some(error) = self.refusals.pop_front() {
+        if let Some(error) = self.append_errors.pop_front() {
             return Err(error);
         }
         let placed = stamp(batch, self.end(partition), 0);

@@ -29,8 +29,8 @@ mod entry;
 mod memory_log;
 mod runtime;
 
-pub use active::Active;
+pub use active::LoadedShard;
 pub use entry::WriteBatch;
 #[cfg(test)]
 pub(crate) use memory_log::MemoryLog;
-pub use runtime::{CoordinatorLog, Runtime, Shard, Unreadable};
+pub use runtime::{CoordinatorLog, CoordinatorRuntime, Shard, ShardLoadError};

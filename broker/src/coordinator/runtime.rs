@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::active::Active;
+use super::active::LoadedShard;
 use super::entry::{Entry, WriteBatch};
 use crate::collections::VecMap;
 use crate::defects::{Defect, DefectSet};
@@ -15,7 +15,7 @@ use crate::wire::ErrorCode;
 
 /// The error for a record in a coordinator's log that cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Unreadable {
+pub enum ShardLoadError {
     /// The batch that contains the record is corrupt.
     #[error(transparent)]
     Batch(#[from] BatchError),
@@ -39,7 +39,7 @@ pub trait Shard: Clone {
     /// # Errors
     ///
     /// Fails if the record has a known type but is malformed.
-    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self::Record>, Unreadable>;
+    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self::Record>, ShardLoadError>;
 
     /// Applies one record to the state.
     fn replay(&mut self, record: &Self::Record);
@@ -74,22 +74,22 @@ pub trait CoordinatorLog {
 /// The shards of one internal topic on one broker. `W` is an operation that waits for records to be
 /// committed. The runtime treats it as opaque and returns it when it completes.
 #[derive(Debug)]
-pub struct Runtime<S: Shard, W> {
-    blank: S,
-    shards: VecMap<i32, Active<S, W>>,
+pub struct CoordinatorRuntime<S: Shard, W> {
+    empty: S,
+    shards: VecMap<i32, LoadedShard<S, W>>,
     defects: DefectSet,
 }
 
-impl<S: Shard + Default, W> Default for Runtime<S, W> {
+impl<S: Shard + Default, W> Default for CoordinatorRuntime<S, W> {
     fn default() -> Self {
-        Runtime::new(S::default(), &DefectSet::none())
+        CoordinatorRuntime::new(S::default(), &DefectSet::none())
     }
 }
 
-impl<S: Shard, W> Runtime<S, W> {
-    /// Creates a runtime with no partitions loaded. Every shard starts as a copy of `blank`.
-    pub fn new(blank: S, defects: &DefectSet) -> Self {
-        Runtime { blank, shards: VecMap::new(), defects: defects.clone() }
+impl<S: Shard, W> CoordinatorRuntime<S, W> {
+    /// Creates a runtime with no partitions loaded. Every shard starts as a copy of `empty`.
+    pub fn new(empty: S, defects: &DefectSet) -> Self {
+        CoordinatorRuntime { empty, shards: VecMap::new(), defects: defects.clone() }
     }
 
     /// Returns the state of a loaded partition.
@@ -97,12 +97,12 @@ impl<S: Shard, W> Runtime<S, W> {
     /// # Errors
     ///
     /// NOT_COORDINATOR if the partition is not loaded.
-    pub fn shard(&self, partition: i32) -> Result<&Active<S, W>, ErrorCode> {
+    pub fn shard(&self, partition: i32) -> Result<&LoadedShard<S, W>, ErrorCode> {
         self.shards.get(&partition).ok_or(ErrorCode::NotCoordinator)
     }
 
     /// Returns the partitions that this broker coordinates, in order.
-    pub fn partitions(&self) -> impl Iterator<Item = (i32, &Active<S, W>)> {
+    pub fn partitions(&self) -> impl Iterator<Item = (i32, &LoadedShard<S, W>)> {
         self.shards.iter().map(|(partition, shard)| (*partition, shard))
     }
 
@@ -112,21 +112,21 @@ impl<S: Shard, W> Runtime<S, W> {
     /// # Errors
     ///
     /// Fails if a record cannot be decoded.
-    pub fn elected(
+    pub fn on_election(
         &mut self,
         partition: i32,
         epoch: LeaderEpoch,
         log: &dyn CoordinatorLog,
-    ) -> Result<Vec<W>, Unreadable> {
+    ) -> Result<Vec<W>, ShardLoadError> {
         if self.shards.get(&partition).is_some_and(|shard| shard.epoch == epoch) {
             return Ok(Vec::new());
         }
         let led_before = self.shards.contains_key(&partition);
-        let before = self.resigned(partition);
-        let mut shard = Active::new(epoch, &self.blank);
+        let before = self.on_resignation(partition);
+        let mut shard = LoadedShard::new(epoch, &self.empty);
         load(&mut shard, partition, log, self.defects.has(Defect::LastBatchLoaded))?;
         if led_before && self.defects.has(Defect::UnloadAfterLoad) {
-            shard.forget(&self.blank);
+            shard.reset(&self.empty);
         }
         self.shards.insert(partition, shard);
         Ok(before)
@@ -138,23 +138,23 @@ impl<S: Shard, W> Runtime<S, W> {
     /// # Errors
     ///
     /// Fails if a record cannot be decoded.
-    pub fn catch_up(&mut self, partition: i32, log: &dyn CoordinatorLog) -> Result<(), Unreadable> {
+    pub fn catch_up(&mut self, partition: i32, log: &dyn CoordinatorLog) -> Result<(), ShardLoadError> {
         self.shards.get_mut(&partition).map_or(Ok(()), |shard| load(shard, partition, log, false))
     }
 
     /// Unloads a partition that this broker no longer leads, and returns the operations that were waiting on
     /// it.
-    pub fn resigned(&mut self, partition: i32) -> Vec<W> {
-        self.shards.remove(&partition).map(Active::into_waiting).unwrap_or_default()
+    pub fn on_resignation(&mut self, partition: i32) -> Vec<W> {
+        self.shards.remove(&partition).map(LoadedShard::into_waiting).unwrap_or_default()
     }
 
-    /// Appends records and registers the operation `who` to wait until they are committed. With no records,
-    /// it waits until all earlier writes are committed: see [`Runtime::settled`]. A timeout of
+    /// Appends records and registers the operation `operation` to wait until they are committed. With no records,
+    /// it waits until all earlier writes are committed: see [`CoordinatorRuntime::take_completed`]. A timeout of
     /// [`Duration::MAX`] means no timeout.
     ///
     /// # Errors
     ///
-    /// Returns the error together with `who` if the partition is not loaded or the append fails. Nothing is
+    /// Returns the error together with `operation` if the partition is not loaded or the append fails. Nothing is
     /// written then.
     #[expect(
         clippy::too_many_arguments,
@@ -163,59 +163,59 @@ impl<S: Shard, W> Runtime<S, W> {
     pub fn write(
         &mut self,
         partition: i32,
-        writing: impl Into<WriteBatch<S::Record>>,
-        who: W,
+        batch: impl Into<WriteBatch<S::Record>>,
+        operation: W,
         timeout: Duration,
         log: &mut dyn CoordinatorLog,
         now: Instant,
         out: &mut Outbox,
     ) -> Result<(), (ErrorCode, W)> {
         let Some(shard) = self.shards.get_mut(&partition) else {
-            return Err((ErrorCode::NotCoordinator, who));
+            return Err((ErrorCode::NotCoordinator, operation));
         };
-        let writing = writing.into();
-        if !writing.records.is_empty() {
-            match log.append(partition, writing.to_batch::<S>(now), out) {
-                Ok(end) => shard.wrote(end, writing.into_entry()),
-                Err(error) => return Err((error, who)),
+        let batch = batch.into();
+        if !batch.records.is_empty() {
+            match log.append(partition, batch.to_batch::<S>(now), out) {
+                Ok(end) => shard.apply_written(end, batch.into_entry()),
+                Err(error) => return Err((error, operation)),
             }
         }
-        shard.wait(who, now + timeout);
+        shard.wait(operation, now + timeout);
         Ok(())
     }
 
     /// Advances a partition's committed state to `high_watermark` and returns the operations that this
     /// completes, in order.
-    pub fn committed(&mut self, partition: i32, high_watermark: Offset) -> Vec<W> {
+    pub fn on_high_watermark(&mut self, partition: i32, high_watermark: Offset) -> Vec<W> {
         self.shards.get_mut(&partition).map(|shard| shard.commit(high_watermark)).unwrap_or_default()
     }
 
     /// Removes and returns the operations that need not wait, because they wrote nothing and all earlier
     /// records are committed.
-    pub fn settled(&mut self, partition: i32) -> Vec<W> {
-        self.shards.get_mut(&partition).map(Active::settled).unwrap_or_default()
+    pub fn take_completed(&mut self, partition: i32) -> Vec<W> {
+        self.shards.get_mut(&partition).map(LoadedShard::take_completed).unwrap_or_default()
     }
 
     /// Removes and returns the operations that have timed out.
     pub fn expire(&mut self, now: Instant) -> Vec<W> {
-        let due = |shard: &&mut Active<S, W>| shard.next_deadline().is_some_and(|at| at <= now);
+        let due = |shard: &&mut LoadedShard<S, W>| shard.next_deadline().is_some_and(|at| at <= now);
         self.shards.values_mut().filter(due).flat_map(|shard| shard.expire(now)).collect()
     }
 
-    /// Returns when to call [`Runtime::expire`] next.
+    /// Returns when to call [`CoordinatorRuntime::expire`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.shards.values().map(Active::next_deadline).fold(None, earliest)
+        self.shards.values().map(LoadedShard::next_deadline).fold(None, earliest)
     }
 }
 
 /// Replays the rest of a partition's log. With `only_last`, replays only the last batch of each read
 /// (injected bug G03).
 fn load<S: Shard, W>(
-    shard: &mut Active<S, W>,
+    shard: &mut LoadedShard<S, W>,
     partition: i32,
     log: &dyn CoordinatorLog,
     only_last: bool,
-) -> Result<(), Unreadable> {
+) -> Result<(), ShardLoadError> {
     while let Ok(bytes) = log.read(partition, shard.end())
         && !bytes.is_empty()
     {
@@ -224,7 +224,7 @@ fn load<S: Shard, W>(
             read.drain(..read.len().saturating_sub(1));
         }
         for batch in read {
-            shard.wrote(batch.header.next_offset(), Entry::read::<S>(&batch)?);
+            shard.apply_written(batch.header.next_offset(), Entry::read::<S>(&batch)?);
         }
     }
     Ok(())
@@ -246,14 +246,14 @@ mod tests {
             (Bytes::from_static(b"n"), Some(Bytes::copy_from_slice(&[*record])))
         }
 
-        fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<u8>, Unreadable> {
+        fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<u8>, ShardLoadError> {
             if key != b"n" {
                 return Ok(None);
             }
             value
                 .and_then(|value| value.first().copied())
                 .map(Some)
-                .ok_or(Unreadable::Record(Malformed("no number")))
+                .ok_or(ShardLoadError::Record(Malformed("no number")))
         }
 
         fn replay(&mut self, record: &u8) {
@@ -262,72 +262,72 @@ mod tests {
     }
 
     const NOW: Instant = Instant(1_000);
-    const PATIENCE: Duration = Duration::from_secs(5);
+    const TIMEOUT: Duration = Duration::from_secs(5);
 
     fn write(
-        runtime: &mut Runtime<Last, &'static str>,
+        runtime: &mut CoordinatorRuntime<Last, &'static str>,
         log: &mut MemoryLog,
         records: Vec<u8>,
-        who: &'static str,
+        operation: &'static str,
     ) -> Result<(), ErrorCode> {
-        let written = runtime.write(0, records, who, PATIENCE, log, NOW, &mut Outbox::default());
+        let written = runtime.write(0, records, operation, TIMEOUT, log, NOW, &mut Outbox::default());
         written.map_err(|(error, _)| error)
     }
 
     #[test]
     fn a_write_completes_when_its_records_are_committed() {
-        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
+        let (mut runtime, mut log) = (CoordinatorRuntime::<Last, _>::default(), MemoryLog::default());
         assert_eq!(write(&mut runtime, &mut log, vec![1], "early"), Err(ErrorCode::NotCoordinator));
-        assert!(runtime.elected(0, 3, &log).unwrap().is_empty());
+        assert!(runtime.on_election(0, 3, &log).unwrap().is_empty());
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
         write(&mut runtime, &mut log, vec![2], "two").unwrap();
         write(&mut runtime, &mut log, vec![], "reads two").unwrap();
         let shard = runtime.shard(0).unwrap();
         assert_eq!((&shard.written, &shard.committed), (&Last(Some(2)), &Last(None)));
-        assert_eq!(runtime.committed(0, 1), ["one"]);
+        assert_eq!(runtime.on_high_watermark(0, 1), ["one"]);
         assert_eq!(runtime.shard(0).unwrap().committed, Last(Some(1)));
-        assert!(runtime.settled(0).is_empty());
-        assert_eq!(runtime.committed(0, 2), ["two", "reads two"]);
+        assert!(runtime.take_completed(0).is_empty());
+        assert_eq!(runtime.on_high_watermark(0, 2), ["two", "reads two"]);
         write(&mut runtime, &mut log, vec![], "reads again").unwrap();
-        assert_eq!(runtime.settled(0), ["reads again"]);
+        assert_eq!(runtime.take_completed(0), ["reads again"]);
     }
 
     #[test]
     fn a_failed_append_changes_nothing() {
-        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
-        runtime.elected(0, 3, &log).unwrap();
-        log.refusals.push_back(ErrorCode::NotEnoughReplicas);
+        let (mut runtime, mut log) = (CoordinatorRuntime::<Last, _>::default(), MemoryLog::default());
+        runtime.on_election(0, 3, &log).unwrap();
+        log.append_errors.push_back(ErrorCode::NotEnoughReplicas);
         assert_eq!(write(&mut runtime, &mut log, vec![1], "one"), Err(ErrorCode::NotEnoughReplicas));
         assert_eq!(runtime.shard(0).unwrap().written, Last(None));
-        assert!(runtime.committed(0, 10).is_empty());
+        assert!(runtime.on_high_watermark(0, 10).is_empty());
     }
 
     #[test]
     fn a_new_epoch_reloads_the_log_and_returns_waiting_operations() {
-        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
-        runtime.elected(0, 3, &log).unwrap();
+        let (mut runtime, mut log) = (CoordinatorRuntime::<Last, _>::default(), MemoryLog::default());
+        runtime.on_election(0, 3, &log).unwrap();
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
         assert_eq!(
-            runtime.elected(0, 3, &log).unwrap(),
+            runtime.on_election(0, 3, &log).unwrap(),
             Vec::<&str>::new(),
             "the same epoch changes nothing"
         );
-        assert_eq!(runtime.elected(0, 4, &log).unwrap(), ["one"]);
+        assert_eq!(runtime.on_election(0, 4, &log).unwrap(), ["one"]);
         let shard = runtime.shard(0).unwrap();
         assert_eq!((&shard.written, &shard.committed, shard.epoch), (&Last(Some(1)), &Last(None), 4));
-        runtime.committed(0, 1);
+        runtime.on_high_watermark(0, 1);
         assert_eq!(runtime.shard(0).unwrap().committed, Last(Some(1)));
-        assert!(runtime.resigned(0).is_empty() && runtime.shard(0).is_err());
+        assert!(runtime.on_resignation(0).is_empty() && runtime.shard(0).is_err());
     }
 
     #[test]
     fn a_waiting_operation_times_out() {
-        let (mut runtime, mut log) = (Runtime::<Last, _>::default(), MemoryLog::default());
-        runtime.elected(0, 3, &log).unwrap();
+        let (mut runtime, mut log) = (CoordinatorRuntime::<Last, _>::default(), MemoryLog::default());
+        runtime.on_election(0, 3, &log).unwrap();
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
-        assert_eq!(runtime.next_deadline(), Some(NOW + PATIENCE));
+        assert_eq!(runtime.next_deadline(), Some(NOW + TIMEOUT));
         assert!(runtime.expire(NOW).is_empty());
-        assert_eq!(runtime.expire(NOW + PATIENCE), ["one"]);
-        assert_eq!((runtime.next_deadline(), runtime.committed(0, 1).len()), (None, 0));
+        assert_eq!(runtime.expire(NOW + TIMEOUT), ["one"]);
+        assert_eq!((runtime.next_deadline(), runtime.on_high_watermark(0, 1).len()), (None, 0));
     }
 }

@@ -11,7 +11,7 @@ pub(super) struct Content {
 }
 
 impl Content {
-    pub(super) fn whole(bytes: Bytes) -> Content {
+    pub(super) fn from_bytes(bytes: Bytes) -> Content {
         let mut content = Content::default();
         content.append(bytes);
         content
@@ -30,7 +30,7 @@ impl Content {
     }
 
     /// Extends the file's length by `bytes` bytes whose content is stored outside this in-memory disk.
-    pub(super) fn lengthen(&mut self, bytes: u64) {
+    pub(super) fn extend_external(&mut self, bytes: u64) {
         self.len += bytes;
     }
 
@@ -77,7 +77,7 @@ impl Content {
     }
 
     /// Returns the byte positions in `from..to` at which an append started.
-    pub(super) fn borders(&self, from: u64, to: u64) -> Vec<u64> {
+    pub(super) fn boundaries(&self, from: u64, to: u64) -> Vec<u64> {
         let first = self.extents.partition_point(|&(at, _)| at < from);
         self.extents[first..].iter().map(|&(at, _)| at).take_while(|&at| at < to).collect()
     }
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     fn abc() -> Content {
-        let mut content = Content::whole(Bytes::from_static(b"aaaa"));
+        let mut content = Content::from_bytes(Bytes::from_static(b"aaaa"));
         content.append(Bytes::from_static(b"bbb"));
         content.append(Bytes::from_static(b"cc"));
         content
@@ -104,16 +104,16 @@ mod tests {
     #[test]
     fn a_read_within_one_extent_copies_nothing() {
         let bytes = Bytes::from(vec![1, 2, 3, 4]);
-        let slice = Content::whole(bytes.clone()).read(1, 2);
+        let slice = Content::from_bytes(bytes.clone()).read(1, 2);
         assert_eq!(slice.as_ptr(), bytes[1..].as_ptr());
     }
 
     #[test]
-    fn truncation_cuts_within_an_extent() {
+    fn truncation_can_split_an_extent() {
         let mut content = abc();
         content.truncate(5);
         content.append(Bytes::from_static(b"x"));
         assert_eq!(&content.read(0, 100)[..], b"aaaabx");
-        assert_eq!(content.borders(1, 6), [4, 5]);
+        assert_eq!(content.boundaries(1, 6), [4, 5]);
     }
 }

@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::content::Content;
 use super::namespace::{self, Change, Namespace};
-use super::power_loss::{self, Lost, Remains};
+use super::power_loss::{self, LostData, UnsyncedData};
 use crate::collections::VecMap;
 use crate::io::{Disk, DiskError, FileId, SyncToken};
 
@@ -23,8 +23,8 @@ pub(super) struct Inode {
 
 impl Inode {
     /// Creates a file whose whole content is durable.
-    fn whole(bytes: Bytes) -> Inode {
-        let content = Content::whole(bytes);
+    fn from_durable_bytes(bytes: Bytes) -> Inode {
+        let content = Content::from_bytes(bytes);
         Inode { clean: content.len(), cache: content.clone(), durable: content, ..Inode::default() }
     }
 }
@@ -33,7 +33,7 @@ impl Inode {
 #[derive(Debug)]
 enum PendingSync {
     /// The first `len` bytes of a file's cached content, as it was before any later truncation.
-    File { inode: usize, len: u64, before: Option<Before> },
+    File { inode: usize, len: u64, before: Option<PreTruncation> },
     /// The sync makes nothing durable and fails with this error.
     Failure(DiskError),
     /// There is nothing to make durable.
@@ -44,10 +44,10 @@ enum PendingSync {
 
 /// A file's cached content from before a truncation that happened while a sync was in flight.
 #[derive(Debug)]
-struct Before {
+struct PreTruncation {
     content: Content,
     /// The shortest length that the file has been truncated to since. The content below it is unchanged.
-    cut: u64,
+    truncated_to: u64,
 }
 
 /// An in-memory disk with a page cache and explicit durability. A sync completes only when its owner calls
@@ -73,35 +73,35 @@ impl MemoryDisk {
     }
 
     /// Preloads a file whose content and directory entry are already durable.
-    pub fn hold(&mut self, path: String, bytes: Bytes) {
-        let inode = self.new_inode(Inode::whole(bytes));
+    pub fn preload(&mut self, path: String, bytes: Bytes) {
+        let inode = self.new_inode(Inode::from_durable_bytes(bytes));
         self.names.cached.insert(path.clone(), inode);
         self.names.durable.insert(path, inode);
     }
 
     /// Preloads a file whose `len` bytes are stored externally. Such a file supports neither reads through
     /// this disk nor simulated power loss.
-    pub fn hold_elsewhere(&mut self, path: String, len: u64) {
-        self.hold(path.clone(), Bytes::new());
-        self.inodes[self.names.cached[&path]].iter_mut().for_each(|file| file.cache.lengthen(len));
+    pub fn preload_external(&mut self, path: String, len: u64) {
+        self.preload(path.clone(), Bytes::new());
+        self.inodes[self.names.cached[&path]].iter_mut().for_each(|file| file.cache.extend_external(len));
     }
 
     /// Like [`Disk::append`], but for `len` bytes that are stored externally.
-    pub fn append_elsewhere(&mut self, file: FileId, len: u64) -> Result<u64, DiskError> {
+    pub fn append_external(&mut self, file: FileId, len: u64) -> Result<u64, DiskError> {
         let inode = self.inode_of(file).and_then(|inode| self.inodes[inode].as_mut());
-        let cache = &mut inode.ok_or_else(|| no_such(file))?.cache;
-        cache.lengthen(len);
+        let cache = &mut inode.ok_or_else(|| unknown_handle(file))?.cache;
+        cache.extend_external(len);
         Ok(cache.len() - len)
     }
 
     /// Returns the length of a file if any of its content is stored externally.
-    pub fn len_elsewhere(&self, path: &str) -> Option<u64> {
+    pub fn external_len(&self, path: &str) -> Option<u64> {
         let cache = &self.inodes[*self.names.cached.get(path)?].as_ref()?.cache;
         cache.has_gaps().then(|| cache.len())
     }
 
     /// Returns whether a file exists at `path`.
-    pub fn has(&self, path: &str) -> bool {
+    pub fn exists(&self, path: &str) -> bool {
         self.names.cached.contains_key(path)
     }
 
@@ -123,14 +123,14 @@ impl MemoryDisk {
     }
 
     /// Returns the total size in bytes of the files whose paths match the predicate.
-    pub fn used(&self, is_meant: impl Fn(&str) -> bool) -> u64 {
-        let named = self.names.cached.iter().filter(|(path, _)| is_meant(path));
+    pub fn used_bytes(&self, predicate: impl Fn(&str) -> bool) -> u64 {
+        let named = self.names.cached.iter().filter(|(path, _)| predicate(path));
         named.filter_map(|(_, inode)| self.inodes[*inode].as_ref()).map(|file| file.cache.len()).sum()
     }
 
     /// Permanently removes the files whose paths match the predicate, as if their device had been replaced.
-    pub fn wipe(&mut self, is_meant: impl Fn(&str) -> bool) {
-        self.names.wipe(is_meant);
+    pub fn wipe(&mut self, predicate: impl Fn(&str) -> bool) {
+        self.names.wipe(predicate);
     }
 
     /// Returns the path of an open file.
@@ -140,7 +140,7 @@ impl MemoryDisk {
     }
 
     /// Starts a sync that will report success without making anything durable.
-    pub fn feign_sync(&mut self) -> SyncToken {
+    pub fn fake_sync(&mut self) -> SyncToken {
         self.pending(PendingSync::Nothing)
     }
 
@@ -169,7 +169,7 @@ impl MemoryDisk {
             PendingSync::File { inode, len, before } => self.file_synced(token, inode, len, before),
             PendingSync::Directory { path, upto } => {
                 self.names.synced(&path, upto);
-                self.forget_orphans();
+                self.free_orphans();
             }
         }
         Some(Ok(()))
@@ -190,18 +190,18 @@ impl MemoryDisk {
         self.inodes.iter_mut().flatten().for_each(|inode| inode.handle = None);
     }
 
-    /// Simulates a power loss. `remains` determines how much unsynced data survives.
-    pub fn power_loss(&mut self, remains: Remains<'_>) -> Lost {
+    /// Simulates a power loss. `unsynced` determines how much unsynced data survives.
+    pub fn power_loss(&mut self, unsynced: UnsyncedData<'_>) -> LostData {
         self.process_crash();
-        let lost = power_loss::apply_power_loss(&mut self.inodes, &mut self.names, remains);
+        let lost = power_loss::apply_power_loss(&mut self.inodes, &mut self.names, unsynced);
         self.orphans = (0..self.inodes.len()).filter(|&inode| self.inodes[inode].is_some()).collect();
-        self.forget_orphans();
+        self.free_orphans();
         self.orphans.clear();
         lost
     }
 
     /// Simulates replacing the disk with an empty one.
-    pub fn replaced(&mut self) {
+    pub fn replace_with_empty(&mut self) {
         self.process_crash();
         self.inodes.clear();
         self.free.clear();
@@ -210,12 +210,12 @@ impl MemoryDisk {
     }
 
     /// Corrupts one byte of a file for subsequent reads. Returns false if the byte does not exist.
-    pub fn flip(&mut self, path: &str, at: u64) -> bool {
+    pub fn corrupt_byte(&mut self, path: &str, at: u64) -> bool {
         let inode = self.names.cached.get(path).and_then(|inode| self.inodes[*inode].as_mut());
         let Some(inode) = inode.filter(|inode| at < inode.cache.len()) else { return false };
         let mut bytes = BytesMut::from(&inode.cache.read(0, usize::MAX)[..]);
         bytes[at as usize] ^= 0x55;
-        inode.cache = Content::whole(bytes.freeze());
+        inode.cache = Content::from_bytes(bytes.freeze());
         inode.clean = inode.clean.min(at);
         true
     }
@@ -224,7 +224,7 @@ impl MemoryDisk {
         self.fails_with.clone().map_or(Ok(()), Err)
     }
 
-    fn file_synced(&mut self, token: SyncToken, inode: usize, len: u64, before: Option<Before>) {
+    fn file_synced(&mut self, token: SyncToken, inode: usize, len: u64, before: Option<PreTruncation>) {
         let Some(Some(file)) = self.inodes.get_mut(inode) else { return };
         if file.synced.is_some_and(|later| later > token) {
             return; // a later sync completed first and covered this one
@@ -234,7 +234,7 @@ impl MemoryDisk {
             Some(before) => {
                 file.durable = before.content;
                 file.durable.truncate(len);
-                file.clean = before.cut.min(len);
+                file.clean = before.truncated_to.min(len);
             }
             None => {
                 file.durable.truncate(file.clean);
@@ -245,11 +245,11 @@ impl MemoryDisk {
     }
 
     /// Frees the unlinked files that a power loss can no longer restore.
-    fn forget_orphans(&mut self) {
+    fn free_orphans(&mut self) {
         let (inodes, names, free) = (&mut self.inodes, &self.names, &mut self.free);
         let before = free.len();
         self.orphans.retain(|&inode| {
-            let is_named = names.is_named(inode);
+            let is_named = names.is_linked(inode);
             // A power loss between two renames can leave a file with two names, so it may be listed twice.
             if !is_named && inodes[inode].take().is_some() {
                 free.push(inode);
@@ -286,7 +286,7 @@ impl MemoryDisk {
 
     fn file(&self, file: FileId) -> Result<&Inode, DiskError> {
         let inode = self.inode_of(file).and_then(|inode| self.inodes[inode].as_ref());
-        inode.ok_or_else(|| no_such(file))
+        inode.ok_or_else(|| unknown_handle(file))
     }
 
     fn pending(&mut self, pending: PendingSync) -> SyncToken {
@@ -297,7 +297,7 @@ impl MemoryDisk {
     }
 
     /// Unlinks the file at `path` before the path is removed or reused.
-    fn unname(&mut self, path: &str) {
+    fn unlink(&mut self, path: &str) {
         let Some(&inode) = self.names.cached.get(path) else { return };
         self.orphans.push(inode);
         if let Some(handle) = self.inodes[inode].as_mut().and_then(|file| file.handle.take()) {
@@ -306,7 +306,7 @@ impl MemoryDisk {
     }
 }
 
-fn no_such(file: FileId) -> DiskError {
+fn unknown_handle(file: FileId) -> DiskError {
     DiskError::NotFound(format!("file handle {}", file.0))
 }
 
@@ -336,7 +336,7 @@ impl Disk for MemoryDisk {
     fn append(&mut self, file: FileId, bytes: Bytes) -> Result<u64, DiskError> {
         self.check()?;
         let inode = self.inode_of(file).and_then(|inode| self.inodes[inode].as_mut());
-        let inode = inode.ok_or_else(|| no_such(file))?;
+        let inode = inode.ok_or_else(|| unknown_handle(file))?;
         let at = inode.cache.len();
         inode.cache.append(bytes);
         Ok(at)
@@ -353,17 +353,19 @@ impl Disk for MemoryDisk {
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
         self.check()?;
         let truncated = self.inode_of(file);
-        let inode = truncated.and_then(|inode| self.inodes[inode].as_mut()).ok_or_else(|| no_such(file))?;
+        let inode =
+            truncated.and_then(|inode| self.inodes[inode].as_mut()).ok_or_else(|| unknown_handle(file))?;
         if len >= inode.cache.len() {
             return Ok(());
         }
         for pending in self.syncs_in_flight.values_mut() {
-            if let PendingSync::File { inode: promised, len: until, before } = pending
-                && Some(*promised) == truncated
+            if let PendingSync::File { inode: syncing, len: until, before } = pending
+                && Some(*syncing) == truncated
                 && *until > len
             {
-                let before = before.get_or_insert_with(|| Before { content: inode.cache.clone(), cut: len });
-                before.cut = before.cut.min(len);
+                let before = before
+                    .get_or_insert_with(|| PreTruncation { content: inode.cache.clone(), truncated_to: len });
+                before.truncated_to = before.truncated_to.min(len);
             }
         }
         inode.cache.truncate(len);
@@ -373,17 +375,17 @@ impl Disk for MemoryDisk {
 
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
         self.check()?;
-        if !self.has(path) {
+        if !self.exists(path) {
             return Err(DiskError::NotFound(path.to_owned()));
         }
-        self.unname(path);
+        self.unlink(path);
         self.names.change(Change::Remove { path: path.to_owned() });
         Ok(())
     }
 
     fn remove_dir(&mut self, dir: &str) -> Result<(), DiskError> {
         self.check()?;
-        self.list(dir).iter().for_each(|name| self.unname(&format!("{dir}/{name}")));
+        self.list(dir).iter().for_each(|name| self.unlink(&format!("{dir}/{name}")));
         self.names.change(Change::RemoveDirectory { path: dir.to_owned() });
         Ok(())
     }
@@ -394,7 +396,7 @@ impl Disk for MemoryDisk {
             return Err(DiskError::NotFound(from.to_owned()));
         };
         if from != to {
-            self.unname(to);
+            self.unlink(to);
             self.names.change(Change::Rename { from: from.to_owned(), to: to.to_owned(), inode });
         }
         Ok(())
@@ -407,7 +409,7 @@ impl Disk for MemoryDisk {
     fn sync(&mut self, file: FileId) -> SyncToken {
         let pending = match self.inode_of(file) {
             Some(inode) => PendingSync::File { inode, len: self.len(file), before: None },
-            None => PendingSync::Failure(no_such(file)),
+            None => PendingSync::Failure(unknown_handle(file)),
         };
         self.pending(pending)
     }
@@ -418,9 +420,9 @@ impl Disk for MemoryDisk {
 
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<SyncToken, DiskError> {
         self.check()?;
-        self.unname(path);
+        self.unlink(path);
         // The content is synced before the rename, so the new name never refers to partial content.
-        let inode = self.new_inode(Inode::whole(bytes));
+        let inode = self.new_inode(Inode::from_durable_bytes(bytes));
         self.names.change(Change::Replace { path: path.to_owned(), inode });
         Ok(self.sync_dir(namespace::parent(path)))
     }
@@ -449,10 +451,10 @@ mod tests {
             let mut disk = MemoryDisk::new();
             disk.open("d/old-1", true).unwrap();
             disk.open("d/old-2", true).unwrap();
-            disk.power_loss(Remains::Everything);
+            disk.power_loss(UnsyncedData::Kept);
             disk.remove_dir("d").unwrap();
             disk.open("d/new", true).unwrap();
-            disk.power_loss(Remains::Drawn(&mut ChaCha8Rng::seed_from_u64(seed)));
+            disk.power_loss(UnsyncedData::Random(&mut ChaCha8Rng::seed_from_u64(seed)));
             outcomes.insert(disk.list("d").join(" "));
         }
         assert_eq!(Vec::from_iter(outcomes), ["", "new", "old-1 old-2"]);
@@ -469,7 +471,7 @@ mod tests {
         disk.sync_dir("d");
         assert_eq!(disk.complete_all().len(), 2);
         disk.append(file, "lost".into()).unwrap();
-        assert_eq!(disk.power_loss(Remains::Nothing), Lost { bytes: 4, entries: 0 });
+        assert_eq!(disk.power_loss(UnsyncedData::Dropped), LostData { bytes: 4, entries: 0 });
         assert_eq!(content(&disk, "d/a"), Some("onetwo".into()));
     }
 
@@ -480,7 +482,7 @@ mod tests {
         disk.append(file, "one".into()).unwrap();
         disk.sync(file);
         disk.complete_all();
-        assert_eq!(disk.power_loss(Remains::Nothing).entries, 1);
+        assert_eq!(disk.power_loss(UnsyncedData::Dropped).entries, 1);
         assert_eq!((content(&disk, "d/a"), disk.list("")), (None, vec![]));
         assert!(disk.append(file, "x".into()).is_err(), "file ids end with the boot");
     }
@@ -495,19 +497,19 @@ mod tests {
         disk.append(file, "two".into()).unwrap();
         disk.truncate(file, 1).unwrap();
         disk.complete_all();
-        disk.power_loss(Remains::Nothing);
+        disk.power_loss(UnsyncedData::Dropped);
         assert_eq!(content(&disk, "a"), Some("one".into()));
     }
 
     #[test]
     fn a_replaced_file_is_old_or_new() {
-        for (remains, left) in [(Remains::Nothing, "old"), (Remains::Everything, "new")] {
+        for (unsynced, left) in [(UnsyncedData::Dropped, "old"), (UnsyncedData::Kept, "new")] {
             let mut disk = MemoryDisk::new();
             disk.replace("d/c", "old".into()).unwrap();
             disk.complete_all();
             disk.replace("d/c", "new".into()).unwrap();
             assert_eq!(content(&disk, "d/c"), Some("new".into()));
-            disk.power_loss(remains);
+            disk.power_loss(unsynced);
             assert_eq!(content(&disk, "d/c"), Some(left.into()));
         }
     }
@@ -520,7 +522,7 @@ mod tests {
         disk.rename("a", "b").unwrap();
         disk.process_crash();
         assert_eq!((content(&disk, "b"), content(&disk, "a")), (Some("one".into()), None));
-        disk.power_loss(Remains::Nothing);
+        disk.power_loss(UnsyncedData::Dropped);
         assert_eq!(content(&disk, "b"), None);
     }
 
@@ -528,8 +530,8 @@ mod tests {
     struct Model {
         text: Vec<u8>,
         /// The in-flight syncs: token, content at the time of the request, and shortest truncation since.
-        asked: Vec<(SyncToken, Vec<u8>, usize)>,
-        promised: (Option<SyncToken>, Vec<u8>, usize),
+        requested: Vec<(SyncToken, Vec<u8>, usize)>,
+        guaranteed: (Option<SyncToken>, Vec<u8>, usize),
     }
 
     fn history(seed: u64) {
@@ -538,7 +540,7 @@ mod tests {
         let mut file = disk.open("log", true).unwrap();
         let token = disk.sync_dir("");
         assert_eq!(disk.complete(token), Some(Ok(())));
-        let mut model = Model { text: Vec::new(), asked: Vec::new(), promised: (None, Vec::new(), 0) };
+        let mut model = Model { text: Vec::new(), requested: Vec::new(), guaranteed: (None, Vec::new(), 0) };
         for step in 0..200u8 {
             match rng.gen_range(0..20u32) {
                 0..8 => {
@@ -550,30 +552,34 @@ mod tests {
                     let len = rng.gen_range(0..=model.text.len());
                     disk.truncate(file, len as u64).unwrap();
                     model.text.truncate(len);
-                    model.asked.iter_mut().for_each(|(.., cut)| *cut = len.min(*cut));
-                    model.promised.2 = len.min(model.promised.2);
+                    model
+                        .requested
+                        .iter_mut()
+                        .for_each(|(.., truncated_to)| *truncated_to = len.min(*truncated_to));
+                    model.guaranteed.2 = len.min(model.guaranteed.2);
                 }
-                11..15 => model.asked.push((disk.sync(file), model.text.clone(), model.text.len())),
-                15..19 if !model.asked.is_empty() => {
-                    let (token, text, cut) = model.asked.remove(rng.gen_range(0..model.asked.len()));
+                11..15 => model.requested.push((disk.sync(file), model.text.clone(), model.text.len())),
+                15..19 if !model.requested.is_empty() => {
+                    let (token, text, truncated_to) =
+                        model.requested.remove(rng.gen_range(0..model.requested.len()));
                     assert_eq!(disk.complete(token), Some(Ok(())));
-                    if model.promised.0.is_none_or(|earlier| earlier < token) {
-                        model.promised = (Some(token), text, cut);
+                    if model.guaranteed.0.is_none_or(|earlier| earlier < token) {
+                        model.guaranteed = (Some(token), text, truncated_to);
                     }
                 }
                 19 => {
-                    disk.power_loss(Remains::Drawn(&mut rng));
+                    disk.power_loss(UnsyncedData::Random(&mut rng));
                     let found = disk.read_file("log").unwrap().unwrap().to_vec();
-                    let (_, text, cut) = &model.promised;
+                    let (_, text, truncated_to) = &model.guaranteed;
                     assert_eq!(
-                        found[..*cut],
-                        text[..*cut],
+                        found[..*truncated_to],
+                        text[..*truncated_to],
                         "seed {seed}, step {step}: synced bytes are gone"
                     );
                     file = disk.open("log", false).unwrap();
-                    model.asked.clear();
+                    model.requested.clear();
                     let len = found.len();
-                    model.promised = (model.promised.0, found.clone(), len);
+                    model.guaranteed = (model.guaranteed.0, found.clone(), len);
                     model.text = found;
                 }
                 _ => {}
@@ -583,12 +589,12 @@ mod tests {
     }
 
     #[test]
-    fn no_power_loss_takes_what_a_completed_sync_covers() {
+    fn synced_data_survives_any_power_loss() {
         (0..200).for_each(history);
     }
 
     #[test]
-    fn files_without_a_name_are_forgotten() {
+    fn unlinked_files_are_freed() {
         let mut disk = MemoryDisk::new();
         for n in 0..100u8 {
             let token = disk.replace("meta", Bytes::from(vec![n])).unwrap();

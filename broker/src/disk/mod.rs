@@ -10,7 +10,7 @@
 //! | `memory_disk.rs` | [`MemoryDisk`]: the disk implementation |
 //! | `content.rs` | `Content`: a file's bytes as extents |
 //! | `namespace.rs` | `Namespace`: cached and durable mappings from paths to files |
-//! | `power_loss.rs` | [`Remains`]: what survives a power loss |
+//! | `power_loss.rs` | [`UnsyncedData`]: what survives a power loss |
 
 mod content;
 mod memory_disk;
@@ -18,4 +18,4 @@ mod namespace;
 mod power_loss;
 
 pub use memory_disk::MemoryDisk;
-pub use power_loss::{Lost, Remains};
+pub use power_loss::{LostData, UnsyncedData};

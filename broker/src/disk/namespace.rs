@@ -92,10 +92,10 @@ impl Namespace {
     }
 
     /// Removes all cached, durable and journaled state of the paths that match the predicate.
-    pub(super) fn wipe(&mut self, is_meant: impl Fn(&str) -> bool) {
-        self.cached.retain(|path, _| !is_meant(path));
-        self.durable.retain(|path, _| !is_meant(path));
-        self.journal.retain(|path, _| !is_meant(path));
+    pub(super) fn wipe(&mut self, predicate: impl Fn(&str) -> bool) {
+        self.cached.retain(|path, _| !predicate(path));
+        self.durable.retain(|path, _| !predicate(path));
+        self.journal.retain(|path, _| !predicate(path));
     }
 
     /// Returns the sequence number of the latest file creation, rename or removal.
@@ -114,7 +114,7 @@ impl Namespace {
     }
 
     /// Returns whether any cached, durable or journaled name refers to this file.
-    pub(super) fn is_named(&self, inode: usize) -> bool {
+    pub(super) fn is_linked(&self, inode: usize) -> bool {
         let names = |map: &VecMap<String, usize>| map.values().any(|&named| named == inode);
         names(&self.cached)
             || names(&self.durable)

@@ -11,18 +11,18 @@ use super::namespace::{Change, Namespace};
 const SECTOR: u64 = 512;
 
 /// How much unsynced data survives a power loss.
-pub enum Remains<'a> {
+pub enum UnsyncedData<'a> {
     /// No unsynced data survives: the worst case for a disk that honors syncs.
-    Nothing,
+    Dropped,
     /// All unsynced data survives: the kernel had just written everything back.
-    Everything,
+    Kept,
     /// A random part of the unsynced data survives, chosen with this generator.
-    Drawn(&'a mut dyn RngCore),
+    Random(&'a mut dyn RngCore),
 }
 
 /// The data lost in a power loss.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Lost {
+pub struct LostData {
     /// The number of unsynced bytes that were lost or corrupted.
     pub bytes: u64,
     /// The number of directory changes that were undone.
@@ -33,14 +33,14 @@ pub struct Lost {
 pub(super) fn apply_power_loss(
     inodes: &mut [Option<Inode>],
     names: &mut Namespace,
-    mut remains: Remains<'_>,
-) -> Lost {
-    let mut lost = Lost::default();
+    mut unsynced: UnsyncedData<'_>,
+) -> LostData {
+    let mut lost = LostData::default();
     for inode in inodes.iter_mut().flatten() {
-        let (content, bytes) = match &mut remains {
-            Remains::Nothing => (inode.durable.clone(), inode.cache.len() - inode.clean),
-            Remains::Everything => (inode.cache.clone(), 0),
-            Remains::Drawn(random) => survivor(inode, *random),
+        let (content, bytes) = match &mut unsynced {
+            UnsyncedData::Dropped => (inode.durable.clone(), inode.cache.len() - inode.clean),
+            UnsyncedData::Kept => (inode.cache.clone(), 0),
+            UnsyncedData::Random(random) => surviving_content(inode, *random),
         };
         lost.bytes += bytes;
         inode.clean = content.len();
@@ -50,11 +50,11 @@ pub(super) fn apply_power_loss(
     // Directories whose removal was lost. Later changes were made in a new directory of that name, which is lost with it.
     let mut restored: Vec<String> = Vec::new();
     for change in names.take_journal() {
-        let survives = match &mut remains {
+        let survives = match &mut unsynced {
             _ if restored.iter().any(|directory| directory == change.directory()) => false,
-            Remains::Nothing => false,
-            Remains::Everything => true,
-            Remains::Drawn(random) => random.gen_range(0..2u32) == 0,
+            UnsyncedData::Dropped => false,
+            UnsyncedData::Kept => true,
+            UnsyncedData::Random(random) => random.gen_range(0..2u32) == 0,
         };
         if survives {
             change.apply(&mut names.durable);
@@ -70,7 +70,7 @@ pub(super) fn apply_power_loss(
 }
 
 /// Returns a file's content after a power loss, and the number of cached bytes lost.
-fn survivor(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
+fn surviving_content(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
     let (clean, end) = (inode.clean, inode.cache.len());
     if clean == end && inode.durable.len() == clean {
         return (inode.durable.clone(), 0);
@@ -80,7 +80,7 @@ fn survivor(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
         // The truncation was not written back, so the old content remains and none of the new tail.
         return (inode.durable.clone(), end - clean);
     }
-    let kept = cut(inode, rng);
+    let kept = surviving_len(inode, rng);
     let mut content = inode.cache.clone();
     content.truncate(kept);
     let holes = if kept > clean && rng.gen_range(0..4u32) == 0 { tear(&mut content, clean, rng) } else { 0 };
@@ -89,16 +89,16 @@ fn survivor(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
 
 /// Picks the file's length after a power loss: any byte, a sector boundary, or a boundary between two
 /// appends.
-fn cut(inode: &Inode, rng: &mut dyn RngCore) -> u64 {
+fn surviving_len(inode: &Inode, rng: &mut dyn RngCore) -> u64 {
     let (clean, end) = (inode.clean, inode.cache.len());
     let at = rng.gen_range(clean..=end);
     match rng.gen_range(0..4u32) {
         0 => at,
         1 => (at / SECTOR * SECTOR).max(clean),
         2 => {
-            let mut borders = inode.cache.borders(clean + 1, end);
-            borders.extend([clean, end]);
-            borders[rng.gen_range(0..borders.len())]
+            let mut boundaries = inode.cache.boundaries(clean + 1, end);
+            boundaries.extend([clean, end]);
+            boundaries[rng.gen_range(0..boundaries.len())]
         }
         _ if rng.gen_range(0..2u32) == 0 => clean,
         _ => end,
@@ -139,15 +139,15 @@ mod tests {
     use super::*;
 
     fn dirty(seed: u64) -> (Content, u64) {
-        let mut cache = Content::whole(Bytes::from(vec![1; 1_000]));
+        let mut cache = Content::from_bytes(Bytes::from(vec![1; 1_000]));
         let durable = cache.clone();
         (0..20).for_each(|_| cache.append(Bytes::from(vec![2; 300])));
         let inode = Inode { cache, durable, clean: 1_000, ..Inode::default() };
-        survivor(&inode, &mut ChaCha8Rng::seed_from_u64(seed))
+        surviving_content(&inode, &mut ChaCha8Rng::seed_from_u64(seed))
     }
 
     #[test]
-    fn what_was_durable_stays_and_what_was_dirty_is_kept_in_part() {
+    fn durable_data_survives_and_dirty_data_survives_in_part() {
         let (mut partial, mut torn, mut whole, mut nothing) = (0, 0, 0, 0);
         for seed in 0..300 {
             let (content, lost) = dirty(seed);

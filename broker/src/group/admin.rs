@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::classic::GroupState;
 use super::consumer::{Assignment, ConsumerMember};
+use super::context::{CoordinatorContext, client_error};
 use super::groups::{Groups, LoadedGroup, PendingOperation};
 use super::record::GroupRecord;
-use super::scope::{Scope, told};
 use crate::metadata::MetadataImage;
 use crate::rpc::ReplyTo;
 use crate::wire::messages::consumer_group_describe_response::{
@@ -42,11 +42,11 @@ fn is_wanted(filter: &[StrBytes], value: &str) -> bool {
 
 /// Handles ListGroups: returns the groups that this broker coordinates and that match the request's filters.
 pub(super) fn list_groups(groups: &Groups, request: &ListGroupsRequest) -> ListGroupsResponse {
-    let classic = groups.classic.values().map(|live| {
+    let classic = groups.classic.values().map(|loaded| {
         ListedGroup::default()
-            .with_group_id(GroupId(text(&live.group.id)))
-            .with_protocol_type(text(live.group.protocol_type()))
-            .with_group_state(text(live.group.state().name()))
+            .with_group_id(GroupId(text(&loaded.group.id)))
+            .with_protocol_type(text(loaded.group.protocol_type()))
+            .with_group_state(text(loaded.group.state().name()))
             .with_group_type(text(CLASSIC))
     });
     let assigned = groups.runtime.partitions().flat_map(|(_, shard)| {
@@ -72,10 +72,10 @@ pub(super) fn list_groups(groups: &Groups, request: &ListGroupsRequest) -> ListG
 pub(super) fn describe_consumer_groups(
     groups: &Groups,
     request: &ConsumerGroupDescribeRequest,
-    scope: &Scope<'_>,
+    context: &CoordinatorContext<'_>,
 ) -> ConsumerGroupDescribeResponse {
     let groups = request.group_ids.iter().map(|id| {
-        let found = groups.coordinator_partition(id, scope.image).and_then(|coordinator_partition| {
+        let found = groups.coordinator_partition(id, context.image).and_then(|coordinator_partition| {
             let consumers = &groups.runtime.shard(coordinator_partition)?.committed.consumers;
             consumers.get(id.as_str()).ok_or(ErrorCode::GroupIdNotFound)
         });
@@ -86,7 +86,7 @@ pub(super) fn describe_consumer_groups(
                 let assignor = group.assignor(&groups.config.group_consumer_assignors);
                 let members = group.members.iter().map(|(id, member)| {
                     let target = group.targets.get(id);
-                    describe_consumer(id, member, target, scope.image)
+                    describe_consumer(id, member, target, context.image)
                 });
                 described
                     .with_group_state(text(group.state()))
@@ -108,16 +108,16 @@ pub(super) fn describe_groups(
     groups: &Groups,
     version: i16,
     request: &DescribeGroupsRequest,
-    scope: &Scope<'_>,
+    context: &CoordinatorContext<'_>,
 ) -> DescribeGroupsResponse {
     let groups = request.groups.iter().map(|id| {
         let described = DescribedGroup::default().with_group_id(id.clone());
-        if let Err(error) = groups.coordinator_partition(id, scope.image) {
+        if let Err(error) = groups.coordinator_partition(id, context.image) {
             return described.with_error_code(error.code());
         }
         let operations = Operations::Group.authorized(request.include_authorized_operations);
         match groups.classic.get(id.as_str()) {
-            Some(live) => describe(described, live).with_authorized_operations(operations),
+            Some(loaded) => describe(described, loaded).with_authorized_operations(operations),
             None if version >= NOT_FOUND_VERSION => described
                 .with_error_code(ErrorCode::GroupIdNotFound.code())
                 .with_error_message(Some(text(&format!("Group {} not found.", id.as_str()))))
@@ -134,15 +134,15 @@ pub(super) fn delete_groups(
     groups: &mut Groups,
     to: ReplyTo,
     request: &DeleteGroupsRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
     if request.groups_names.is_empty() {
-        return scope.out.reply(to, DeleteGroupsResponse::default());
+        return context.out.reply(to, DeleteGroupsResponse::default());
     }
     let deletion = groups.deletions.begin(to, &request.groups_names);
-    for (place, id) in request.groups_names.iter().enumerate() {
-        if let Err(error) = delete_group(groups, id, PendingOperation::Deleted { deletion, place }, scope) {
-            groups.deletions.settle(deletion, place, Err(told(error)), scope.out);
+    for (index, id) in request.groups_names.iter().enumerate() {
+        if let Err(error) = delete_group(groups, id, PendingOperation::Delete { deletion, index }, context) {
+            groups.deletions.complete(deletion, index, Err(client_error(error)), context.out);
         }
     }
 }
@@ -153,12 +153,12 @@ pub(super) fn delete_groups(
 fn delete_group(
     groups: &mut Groups,
     id: &str,
-    who: PendingOperation,
-    scope: &mut Scope<'_>,
+    operation: PendingOperation,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
-    let partition = groups.coordinator_partition(id, scope.image)?;
-    let readers = groups.readers(id, scope.image).ok_or(ErrorCode::GroupIdNotFound)?;
-    if !readers.is_empty {
+    let partition = groups.coordinator_partition(id, context.image)?;
+    let summary = groups.summary(id, context.image).ok_or(ErrorCode::GroupIdNotFound)?;
+    if !summary.is_empty {
         return Err(ErrorCode::NonEmptyGroup);
     }
     let id: Arc<str> = Arc::from(id);
@@ -170,10 +170,10 @@ fn delete_group(
     if written.groups.contains_key(&id) {
         records.push(GroupRecord::Group { group: id.clone(), value: None });
     }
-    groups.append(partition, records, scope)?;
-    groups.dissolve(partition, &id, scope)?;
+    groups.append(partition, records, context)?;
+    groups.write_tombstones(partition, &id, context)?;
     groups.classic.remove(&id);
-    groups.write(partition, Vec::new(), who, scope);
+    groups.write(partition, Vec::new(), operation, context);
     Ok(())
 }
 
@@ -183,17 +183,17 @@ fn describe_consumer(
     target: Option<&Assignment>,
     image: &MetadataImage,
 ) -> DescribedConsumer {
-    let (wants, has) = (&member.subscription, &member.current);
+    let (subscription, current) = (&member.subscription, &member.current);
     DescribedConsumer::default()
         .with_member_id(text(id))
-        .with_instance_id(wants.instance_id.as_deref().map(text))
-        .with_rack_id(wants.rack_id.as_deref().map(text))
-        .with_member_epoch(has.epoch)
-        .with_client_id(text(&wants.client_id))
-        .with_client_host(text(&wants.client_id))
-        .with_subscribed_topic_names(wants.topics.iter().map(|topic| TopicName(text(topic))).collect())
-        .with_subscribed_topic_regex(Some(text(&wants.regex)))
-        .with_assignment(described_assignment(&(&has.assigned | &has.revoking), image))
+        .with_instance_id(subscription.instance_id.as_deref().map(text))
+        .with_rack_id(subscription.rack_id.as_deref().map(text))
+        .with_member_epoch(current.epoch)
+        .with_client_id(text(&subscription.client_id))
+        .with_client_host(text(&subscription.client_id))
+        .with_subscribed_topic_names(subscription.topics.iter().map(|topic| TopicName(text(topic))).collect())
+        .with_subscribed_topic_regex(Some(text(&subscription.regex)))
+        .with_assignment(described_assignment(&(&current.assigned | &current.revoking), image))
         .with_target_assignment(target.map(|target| described_assignment(target, image)).unwrap_or_default())
         .with_member_type(if member.is_classic() { CLASSIC_MEMBER } else { CONSUMER_MEMBER })
 }
@@ -214,11 +214,11 @@ fn described_assignment(assignment: &Assignment, image: &MetadataImage) -> Descr
     DescribedAssignment::default().with_topic_partitions(topics.collect())
 }
 
-fn describe(described: DescribedGroup, live: &LoadedGroup) -> DescribedGroup {
+fn describe(described: DescribedGroup, loaded: &LoadedGroup) -> DescribedGroup {
     // The group's protocol is undecided during a rebalance.
-    let is_stable = live.group.state() == GroupState::Stable;
-    let protocol = live.group.protocol().filter(|_| is_stable).map_or("", |protocol| protocol);
-    let members = live.group.members().iter().map(|(id, member)| {
+    let is_stable = loaded.group.state() == GroupState::Stable;
+    let protocol = loaded.group.protocol().filter(|_| is_stable).map_or("", |protocol| protocol);
+    let members = loaded.group.members().iter().map(|(id, member)| {
         DescribedGroupMember::default()
             .with_member_id(text(id))
             .with_group_instance_id(member.instance_id.as_deref().map(text))
@@ -228,8 +228,8 @@ fn describe(described: DescribedGroup, live: &LoadedGroup) -> DescribedGroup {
             .with_member_assignment(member.assignment.clone())
     });
     described
-        .with_group_state(text(live.group.state().name()))
-        .with_protocol_type(text(live.group.protocol_type()))
+        .with_group_state(text(loaded.group.state().name()))
+        .with_protocol_type(text(loaded.group.protocol_type()))
         .with_protocol_data(text(protocol))
         .with_members(members.collect())
 }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use super::classic::CONSUMER;
 use super::consumer::{ClassicJoin, encode_assignment};
-use super::consumer_membership::catch_up;
+use super::consumer_membership::update_and_reconcile;
+use super::context::{CoordinatorContext, client_error};
 use super::groups::{Groups, PendingOperation};
 use super::members::Members;
 use super::migration::{downgrade, remove_consumers};
-use super::scope::{Scope, told};
 use crate::rpc::ReplyTo;
 use crate::wire::messages::{
     HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, SyncGroupRequest,
@@ -41,8 +41,12 @@ fn heartbeat_failed(_: Response, error: ErrorCode) -> Response {
 
 /// Returns the group's `__consumer_offsets` partition if it is a non-empty consumer group that this broker
 /// coordinates.
-pub(super) fn consumer_group_partition(groups: &Groups, id: &str, scope: &Scope<'_>) -> Option<i32> {
-    let coordinator_partition = groups.coordinator_partition(id, scope.image).ok()?;
+pub(super) fn consumer_group_partition(
+    groups: &Groups,
+    id: &str,
+    context: &CoordinatorContext<'_>,
+) -> Option<i32> {
+    let coordinator_partition = groups.coordinator_partition(id, context.image).ok()?;
     groups
         .consumer_group(coordinator_partition, id)
         .filter(|group| !group.members.is_empty())
@@ -51,22 +55,22 @@ pub(super) fn consumer_group_partition(groups: &Groups, id: &str, scope: &Scope<
 
 /// Sends an error response immediately, or a successful response once all records written so far are
 /// committed.
-fn answer(
+fn respond(
     groups: &mut Groups,
     coordinator_partition: i32,
     to: ReplyTo,
-    (done, error): (Response, Option<ErrorCode>),
+    (response, error): (Response, Option<ErrorCode>),
     failed: fn(Response, ErrorCode) -> Response,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
     match error {
         None => groups.write(
             coordinator_partition,
             Vec::new(),
-            PendingOperation::Client { to, done, failed },
-            scope,
+            PendingOperation::Client { to, response, on_error: failed },
+            context,
         ),
-        Some(error) => scope.out.reply(to, failed(done, told(error))),
+        Some(error) => context.out.reply(to, failed(response, client_error(error))),
     }
 }
 
@@ -75,17 +79,17 @@ fn answer(
 ///
 /// Differs from Kafka: a new member's id has the same prefix as in a classic group. In Kafka it is a bare
 /// UUID.
-pub(super) fn join_consumers(
+pub(super) fn join_consumer_group(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
     to: ReplyTo,
     request: &JoinGroupRequest,
     client: &str,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
     let member = match &*request.member_id {
-        "" => members.fresh_member_id(request.group_instance_id.as_deref().unwrap_or(client)),
+        "" => members.generate_classic_id(request.group_instance_id.as_deref().unwrap_or(client)),
         own => Arc::from(own),
     };
     let joined = process_classic_join(
@@ -95,7 +99,7 @@ pub(super) fn join_consumers(
         &member,
         (to.api_version, request),
         client,
-        scope,
+        context,
     );
     let error = joined.as_ref().err().copied();
     let (generation, protocol) = joined.unwrap_or_default();
@@ -104,7 +108,7 @@ pub(super) fn join_consumers(
         .with_generation_id(generation)
         .with_protocol_type(Some(text(CONSUMER)))
         .with_protocol_name(Some(text(&protocol)));
-    answer(groups, coordinator_partition, to, (response.into(), error), join_failed, scope);
+    respond(groups, coordinator_partition, to, (response.into(), error), join_failed, context);
 }
 
 /// Adds or updates a classic member and returns the generation and assignor name for its JoinGroup response.
@@ -117,14 +121,14 @@ fn process_classic_join(
     member: &Arc<str>,
     (version, request): (i16, &JoinGroupRequest),
     client: &str,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<(i32, Arc<str>), ErrorCode> {
     let id: Arc<str> = Arc::from(request.group_id.as_str());
     let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     if !group.members.contains_key(member) && groups.is_full(group) {
         return Err(ErrorCode::GroupMaxSizeReached);
     }
-    if !group.knows_protocols(request) {
+    if !group.supports_protocols(request) {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
     let instance = request.group_instance_id.as_deref();
@@ -134,31 +138,38 @@ fn process_classic_join(
     let before = instance.and_then(|instance| group.static_member(instance));
     let replaces_consumer = before.is_some_and(|(_, before)| !before.is_classic());
     let join = ClassicJoin::new(member.clone(), client, request)?;
-    let owned = join.owned(scope.image);
-    groups.advance(coordinator_partition, &id, scope, |group| group.admit_classic(&join))?;
-    catch_up(groups, members, coordinator_partition, &id, member, Some(&owned), scope)?;
-    members.expect_sync(groups, coordinator_partition, &id, member, scope);
+    let owned = join.owned(context.image);
+    groups.update_consumer(coordinator_partition, &id, context, |group| group.admit_classic(&join))?;
+    update_and_reconcile(groups, members, coordinator_partition, &id, member, Some(&owned), context)?;
+    members.schedule_sync_timeout(groups, coordinator_partition, &id, member, context);
     let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let epoch = group.members.get(member).ok_or(ErrorCode::UnknownMemberId)?.current.epoch;
     if replaces_consumer {
         // If the append fails, the group stays a consumer group until the next member leaves.
-        let _ = downgrade(groups, members, coordinator_partition, &id, &[], scope);
+        let _ = downgrade(groups, members, coordinator_partition, &id, &[], context);
     }
     Ok((epoch, request.protocols.first().map(|first| Arc::from(first.name.as_str())).unwrap_or_default()))
 }
 
 /// Handles SyncGroup for a consumer group: responds with the classic member's assignment.
-pub(super) fn sync_consumers(
+pub(super) fn sync_consumer_group(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
     to: ReplyTo,
     request: &SyncGroupRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
-    let synced = process_classic_sync(groups, members, coordinator_partition, request, scope);
+    let synced = process_classic_sync(groups, members, coordinator_partition, request, context);
     let error = synced.as_ref().err().copied();
-    answer(groups, coordinator_partition, to, (synced.unwrap_or_default().into(), error), sync_failed, scope);
+    respond(
+        groups,
+        coordinator_partition,
+        to,
+        (synced.unwrap_or_default().into(), error),
+        sync_failed,
+        context,
+    );
 }
 
 /// Builds the SyncGroup response for a classic member. Fails with UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID,
@@ -168,7 +179,7 @@ fn process_classic_sync(
     members: &mut Members,
     coordinator_partition: i32,
     request: &SyncGroupRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<SyncGroupResponse, ErrorCode> {
     let (id, member): (Arc<str>, Arc<str>) =
         (request.group_id.as_str().into(), request.member_id.as_str().into());
@@ -176,40 +187,42 @@ fn process_classic_sync(
     let instance = request.group_instance_id.as_deref();
     let (known, classic) = group.classic_member(&member, instance, request.generation_id)?;
     let (protocol, metadata) = classic.protocols.first().ok_or(ErrorCode::InconsistentGroupProtocol)?;
-    let is_same = |told: &Option<StrBytes>, mine: &str| told.as_deref().is_none_or(|told| told == mine);
+    let is_same = |reported: &Option<StrBytes>, expected: &str| {
+        reported.as_deref().is_none_or(|reported| reported == expected)
+    };
     if !is_same(&request.protocol_type, CONSUMER) || !is_same(&request.protocol_name, protocol) {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
     if group.is_behind(known) {
-        members.expect_join(groups, coordinator_partition, &id, &member, scope);
+        members.schedule_join_timeout(groups, coordinator_partition, &id, &member, context);
         return Err(ErrorCode::RebalanceInProgress);
     }
-    let share = encode_assignment(known.current.assigned.iter(), metadata, scope.image);
-    members.expect_no_sync(&id, &member);
-    members.expect_consumer(groups, coordinator_partition, &id, &member, false, scope);
+    let assignment = encode_assignment(known.current.assigned.iter(), metadata, context.image);
+    members.cancel_sync_timeout(&id, &member);
+    members.schedule_consumer_timeouts(groups, coordinator_partition, &id, &member, false, context);
     Ok(SyncGroupResponse::default()
         .with_protocol_type(request.protocol_type.clone())
         .with_protocol_name(request.protocol_name.clone())
-        .with_assignment(share))
+        .with_assignment(assignment))
 }
 
 /// Handles a Heartbeat from a classic member of a consumer group.
-pub(super) fn heartbeat_consumers(
+pub(super) fn heartbeat_consumer_group(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
     to: ReplyTo,
     request: &HeartbeatRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
-    let error = process_classic_heartbeat(groups, members, coordinator_partition, request, scope).err();
-    answer(
+    let error = process_classic_heartbeat(groups, members, coordinator_partition, request, context).err();
+    respond(
         groups,
         coordinator_partition,
         to,
         (HeartbeatResponse::default().into(), error),
         heartbeat_failed,
-        scope,
+        context,
     );
 }
 
@@ -220,7 +233,7 @@ fn process_classic_heartbeat(
     members: &mut Members,
     coordinator_partition: i32,
     request: &HeartbeatRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
     let (id, member): (Arc<str>, Arc<str>) =
         (request.group_id.as_str().into(), request.member_id.as_str().into());
@@ -228,9 +241,9 @@ fn process_classic_heartbeat(
     let instance = request.group_instance_id.as_deref();
     let (known, _) = group.classic_member(&member, instance, request.generation_id)?;
     let must_rejoin = group.must_rejoin(&member, known);
-    members.expect_consumer(groups, coordinator_partition, &id, &member, false, scope);
+    members.schedule_consumer_timeouts(groups, coordinator_partition, &id, &member, false, context);
     if must_rejoin {
-        members.expect_join(groups, coordinator_partition, &id, &member, scope);
+        members.schedule_join_timeout(groups, coordinator_partition, &id, &member, context);
         return Err(ErrorCode::RebalanceInProgress);
     }
     Ok(())
@@ -242,20 +255,20 @@ fn process_classic_heartbeat(
 /// # Errors
 ///
 /// UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, or the error of a failed append.
-pub(super) fn leave_consumers(
+pub(super) fn leave_consumer_group(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
     id: &Arc<str>,
     member: &str,
     instance: Option<&str>,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
     let group = groups.consumer_group(coordinator_partition, id).ok_or(ErrorCode::UnknownMemberId)?;
     let named = match instance.filter(|_| member.is_empty()) {
         Some(instance) => group.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?.0.clone(),
         None => Arc::from(member),
     };
-    group.member_of(&named, instance)?;
-    remove_consumers(groups, members, coordinator_partition, id, &[named], scope)
+    group.validate_member(&named, instance)?;
+    remove_consumers(groups, members, coordinator_partition, id, &[named], context)
 }

@@ -7,10 +7,10 @@ use super::consumer::{
     Assignment as PartitionSet, ConsumerRecord, JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH, MemberHeartbeat,
     accepted_heartbeat,
 };
+use super::context::{CoordinatorContext, client_error, group_duration_config};
 use super::groups::{Groups, PendingOperation};
 use super::members::Members;
 use super::migration::{remove_consumers, upgrade};
-use super::scope::{Scope, group_duration_config, told};
 use crate::defects::Defect;
 use crate::metadata::GROUP_VERSION;
 use crate::rpc::ReplyTo;
@@ -33,7 +33,7 @@ fn check_request(request: &ConsumerGroupHeartbeatRequest, version: i16) -> Resul
     let is_empty = |text: &Option<StrBytes>| text.as_ref().is_some_and(|text| text.is_empty());
     let has_subscription =
         request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
-    let is_right = match request.member_epoch {
+    let is_valid = match request.member_epoch {
         JOIN_EPOCH => {
             let owns_nothing = request.topic_partitions.as_ref().is_some_and(Vec::is_empty);
             let has_id = version < OWN_ID_VERSION || !request.member_id.is_empty();
@@ -43,7 +43,7 @@ fn check_request(request: &ConsumerGroupHeartbeatRequest, version: i16) -> Resul
         epoch => epoch >= LEAVE_EPOCH && !request.member_id.is_empty(),
     };
     let is_named = !request.group_id.is_empty() && !is_empty(&request.instance_id);
-    (is_right && is_named && !is_empty(&request.rack_id)).then_some(()).ok_or(ErrorCode::InvalidRequest)
+    (is_valid && is_named && !is_empty(&request.rack_id)).then_some(()).ok_or(ErrorCode::InvalidRequest)
 }
 
 /// Handles ConsumerGroupHeartbeat, with which a member joins, renews its session and reports its partitions,
@@ -54,11 +54,11 @@ pub(super) fn consumer_group_heartbeat(
     to: ReplyTo,
     request: &ConsumerGroupHeartbeatRequest,
     client: &str,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
     let found = check_request(request, to.api_version).and_then(|()| {
-        let is_on = scope.image.features.get(GROUP_VERSION).is_some_and(|now| *now >= LEVEL);
-        if !is_on {
+        let is_enabled = context.image.features.get(GROUP_VERSION).is_some_and(|now| *now >= LEVEL);
+        if !is_enabled {
             return Err(ErrorCode::UnsupportedVersion);
         }
         let known = &groups.config.group_consumer_assignors;
@@ -69,13 +69,13 @@ pub(super) fn consumer_group_heartbeat(
         {
             return Err(ErrorCode::UnsupportedAssignor);
         }
-        groups.coordinator_partition(&request.group_id, scope.image)
+        groups.coordinator_partition(&request.group_id, context.image)
     });
     let id: Arc<str> = Arc::from(request.group_id.as_str());
-    let answered = found.and_then(|coordinator_partition| {
-        let answer = match request.member_epoch {
+    let result = found.and_then(|coordinator_partition| {
+        let response = match request.member_epoch {
             LEAVE_EPOCH | LEAVE_STATIC_EPOCH => {
-                consumer_leaves(groups, members, coordinator_partition, &id, request, scope)
+                process_consumer_leave(groups, members, coordinator_partition, &id, request, context)
             }
             _ => process_consumer_heartbeat(
                 groups,
@@ -84,19 +84,20 @@ pub(super) fn consumer_group_heartbeat(
                 &id,
                 request,
                 client,
-                scope,
+                context,
             ),
         };
-        Ok((coordinator_partition, answer?))
+        Ok((coordinator_partition, response?))
     });
-    match answered {
-        Ok((coordinator_partition, answer)) => {
-            let who = PendingOperation::Client { to, done: answer.into(), failed: heartbeat_failed };
-            groups.write(coordinator_partition, Vec::new(), who, scope);
+    match result {
+        Ok((coordinator_partition, response)) => {
+            let operation =
+                PendingOperation::Client { to, response: response.into(), on_error: heartbeat_failed };
+            groups.write(coordinator_partition, Vec::new(), operation, context);
         }
         Err(error) => {
-            let error = told(error).code();
-            scope.out.reply(to, ConsumerGroupHeartbeatResponse::default().with_error_code(error));
+            let error = client_error(error).code();
+            context.out.reply(to, ConsumerGroupHeartbeatResponse::default().with_error_code(error));
         }
     }
 }
@@ -108,40 +109,52 @@ fn process_consumer_heartbeat(
     id: &Arc<str>,
     request: &ConsumerGroupHeartbeatRequest,
     client: &str,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
     let member = match &*request.member_id {
-        "" => members.fresh_id(),
+        "" => members.generate_id(),
         own => Arc::from(own),
     };
-    let beat = MemberHeartbeat::new(member.clone(), client, request);
-    prepare_consumer_group(groups, members, coordinator_partition, id, &beat, scope)?;
+    let heartbeat = MemberHeartbeat::new(member.clone(), client, request);
+    prepare_consumer_group(groups, members, coordinator_partition, id, &heartbeat, context)?;
     let may_rejoin = !groups.defects.has(Defect::RejectEpochZero);
     let (known, mut chosen) = (groups.config.group_consumer_assignors.clone(), None);
     let mut epoch = JOIN_EPOCH;
-    groups.advance(coordinator_partition, id, scope, |group| {
+    groups.update_consumer(coordinator_partition, id, context, |group| {
         epoch = group.members.get(&member).map_or(JOIN_EPOCH, |known| known.current.epoch);
         chosen = request.server_assignor.as_ref().map(|_| group.assignor(&known).to_owned());
-        group.admit(&beat, may_rejoin)
+        group.admit(&heartbeat, may_rejoin)
     })?;
-    groups.state(coordinator_partition, accepted_heartbeat(id, &member, request.member_epoch, epoch), scope);
+    groups.emit_on_commit(
+        coordinator_partition,
+        accepted_heartbeat(id, &member, request.member_epoch, epoch),
+        context,
+    );
     if let Some(before) = chosen {
-        groups.advance(coordinator_partition, id, scope, |group| {
+        groups.update_consumer(coordinator_partition, id, context, |group| {
             Ok(group.check_preferred_assignor(&before, &known))
         })?;
     }
-    let assignment_changed =
-        catch_up(groups, members, coordinator_partition, id, &member, beat.owned.as_ref(), scope)?;
+    let assignment_changed = update_and_reconcile(
+        groups,
+        members,
+        coordinator_partition,
+        id,
+        &member,
+        heartbeat.owned.as_ref(),
+        context,
+    )?;
     let group = groups.consumer_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let current = &group.members.get(&member).ok_or(ErrorCode::UnknownMemberId)?.current;
-    let interval = group_duration_config(id, "consumer.heartbeat.interval.ms", scope.image)
+    let interval = group_duration_config(id, "consumer.heartbeat.interval.ms", context.image)
         .unwrap_or(groups.config.group_consumer_heartbeat_interval);
-    let is_told = beat.request.member_epoch == JOIN_EPOCH || beat.is_full() || assignment_changed;
+    let sends_assignment =
+        heartbeat.request.member_epoch == JOIN_EPOCH || heartbeat.is_full() || assignment_changed;
     Ok(ConsumerGroupHeartbeatResponse::default()
         .with_member_id(Some(StrBytes::from_string(member.to_string())))
         .with_member_epoch(current.epoch)
         .with_heartbeat_interval_ms(interval.as_millis() as i32)
-        .with_assignment(is_told.then(|| {
+        .with_assignment(sends_assignment.then(|| {
             let partitions: Vec<_> = current.assigned.iter().copied().collect();
             let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|topic| {
                 let numbers = topic.iter().map(|(_, partition)| *partition);
@@ -157,36 +170,38 @@ fn process_consumer_heartbeat(
 /// # Errors
 ///
 /// The error of a failed append.
-pub(super) fn catch_up(
+pub(super) fn update_and_reconcile(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
     id: &Arc<str>,
     member: &Arc<str>,
     owned: Option<&PartitionSet>,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<bool, ErrorCode> {
-    let (image, now, topics_version) = (scope.image, scope.now, members.topics_version);
+    let (image, now, topics_version) = (context.image, context.now, members.topics_version);
     let known = groups.config.group_consumer_assignors.clone();
+    groups.update_consumer(coordinator_partition, id, context, |group| {
+        Ok(group.resolve_regexes(image, topics_version, now))
+    })?;
     groups
-        .advance(coordinator_partition, id, scope, |group| Ok(group.resolve(image, topics_version, now)))?;
-    groups.advance(coordinator_partition, id, scope, |group| Ok(group.check_topic_metadata(image)))?;
+        .update_consumer(coordinator_partition, id, context, |group| Ok(group.check_topic_metadata(image)))?;
     let interval = group_duration_config(id, "consumer.assignment.interval.ms", image)
         .unwrap_or(groups.config.group_consumer_assignment_interval);
-    groups.advance(coordinator_partition, id, scope, |group| {
+    groups.update_consumer(coordinator_partition, id, context, |group| {
         // Do not delay the assignment for a classic member: it would be told to rejoin repeatedly.
         let waits = group.members.get(member).is_some_and(|known| !known.is_classic());
         Ok(group.assign(image, &known, if waits { interval } else { Duration::ZERO }, now))
     })?;
     let mut assignment_changed = false;
-    let has_moved = groups.advance(coordinator_partition, id, scope, |group| {
-        let next = group.reconcile(member, owned, &group.unwanted(member, image));
+    let state_changed = groups.update_consumer(coordinator_partition, id, context, |group| {
+        let next = group.reconcile(member, owned, &group.unsubscribed(member, image));
         let now = group.members.get(member).map(|known| &known.current.assigned);
         assignment_changed = next.as_ref().is_some_and(|next| Some(&next.assigned) != now);
         let record = next.map(|next| ConsumerRecord::Current { member: member.clone(), value: Some(next) });
         Ok(record.into_iter().collect())
     })?;
-    members.expect_consumer(groups, coordinator_partition, id, member, has_moved, scope);
+    members.schedule_consumer_timeouts(groups, coordinator_partition, id, member, state_changed, context);
     Ok(assignment_changed)
 }
 
@@ -198,43 +213,43 @@ fn prepare_consumer_group(
     members: &mut Members,
     coordinator_partition: i32,
     id: &Arc<str>,
-    beat: &MemberHeartbeat<'_>,
-    scope: &mut Scope<'_>,
+    heartbeat: &MemberHeartbeat<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
-    let is_joining = beat.request.member_epoch == JOIN_EPOCH;
+    let is_joining = heartbeat.request.member_epoch == JOIN_EPOCH;
     if let Some(group) = groups.consumer_group(coordinator_partition, id) {
-        let is_new = is_joining && !group.members.contains_key(&beat.member);
+        let is_new = is_joining && !group.members.contains_key(&heartbeat.member);
         return if is_new && groups.is_full(group) { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) };
     }
     if !is_joining || groups.streams_group(coordinator_partition, id).is_some() {
         return Err(ErrorCode::GroupIdNotFound);
     }
-    if groups.classic.get(id).is_some_and(|live| live.group.state() != GroupState::Empty) {
-        return upgrade(groups, members, coordinator_partition, id, beat, scope);
+    if groups.classic.get(id).is_some_and(|loaded| loaded.group.state() != GroupState::Empty) {
+        return upgrade(groups, members, coordinator_partition, id, heartbeat, context);
     }
-    groups.forget_group(coordinator_partition, id, scope);
+    groups.delete_empty_group(coordinator_partition, id, context);
     Ok(())
 }
 
 /// Handles a heartbeat with which a member leaves the group, or a static member leaves temporarily. Fails
 /// with GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
-fn consumer_leaves(
+fn process_consumer_leave(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
     id: &Arc<str>,
     request: &ConsumerGroupHeartbeatRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
     let member: Arc<str> = Arc::from(request.member_id.as_str());
     let group = groups.consumer_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
-    let known = group.member_of(&member, request.instance_id.as_deref())?;
+    let known = group.validate_member(&member, request.instance_id.as_deref())?;
     if request.member_epoch == LEAVE_STATIC_EPOCH {
-        let away = group.leave_temporarily(&member, known);
-        groups.advance(coordinator_partition, id, scope, |_| Ok(away))?;
-        members.expect_no_revocation(id, &member);
+        let records = group.leave_temporarily(&member, known);
+        groups.update_consumer(coordinator_partition, id, context, |_| Ok(records))?;
+        members.cancel_rebalance_timeout(id, &member);
     } else {
-        remove_consumers(groups, members, coordinator_partition, id, &[member], scope)?;
+        remove_consumers(groups, members, coordinator_partition, id, &[member], context)?;
     }
     Ok(ConsumerGroupHeartbeatResponse::default()
         .with_member_id(Some(request.member_id.clone()))

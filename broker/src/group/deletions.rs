@@ -13,7 +13,7 @@ struct Deletion {
     to: ReplyTo,
     results: Vec<DeletableGroupResult>,
     /// The number of groups in the DeleteGroups request that have no result yet.
-    left: usize,
+    remaining: usize,
 }
 
 /// All pending DeleteGroups requests.
@@ -28,16 +28,16 @@ impl Deletions {
         let result = |id: &GroupId| DeletableGroupResult::default().with_group_id(id.clone());
         let results = groups.iter().map(result).collect();
         let deletion = self.waiting.last_key_value().map_or(0, |(last, _)| last + 1);
-        self.waiting.insert(deletion, Deletion { to, results, left: groups.len() });
+        self.waiting.insert(deletion, Deletion { to, results, remaining: groups.len() });
         deletion
     }
 
     /// Records the result for one group of a pending request, and sends the response if it was the last one.
-    pub fn settle(&mut self, deletion: u64, place: usize, result: Result<(), ErrorCode>, out: &mut Outbox) {
+    pub fn complete(&mut self, deletion: u64, index: usize, result: Result<(), ErrorCode>, out: &mut Outbox) {
         let Some(known) = self.waiting.get_mut(&deletion) else { return };
-        known.results[place].error_code = result.map_or_else(|error| error.code(), |()| NO_ERROR);
-        known.left -= 1;
-        if known.left == 0
+        known.results[index].error_code = result.map_or_else(|error| error.code(), |()| NO_ERROR);
+        known.remaining -= 1;
+        if known.remaining == 0
             && let Some(Deletion { to, results, .. }) = self.waiting.remove(&deletion)
         {
             out.reply(to, DeleteGroupsResponse::default().with_results(results));

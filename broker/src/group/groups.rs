@@ -4,17 +4,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::classic::{ClassicGroup, GroupContext, GroupState, GroupTimer, Store};
-use super::consumer::{ConsumerGroup, ConsumerRecord, everything, facts};
+use super::classic::{ClassicGroup, GroupContext, GroupState, GroupTimer, Persist};
+use super::consumer::{ConsumerGroup, ConsumerRecord, events, membership_snapshot};
+use super::context::{CoordinatorContext, OFFSETS_TOPIC, client_error, partition_of};
 use super::deletions::Deletions;
-use super::readers::GroupSummary;
 use super::record::GroupRecord;
-use super::scope::{OFFSETS_TOPIC, Scope, partition_of, told};
 use super::shard::GroupShard;
 use super::streams::{StreamsGroup, StreamsMember, StreamsRecord, TransientState};
+use super::summary::GroupSummary;
 use crate::collections::VecMap;
 use crate::config::{BrokerConfig, NodeConfig};
-use crate::coordinator::{Runtime, WriteBatch};
+use crate::coordinator::{CoordinatorRuntime, WriteBatch};
 use crate::defects::{Defect, DefectSet};
 use crate::ids::Offset;
 use crate::metadata::MetadataImage;
@@ -28,17 +28,17 @@ use crate::wire::{ErrorCode, Response};
 pub(super) enum PendingOperation {
     /// A write for which no request waits.
     NoResponse,
-    /// A client request. The response is `done` on success; on failure `failed` turns it into an error
+    /// A client request. The response is `response` on success; on failure `on_error` turns it into an error
     /// response.
-    Client { to: ReplyTo, done: Response, failed: fn(Response, ErrorCode) -> Response },
+    Client { to: ReplyTo, response: Response, on_error: fn(Response, ErrorCode) -> Response },
     /// The SyncGroup requests of a classic group's members, waiting for this generation's assignment.
-    Members { group: Arc<str>, generation: i32 },
+    Sync { group: Arc<str>, generation: i32 },
     /// The JoinGroup request of a static member that rejoined with member id `id`, replacing `before`.
-    Returned { group: Arc<str>, id: Arc<str>, before: Arc<str> },
+    StaticRejoin { group: Arc<str>, id: Arc<str>, before: Arc<str> },
     /// Trace events to emit once the records are committed.
-    Facts(Vec<Observation>),
+    Events(Vec<Observation>),
     /// One group of a DeleteGroups request. See [`Deletions`].
-    Deleted { deletion: u64, place: usize },
+    Delete { deletion: u64, index: usize },
 }
 
 /// The in-memory state of a classic group, with its `__consumer_offsets` partition.
@@ -54,7 +54,7 @@ pub(super) struct LoadedGroup {
 pub(super) struct Groups {
     pub config: BrokerConfig,
     pub defects: DefectSet,
-    pub runtime: Runtime<GroupShard, PendingOperation>,
+    pub runtime: CoordinatorRuntime<GroupShard, PendingOperation>,
     pub classic: BTreeMap<Arc<str>, LoadedGroup>,
     pub streams: VecMap<Arc<str>, TransientState>,
     pub deletions: Deletions,
@@ -67,7 +67,7 @@ impl Groups {
         Groups {
             config: config.broker.clone(),
             defects: config.defects.clone(),
-            runtime: Runtime::new(GroupShard::blank(config.defects.clone()), &config.defects),
+            runtime: CoordinatorRuntime::new(GroupShard::initial(config.defects.clone()), &config.defects),
             classic: BTreeMap::new(),
             streams: VecMap::new(),
             deletions: Deletions::default(),
@@ -76,32 +76,34 @@ impl Groups {
     }
 
     /// Restores the classic groups of a newly loaded partition and starts their members' session timers.
-    pub fn open(&mut self, partition: i32, scope: &mut Scope<'_>) {
+    pub fn load(&mut self, partition: i32, context: &mut CoordinatorContext<'_>) {
         let Ok(shard) = self.runtime.shard(partition) else { return };
-        let mut turn = turn(&self.config, &self.defects, &mut self.timers, scope);
+        let mut group_context = group_context(&self.config, &self.defects, &mut self.timers, context);
         for (id, stored) in &shard.written.groups {
-            let group = ClassicGroup::of_stored(id.clone(), stored, &mut turn);
+            let group = ClassicGroup::from_stored(id.clone(), stored, &mut group_context);
             self.classic.insert(id.clone(), LoadedGroup { partition, group });
         }
     }
 
     /// Unloads the groups of a partition that this broker no longer leads. Pending JoinGroup and SyncGroup
     /// requests fail with NOT_COORDINATOR.
-    pub fn close(&mut self, partition: i32, scope: &mut Scope<'_>) {
-        self.streams.retain(|_, unwritten| unwritten.coordinator_partition != partition);
-        let is_gone = |_: &Arc<str>, live: &mut LoadedGroup| live.partition == partition;
-        let gone: Vec<_> = self.classic.extract_if(.., is_gone).collect();
-        let mut turn = turn(&self.config, &self.defects, &mut self.timers, scope);
-        gone.into_iter().for_each(|(_, live)| live.group.close(ErrorCode::NotCoordinator, &mut turn));
+    pub fn unload(&mut self, partition: i32, context: &mut CoordinatorContext<'_>) {
+        self.streams.retain(|_, transient| transient.coordinator_partition != partition);
+        let is_unloaded = |_: &Arc<str>, loaded: &mut LoadedGroup| loaded.partition == partition;
+        let removed: Vec<_> = self.classic.extract_if(.., is_unloaded).collect();
+        let mut group_context = group_context(&self.config, &self.defects, &mut self.timers, context);
+        removed
+            .into_iter()
+            .for_each(|(_, loaded)| loaded.group.close(ErrorCode::NotCoordinator, &mut group_context));
     }
 
     /// Removes a classic group that was converted to another protocol. Its pending requests fail with
     /// REBALANCE_IN_PROGRESS, so that the members rejoin.
-    pub fn close_classic(&mut self, id: &str, scope: &mut Scope<'_>) {
-        if let Some(live) = self.classic.remove(id) {
-            live.group.close(
+    pub fn close_classic(&mut self, id: &str, context: &mut CoordinatorContext<'_>) {
+        if let Some(loaded) = self.classic.remove(id) {
+            loaded.group.close(
                 ErrorCode::RebalanceInProgress,
-                &mut turn(&self.config, &self.defects, &mut self.timers, scope),
+                &mut group_context(&self.config, &self.defects, &mut self.timers, context),
             );
         }
     }
@@ -112,15 +114,21 @@ impl Groups {
     }
 
     /// Times out overdue writes and fires the classic groups' timers that are due.
-    pub fn handle_timer(&mut self, scope: &mut Scope<'_>) {
-        let late = self.runtime.expire(scope.now);
-        self.finish(late, Err(ErrorCode::RequestTimedOut), scope);
-        while let Some(timer) = self.timers.pop_due(scope.now) {
+    pub fn handle_timer(&mut self, context: &mut CoordinatorContext<'_>) {
+        let expired = self.runtime.expire(context.now);
+        self.finish(expired, Err(ErrorCode::RequestTimedOut), context);
+        while let Some(timer) = self.timers.pop_due(context.now) {
             match timer {
-                GroupTimer::Join(group) => self.act(&group, scope, ClassicGroup::join_due),
-                GroupTimer::Sync(group) => self.act(&group, scope, ClassicGroup::sync_due),
+                GroupTimer::Join(group) => {
+                    self.update_classic(&group, context, ClassicGroup::on_join_timeout)
+                }
+                GroupTimer::Sync(group) => {
+                    self.update_classic(&group, context, ClassicGroup::on_sync_timeout)
+                }
                 GroupTimer::Session(group, member) => {
-                    self.act(&group, scope, |group, turn| group.session_due(&member, turn));
+                    self.update_classic(&group, context, |group, group_context| {
+                        group.on_session_timeout(&member, group_context)
+                    });
                 }
             }
         }
@@ -154,12 +162,17 @@ impl Groups {
     }
 
     /// Returns a member (a stream thread) of a streams group.
-    pub fn thread(&self, coordinator_partition: i32, id: &str, member: &str) -> Option<&StreamsMember> {
+    pub fn streams_member(
+        &self,
+        coordinator_partition: i32,
+        id: &str,
+        member: &str,
+    ) -> Option<&StreamsMember> {
         self.streams_group(coordinator_partition, id)?.members.get(member)
     }
 
     /// Returns the state of a streams group that is kept only in memory, creating it if necessary.
-    pub fn unwritten(&mut self, coordinator_partition: i32, id: &Arc<str>) -> &mut TransientState {
+    pub fn transient(&mut self, coordinator_partition: i32, id: &Arc<str>) -> &mut TransientState {
         self.streams
             .entry(id.clone())
             .or_insert_with(|| TransientState { coordinator_partition, ..TransientState::default() })
@@ -178,7 +191,7 @@ impl Groups {
 
     /// Returns a summary of a group's membership and subscriptions, if the group exists and this broker
     /// coordinates it.
-    pub fn readers(&self, id: &str, image: &MetadataImage) -> Option<GroupSummary> {
+    pub fn summary(&self, id: &str, image: &MetadataImage) -> Option<GroupSummary> {
         let coordinator_partition = self.coordinator_partition(id, image).ok()?;
         if let Some(group) = self.consumer_group(coordinator_partition, id) {
             let topics = group.subscribed_topics().into_iter().cloned().collect();
@@ -209,25 +222,27 @@ impl Groups {
     }
 
     /// Runs an operation on a classic group and persists the group's metadata if the operation asks for it.
-    pub fn act(
+    pub fn update_classic(
         &mut self,
         group: &Arc<str>,
-        scope: &mut Scope<'_>,
-        act: impl FnOnce(&mut ClassicGroup, &mut GroupContext<'_>) -> Store,
+        context: &mut CoordinatorContext<'_>,
+        update: impl FnOnce(&mut ClassicGroup, &mut GroupContext<'_>) -> Persist,
     ) {
-        let Some(live) = self.classic.get_mut(group) else { return };
-        let mut turn = turn(&self.config, &self.defects, &mut self.timers, scope);
-        let who = match act(&mut live.group, &mut turn) {
-            Store::No => return,
-            Store::State => PendingOperation::NoResponse,
-            Store::Return { id, before } => PendingOperation::Returned { group: group.clone(), id, before },
-            Store::Assignment => {
-                PendingOperation::Members { group: group.clone(), generation: live.group.generation() }
+        let Some(loaded) = self.classic.get_mut(group) else { return };
+        let mut group_context = group_context(&self.config, &self.defects, &mut self.timers, context);
+        let operation = match update(&mut loaded.group, &mut group_context) {
+            Persist::No => return,
+            Persist::State => PendingOperation::NoResponse,
+            Persist::StaticRejoin { id, before } => {
+                PendingOperation::StaticRejoin { group: group.clone(), id, before }
+            }
+            Persist::Assignment => {
+                PendingOperation::Sync { group: group.clone(), generation: loaded.group.generation() }
             }
         };
-        let value = Some(live.group.to_stored(scope.now));
-        let (partition, record) = (live.partition, GroupRecord::Group { group: group.clone(), value });
-        self.write(partition, vec![record], who, scope);
+        let value = Some(loaded.group.to_stored(context.now));
+        let (partition, record) = (loaded.partition, GroupRecord::Group { group: group.clone(), value });
+        self.write(partition, vec![record], operation, context);
     }
 
     /// Calls `decide` on a consumer group's latest state and appends the records that it returns. The
@@ -236,28 +251,28 @@ impl Groups {
     /// # Errors
     ///
     /// The error of `decide` or of a failed append. The group is then unchanged.
-    pub fn advance(
+    pub fn update_consumer(
         &mut self,
         coordinator_partition: i32,
         id: &Arc<str>,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
         decide: impl FnOnce(&ConsumerGroup) -> Result<Vec<ConsumerRecord>, ErrorCode>,
     ) -> Result<bool, ErrorCode> {
         let group = self.consumer_group(coordinator_partition, id);
         let is_new = group.is_none();
-        let records = decide(group.unwrap_or(&ConsumerGroup::blank()))?;
+        let records = decide(group.unwrap_or(&ConsumerGroup::initial()))?;
         if records.is_empty() {
             return Ok(false);
         }
         let written =
             records.iter().map(|record| GroupRecord::Consumer { group: id.clone(), record: record.clone() });
-        self.append(coordinator_partition, written.collect(), scope)?;
+        self.append(coordinator_partition, written.collect(), context)?;
         let empty = ConsumerGroup::default();
         let group = self.consumer_group(coordinator_partition, id).unwrap_or(&empty);
         // For a new group, first reset whatever observers know of an earlier group of this name.
-        let first = is_new.then(|| everything(id, &empty, scope.image));
-        let facts = first.into_iter().chain(facts(id, group, &records, scope.image)).collect();
-        self.state(coordinator_partition, facts, scope);
+        let first = is_new.then(|| membership_snapshot(id, &empty, context.image));
+        let events = first.into_iter().chain(events(id, group, &records, context.image)).collect();
+        self.emit_on_commit(coordinator_partition, events, context);
         Ok(true)
     }
 
@@ -271,20 +286,24 @@ impl Groups {
         coordinator_partition: i32,
         id: &Arc<str>,
         records: Vec<StreamsRecord>,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
     ) -> Result<(), ErrorCode> {
         if records.is_empty() {
             return Ok(());
         }
         let empty = StreamsGroup::default();
         // For a new group, first reset whatever observers know of an earlier group of this name.
-        let first = self.streams_group(coordinator_partition, id).is_none().then(|| empty.everything(id));
+        let first =
+            self.streams_group(coordinator_partition, id).is_none().then(|| empty.membership_snapshot(id));
         let written =
             records.iter().map(|record| GroupRecord::Streams { group: id.clone(), record: record.clone() });
-        self.append(coordinator_partition, written.collect(), scope)?;
-        let facts =
-            self.streams_group(coordinator_partition, id).unwrap_or(&empty).facts(id, &records, scope.image);
-        self.state(coordinator_partition, first.into_iter().chain(facts).collect(), scope);
+        self.append(coordinator_partition, written.collect(), context)?;
+        let events = self.streams_group(coordinator_partition, id).unwrap_or(&empty).events(
+            id,
+            &records,
+            context.image,
+        );
+        self.emit_on_commit(coordinator_partition, first.into_iter().chain(events).collect(), context);
         Ok(())
     }
 
@@ -293,60 +312,70 @@ impl Groups {
     /// # Errors
     ///
     /// The error of a failed append.
-    pub fn dissolve(
+    pub fn write_tombstones(
         &mut self,
         coordinator_partition: i32,
         id: &Arc<str>,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
     ) -> Result<(), ErrorCode> {
         if self.consumer_group(coordinator_partition, id).is_some() {
-            self.advance(coordinator_partition, id, scope, |group| Ok(group.dissolve()))?;
+            self.update_consumer(coordinator_partition, id, context, |group| Ok(group.tombstones()))?;
         }
         if let Some(group) = self.streams_group(coordinator_partition, id) {
-            self.write_streams(coordinator_partition, id, group.dissolve(), scope)?;
+            self.write_streams(coordinator_partition, id, group.tombstones(), context)?;
             self.streams.remove(id);
         }
         Ok(())
     }
 
     /// Deletes an empty group but keeps its committed offsets.
-    pub fn forget_group(&mut self, coordinator_partition: i32, id: &Arc<str>, scope: &mut Scope<'_>) {
+    pub fn delete_empty_group(
+        &mut self,
+        coordinator_partition: i32,
+        id: &Arc<str>,
+        context: &mut CoordinatorContext<'_>,
+    ) {
         // If the append fails the empty group remains, which is harmless.
-        let _ = self.dissolve(coordinator_partition, id, scope);
+        let _ = self.write_tombstones(coordinator_partition, id, context);
         self.classic.remove(id);
         let is_stored = self
             .runtime
             .shard(coordinator_partition)
             .is_ok_and(|shard| shard.written.groups.contains_key(id));
         if is_stored {
-            let gone = GroupRecord::Group { group: id.clone(), value: None };
-            self.write(coordinator_partition, vec![gone], PendingOperation::NoResponse, scope);
+            let tombstone = GroupRecord::Group { group: id.clone(), value: None };
+            self.write(coordinator_partition, vec![tombstone], PendingOperation::NoResponse, context);
         }
     }
 
     /// Emits trace events once all records written so far are committed, without a timeout.
-    pub fn state(&mut self, coordinator_partition: i32, facts: Vec<Observation>, scope: &mut Scope<'_>) {
-        if !facts.is_empty() {
-            self.write_within(
+    pub fn emit_on_commit(
+        &mut self,
+        coordinator_partition: i32,
+        events: Vec<Observation>,
+        context: &mut CoordinatorContext<'_>,
+    ) {
+        if !events.is_empty() {
+            self.write_with_timeout(
                 Duration::MAX,
                 coordinator_partition,
                 Vec::new(),
-                PendingOperation::Facts(facts),
-                scope,
+                PendingOperation::Events(events),
+                context,
             );
         }
     }
 
-    /// Writes records to a partition. The operation `who` completes when they are committed, or fails
+    /// Writes records to a partition. The operation `operation` completes when they are committed, or fails
     /// immediately if they cannot be appended.
     pub fn write(
         &mut self,
         partition: i32,
-        writing: impl Into<WriteBatch<GroupRecord>>,
-        who: PendingOperation,
-        scope: &mut Scope<'_>,
+        batch: impl Into<WriteBatch<GroupRecord>>,
+        operation: PendingOperation,
+        context: &mut CoordinatorContext<'_>,
     ) {
-        self.write_within(self.config.offsets_commit_timeout, partition, writing, who, scope);
+        self.write_with_timeout(self.config.offsets_commit_timeout, partition, batch, operation, context);
     }
 
     /// Appends records without waiting for their commit.
@@ -358,35 +387,37 @@ impl Groups {
         &mut self,
         partition: i32,
         records: Vec<GroupRecord>,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
     ) -> Result<(), ErrorCode> {
         let (empty, timeout) = (PendingOperation::NoResponse, self.config.offsets_commit_timeout);
-        let written = self.runtime.write(partition, records, empty, timeout, scope.log, scope.now, scope.out);
+        let written =
+            self.runtime.write(partition, records, empty, timeout, context.log, context.now, context.out);
         written.map_err(|(error, _)| error)
     }
 
     /// Writes records like [`Groups::write`], but with the given commit timeout.
-    fn write_within(
+    fn write_with_timeout(
         &mut self,
         timeout: Duration,
         partition: i32,
-        writing: impl Into<WriteBatch<GroupRecord>>,
-        who: PendingOperation,
-        scope: &mut Scope<'_>,
+        batch: impl Into<WriteBatch<GroupRecord>>,
+        operation: PendingOperation,
+        context: &mut CoordinatorContext<'_>,
     ) {
-        let writing = writing.into();
-        let is_new = !writing.records.is_empty();
-        let written = self.runtime.write(partition, writing, who, timeout, scope.log, scope.now, scope.out);
+        let batch = batch.into();
+        let is_new = !batch.records.is_empty();
+        let written =
+            self.runtime.write(partition, batch, operation, timeout, context.log, context.now, context.out);
         match written {
-            Err((error, who)) => self.finish(vec![who], Err(error), scope),
+            Err((error, operation)) => self.finish(vec![operation], Err(error), context),
             Ok(()) if self.defects.has(Defect::CommitAckedBeforeReplication) => {
-                let waiting = self.runtime.committed(partition, Offset::MAX);
-                self.finish(waiting, Ok(()), scope);
+                let waiting = self.runtime.on_high_watermark(partition, Offset::MAX);
+                self.finish(waiting, Ok(()), context);
             }
             Ok(()) if is_new => {}
             Ok(()) => {
-                let waiting = self.runtime.settled(partition);
-                self.finish(waiting, Ok(()), scope);
+                let waiting = self.runtime.take_completed(partition);
+                self.finish(waiting, Ok(()), context);
             }
         }
     }
@@ -396,27 +427,31 @@ impl Groups {
         &mut self,
         waiting: Vec<PendingOperation>,
         result: Result<(), ErrorCode>,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
     ) {
-        let result = result.map_err(told);
-        for who in waiting {
-            match (who, result) {
-                (PendingOperation::NoResponse, _) | (PendingOperation::Facts(_), Err(_)) => {}
-                (PendingOperation::Facts(facts), Ok(())) => {
-                    facts.into_iter().for_each(|fact| scope.out.fact(fact))
+        let result = result.map_err(client_error);
+        for operation in waiting {
+            match (operation, result) {
+                (PendingOperation::NoResponse, _) | (PendingOperation::Events(_), Err(_)) => {}
+                (PendingOperation::Events(events), Ok(())) => {
+                    events.into_iter().for_each(|observation| context.out.emit(observation))
                 }
-                (PendingOperation::Client { to, done, .. }, Ok(())) => scope.out.reply(to, done),
-                (PendingOperation::Client { to, done, failed }, Err(error)) => {
-                    scope.out.reply(to, failed(done, error))
+                (PendingOperation::Client { to, response, .. }, Ok(())) => context.out.reply(to, response),
+                (PendingOperation::Client { to, response, on_error }, Err(error)) => {
+                    context.out.reply(to, on_error(response, error))
                 }
-                (PendingOperation::Members { group, generation }, result) => {
-                    self.act(&group, scope, |group, turn| group.assigned(generation, result, turn));
+                (PendingOperation::Sync { group, generation }, result) => {
+                    self.update_classic(&group, context, |group, group_context| {
+                        group.complete_sync(generation, result, group_context)
+                    });
                 }
-                (PendingOperation::Returned { group, id, before }, result) => {
-                    self.act(&group, scope, |group, turn| group.returned(&id, before, result, turn));
+                (PendingOperation::StaticRejoin { group, id, before }, result) => {
+                    self.update_classic(&group, context, |group, group_context| {
+                        group.complete_static_rejoin(&id, before, result, group_context)
+                    });
                 }
-                (PendingOperation::Deleted { deletion, place }, result) => {
-                    self.deletions.settle(deletion, place, result, scope.out);
+                (PendingOperation::Delete { deletion, index }, result) => {
+                    self.deletions.complete(deletion, index, result, context.out);
                 }
             }
         }
@@ -424,12 +459,12 @@ impl Groups {
 }
 
 /// Builds the context for an operation on a classic group.
-fn turn<'a>(
+fn group_context<'a>(
     config: &BrokerConfig,
     defects: &'a DefectSet,
     timers: &'a mut TimerQueue<GroupTimer>,
-    scope: &'a mut Scope<'_>,
+    context: &'a mut CoordinatorContext<'_>,
 ) -> GroupContext<'a> {
     let initial_delay = config.group_initial_rebalance_delay;
-    GroupContext { now: scope.now, initial_delay, timers, out: scope.out, defects }
+    GroupContext { now: context.now, initial_delay, timers, out: context.out, defects }
 }

@@ -6,8 +6,8 @@ use rand::{RngCore, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::consumer::MemberState;
+use super::context::{CoordinatorContext, group_duration_config};
 use super::groups::Groups;
-use super::scope::{Scope, group_duration_config};
 use crate::ids::{Offset, Uuid};
 use crate::time::{Duration, Instant, TimerQueue};
 
@@ -16,7 +16,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A kind of member timeout. A member that misses one is removed from its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Limit {
+enum TimeoutKind {
     /// The session timeout: the member must send a heartbeat.
     Session,
     /// The rebalance timeout: the member must revoke its partitions.
@@ -27,12 +27,13 @@ enum Limit {
     Sync,
 }
 
-impl Limit {
-    const ALL: [Limit; 4] = [Limit::Session, Limit::Rebalance, Limit::Join, Limit::Sync];
+impl TimeoutKind {
+    const ALL: [TimeoutKind; 4] =
+        [TimeoutKind::Session, TimeoutKind::Rebalance, TimeoutKind::Join, TimeoutKind::Sync];
 
     /// Returns the timer key of this timeout for one member of a group.
     fn of(self, group: &Arc<str>, member: &Arc<str>) -> MemberTimer {
-        MemberTimer { group: group.clone(), member: member.clone(), limit: self }
+        MemberTimer { group: group.clone(), member: member.clone(), kind: self }
     }
 }
 
@@ -41,7 +42,7 @@ impl Limit {
 pub(super) struct MemberTimer {
     pub group: Arc<str>,
     pub member: Arc<str>,
-    limit: Limit,
+    kind: TimeoutKind,
 }
 
 fn millis(ms: i32) -> Duration {
@@ -51,7 +52,7 @@ fn millis(ms: i32) -> Duration {
 impl MemberTimer {
     /// Returns whether this is the member's session timeout.
     pub fn is_session(&self) -> bool {
-        self.limit == Limit::Session
+        self.kind == TimeoutKind::Session
     }
 
     /// Returns whether the member, in its current state, has still not done what this timer was waiting for.
@@ -59,12 +60,12 @@ impl MemberTimer {
         let consumer = groups
             .consumer_group(coordinator_partition, &self.group)
             .and_then(|group| group.members.get(&self.member));
-        let thread = groups.thread(coordinator_partition, &self.group, &self.member);
+        let thread = groups.streams_member(coordinator_partition, &self.group, &self.member);
         let state = consumer.map(|one| one.current.state).or(thread.map(|one| one.current.state));
-        match self.limit {
-            Limit::Session => state.is_some(),
-            Limit::Rebalance => state == Some(MemberState::Unrevoked),
-            Limit::Join | Limit::Sync => consumer.is_some_and(|known| known.is_classic()),
+        match self.kind {
+            TimeoutKind::Session => state.is_some(),
+            TimeoutKind::Rebalance => state == Some(MemberState::Unrevoked),
+            TimeoutKind::Join | TimeoutKind::Sync => consumer.is_some_and(|known| known.is_classic()),
         }
     }
 }
@@ -86,7 +87,7 @@ impl Members {
     }
 
     /// Generates a unique member id (a UUID).
-    pub fn fresh_id(&mut self) -> Arc<str> {
+    pub fn generate_id(&mut self) -> Arc<str> {
         let mut bytes = [0; 16];
         self.rng.fill_bytes(&mut bytes);
         Uuid::from_bytes(bytes).to_string().into()
@@ -94,21 +95,21 @@ impl Members {
 
     /// Generates a member id in the classic format: `prefix` (the `client.id` or `group.instance.id`)
     /// followed by a UUID.
-    pub fn fresh_member_id(&mut self, prefix: &str) -> Arc<str> {
-        format!("{prefix}-{}", self.fresh_id()).into()
+    pub fn generate_classic_id(&mut self, prefix: &str) -> Arc<str> {
+        format!("{prefix}-{}", self.generate_id()).into()
     }
 
-    /// Restarts the session timer of a consumer group member. If `has_moved` (its assignment state changed),
+    /// Restarts the session timer of a consumer group member. If `state_changed` (its assignment state changed),
     /// also restarts the rebalance timer, or cancels it if the member has nothing to revoke. A classic member
     /// uses its own session timeout, and has join and sync timers instead of a rebalance timer.
-    pub fn expect_consumer(
+    pub fn schedule_consumer_timeouts(
         &mut self,
         groups: &Groups,
         coordinator_partition: i32,
         id: &Arc<str>,
         member: &Arc<str>,
-        has_moved: bool,
-        scope: &Scope<'_>,
+        state_changed: bool,
+        context: &CoordinatorContext<'_>,
     ) {
         let known =
             groups.consumer_group(coordinator_partition, id).and_then(|group| group.members.get(member));
@@ -118,98 +119,98 @@ impl Members {
             known.filter(|known| !known.is_classic() && known.current.state == MemberState::Unrevoked);
         let rebalance = must_revoke.map(|known| millis(known.subscription.rebalance_timeout_ms));
         let session = session
-            .or_else(|| group_duration_config(id, "consumer.session.timeout.ms", scope.image))
+            .or_else(|| group_duration_config(id, "consumer.session.timeout.ms", context.image))
             .unwrap_or(groups.config.group_consumer_session_timeout);
-        self.expect((id, member), session, has_moved.then_some(rebalance), scope.now);
+        self.schedule_timeouts((id, member), session, state_changed.then_some(rebalance), context.now);
     }
 
-    /// Restarts the timers of a streams group member, as [`Members::expect_consumer`] does for a consumer.
-    pub fn expect_thread(
+    /// Restarts the timers of a streams group member, as [`Members::schedule_consumer_timeouts`] does for a consumer.
+    pub fn schedule_streams_timeouts(
         &mut self,
         groups: &Groups,
         coordinator_partition: i32,
         id: &Arc<str>,
         member: &Arc<str>,
-        has_moved: bool,
-        scope: &Scope<'_>,
+        state_changed: bool,
+        context: &CoordinatorContext<'_>,
     ) {
-        let session = group_duration_config(id, "streams.session.timeout.ms", scope.image);
+        let session = group_duration_config(id, "streams.session.timeout.ms", context.image);
         let must_revoke = groups
-            .thread(coordinator_partition, id, member)
+            .streams_member(coordinator_partition, id, member)
             .filter(|known| known.current.state == MemberState::Unrevoked);
         let rebalance = must_revoke.map(|known| millis(known.metadata.rebalance_timeout_ms));
         let session = session.unwrap_or(groups.config.group_streams_session_timeout);
-        self.expect((id, member), session, has_moved.then_some(rebalance), scope.now);
+        self.schedule_timeouts((id, member), session, state_changed.then_some(rebalance), context.now);
     }
 
     /// Restarts a member's session timer. `moved` is `Some` if the member's assignment state changed, and
     /// holds the rebalance timeout if the member has something to revoke.
-    fn expect(
+    fn schedule_timeouts(
         &mut self,
         (id, member): (&Arc<str>, &Arc<str>),
         session: Duration,
         moved: Option<Option<Duration>>,
         now: Instant,
     ) {
-        self.timers.schedule(Limit::Session.of(id, member), now + session);
+        self.timers.schedule(TimeoutKind::Session.of(id, member), now + session);
         match moved {
             None => {}
-            Some(Some(timeout)) => self.timers.schedule(Limit::Rebalance.of(id, member), now + timeout),
-            Some(None) => self.timers.cancel(&Limit::Rebalance.of(id, member)),
+            Some(Some(timeout)) => self.timers.schedule(TimeoutKind::Rebalance.of(id, member), now + timeout),
+            Some(None) => self.timers.cancel(&TimeoutKind::Rebalance.of(id, member)),
         }
     }
 
     /// Starts the join timer of a classic member that was told to rejoin, unless it is already running. The
     /// member must rejoin within its rebalance timeout.
-    pub fn expect_join(
+    pub fn schedule_join_timeout(
         &mut self,
         groups: &Groups,
         coordinator_partition: i32,
         id: &Arc<str>,
         member: &Arc<str>,
-        scope: &Scope<'_>,
+        context: &CoordinatorContext<'_>,
     ) {
-        let timer = Limit::Join.of(id, member);
+        let timer = TimeoutKind::Join.of(id, member);
         let known =
             groups.consumer_group(coordinator_partition, id).and_then(|group| group.members.get(member));
         if let (Some(known), None) = (known, self.timers.deadline(&timer)) {
             let timeout = millis(known.subscription.rebalance_timeout_ms);
-            self.timers.schedule(timer, scope.now + timeout);
+            self.timers.schedule(timer, context.now + timeout);
         }
     }
 
     /// Replaces the join timer of a classic member that has joined with a sync timer, set to its rebalance
     /// timeout.
-    pub fn expect_sync(
+    pub fn schedule_sync_timeout(
         &mut self,
         groups: &Groups,
         coordinator_partition: i32,
         id: &Arc<str>,
         member: &Arc<str>,
-        scope: &Scope<'_>,
+        context: &CoordinatorContext<'_>,
     ) {
-        self.timers.cancel(&Limit::Join.of(id, member));
+        self.timers.cancel(&TimeoutKind::Join.of(id, member));
         let known =
             groups.consumer_group(coordinator_partition, id).and_then(|group| group.members.get(member));
         if let Some(known) = known {
             let timeout = millis(known.subscription.rebalance_timeout_ms);
-            self.timers.schedule(Limit::Sync.of(id, member), scope.now + timeout);
+            self.timers.schedule(TimeoutKind::Sync.of(id, member), context.now + timeout);
         }
     }
 
     /// Cancels the sync timer of a classic member that has sent SyncGroup.
-    pub fn expect_no_sync(&mut self, id: &Arc<str>, member: &Arc<str>) {
-        self.timers.cancel(&Limit::Sync.of(id, member));
+    pub fn cancel_sync_timeout(&mut self, id: &Arc<str>, member: &Arc<str>) {
+        self.timers.cancel(&TimeoutKind::Sync.of(id, member));
     }
 
     /// Cancels all timers of a member.
-    pub fn expect_nothing(&mut self, id: &Arc<str>, member: &Arc<str>) {
-        Limit::ALL.into_iter().for_each(|limit| self.timers.cancel(&limit.of(id, member)));
+    pub fn cancel_timeouts(&mut self, id: &Arc<str>, member: &Arc<str>) {
+        TimeoutKind::ALL.into_iter().for_each(|kind| self.timers.cancel(&kind.of(id, member)));
     }
 
     /// Cancels the rebalance timer of a static member that has left temporarily and so has nothing to revoke.
-    pub fn expect_no_revocation(&mut self, id: &Arc<str>, member: &Arc<str>) {
-        self.timers.cancel(&Limit::Rebalance.of(id, member));
+    pub fn cancel_rebalance_timeout(&mut self, id: &Arc<str>, member: &Arc<str>) {
+        self.timers.cancel(&TimeoutKind::Rebalance.of(id, member));
     }
 
     /// Returns the earliest deadline of any member timer.
@@ -224,7 +225,7 @@ impl Members {
 
     /// Reschedules a timer because the member's removal could not be appended. Kafka also retries after a
     /// short delay.
-    pub fn try_again(&mut self, timer: MemberTimer, now: Instant) {
+    pub fn schedule_retry(&mut self, timer: MemberTimer, now: Instant) {
         self.timers.schedule(timer, now + RETRY_INTERVAL);
     }
 }

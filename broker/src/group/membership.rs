@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
-use super::classic::{ClassicGroup, Store, refused_join};
+use super::classic::{ClassicGroup, Persist, join_error};
 use super::classic_members::{
-    consumer_group_partition, heartbeat_consumers, join_consumers, leave_consumers, sync_consumers,
+    consumer_group_partition, heartbeat_consumer_group, join_consumer_group, leave_consumer_group,
+    sync_consumer_group,
 };
+use super::context::{CoordinatorContext, client_error};
 use super::groups::{Groups, LoadedGroup, PendingOperation};
 use super::members::Members;
-use super::scope::{Scope, told};
 use crate::rpc::ReplyTo;
 use crate::wire::messages::leave_group_response::MemberResponse;
 use crate::wire::messages::{
@@ -34,28 +35,34 @@ pub(super) fn join_group(
     to: ReplyTo,
     request: &JoinGroupRequest,
     client: &str,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
     let group: Arc<str> = Arc::from(request.group_id.as_str());
-    if let Err(error) = check_join(groups, request, scope) {
-        return scope.out.reply(to, refused_join(&to, &request.member_id, error));
+    if let Err(error) = check_join(groups, request, context) {
+        return context.out.reply(to, join_error(&to, &request.member_id, error));
     }
-    if let Some(coordinator_partition) = consumer_group_partition(groups, &group, scope) {
-        return join_consumers(groups, members, coordinator_partition, to, request, client, scope);
+    if let Some(coordinator_partition) = consumer_group_partition(groups, &group, context) {
+        return join_consumer_group(groups, members, coordinator_partition, to, request, client, context);
     }
-    if let Err(error) = prepare_join(groups, &group, request, scope) {
-        return scope.out.reply(to, refused_join(&to, &request.member_id, error));
+    if let Err(error) = prepare_join(groups, &group, request, context) {
+        return context.out.reply(to, join_error(&to, &request.member_id, error));
     }
-    let id = members.fresh_member_id(request.group_instance_id.as_deref().unwrap_or(client));
-    groups.act(&group, scope, |group, turn| group.join(to, request, client, id, turn));
+    let id = members.generate_classic_id(request.group_instance_id.as_deref().unwrap_or(client));
+    groups.update_classic(&group, context, |group, group_context| {
+        group.join(to, request, client, id, group_context)
+    });
 }
 
 /// Validates a JoinGroup request. Fails with INVALID_GROUP_ID, NOT_COORDINATOR or INVALID_SESSION_TIMEOUT.
-fn check_join(groups: &Groups, request: &JoinGroupRequest, scope: &Scope<'_>) -> Result<(), ErrorCode> {
+fn check_join(
+    groups: &Groups,
+    request: &JoinGroupRequest,
+    context: &CoordinatorContext<'_>,
+) -> Result<(), ErrorCode> {
     if request.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    groups.coordinator_partition(&request.group_id, scope.image)?;
+    groups.coordinator_partition(&request.group_id, context.image)?;
     let session = u128::try_from(request.session_timeout_ms).unwrap_or(0);
     let allowed = groups.config.group_min_session_timeout..=groups.config.group_max_session_timeout;
     if session < allowed.start().as_millis() || session > allowed.end().as_millis() {
@@ -70,13 +77,13 @@ fn prepare_join(
     groups: &mut Groups,
     group: &Arc<str>,
     request: &JoinGroupRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
-    let partition = groups.coordinator_partition(group, scope.image)?;
+    let partition = groups.coordinator_partition(group, context.image)?;
     if groups.streams_group(partition, group).is_some_and(|streams| !streams.members.is_empty()) {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
-    groups.dissolve(partition, group, scope).map_err(told)?;
+    groups.write_tombstones(partition, group, context).map_err(client_error)?;
     if !groups.classic.contains_key(group) {
         if !request.member_id.is_empty() {
             return Err(ErrorCode::UnknownMemberId);
@@ -94,20 +101,21 @@ pub(super) fn sync_group(
     members: &mut Members,
     to: ReplyTo,
     request: &SyncGroupRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
     if to.api_version >= SYNC_PROTOCOL_VERSION
         && (request.protocol_type.is_none() || request.protocol_name.is_none())
     {
         let error = ErrorCode::InconsistentGroupProtocol.code();
-        return scope.out.reply(to, SyncGroupResponse::default().with_error_code(error));
+        return context.out.reply(to, SyncGroupResponse::default().with_error_code(error));
     }
-    if let Some(coordinator_partition) = consumer_group_partition(groups, &request.group_id, scope) {
-        return sync_consumers(groups, members, coordinator_partition, to, request, scope);
+    if let Some(coordinator_partition) = consumer_group_partition(groups, &request.group_id, context) {
+        return sync_consumer_group(groups, members, coordinator_partition, to, request, context);
     }
-    match find(groups, &request.group_id, scope) {
-        Ok(group) => groups.act(&group, scope, |group, turn| group.sync(to, request, turn)),
-        Err(error) => scope.out.reply(to, SyncGroupResponse::default().with_error_code(error.code())),
+    match find(groups, &request.group_id, context) {
+        Ok(group) => groups
+            .update_classic(&group, context, |group, group_context| group.sync(to, request, group_context)),
+        Err(error) => context.out.reply(to, SyncGroupResponse::default().with_error_code(error.code())),
     }
 }
 
@@ -117,20 +125,22 @@ pub(super) fn heartbeat(
     members: &mut Members,
     to: ReplyTo,
     request: &HeartbeatRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
-    if let Some(coordinator_partition) = consumer_group_partition(groups, &request.group_id, scope) {
-        return heartbeat_consumers(groups, members, coordinator_partition, to, request, scope);
+    if let Some(coordinator_partition) = consumer_group_partition(groups, &request.group_id, context) {
+        return heartbeat_consumer_group(groups, members, coordinator_partition, to, request, context);
     }
-    let answer = |error: ErrorCode| HeartbeatResponse::default().with_error_code(error.code());
-    match find(groups, &request.group_id, scope) {
-        Ok(group) => groups.act(&group, scope, |group, turn| {
-            let response =
-                group.heartbeat(request, turn).err().map_or_else(HeartbeatResponse::default, answer);
-            turn.out.reply(to, response);
-            Store::No
+    let error_response = |error: ErrorCode| HeartbeatResponse::default().with_error_code(error.code());
+    match find(groups, &request.group_id, context) {
+        Ok(group) => groups.update_classic(&group, context, |group, group_context| {
+            let response = group
+                .heartbeat(request, group_context)
+                .err()
+                .map_or_else(HeartbeatResponse::default, error_response);
+            group_context.out.reply(to, response);
+            Persist::No
         }),
-        Err(error) => scope.out.reply(to, answer(error)),
+        Err(error) => context.out.reply(to, error_response(error)),
     }
 }
 
@@ -140,61 +150,63 @@ pub(super) fn leave_group(
     members: &mut Members,
     to: ReplyTo,
     request: &LeaveGroupRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
-    let consumers = consumer_group_partition(groups, &request.group_id, scope);
+    let consumers = consumer_group_partition(groups, &request.group_id, context);
     let group = match consumers {
         Some(_) => Ok(Arc::from(request.group_id.as_str())),
-        None => find(groups, &request.group_id, scope),
+        None => find(groups, &request.group_id, context),
     };
     let group: Arc<str> = match group {
         Ok(group) => group,
         Err(ErrorCode::UnknownMemberId) => Arc::from(request.group_id.as_str()),
         Err(error) => {
-            return scope.out.reply(to, LeaveGroupResponse::default().with_error_code(error.code()));
+            return context.out.reply(to, LeaveGroupResponse::default().with_error_code(error.code()));
         }
     };
     let mut leave = |id: &str, instance: Option<&str>| {
         // Check for each member: removing the last consumer-protocol member downgrades the group.
-        if let Some(coordinator_partition) = consumer_group_partition(groups, &group, scope) {
-            let left = leave_consumers(groups, members, coordinator_partition, &group, id, instance, scope);
-            return left.err().map_or(NO_ERROR, |error| told(error).code());
+        if let Some(coordinator_partition) = consumer_group_partition(groups, &group, context) {
+            let left =
+                leave_consumer_group(groups, members, coordinator_partition, &group, id, instance, context);
+            return left.err().map_or(NO_ERROR, |error| client_error(error).code());
         }
         let mut error_code = ErrorCode::UnknownMemberId.code();
-        groups.act(&group, scope, |group, turn| {
-            let left = group.leave(id, instance, turn);
+        groups.update_classic(&group, context, |group, group_context| {
+            let left = group.leave(id, instance, group_context);
             error_code = left.as_ref().err().map_or(NO_ERROR, ErrorCode::code);
-            left.unwrap_or(Store::No)
+            left.unwrap_or(Persist::No)
         });
         error_code
     };
     let response = if to.api_version < LEAVE_MANY_VERSION {
         LeaveGroupResponse::default().with_error_code(leave(&request.member_id, None))
     } else {
-        let answers = request.members.iter().map(|member| {
+        let responses = request.members.iter().map(|member| {
             MemberResponse::default()
                 .with_member_id(member.member_id.clone())
                 .with_group_instance_id(member.group_instance_id.clone())
                 .with_error_code(leave(&member.member_id, member.group_instance_id.as_deref()))
         });
-        LeaveGroupResponse::default().with_members(answers.collect())
+        LeaveGroupResponse::default().with_members(responses.collect())
     };
     match consumers {
         Some(coordinator_partition) => {
-            let who = PendingOperation::Client { to, done: response.into(), failed: leave_failed };
-            groups.write(coordinator_partition, Vec::new(), who, scope);
+            let operation =
+                PendingOperation::Client { to, response: response.into(), on_error: leave_failed };
+            groups.write(coordinator_partition, Vec::new(), operation, context);
         }
-        None => scope.out.reply(to, response),
+        None => context.out.reply(to, response),
     }
 }
 
 /// Returns the id of a classic group that this broker coordinates. Fails with INVALID_GROUP_ID,
 /// NOT_COORDINATOR or UNKNOWN_MEMBER_ID.
-fn find(groups: &Groups, group: &str, scope: &Scope<'_>) -> Result<Arc<str>, ErrorCode> {
+fn find(groups: &Groups, group: &str, context: &CoordinatorContext<'_>) -> Result<Arc<str>, ErrorCode> {
     if group.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    groups.coordinator_partition(group, scope.image)?;
+    groups.coordinator_partition(group, context.image)?;
     let known = groups.classic.get_key_value(group);
     known.map(|(id, _)| id.clone()).ok_or(ErrorCode::UnknownMemberId)
 }

@@ -16,15 +16,16 @@
 
 use std::sync::Arc;
 
-use super::classic::{CONSUMER, ClassicGroup, GroupState, Member, Store, from_millis, millis};
+use super::classic::{CONSUMER, ClassicGroup, GroupState, Member, Persist, from_millis, millis};
 use super::consumer::{
     Assignment, ClassicMetadata, ConsumerGroup, ConsumerRecord, CurrentAssignment, GroupEpoch,
-    MemberHeartbeat, Subscription, TargetEpoch, by_id, encode_assignment, everything, hash, without,
+    MemberHeartbeat, Subscription, TargetEpoch, assignment_by_topic_id, downgrade_event, encode_assignment,
+    membership_snapshot, topics_hash,
 };
+use super::context::CoordinatorContext;
 use super::groups::{Groups, LoadedGroup};
 use super::members::Members;
 use super::record::GroupRecord;
-use super::scope::Scope;
 use crate::collections::VecSet;
 use crate::metadata::MetadataImage;
 use crate::wire::messages::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
@@ -32,15 +33,15 @@ use crate::wire::{ErrorCode, decode_versioned};
 
 /// Returns the records that convert a classic group to a consumer group. The generation becomes the group
 /// epoch and every member keeps its assignment. Returns `None` if the protocol type is not `consumer` or
-/// [`consumer_of`] rejects a member.
-fn consumers_of(group: &ClassicGroup, image: &MetadataImage) -> Option<Vec<ConsumerRecord>> {
+/// [`to_consumer_member`] rejects a member.
+fn to_consumer_records(group: &ClassicGroup, image: &MetadataImage) -> Option<Vec<ConsumerRecord>> {
     if **group.protocol_type() != *CONSUMER {
         return None;
     }
     let epoch = group.generation();
     let (mut records, mut topics) = (Vec::new(), VecSet::new());
     for (id, member) in group.members() {
-        let (subscription, assigned) = consumer_of(member, group.protocol(), image)?;
+        let (subscription, assigned) = to_consumer_member(member, group.protocol(), image)?;
         topics.extend(subscription.topics.iter().cloned());
         let current = CurrentAssignment {
             epoch,
@@ -48,7 +49,7 @@ fn consumers_of(group: &ClassicGroup, image: &MetadataImage) -> Option<Vec<Consu
             assigned: assigned.clone(),
             ..Default::default()
         };
-        let current = current.dated(&Default::default(), epoch);
+        let current = current.with_assignment_epochs(&Default::default(), epoch);
         records.extend([
             ConsumerRecord::Member { member: id.clone(), value: Some(subscription) },
             ConsumerRecord::Target { member: id.clone(), value: Some(assigned) },
@@ -57,7 +58,7 @@ fn consumers_of(group: &ClassicGroup, image: &MetadataImage) -> Option<Vec<Consu
     }
     // A rebalance in progress must still complete: a metadata hash of 0 forces a new group epoch.
     let is_stable = group.state() == GroupState::Stable;
-    let metadata_hash = if is_stable { hash(topics.iter(), image) } else { 0 };
+    let metadata_hash = if is_stable { topics_hash(topics.iter(), image) } else { 0 };
     let group_epoch = ConsumerRecord::Group { value: Some(GroupEpoch { epoch, metadata_hash }) };
     records.extend([
         group_epoch,
@@ -68,31 +69,32 @@ fn consumers_of(group: &ClassicGroup, image: &MetadataImage) -> Option<Vec<Consu
 
 /// Decodes a classic member's subscription and assignment. Returns `None` if either cannot be decoded, or if
 /// the assignment has user data, which the conversion would lose.
-fn consumer_of(
+fn to_consumer_member(
     member: &Member,
     protocol: Option<&Arc<str>>,
     image: &MetadataImage,
 ) -> Option<(Subscription, Assignment)> {
     let protocol = protocol.or(member.protocols.first().map(|(name, _)| name))?;
-    let wants: ConsumerProtocolSubscription = decode_versioned(member.metadata(protocol)).ok()?;
-    let has: ConsumerProtocolAssignment = match member.assignment.is_empty() {
+    let subscribed: ConsumerProtocolSubscription = decode_versioned(member.metadata(protocol)).ok()?;
+    let assignment: ConsumerProtocolAssignment = match member.assignment.is_empty() {
         true => ConsumerProtocolAssignment::default(),
         false => decode_versioned(member.assignment.clone()).ok()?,
     };
-    if has.user_data.is_some_and(|data| !data.is_empty()) {
+    if assignment.user_data.is_some_and(|data| !data.is_empty()) {
         return None;
     }
-    let topics = has.assigned_partitions.iter();
-    let assigned = by_id(topics.map(|topic| (topic.topic.as_str(), &topic.partitions[..])), image);
+    let topics = assignment.assigned_partitions.iter();
+    let assigned =
+        assignment_by_topic_id(topics.map(|topic| (topic.topic.as_str(), &topic.partitions[..])), image);
     let classic = ClassicMetadata {
         session_timeout_ms: millis(member.session_timeout),
         protocols: member.protocols.clone(),
     };
     let subscription = Subscription {
         instance_id: member.instance_id.clone(),
-        rack_id: wants.rack_id.as_deref().map(Arc::from),
+        rack_id: subscribed.rack_id.as_deref().map(Arc::from),
         client_id: member.client_id.clone(),
-        topics: wants.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
+        topics: subscribed.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
         regex: Arc::default(),
         rebalance_timeout_ms: millis(member.rebalance_timeout),
         assignor: None,
@@ -101,30 +103,30 @@ fn consumer_of(
     Some((subscription, assigned))
 }
 
-/// Builds a classic group from the classic-protocol members of a consumer group, leaving out those in `gone`.
+/// Builds a classic group from the classic-protocol members of a consumer group, leaving out those in `removed`.
 ///
 /// Differs from Kafka: members keep their current assignment, not their target assignment. Neither is sent to
 /// them before the rebalance completes, but the group may be upgraded again before that, and partitions that
 /// they still own must then not be assigned to other members.
-fn classic_of(
+fn to_classic_group(
     id: &Arc<str>,
     group: &ConsumerGroup,
-    gone: &[Arc<str>],
+    removed: &[Arc<str>],
     image: &MetadataImage,
 ) -> ClassicGroup {
-    let left = group.members.iter().filter(|(id, _)| !gone.contains(id));
+    let left = group.members.iter().filter(|(id, _)| !removed.contains(id));
     let members = left.filter_map(|(id, member)| {
-        let (wants, classic) = (&member.subscription, member.subscription.classic.as_ref()?);
+        let (subscribed, classic) = (&member.subscription, member.subscription.classic.as_ref()?);
         let metadata = classic.protocols.first().map(|(_, metadata)| &metadata[..]).unwrap_or_default();
         let mut converted = Member::new(classic.protocols.clone());
-        converted.instance_id = wants.instance_id.clone();
-        converted.client_id = wants.client_id.clone();
+        converted.instance_id = subscribed.instance_id.clone();
+        converted.client_id = subscribed.client_id.clone();
         converted.session_timeout = from_millis(classic.session_timeout_ms);
-        converted.rebalance_timeout = from_millis(wants.rebalance_timeout_ms);
+        converted.rebalance_timeout = from_millis(subscribed.rebalance_timeout_ms);
         converted.assignment = encode_assignment(member.current.held(), metadata, image);
         Some((id.clone(), converted))
     });
-    ClassicGroup::of_consumers(id.clone(), group.epoch.epoch, members.collect())
+    ClassicGroup::from_consumer_group(id.clone(), group.epoch.epoch, members.collect())
 }
 
 fn records_of(id: &Arc<str>, records: Vec<ConsumerRecord>) -> impl Iterator<Item = GroupRecord> {
@@ -143,13 +145,13 @@ pub(super) fn upgrade(
     members: &mut Members,
     coordinator_partition: i32,
     id: &Arc<str>,
-    beat: &MemberHeartbeat<'_>,
-    scope: &mut Scope<'_>,
+    heartbeat: &MemberHeartbeat<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
     let classic = &groups.classic.get(id).ok_or(ErrorCode::GroupIdNotFound)?.group;
     let is_small = classic.members().len() <= groups.config.group_consumer_max_size as usize;
     let is_allowed = groups.config.group_consumer_migration_policy.upgrades && is_small;
-    let converted = is_allowed.then(|| consumers_of(classic, scope.image)).flatten();
+    let converted = is_allowed.then(|| to_consumer_records(classic, context.image)).flatten();
     let mut records = converted.ok_or(ErrorCode::GroupIdNotFound)?;
     let mut group = ConsumerGroup::default();
     records.iter().for_each(|record| group.replay(record, &groups.defects));
@@ -157,22 +159,22 @@ pub(super) fn upgrade(
         return Err(ErrorCode::GroupMaxSizeReached);
     }
     // Report the existing members first: the joining member may be one of them, and starts over.
-    let mut facts = vec![everything(id, &group, scope.image)];
-    records.extend(group.admit(beat, true)?);
-    let gone = GroupRecord::Group { group: id.clone(), value: None };
+    let mut events = vec![membership_snapshot(id, &group, context.image)];
+    records.extend(group.admit(heartbeat, true)?);
+    let tombstone = GroupRecord::Group { group: id.clone(), value: None };
     groups.append(
         coordinator_partition,
-        [gone].into_iter().chain(records_of(id, records)).collect(),
-        scope,
+        [tombstone].into_iter().chain(records_of(id, records)).collect(),
+        context,
     )?;
-    groups.close_classic(id, scope);
+    groups.close_classic(id, context);
     if let Some(group) = groups.consumer_group(coordinator_partition, id) {
-        facts.push(everything(id, group, scope.image));
+        events.push(membership_snapshot(id, group, context.image));
         let names: Vec<Arc<str>> = group.members.keys().cloned().collect();
         names.iter().for_each(|member| {
-            members.expect_consumer(groups, coordinator_partition, id, member, false, scope)
+            members.schedule_consumer_timeouts(groups, coordinator_partition, id, member, false, context)
         });
-        groups.state(coordinator_partition, facts, scope);
+        groups.emit_on_commit(coordinator_partition, events, context);
     }
     Ok(())
 }
@@ -188,18 +190,18 @@ pub(super) fn remove_consumers(
     members: &mut Members,
     coordinator_partition: i32,
     id: &Arc<str>,
-    gone: &[Arc<str>],
-    scope: &mut Scope<'_>,
+    removed: &[Arc<str>],
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
-    if !downgrade(groups, members, coordinator_partition, id, gone, scope)? {
-        groups.advance(coordinator_partition, id, scope, |group| Ok(group.remove(gone)))?;
+    if !downgrade(groups, members, coordinator_partition, id, removed, context)? {
+        groups.update_consumer(coordinator_partition, id, context, |group| Ok(group.remove(removed)))?;
     }
-    gone.iter().for_each(|member| members.expect_nothing(id, member));
+    removed.iter().for_each(|member| members.cancel_timeouts(id, member));
     Ok(())
 }
 
 /// Converts a consumer group to a classic group if the policy allows it and only classic members remain
-/// without those in `gone`. Returns whether it was converted.
+/// without those in `removed`. Returns whether it was converted.
 ///
 /// # Errors
 ///
@@ -209,29 +211,29 @@ pub(super) fn downgrade(
     members: &mut Members,
     coordinator_partition: i32,
     id: &Arc<str>,
-    gone: &[Arc<str>],
-    scope: &mut Scope<'_>,
+    removed: &[Arc<str>],
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<bool, ErrorCode> {
     let is_allowed = groups.config.group_consumer_migration_policy.downgrades;
     let group = groups
         .consumer_group(coordinator_partition, id)
-        .filter(|group| is_allowed && group.is_classic_without(gone));
+        .filter(|group| is_allowed && group.is_classic_without(removed));
     let Some(group) = group else { return Ok(false) };
-    let classic = classic_of(id, group, gone, scope.image);
+    let classic = to_classic_group(id, group, removed, context.image);
     let names: Vec<Arc<str>> = group.members.keys().cloned().collect();
-    let fact = without(id, group, gone);
-    let stored = GroupRecord::Group { group: id.clone(), value: Some(classic.to_stored(scope.now)) };
+    let observation = downgrade_event(id, group, removed);
+    let stored = GroupRecord::Group { group: id.clone(), value: Some(classic.to_stored(context.now)) };
     groups.append(
         coordinator_partition,
-        records_of(id, group.dissolve()).chain([stored]).collect(),
-        scope,
+        records_of(id, group.tombstones()).chain([stored]).collect(),
+        context,
     )?;
-    names.iter().for_each(|member| members.expect_nothing(id, member));
+    names.iter().for_each(|member| members.cancel_timeouts(id, member));
     groups.classic.insert(id.clone(), LoadedGroup { partition: coordinator_partition, group: classic });
-    groups.state(coordinator_partition, vec![fact], scope);
-    groups.act(id, scope, |group, turn| {
-        group.wake(turn);
-        Store::No
+    groups.emit_on_commit(coordinator_partition, vec![observation], context);
+    groups.update_classic(id, context, |group, group_context| {
+        group.activate(group_context);
+        Persist::No
     });
     Ok(true)
 }

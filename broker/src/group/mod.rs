@@ -10,7 +10,7 @@
 //! | [`GroupCoordinator`] (`service.rs`) | entry point for requests, elections and timers; passes its two parts to the request handlers |
 //! | `groups.rs` | first part: the groups, and writing their records |
 //! | `members.rs` | second part: member ids, and the timeouts of members of consumer and streams groups |
-//! | [`Scope`] (`scope.rs`) | the context of a call; mapping a group to its partition |
+//! | [`CoordinatorContext`] (`context.rs`) | the context of a call; mapping a group to its partition |
 //! | `membership.rs` | JoinGroup, SyncGroup, Heartbeat, LeaveGroup |
 //! | `consumer_membership.rs` | ConsumerGroupHeartbeat |
 //! | `streams_membership.rs` | StreamsGroupHeartbeat, StreamsGroupDescribe |
@@ -18,7 +18,7 @@
 //! | `classic_members.rs` | classic-protocol requests to a consumer group |
 //! | `offsets.rs`, `retention.rs` | OffsetCommit, OffsetFetch, OffsetDelete; offset expiration |
 //! | `transactional_offsets.rs` | TxnOffsetCommit: offsets that take effect when their transaction commits (OFF-3) |
-//! | `readers.rs` | a protocol-independent summary of a group, for offset management |
+//! | `summary.rs` | a protocol-independent summary of a group, for offset management |
 //! | `admin.rs`, `deletions.rs` | ListGroups, DescribeGroups, ConsumerGroupDescribe, DeleteGroups |
 //! | [`classic`] | the state machine of a classic group |
 //! | [`consumer`] | the state machine of a consumer group (KIP-848) |
@@ -40,26 +40,26 @@ pub mod classic;
 mod classic_members;
 pub mod consumer;
 mod consumer_membership;
+mod context;
 mod deletions;
 mod groups;
 mod members;
 mod membership;
 mod migration;
 mod offsets;
-mod readers;
 mod record;
 mod retention;
-mod scope;
 mod service;
 mod shard;
 pub mod streams;
 mod streams_membership;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod transactional_offsets;
 
+pub use context::{CoordinatorContext, OFFSETS_TOPIC, partition_of};
 pub use record::{CommittedOffset, GroupRecord, StoredGroup, StoredMember};
-pub use scope::{OFFSETS_TOPIC, Scope, partition_of};
 pub use service::GroupCoordinator;
 pub use shard::{GroupOffsets, GroupShard};
 pub use transactional_offsets::PendingOffsets;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use super::classic::{CONSUMER, ClassicGroup, Store};
+use super::classic::{CONSUMER, ClassicGroup, Persist};
 #[cfg(doc)]
 use super::consumer::ConsumerGroup;
+use super::context::CoordinatorContext;
 use super::groups::{Groups, LoadedGroup, PendingOperation};
 use super::record::{CommittedOffset, GroupRecord};
-use super::scope::Scope;
 use super::shard::GroupShard;
 use crate::defects::Defect;
 use crate::ids::{NO_EPOCH, TopicPartition};
@@ -54,8 +54,8 @@ fn delete_failed(_: Response, error: ErrorCode) -> Response {
     OffsetDeleteResponse::default().with_error_code(error.code()).into()
 }
 
-fn exists(topic: &str, partition: i32, scope: &Scope<'_>) -> Result<(), ErrorCode> {
-    let known = scope.image.topic_by_name(topic).and_then(|t| t.partitions.get(&partition));
+fn exists(topic: &str, partition: i32, context: &CoordinatorContext<'_>) -> Result<(), ErrorCode> {
+    let known = context.image.topic_by_name(topic).and_then(|t| t.partitions.get(&partition));
     known.map(|_| ()).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
@@ -64,12 +64,12 @@ pub(super) fn commit_offsets(
     groups: &mut Groups,
     to: ReplyTo,
     request: &OffsetCommitRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
-    let (response, accepted) = accept_offsets(groups, request, to.api_version, None, scope);
-    let Some((partition, records)) = accepted else { return scope.out.reply(to, response) };
-    let who = PendingOperation::Client { to, done: response.into(), failed: commit_failed };
-    groups.write(partition, records, who, scope);
+    let (response, accepted) = accept_offsets(groups, request, to.api_version, None, context);
+    let Some((partition, records)) = accepted else { return context.out.reply(to, response) };
+    let operation = PendingOperation::Client { to, response: response.into(), on_error: commit_failed };
+    groups.write(partition, records, operation, context);
 }
 
 /// Validates an offset commit. Returns the response to send if the write succeeds and, if any offset was
@@ -80,42 +80,43 @@ pub(super) fn accept_offsets(
     request: &OffsetCommitRequest,
     version: i16,
     verified: Option<Result<(), ErrorCode>>,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> (OffsetCommitResponse, Option<(i32, Vec<GroupRecord>)>) {
     let group: Arc<str> = Arc::from(request.group_id.as_str());
     // Check the topics first, so that no group is created for a request without any valid partition.
     let has_any = request.topics.iter().any(|topic| {
-        topic.partitions.iter().any(|one| exists(&topic.name, one.partition_index, scope).is_ok())
+        topic.partitions.iter().any(|one| exists(&topic.name, one.partition_index, context).is_ok())
     });
     let allowed = match has_any {
         true => verified
             .unwrap_or(Ok(()))
-            .and_then(|()| check_commit(groups, &group, request, version, verified.is_some(), scope)),
+            .and_then(|()| check_commit(groups, &group, request, version, verified.is_some(), context)),
         false => Err(ErrorCode::UnknownTopicOrPartition),
     };
     let mut records = Vec::new();
     let mut response = OffsetCommitResponse::default();
     for topic in &request.topics {
         let name: Arc<str> = Arc::from(topic.name.as_str());
-        let answers = topic.partitions.iter().map(|asked| {
-            let checked =
-                exists(&name, asked.partition_index, scope).and(allowed).and(check_metadata(groups, asked));
+        let results = topic.partitions.iter().map(|requested| {
+            let checked = exists(&name, requested.partition_index, context)
+                .and(allowed)
+                .and(check_metadata(groups, requested));
             if checked.is_ok() {
-                records.push(committed(&group, &name, asked, scope));
+                records.push(committed(&group, &name, requested, context));
             }
             OffsetCommitResponsePartition::default()
-                .with_partition_index(asked.partition_index)
+                .with_partition_index(requested.partition_index)
                 .with_error_code(checked.err().map_or(NO_ERROR, |error| error.code()))
         });
-        let answers = answers.collect();
+        let results = results.collect();
         response.topics.push(
-            OffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(answers),
+            OffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(results),
         );
     }
     let (Ok(partition), false) = (allowed, records.is_empty()) else { return (response, None) };
     for record in &records {
         if let GroupRecord::Offset { topic, partition, value: Some(value), .. } = record {
-            scope.out.fact(Observation::OffsetCommitAccepted {
+            context.out.emit(Observation::OffsetCommitAccepted {
                 group: group.clone(),
                 partition: TopicPartition::new(topic.clone(), *partition),
                 offset: value.offset,
@@ -139,9 +140,9 @@ fn check_commit(
     request: &OffsetCommitRequest,
     version: i16,
     is_transactional: bool,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<i32, ErrorCode> {
-    let partition = groups.coordinator_partition(group, scope.image)?;
+    let partition = groups.coordinator_partition(group, context.image)?;
     let (id, generation) = (&*request.member_id, request.generation_id_or_member_epoch);
     let is_assigned =
         groups.consumer_group(partition, group).is_some() || groups.streams_group(partition, group).is_some();
@@ -170,19 +171,19 @@ fn check_commit(
     }
     if is_assigned {
         let version = if is_transactional { i16::MAX } else { version };
-        return match check_member_epoch(groups, partition, request, version, scope) {
+        return match check_member_epoch(groups, partition, request, version, context) {
             Err(ErrorCode::StaleMemberEpoch) if is_transactional => Err(ErrorCode::IllegalGeneration),
             checked => checked.map(|()| partition),
         };
     }
     let mut checked = Ok(partition);
-    groups.act(group, scope, |group, turn| {
+    groups.update_classic(group, context, |group, group_context| {
         match group.check_commit(id, instance, generation) {
             Ok(()) | Err(ErrorCode::RebalanceInProgress) if is_transactional => {}
-            Ok(()) => group.expect_heartbeat(&Arc::from(id), turn),
+            Ok(()) => group.reschedule_session_timeout(&Arc::from(id), group_context),
             Err(error) => checked = Err(error),
         }
-        Store::No
+        Persist::No
     });
     checked
 }
@@ -193,27 +194,27 @@ fn check_member_epoch(
     coordinator_partition: i32,
     request: &OffsetCommitRequest,
     version: i16,
-    scope: &Scope<'_>,
+    context: &CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
     let (group, id, epoch) = (&*request.group_id, &*request.member_id, request.generation_id_or_member_epoch);
     let partitions = request.topics.iter().flat_map(|topic| {
         let is_taken = |one: &&OffsetCommitRequestPartition| {
-            exists(&topic.name, one.partition_index, scope).and(check_metadata(groups, one)).is_ok()
+            exists(&topic.name, one.partition_index, context).and(check_metadata(groups, one)).is_ok()
         };
         topic.partitions.iter().filter(is_taken).map(|one| (topic.name.as_str(), one.partition_index))
     });
     if let Some(streams) = groups.streams_group(coordinator_partition, group) {
         return streams.check_commit(id, epoch, version, partitions);
     }
-    let by_id = partitions.filter_map(|(topic, number)| Some((scope.image.topic_id(topic)?, number)));
+    let by_id = partitions.filter_map(|(topic, number)| Some((context.image.topic_id(topic)?, number)));
     groups
         .consumer_group(coordinator_partition, group)
         .ok_or(ErrorCode::GroupIdNotFound)?
         .check_commit(id, epoch, version, by_id)
 }
 
-fn check_metadata(groups: &Groups, asked: &OffsetCommitRequestPartition) -> Result<(), ErrorCode> {
-    let length = asked.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
+fn check_metadata(groups: &Groups, requested: &OffsetCommitRequestPartition) -> Result<(), ErrorCode> {
+    let length = requested.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
     let is_small = length <= groups.config.offset_metadata_max_bytes as usize;
     is_small.then_some(()).ok_or(ErrorCode::OffsetMetadataTooLarge)
 }
@@ -223,50 +224,58 @@ pub(super) fn fetch_offsets(
     groups: &Groups,
     to: ReplyTo,
     request: &OffsetFetchRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
     if to.api_version >= MANY_GROUPS_VERSION {
-        let answers = request.groups.iter().map(|asked| {
-            let wanted = asked.topics.as_ref().map(|topics| {
+        let results = request.groups.iter().map(|requested| {
+            let wanted = requested.topics.as_ref().map(|topics| {
                 topics.iter().map(|topic| (topic.name.clone(), topic.partition_indexes.clone())).collect()
             });
-            let reader = (asked.member_id.as_deref(), asked.member_epoch);
-            offsets_of(groups, &asked.group_id, reader, wanted, request.require_stable, to.api_version, scope)
+            let member = (requested.member_id.as_deref(), requested.member_epoch);
+            offsets_of(
+                groups,
+                &requested.group_id,
+                member,
+                wanted,
+                request.require_stable,
+                to.api_version,
+                context,
+            )
         });
-        return scope.out.reply(to, OffsetFetchResponse::default().with_groups(answers.collect()));
+        return context.out.reply(to, OffsetFetchResponse::default().with_groups(results.collect()));
     }
     let wanted = request.topics.as_ref().map(|topics| {
         topics.iter().map(|topic| (topic.name.clone(), topic.partition_indexes.clone())).collect()
     });
     let stable = request.require_stable;
-    let answer =
-        offsets_of(groups, &request.group_id, (None, NO_EPOCH), wanted, stable, to.api_version, scope);
-    scope.out.reply(to, in_old_layout(answer, to.api_version));
+    let response =
+        offsets_of(groups, &request.group_id, (None, NO_EPOCH), wanted, stable, to.api_version, context);
+    context.out.reply(to, to_single_group_response(response, to.api_version));
 }
 
-/// Builds the OffsetFetch result for one group. `reader` is the requesting member's id and epoch, if given.
+/// Builds the OffsetFetch result for one group. `member` is the requesting member's id and epoch, if given.
 /// With `is_stable`, a partition that has a pending transactional offset gets UNSTABLE_OFFSET_COMMIT
 /// (KIP-447).
 fn offsets_of(
     groups: &Groups,
     group: &GroupId,
-    reader: (Option<&str>, i32),
+    member: (Option<&str>, i32),
     wanted: Option<Vec<(TopicName, Vec<i32>)>>,
     is_stable: bool,
     version: i16,
-    scope: &Scope<'_>,
+    context: &CoordinatorContext<'_>,
 ) -> OffsetFetchResponseGroup {
-    let answer = OffsetFetchResponseGroup::default().with_group_id(group.clone());
+    let response = OffsetFetchResponseGroup::default().with_group_id(group.clone());
     let shard = groups
-        .coordinator_partition(group, scope.image)
+        .coordinator_partition(group, context.image)
         .and_then(|partition| groups.runtime.shard(partition));
     let checked = shard.and_then(|shard| {
         // Validate the member against the latest written state. A newly elected coordinator does not yet know
         // that all of it is committed, and would otherwise reject its own members as unknown.
         let consumers = shard.written.consumers.get(group.as_str());
-        consumers.map_or(Ok(()), |consumers| consumers.check_fetch(reader.0, reader.1))?;
+        consumers.map_or(Ok(()), |consumers| consumers.check_fetch(member.0, member.1))?;
         let streams = shard.written.streams.get(group.as_str());
-        streams.map_or(Ok(()), |streams| streams.check_fetch(reader.0, reader.1))?;
+        streams.map_or(Ok(()), |streams| streams.check_fetch(member.0, member.1))?;
         Ok(shard)
     });
     let shard = match checked {
@@ -274,8 +283,8 @@ fn offsets_of(
         Err(error) => {
             // Versions without a top-level error code get the error on each partition. Later versions get no
             // partitions (`OffsetFetchResponse.groupError`).
-            let told = wanted.filter(|_| version < GROUP_ERROR_VERSION).unwrap_or_default();
-            return answer.with_error_code(error.code()).with_topics(topics_of(told, |_, _| Err(error)));
+            let topics = wanted.filter(|_| version < GROUP_ERROR_VERSION).unwrap_or_default();
+            return response.with_error_code(error.code()).with_topics(topics_of(topics, |_, _| Err(error)));
         }
     };
     let committed = &shard.committed;
@@ -288,8 +297,8 @@ fn offsets_of(
         }
         Ok(committed.offset(group, topic, partition))
     };
-    let wanted = wanted.unwrap_or_else(|| everything(committed, group));
-    answer.with_topics(topics_of(wanted, find))
+    let wanted = wanted.unwrap_or_else(|| committed_partitions(committed, group));
+    response.with_topics(topics_of(wanted, find))
 }
 
 /// Handles OffsetDelete (KIP-496). Partitions of a topic that a member subscribes to fail with
@@ -299,31 +308,32 @@ pub(super) fn delete_offsets(
     groups: &mut Groups,
     to: ReplyTo,
     request: &OffsetDeleteRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
     let group: Arc<str> = Arc::from(request.group_id.as_str());
-    let coordinator_partition = groups.coordinator_partition(&group, scope.image);
+    let coordinator_partition = groups.coordinator_partition(&group, context.image);
     let found = coordinator_partition
-        .and_then(|_| groups.readers(&group, scope.image).ok_or(ErrorCode::GroupIdNotFound));
-    let is_foreign = groups.classic.get(&group).is_some_and(|live| **live.group.protocol_type() != *CONSUMER);
-    let found = found.and_then(|readers| {
-        (readers.is_empty || !is_foreign).then_some(readers).ok_or(ErrorCode::NonEmptyGroup)
+        .and_then(|_| groups.summary(&group, context.image).ok_or(ErrorCode::GroupIdNotFound));
+    let is_foreign =
+        groups.classic.get(&group).is_some_and(|loaded| **loaded.group.protocol_type() != *CONSUMER);
+    let found = found.and_then(|summary| {
+        (summary.is_empty || !is_foreign).then_some(summary).ok_or(ErrorCode::NonEmptyGroup)
     });
-    let readers = match found {
-        Ok(readers) => readers,
+    let summary = match found {
+        Ok(summary) => summary,
         Err(error) => {
-            return scope.out.reply(to, delete_failed(OffsetDeleteResponse::default().into(), error));
+            return context.out.reply(to, delete_failed(OffsetDeleteResponse::default().into(), error));
         }
     };
     let mut records = Vec::new();
     let topics = request.topics.iter().map(|topic| {
         let name: Arc<str> = Arc::from(topic.name.as_str());
-        let is_read = readers.read(&name);
-        let answers = topic.partitions.iter().map(|asked| {
-            let partition = asked.partition_index;
-            let error_code = if let Err(error) = exists(&name, partition, scope) {
+        let is_subscribed = summary.is_subscribed_to(&name);
+        let results = topic.partitions.iter().map(|requested| {
+            let partition = requested.partition_index;
+            let error_code = if let Err(error) = exists(&name, partition, context) {
                 error.code()
-            } else if is_read {
+            } else if is_subscribed {
                 ErrorCode::GroupSubscribedToTopic.code()
             } else {
                 records.push(GroupRecord::Offset {
@@ -338,35 +348,35 @@ pub(super) fn delete_offsets(
                 .with_partition_index(partition)
                 .with_error_code(error_code)
         });
-        OffsetDeleteResponseTopic::default().with_name(topic.name.clone()).with_partitions(answers.collect())
+        OffsetDeleteResponseTopic::default().with_name(topic.name.clone()).with_partitions(results.collect())
     });
-    let done = OffsetDeleteResponse::default().with_topics(topics.collect()).into();
+    let response = OffsetDeleteResponse::default().with_topics(topics.collect()).into();
     groups.write(
-        readers.coordinator_partition,
+        summary.coordinator_partition,
         records,
-        PendingOperation::Client { to, done, failed: delete_failed },
-        scope,
+        PendingOperation::Client { to, response, on_error: delete_failed },
+        context,
     );
 }
 
 fn committed(
     group: &Arc<str>,
     topic: &Arc<str>,
-    asked: &OffsetCommitRequestPartition,
-    scope: &Scope<'_>,
+    requested: &OffsetCommitRequestPartition,
+    context: &CoordinatorContext<'_>,
 ) -> GroupRecord {
     let value = CommittedOffset {
-        offset: asked.committed_offset,
-        leader_epoch: asked.committed_leader_epoch,
-        metadata: Arc::from(asked.committed_metadata.as_deref().unwrap_or("")),
-        commit_timestamp_ms: scope.now.as_unix_ms(),
+        offset: requested.committed_offset,
+        leader_epoch: requested.committed_leader_epoch,
+        metadata: Arc::from(requested.committed_metadata.as_deref().unwrap_or("")),
+        commit_timestamp_ms: context.now.as_unix_ms(),
     };
     let (group, topic) = (group.clone(), topic.clone());
-    GroupRecord::Offset { group, topic, partition: asked.partition_index, value: Some(value) }
+    GroupRecord::Offset { group, topic, partition: requested.partition_index, value: Some(value) }
 }
 
 /// Returns all partitions for which the group has a committed offset, by topic.
-fn everything(shard: &GroupShard, group: &str) -> Vec<(TopicName, Vec<i32>)> {
+fn committed_partitions(shard: &GroupShard, group: &str) -> Vec<(TopicName, Vec<i32>)> {
     let mut all: Vec<(TopicName, Vec<i32>)> = Vec::new();
     for (topic, partition) in shard.offsets.get(group).into_iter().flat_map(|offsets| offsets.keys()) {
         match all.last_mut().filter(|(name, _)| name.as_str() == &**topic) {
@@ -382,7 +392,7 @@ fn topics_of<'a>(
     find: impl Fn(&str, i32) -> Result<Option<&'a CommittedOffset>, ErrorCode>,
 ) -> Vec<OffsetFetchResponseTopics> {
     let topics = wanted.into_iter().map(|(name, partitions)| {
-        let answers = partitions.into_iter().map(|partition| {
+        let results = partitions.into_iter().map(|partition| {
             let found = find(name.as_str(), partition);
             let offset = found.ok().flatten();
             OffsetFetchResponsePartitions::default()
@@ -394,14 +404,14 @@ fn topics_of<'a>(
                 )))
                 .with_error_code(found.err().map_or(NO_ERROR, |error| error.code()))
         });
-        let answers = answers.collect();
-        OffsetFetchResponseTopics::default().with_name(name).with_partitions(answers)
+        let results = results.collect();
+        OffsetFetchResponseTopics::default().with_name(name).with_partitions(results)
     });
     topics.collect()
 }
 
 /// Converts one group's result to the OffsetFetch response layout used before version 8.
-fn in_old_layout(group: OffsetFetchResponseGroup, version: i16) -> OffsetFetchResponse {
+fn to_single_group_response(group: OffsetFetchResponseGroup, version: i16) -> OffsetFetchResponse {
     let has_group_error = version >= GROUP_ERROR_VERSION;
     let topics = group.topics.into_iter().map(|topic| {
         let partitions = topic.partitions.into_iter().map(|partition| {

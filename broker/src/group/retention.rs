@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use super::context::CoordinatorContext;
 use super::groups::{Groups, PendingOperation};
 use super::record::GroupRecord;
-use super::scope::Scope;
 use super::shard::{GroupOffsets, GroupShard};
 use crate::defects::Defect;
 use crate::ids::TopicPartition;
@@ -12,27 +12,31 @@ use crate::trace::Observation;
 
 /// Deletes all committed offsets of deleted topics, so that a topic re-created with the same name starts
 /// without offsets (`GroupCoordinatorService.onPartitionsDeleted`).
-pub(super) fn forget_topics(groups: &mut Groups, gone: &[Arc<str>], scope: &mut Scope<'_>) {
-    let of_them = |shard: &GroupShard| -> Vec<GroupRecord> {
+pub(super) fn on_topics_deleted(
+    groups: &mut Groups,
+    deleted: &[Arc<str>],
+    context: &mut CoordinatorContext<'_>,
+) {
+    let affected = |shard: &GroupShard| -> Vec<GroupRecord> {
         let offsets =
             shard.offsets.iter().flat_map(|(group, offsets)| offsets.keys().map(move |key| (group, key)));
-        let of_them = offsets.filter(|(_, (topic, _))| gone.contains(topic));
+        let affected = offsets.filter(|(_, (topic, _))| deleted.contains(topic));
         let record = |(group, (topic, partition)): (&Arc<str>, &(Arc<str>, i32))| {
             let (group, topic) = (group.clone(), topic.clone());
             GroupRecord::Offset { group, topic, partition: *partition, value: None }
         };
-        of_them.map(record).collect()
+        affected.map(record).collect()
     };
     let shards: Vec<_> =
-        groups.runtime.partitions().map(|(partition, shard)| (partition, of_them(&shard.written))).collect();
+        groups.runtime.partitions().map(|(partition, shard)| (partition, affected(&shard.written))).collect();
     for (partition, records) in shards.into_iter().filter(|(_, records)| !records.is_empty()) {
         for record in &records {
             if let GroupRecord::Offset { group, topic, partition, .. } = record {
                 let (group, partition) = (group.clone(), TopicPartition::new(topic.clone(), *partition));
-                scope.out.fact(Observation::OffsetForgotten { group, partition });
+                context.out.emit(Observation::OffsetForgotten { group, partition });
             }
         }
-        groups.write(partition, records, PendingOperation::NoResponse, scope);
+        groups.write(partition, records, PendingOperation::NoResponse, context);
     }
 }
 
@@ -43,26 +47,27 @@ pub(super) fn forget_topics(groups: &mut Groups, gone: &[Arc<str>], scope: &mut 
 ///
 /// A consumer group does not persist when it became empty, so its offsets age from their commit time, as in
 /// Kafka.
-pub(super) fn expire_offsets(groups: &mut Groups, scope: &mut Scope<'_>) {
-    let now_ms = scope.now.as_unix_ms();
+pub(super) fn expire_offsets(groups: &mut Groups, context: &mut CoordinatorContext<'_>) {
+    let now_ms = context.now.as_unix_ms();
     let oldest_ms = now_ms - i64::try_from(groups.config.offsets_retention.as_millis()).unwrap_or(i64::MAX);
     let expires_in_use = groups.defects.has(Defect::OffsetsExpireInUse);
     for id in groups.group_ids() {
-        let Some(readers) = groups.readers(&id, scope.image).filter(|readers| !readers.is_rebalancing) else {
+        let Some(summary) = groups.summary(&id, context.image).filter(|summary| !summary.is_rebalancing)
+        else {
             continue;
         };
-        let Ok(shard) = groups.runtime.shard(readers.coordinator_partition) else { continue };
-        let nothing = GroupOffsets::new();
-        let offsets = shard.written.offsets.get(&id).unwrap_or(&nothing);
+        let Ok(shard) = groups.runtime.shard(summary.coordinator_partition) else { continue };
+        let empty = GroupOffsets::new();
+        let offsets = shard.written.offsets.get(&id).unwrap_or(&empty);
         // For an empty classic group, the stored timestamp is when the last member left.
         let left_ms = shard.written.groups.get(&id).map_or(0, |stored| stored.state_timestamp_ms);
-        let is_over = |(topic, _): &(Arc<str>, i32), committed_ms: i64| {
-            (!readers.read(topic) || expires_in_use)
-                && committed_ms.max(if readers.is_empty { left_ms } else { 0 }) <= oldest_ms
+        let is_expired = |(topic, _): &(Arc<str>, i32), committed_ms: i64| {
+            (!summary.is_subscribed_to(topic) || expires_in_use)
+                && committed_ms.max(if summary.is_empty { left_ms } else { 0 }) <= oldest_ms
         };
         let records: Vec<GroupRecord> = offsets
             .iter()
-            .filter(|(key, offset)| is_over(key, offset.commit_timestamp_ms))
+            .filter(|(key, offset)| is_expired(key, offset.commit_timestamp_ms))
             .filter(|((topic, partition), _)| !shard.written.pending.has(&id, topic, *partition))
             .map(|((topic, partition), _)| {
                 let (group, topic) = (id.clone(), topic.clone());
@@ -70,13 +75,13 @@ pub(super) fn expire_offsets(groups: &mut Groups, scope: &mut Scope<'_>) {
             })
             .collect();
         // Source: `OffsetMetadataManager.cleanupExpiredOffsets`.
-        let is_gone =
-            readers.is_empty && records.len() == offsets.len() && !shard.written.pending.has_any(&id);
+        let is_deletable =
+            summary.is_empty && records.len() == offsets.len() && !shard.written.pending.has_any(&id);
         if !records.is_empty() {
-            groups.write(readers.coordinator_partition, records, PendingOperation::NoResponse, scope);
+            groups.write(summary.coordinator_partition, records, PendingOperation::NoResponse, context);
         }
-        if is_gone {
-            groups.forget_group(readers.coordinator_partition, &id, scope);
+        if is_deletable {
+            groups.delete_empty_group(summary.coordinator_partition, &id, context);
         }
     }
 }

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::consumer::everything;
+use super::consumer::membership_snapshot;
+use super::context::{CoordinatorContext, OFFSETS_TOPIC};
 use super::groups::Groups;
 use super::members::{MemberTimer, Members};
-use super::scope::{OFFSETS_TOPIC, Scope};
 use super::{
     admin, consumer_membership, membership, migration, offsets, retention, streams_membership,
     transactional_offsets,
@@ -48,35 +48,39 @@ impl GroupCoordinator {
         to: ReplyTo,
         request: Request,
         client: &str,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
     ) -> Vec<TopicInfo> {
         let GroupCoordinator { groups, members, .. } = self;
         match &request {
-            Request::JoinGroup(join) => membership::join_group(groups, members, to, join, client, scope),
-            Request::SyncGroup(sync) => membership::sync_group(groups, members, to, sync, scope),
-            Request::Heartbeat(beat) => membership::heartbeat(groups, members, to, beat, scope),
-            Request::LeaveGroup(leave) => membership::leave_group(groups, members, to, leave, scope),
-            Request::ConsumerGroupHeartbeat(beat) => {
-                consumer_membership::consumer_group_heartbeat(groups, members, to, beat, client, scope);
+            Request::JoinGroup(join) => membership::join_group(groups, members, to, join, client, context),
+            Request::SyncGroup(sync) => membership::sync_group(groups, members, to, sync, context),
+            Request::Heartbeat(heartbeat) => membership::heartbeat(groups, members, to, heartbeat, context),
+            Request::LeaveGroup(leave) => membership::leave_group(groups, members, to, leave, context),
+            Request::ConsumerGroupHeartbeat(heartbeat) => {
+                consumer_membership::consumer_group_heartbeat(
+                    groups, members, to, heartbeat, client, context,
+                );
             }
-            Request::StreamsGroupHeartbeat(beat) => {
-                return streams_membership::streams_group_heartbeat(groups, members, to, beat, client, scope);
+            Request::StreamsGroupHeartbeat(heartbeat) => {
+                return streams_membership::streams_group_heartbeat(
+                    groups, members, to, heartbeat, client, context,
+                );
             }
-            Request::OffsetCommit(commit) => offsets::commit_offsets(groups, to, commit, scope),
-            Request::OffsetFetch(fetch) => offsets::fetch_offsets(groups, to, fetch, scope),
-            Request::OffsetDelete(delete) => offsets::delete_offsets(groups, to, delete, scope),
-            Request::DeleteGroups(delete) => admin::delete_groups(groups, to, delete, scope),
-            Request::ListGroups(list) => scope.out.reply(to, admin::list_groups(groups, list)),
-            Request::DescribeGroups(asked) => {
-                scope.out.reply(to, admin::describe_groups(groups, to.api_version, asked, scope))
+            Request::OffsetCommit(commit) => offsets::commit_offsets(groups, to, commit, context),
+            Request::OffsetFetch(fetch) => offsets::fetch_offsets(groups, to, fetch, context),
+            Request::OffsetDelete(delete) => offsets::delete_offsets(groups, to, delete, context),
+            Request::DeleteGroups(delete) => admin::delete_groups(groups, to, delete, context),
+            Request::ListGroups(list) => context.out.reply(to, admin::list_groups(groups, list)),
+            Request::DescribeGroups(describe) => {
+                context.out.reply(to, admin::describe_groups(groups, to.api_version, describe, context))
             }
-            Request::ConsumerGroupDescribe(asked) => {
-                scope.out.reply(to, admin::describe_consumer_groups(groups, asked, scope))
+            Request::ConsumerGroupDescribe(describe) => {
+                context.out.reply(to, admin::describe_consumer_groups(groups, describe, context))
             }
-            Request::StreamsGroupDescribe(asked) => {
-                scope.out.reply(to, streams_membership::describe_streams_groups(groups, asked, scope));
+            Request::StreamsGroupDescribe(describe) => {
+                context.out.reply(to, streams_membership::describe_streams_groups(groups, describe, context));
             }
-            _ => scope.out.list.push(Outgoing::Disconnect { to }),
+            _ => context.out.list.push(Outgoing::Disconnect { to }),
         }
         Vec::new()
     }
@@ -88,34 +92,45 @@ impl GroupCoordinator {
         to: ReplyTo,
         request: &TxnOffsetCommitRequest,
         verified: Result<(), ErrorCode>,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
     ) {
-        transactional_offsets::commit_offsets_in_transaction(&mut self.groups, to, request, verified, scope);
+        transactional_offsets::commit_offsets_in_transaction(
+            &mut self.groups,
+            to,
+            request,
+            verified,
+            context,
+        );
     }
 
-    /// Loads, updates or unloads a partition of [`OFFSETS_TOPIC`]. `lead` holds the leader epoch and high
+    /// Loads, updates or unloads a partition of [`OFFSETS_TOPIC`]. `leadership` holds the leader epoch and high
     /// watermark if this broker leads the partition, and is `None` otherwise. Call this whenever either value
     /// changes.
-    pub fn follow(&mut self, partition: i32, lead: Option<(LeaderEpoch, Offset)>, scope: &mut Scope<'_>) {
-        let Some((epoch, high_watermark)) = lead else {
-            let waiting = self.groups.runtime.resigned(partition);
-            self.groups.finish(waiting, Err(ErrorCode::NotCoordinator), scope);
-            return self.groups.close(partition, scope);
+    pub fn update_leadership(
+        &mut self,
+        partition: i32,
+        leadership: Option<(LeaderEpoch, Offset)>,
+        context: &mut CoordinatorContext<'_>,
+    ) {
+        let Some((epoch, high_watermark)) = leadership else {
+            let waiting = self.groups.runtime.on_resignation(partition);
+            self.groups.finish(waiting, Err(ErrorCode::NotCoordinator), context);
+            return self.groups.unload(partition, context);
         };
         if self.groups.runtime.shard(partition).is_ok_and(|shard| shard.epoch == epoch) {
-            if let Err(error) = self.groups.runtime.catch_up(partition, scope.log) {
+            if let Err(error) = self.groups.runtime.catch_up(partition, context.log) {
                 tracing::error!(partition, %error, "failed to load a partition of {OFFSETS_TOPIC}");
             }
-            let waiting = self.groups.runtime.committed(partition, high_watermark);
-            return self.groups.finish(waiting, Ok(()), scope);
+            let waiting = self.groups.runtime.on_high_watermark(partition, high_watermark);
+            return self.groups.finish(waiting, Ok(()), context);
         }
-        match self.groups.runtime.elected(partition, epoch, scope.log) {
+        match self.groups.runtime.on_election(partition, epoch, context.log) {
             Ok(waiting) => {
-                self.groups.finish(waiting, Err(ErrorCode::NotCoordinator), scope);
-                self.groups.close(partition, scope);
-                let waiting = self.groups.runtime.committed(partition, high_watermark);
-                self.groups.finish(waiting, Ok(()), scope);
-                self.open(partition, scope);
+                self.groups.finish(waiting, Err(ErrorCode::NotCoordinator), context);
+                self.groups.unload(partition, context);
+                let waiting = self.groups.runtime.on_high_watermark(partition, high_watermark);
+                self.groups.finish(waiting, Ok(()), context);
+                self.load(partition, context);
             }
             // As in Kafka the groups of this partition then have no coordinator.
             Err(error) => tracing::error!(partition, %error, "failed to load a partition of {OFFSETS_TOPIC}"),
@@ -124,43 +139,48 @@ impl GroupCoordinator {
 
     /// Restores the groups of a newly loaded partition. Every member gets a full session timeout, and a full
     /// rebalance timeout if it has partitions to revoke.
-    fn open(&mut self, coordinator_partition: i32, scope: &mut Scope<'_>) {
-        self.groups.open(coordinator_partition, scope);
+    fn load(&mut self, coordinator_partition: i32, context: &mut CoordinatorContext<'_>) {
+        self.groups.load(coordinator_partition, context);
         let Ok(shard) = self.groups.runtime.shard(coordinator_partition) else { return };
-        let (mut facts, mut members) = (Vec::new(), Vec::new());
+        let (mut events, mut members) = (Vec::new(), Vec::new());
         for (id, group) in &shard.written.consumers {
-            facts.push(everything(id, group, scope.image));
+            events.push(membership_snapshot(id, group, context.image));
             members.extend(group.members.keys().map(|member| (id.clone(), member.clone())));
         }
         for (id, group) in &shard.written.streams {
-            facts.push(group.everything(id));
+            events.push(group.membership_snapshot(id));
             members.extend(group.members.keys().map(|member| (id.clone(), member.clone())));
         }
         for (id, member) in members {
-            self.members.expect_nothing(&id, &member);
+            self.members.cancel_timeouts(&id, &member);
             match self.groups.streams_group(coordinator_partition, &id) {
-                Some(_) => {
-                    self.members.expect_thread(&self.groups, coordinator_partition, &id, &member, true, scope)
-                }
-                None => self.members.expect_consumer(
+                Some(_) => self.members.schedule_streams_timeouts(
                     &self.groups,
                     coordinator_partition,
                     &id,
                     &member,
                     true,
-                    scope,
+                    context,
+                ),
+                None => self.members.schedule_consumer_timeouts(
+                    &self.groups,
+                    coordinator_partition,
+                    &id,
+                    &member,
+                    true,
+                    context,
                 ),
             }
         }
-        self.groups.state(coordinator_partition, facts, scope);
+        self.groups.emit_on_commit(coordinator_partition, events, context);
     }
 
-    /// Notifies the coordinator that topics were created or deleted. `gone` names the deleted ones, whose
+    /// Notifies the coordinator that topics were created or deleted. `deleted` names the deleted ones, whose
     /// offsets are removed.
-    pub fn topics_changed(&mut self, gone: &[Arc<str>], scope: &mut Scope<'_>) {
+    pub fn topics_changed(&mut self, deleted: &[Arc<str>], context: &mut CoordinatorContext<'_>) {
         (self.members.topics_version, self.topic_count) =
-            (scope.image.applied_offset, scope.image.topics.len());
-        retention::forget_topics(&mut self.groups, gone, scope);
+            (context.image.applied_offset, context.image.topics.len());
+        retention::on_topics_deleted(&mut self.groups, deleted, context);
     }
 
     /// Returns the number of topics at the last notification of a topic change.
@@ -175,34 +195,34 @@ impl GroupCoordinator {
     }
 
     /// Fires all timers that are due: write timeouts, group and member timers, and offset expiration.
-    pub fn handle_timer(&mut self, scope: &mut Scope<'_>) {
-        self.groups.handle_timer(scope);
-        while let Some(timer) = self.members.pop_due(scope.now) {
-            self.member_due(timer, scope);
+    pub fn handle_timer(&mut self, context: &mut CoordinatorContext<'_>) {
+        self.groups.handle_timer(context);
+        while let Some(timer) = self.members.pop_due(context.now) {
+            self.on_member_timeout(timer, context);
         }
-        if self.retention_due <= scope.now {
-            self.retention_due = scope.now + self.groups.config.offsets_retention_check_interval;
-            retention::expire_offsets(&mut self.groups, scope);
+        if self.retention_due <= context.now {
+            self.retention_due = context.now + self.groups.config.offsets_retention_check_interval;
+            retention::expire_offsets(&mut self.groups, context);
         }
     }
 
     /// Handles a member timer by removing the member if it has missed the timeout.
-    fn member_due(&mut self, timer: MemberTimer, scope: &mut Scope<'_>) {
+    fn on_member_timeout(&mut self, timer: MemberTimer, context: &mut CoordinatorContext<'_>) {
         let GroupCoordinator { groups, members, .. } = self;
         let (id, member) = (&timer.group, &timer.member);
         let Some(coordinator_partition) = groups
-            .coordinator_partition(id, scope.image)
+            .coordinator_partition(id, context.image)
             .ok()
             .filter(|coordinator_partition| timer.is_missed(groups, *coordinator_partition))
         else {
             return;
         };
         if timer.is_session() {
-            scope.out.fact(Observation::SessionExpired { group: id.clone() });
+            context.out.emit(Observation::SessionExpired { group: id.clone() });
         }
-        let removed = match groups.thread(coordinator_partition, id, member) {
+        let removed = match groups.streams_member(coordinator_partition, id, member) {
             Some(_) => {
-                streams_membership::remove_thread(groups, members, coordinator_partition, id, member, scope)
+                streams_membership::remove_member(groups, members, coordinator_partition, id, member, context)
             }
             None => migration::remove_consumers(
                 groups,
@@ -210,11 +230,11 @@ impl GroupCoordinator {
                 coordinator_partition,
                 id,
                 std::slice::from_ref(member),
-                scope,
+                context,
             ),
         };
         if removed.is_err() {
-            members.try_again(timer, scope.now);
+            members.schedule_retry(timer, context.now);
         }
     }
 }

@@ -9,7 +9,7 @@ use super::record::{CommittedOffset, GroupRecord, StoredGroup};
 use super::streams::{StreamsGroup, StreamsRecord};
 use super::transactional_offsets::PendingOffsets;
 use crate::collections::VecMap;
-use crate::coordinator::{Shard, Unreadable};
+use crate::coordinator::{Shard, ShardLoadError};
 use crate::defects::DefectSet;
 use crate::ids::ProducerId;
 use crate::records;
@@ -35,7 +35,7 @@ pub struct GroupShard {
 
 impl GroupShard {
     /// Creates the state of an empty partition.
-    pub fn blank(defects: DefectSet) -> Self {
+    pub fn initial(defects: DefectSet) -> Self {
         GroupShard { defects, ..GroupShard::default() }
     }
 
@@ -57,7 +57,7 @@ impl Shard for GroupShard {
         records::encode(record)
     }
 
-    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, Unreadable> {
+    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, ShardLoadError> {
         Ok(records::decode(key, value)?)
     }
 
@@ -88,14 +88,14 @@ impl Shard for GroupShard {
             GroupRecord::Consumer { group, record } => {
                 self.consumers
                     .entry(group.clone())
-                    .or_insert_with(ConsumerGroup::blank)
+                    .or_insert_with(ConsumerGroup::initial)
                     .replay(record, &self.defects);
             }
             GroupRecord::Streams { group, record: StreamsRecord::Group { value: None } } => {
                 self.streams.remove(group);
             }
             GroupRecord::Streams { group, record } => {
-                self.streams.entry(group.clone()).or_insert_with(StreamsGroup::blank).replay(record);
+                self.streams.entry(group.clone()).or_insert_with(StreamsGroup::initial).replay(record);
             }
         }
     }

@@ -9,11 +9,12 @@ use std::sync::Arc;
 
 use super::classic::GroupState;
 use super::consumer::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH, accepted_heartbeat};
+use super::context::{CoordinatorContext, client_error, group_config, group_duration_config};
 use super::groups::{Groups, PendingOperation};
 use super::members::Members;
-use super::scope::{Scope, group_config, group_duration_config, told};
 use super::streams::{
-    Layout, MemberHeartbeat, StreamsGroup, StreamsMember, StreamsRecord, TransientState, check_request,
+    ConfiguredTopology, MemberHeartbeat, StreamsGroup, StreamsMember, StreamsRecord, TransientState,
+    check_request,
 };
 use crate::metadata::{MetadataImage, STREAMS_VERSION};
 use crate::rpc::ReplyTo;
@@ -29,17 +30,17 @@ use crate::wire::{ErrorCode, Operations, Response};
 const TASK_OFFSET_INTERVAL_MS: i32 = 60_000;
 
 fn heartbeat_failed(_: Response, error: ErrorCode) -> Response {
-    refusal(error).into()
+    error_response(error).into()
 }
 
-fn refusal(error: ErrorCode) -> StreamsGroupHeartbeatResponse {
+fn error_response(error: ErrorCode) -> StreamsGroupHeartbeatResponse {
     StreamsGroupHeartbeatResponse { error_code: error.code(), status: Some(Vec::new()), ..Default::default() }
 }
 
 /// Fails with UNSUPPORTED_VERSION unless the `streams.version` feature is enabled.
 fn check_feature(image: &MetadataImage) -> Result<(), ErrorCode> {
-    let is_on = image.features.get(STREAMS_VERSION).is_some_and(|level| *level > 0);
-    is_on.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
+    let is_enabled = image.features.get(STREAMS_VERSION).is_some_and(|level| *level > 0);
+    is_enabled.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
 }
 
 /// Handles StreamsGroupHeartbeat, with which a member joins, renews its session and reports its tasks, or
@@ -51,34 +52,36 @@ pub(super) fn streams_group_heartbeat(
     to: ReplyTo,
     request: &StreamsGroupHeartbeatRequest,
     client: &str,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Vec<TopicInfo> {
-    let checked = check_feature(scope.image).and_then(|()| check_request(request));
-    let answered = checked
-        .and_then(|()| groups.coordinator_partition(&request.group_id, scope.image))
+    let checked = check_feature(context.image).and_then(|()| check_request(request));
+    let result = checked
+        .and_then(|()| groups.coordinator_partition(&request.group_id, context.image))
         .and_then(|coordinator_partition| {
-            let answer = match request.member_epoch {
-                LEAVE_EPOCH | LEAVE_STATIC_EPOCH => {
-                    (thread_leaves(groups, members, coordinator_partition, request, scope)?, Vec::new())
-                }
+            let response = match request.member_epoch {
+                LEAVE_EPOCH | LEAVE_STATIC_EPOCH => (
+                    process_streams_leave(groups, members, coordinator_partition, request, context)?,
+                    Vec::new(),
+                ),
                 _ => process_streams_heartbeat(
                     groups,
                     members,
                     coordinator_partition,
                     &MemberHeartbeat { request, client_id: client },
-                    scope,
+                    context,
                 )?,
             };
-            Ok((coordinator_partition, answer))
+            Ok((coordinator_partition, response))
         });
-    match answered {
-        Ok((coordinator_partition, (answer, missing))) => {
-            let who = PendingOperation::Client { to, done: answer.into(), failed: heartbeat_failed };
-            groups.write(coordinator_partition, Vec::new(), who, scope);
+    match result {
+        Ok((coordinator_partition, (response, missing))) => {
+            let operation =
+                PendingOperation::Client { to, response: response.into(), on_error: heartbeat_failed };
+            groups.write(coordinator_partition, Vec::new(), operation, context);
             missing
         }
         Err(error) => {
-            scope.out.reply(to, refusal(told(error)));
+            context.out.reply(to, error_response(client_error(error)));
             Vec::new()
         }
     }
@@ -88,33 +91,35 @@ fn process_streams_heartbeat(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
-    beat: &MemberHeartbeat<'_>,
-    scope: &mut Scope<'_>,
+    heartbeat: &MemberHeartbeat<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<(StreamsGroupHeartbeatResponse, Vec<TopicInfo>), ErrorCode> {
-    let (request, image) = (beat.request, scope.image);
+    let (request, image) = (heartbeat.request, context.image);
     let (id, member) = (&request.group_id, &request.member_id);
-    let (before, layout) = admit_thread(groups, coordinator_partition, beat, scope)?;
-    groups.state(
+    let (before, layout) = admit_member(groups, coordinator_partition, heartbeat, context)?;
+    groups.emit_on_commit(
         coordinator_partition,
         accepted_heartbeat(id, member, request.member_epoch, before.current.epoch),
-        scope,
+        context,
     );
-    let delay = update_target_assignment(groups, coordinator_partition, id, &layout, scope)?;
+    let delay = update_target_assignment(groups, coordinator_partition, id, &layout, context)?;
     let next = groups
         .streams_group(coordinator_partition, id)
-        .and_then(|group| group.reconcile(member, beat.owned().as_ref()));
-    let has_moved = next.is_some();
+        .and_then(|group| group.reconcile(member, heartbeat.owned().as_ref()));
+    let state_changed = next.is_some();
     let record = next.map(|next| StreamsRecord::Current { member: member.clone(), value: Some(next) });
-    groups.write_streams(coordinator_partition, id, record.into_iter().collect(), scope)?;
-    members.expect_thread(groups, coordinator_partition, id, member, has_moved, scope);
+    groups.write_streams(coordinator_partition, id, record.into_iter().collect(), context)?;
+    members.schedule_streams_timeouts(groups, coordinator_partition, id, member, state_changed, context);
 
-    let now = groups.thread(coordinator_partition, id, member).ok_or(ErrorCode::UnknownMemberId)?.clone();
+    let now =
+        groups.streams_member(coordinator_partition, id, member).ok_or(ErrorCode::UnknownMemberId)?.clone();
     let (endpoint, has_other_tasks) =
         (&now.metadata.user_endpoint, now.current.assigned != before.current.assigned);
-    let unwritten = groups.unwritten(coordinator_partition, id);
-    let is_news = *endpoint != before.metadata.user_endpoint || has_other_tasks && endpoint.is_some();
-    unwritten.endpoint_epoch += i32::from(is_news);
-    let (endpoint_epoch, shutdown_by) = (unwritten.endpoint_epoch, unwritten.shutdown_by.clone());
+    let transient = groups.transient(coordinator_partition, id);
+    let endpoint_changed =
+        *endpoint != before.metadata.user_endpoint || has_other_tasks && endpoint.is_some();
+    transient.endpoint_epoch += i32::from(endpoint_changed);
+    let (endpoint_epoch, shutdown_by) = (transient.endpoint_epoch, transient.shutdown_by.clone());
     let group = groups.streams_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let stale = group.topology.as_ref().filter(|own| own.epoch > now.metadata.topology_epoch);
     let status = [
@@ -125,64 +130,64 @@ fn process_streams_heartbeat(
         shutdown_by
             .map(|by| Status::new(Status::SHUTDOWN_APPLICATION, format!("{by} has asked all to end."))),
     ];
-    let is_behind = beat.owned().is_some_and(|owned| owned != now.current.assigned);
-    let is_told = request.member_epoch == JOIN_EPOCH || has_other_tasks || is_behind;
-    let share = is_told.then_some(&now.current.assigned);
+    let is_behind = heartbeat.owned().is_some_and(|owned| owned != now.current.assigned);
+    let sends_assignment = request.member_epoch == JOIN_EPOCH || has_other_tasks || is_behind;
+    let assignment = sends_assignment.then_some(&now.current.assigned);
     let interval = group_duration_config(id, "streams.heartbeat.interval.ms", image);
-    let answer = StreamsGroupHeartbeatResponse {
+    let response = StreamsGroupHeartbeatResponse {
         member_id: member.clone(),
         member_epoch: now.current.epoch,
         heartbeat_interval_ms: interval.unwrap_or(groups.config.group_streams_heartbeat_interval).as_millis()
             as i32,
         task_offset_interval_ms: TASK_OFFSET_INTERVAL_MS,
         status: Some(status.into_iter().flatten().collect()),
-        active_tasks: share.map(|share| share.active.clone()),
-        standby_tasks: share.map(|share| share.standby.clone()),
-        warmup_tasks: share.map(|_| Tasks::new()),
+        active_tasks: assignment.map(|assignment| assignment.active.clone()),
+        standby_tasks: assignment.map(|assignment| assignment.standby.clone()),
+        warmup_tasks: assignment.map(|_| Tasks::new()),
         endpoint_information_epoch: endpoint_epoch,
         partitions_by_user_endpoint: (endpoint_epoch != request.endpoint_information_epoch)
             .then(|| endpoints(group, image)),
         ..Default::default()
     };
-    Ok((answer, layout.missing))
+    Ok((response, layout.missing))
 }
 
 /// Applies a heartbeat to the group, replacing an empty classic group of the same name (its offsets are
 /// kept). Returns the member's previous state and the resolved topology. Fails with GROUP_ID_NOT_FOUND,
 /// GROUP_MAX_SIZE_REACHED, an error from [`StreamsGroup::admit`], or the error of a failed append.
-fn admit_thread(
+fn admit_member(
     groups: &mut Groups,
     coordinator_partition: i32,
-    beat: &MemberHeartbeat<'_>,
-    scope: &mut Scope<'_>,
-) -> Result<(StreamsMember, Layout), ErrorCode> {
-    let (request, id, blank) = (beat.request, &beat.request.group_id, StreamsGroup::blank());
+    heartbeat: &MemberHeartbeat<'_>,
+    context: &mut CoordinatorContext<'_>,
+) -> Result<(StreamsMember, ConfiguredTopology), ErrorCode> {
+    let (request, id, initial) = (heartbeat.request, &heartbeat.request.group_id, StreamsGroup::initial());
     let is_taken = groups.consumer_group(coordinator_partition, id).is_some()
-        || groups.classic.get(id).is_some_and(|live| live.group.state() != GroupState::Empty);
+        || groups.classic.get(id).is_some_and(|loaded| loaded.group.state() != GroupState::Empty);
     let may_begin = request.member_epoch == JOIN_EPOCH && !is_taken;
     let group = groups
         .streams_group(coordinator_partition, id)
-        .or(may_begin.then_some(&blank))
+        .or(may_begin.then_some(&initial))
         .ok_or(ErrorCode::GroupIdNotFound)?;
-    let occupant = request.instance_id.as_ref().and_then(|instance| group.static_member(instance));
-    let before = occupant.map(|(_, known)| known).or(group.members.get(&request.member_id)).cloned();
+    let static_member = request.instance_id.as_ref().and_then(|instance| group.static_member(instance));
+    let before = static_member.map(|(_, known)| known).or(group.members.get(&request.member_id)).cloned();
     let is_full = group.members.len() >= groups.config.group_streams_max_size as usize;
     if request.member_epoch == JOIN_EPOCH && before.is_none() && is_full {
         return Err(ErrorCode::GroupMaxSizeReached);
     }
-    let (records, layout) = group.admit(beat, standbys(groups, id, scope.image), scope.image)?;
+    let (records, layout) = group.admit(heartbeat, standbys(groups, id, context.image), context.image)?;
     let was_empty = group.members.is_empty();
     if groups.classic.contains_key(id) {
-        groups.forget_group(coordinator_partition, id, scope);
+        groups.delete_empty_group(coordinator_partition, id, context);
     }
-    groups.write_streams(coordinator_partition, id, records, scope)?;
-    let wait = group_duration_config(id, "streams.initial.rebalance.delay.ms", scope.image);
-    let until = scope.now + wait.unwrap_or(groups.config.group_streams_initial_rebalance_delay);
-    let unwritten = groups.unwritten(coordinator_partition, id);
+    groups.write_streams(coordinator_partition, id, records, context)?;
+    let wait = group_duration_config(id, "streams.initial.rebalance.delay.ms", context.image);
+    let until = context.now + wait.unwrap_or(groups.config.group_streams_initial_rebalance_delay);
+    let transient = groups.transient(coordinator_partition, id);
     if was_empty {
-        (unwritten.first_wait_until, unwritten.shutdown_by) = (until, None);
+        (transient.initial_delay_until, transient.shutdown_by) = (until, None);
     }
-    unwritten.record_heartbeat(request);
+    transient.record_heartbeat(request);
     Ok((before.unwrap_or_default(), layout))
 }
 
@@ -198,51 +203,55 @@ fn update_target_assignment(
     groups: &mut Groups,
     coordinator_partition: i32,
     id: &Arc<str>,
-    layout: &Layout,
-    scope: &mut Scope<'_>,
+    layout: &ConfiguredTopology,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<Option<Status>, ErrorCode> {
-    let (Some(group), Some(unwritten)) =
+    let (Some(group), Some(transient)) =
         (groups.streams_group(coordinator_partition, id), groups.streams.get(id))
     else {
         return Ok(None);
     };
-    if scope.now < unwritten.first_wait_until {
+    if context.now < transient.initial_delay_until {
         return Ok(Some(Status::new(Status::ASSIGNMENT_DELAYED, "The first members wait for more.")));
     }
     if group.target.epoch >= group.epoch.epoch {
         return Ok(None);
     }
-    let interval = group_duration_config(id, "streams.assignment.interval.ms", scope.image);
-    if group.target.is_within(interval.unwrap_or(groups.config.group_streams_assignment_interval), scope.now)
+    let interval = group_duration_config(id, "streams.assignment.interval.ms", context.image);
+    if group
+        .target
+        .is_within(interval.unwrap_or(groups.config.group_streams_assignment_interval), context.now)
     {
         return Ok(Some(Status::new(Status::ASSIGNMENT_DELAYED, "Tasks were shared out a moment ago.")));
     }
-    let offsets = |member: &str| unwritten.offsets.get(member).map_or(&[][..], |told| &told[0]);
-    let records = group.assign(layout, standbys(groups, id, scope.image), offsets, scope.now);
-    groups.write_streams(coordinator_partition, id, records, scope).map(|()| None)
+    let offsets = |member: &str| transient.offsets.get(member).map_or(&[][..], |reported| &reported[0]);
+    let records = group.assign(layout, standbys(groups, id, context.image), offsets, context.now);
+    groups.write_streams(coordinator_partition, id, records, context).map(|()| None)
 }
 
 /// Handles a heartbeat with which a member leaves the group, or a static member leaves temporarily. Fails
 /// with GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
-fn thread_leaves(
+fn process_streams_leave(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
     request: &StreamsGroupHeartbeatRequest,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<StreamsGroupHeartbeatResponse, ErrorCode> {
     let (id, member) = (&request.group_id, &request.member_id);
     let group = groups.streams_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
-    let away = group.member_of(member, request.instance_id.as_deref()).map(StreamsMember::away);
+    let current = group
+        .validate_member(member, request.instance_id.as_deref())
+        .map(StreamsMember::after_temporary_leave);
     // Even a member that was already removed may request an application shutdown.
-    groups.unwritten(coordinator_partition, id).record_shutdown_request(request);
-    let away = away?;
+    groups.transient(coordinator_partition, id).record_shutdown_request(request);
+    let current = current?;
     if request.member_epoch == LEAVE_STATIC_EPOCH {
-        let record = StreamsRecord::Current { member: member.clone(), value: Some(away) };
-        groups.write_streams(coordinator_partition, id, vec![record], scope)?;
-        members.expect_no_revocation(id, member);
+        let record = StreamsRecord::Current { member: member.clone(), value: Some(current) };
+        groups.write_streams(coordinator_partition, id, vec![record], context)?;
+        members.cancel_rebalance_timeout(id, member);
     } else {
-        remove_thread(groups, members, coordinator_partition, id, member, scope)?;
+        remove_member(groups, members, coordinator_partition, id, member, context)?;
     }
     let (member_id, member_epoch) = (member.clone(), request.member_epoch);
     Ok(StreamsGroupHeartbeatResponse {
@@ -258,18 +267,18 @@ fn thread_leaves(
 /// # Errors
 ///
 /// The error of a failed append.
-pub(super) fn remove_thread(
+pub(super) fn remove_member(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
     id: &Arc<str>,
     member: &Arc<str>,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
     let records = groups.streams_group(coordinator_partition, id).map(|group| group.remove(member));
-    groups.write_streams(coordinator_partition, id, records.unwrap_or_default(), scope)?;
-    groups.unwritten(coordinator_partition, id).offsets.remove(member);
-    members.expect_nothing(id, member);
+    groups.write_streams(coordinator_partition, id, records.unwrap_or_default(), context)?;
+    groups.transient(coordinator_partition, id).offsets.remove(member);
+    members.cancel_timeouts(id, member);
     Ok(())
 }
 
@@ -278,11 +287,11 @@ pub(super) fn remove_thread(
 pub(super) fn describe_streams_groups(
     groups: &Groups,
     request: &StreamsGroupDescribeRequest,
-    scope: &Scope<'_>,
+    context: &CoordinatorContext<'_>,
 ) -> StreamsGroupDescribeResponse {
     let groups = request.group_ids.iter().map(|id| {
-        let found = check_feature(scope.image)
-            .and_then(|()| groups.coordinator_partition(id, scope.image))
+        let found = check_feature(context.image)
+            .and_then(|()| groups.coordinator_partition(id, context.image))
             .and_then(|coordinator_partition| {
                 groups
                     .runtime
@@ -292,12 +301,12 @@ pub(super) fn describe_streams_groups(
                     .get(id)
                     .ok_or(ErrorCode::GroupIdNotFound)
             });
-        let is_told = request.include_authorized_operations && found.is_ok();
+        let includes_operations = request.include_authorized_operations && found.is_ok();
         let described = match found {
-            Ok(group) => describe(group, groups.streams.get(id), scope.image),
+            Ok(group) => describe(group, groups.streams.get(id), context.image),
             Err(error) => DescribedGroup { error_code: error.code(), ..DescribedGroup::default() },
         };
-        let authorized_operations = Operations::Group.authorized(is_told);
+        let authorized_operations = Operations::Group.authorized(includes_operations);
         DescribedGroup { group_id: id.clone(), authorized_operations, ..described }
     });
     StreamsGroupDescribeResponse { throttle_time_ms: 0, groups: groups.collect() }
@@ -320,12 +329,12 @@ fn endpoints(group: &StreamsGroup, image: &MetadataImage) -> Vec<EndpointPartiti
 
 fn describe(
     group: &StreamsGroup,
-    unwritten: Option<&TransientState>,
+    transient: Option<&TransientState>,
     image: &MetadataImage,
 ) -> DescribedGroup {
     let members = group.members.iter().map(|(id, StreamsMember { metadata, current })| {
-        let told = unwritten.and_then(|unwritten| unwritten.offsets.get(id));
-        let [task_offsets, task_end_offsets] = told.cloned().unwrap_or_default();
+        let reported = transient.and_then(|transient| transient.offsets.get(id));
+        let [task_offsets, task_end_offsets] = reported.cloned().unwrap_or_default();
         DescribedMember {
             member_id: id.clone(),
             member_epoch: current.epoch,
@@ -343,9 +352,9 @@ fn describe(
         }
     });
     let counted = |topic: &TopicInfo| {
-        let made = image.topic_by_name(&topic.name).filter(|_| group.epoch.validated.0.is_some());
+        let created = image.topic_by_name(&topic.name).filter(|_| group.epoch.validated.0.is_some());
         TopicInfo {
-            partitions: made.map_or(topic.partitions, |made| made.partitions.len() as i32),
+            partitions: created.map_or(topic.partitions, |created| created.partitions.len() as i32),
             ..topic.clone()
         }
     };

@@ -29,9 +29,9 @@ pub(super) struct Harness {
     log: MemoryLog,
     pub(super) image: MetadataImage,
     pub(super) now: Instant,
-    pub(super) answers: Vec<Response>,
+    pub(super) responses: Vec<Response>,
     /// All events emitted so far.
-    pub(super) facts: Vec<Observation>,
+    pub(super) events: Vec<Observation>,
 }
 
 pub(super) fn topic(name: &str, id: u128, partitions: i32) -> Vec<MetadataRecord> {
@@ -58,21 +58,22 @@ impl Harness {
             log: MemoryLog::default(),
             image,
             now,
-            answers: Vec::new(),
-            facts: Vec::new(),
+            responses: Vec::new(),
+            events: Vec::new(),
         };
-        harness.follow_all(Some(1));
+        harness.set_leadership(Some(1));
         harness
     }
 
-    pub(super) fn call(&mut self, call: impl FnOnce(&mut GroupCoordinator, &mut Scope<'_>)) {
+    pub(super) fn call(&mut self, call: impl FnOnce(&mut GroupCoordinator, &mut CoordinatorContext<'_>)) {
         let mut out = Outbox::default();
-        let mut scope = Scope { log: &mut self.log, image: &self.image, now: self.now, out: &mut out };
-        call(&mut self.coordinator, &mut scope);
-        self.answers.extend(out.list.into_iter().filter_map(|outgoing| match outgoing {
+        let mut context =
+            CoordinatorContext { log: &mut self.log, image: &self.image, now: self.now, out: &mut out };
+        call(&mut self.coordinator, &mut context);
+        self.responses.extend(out.list.into_iter().filter_map(|outgoing| match outgoing {
             Outgoing::Reply { response, .. } => Some(response),
-            Outgoing::Fact(fact) => {
-                self.facts.push(fact);
+            Outgoing::Event(observation) => {
+                self.events.push(observation);
                 None
             }
             _ => None,
@@ -80,7 +81,7 @@ impl Harness {
     }
 
     pub(super) fn send(&mut self, to: ReplyTo, request: impl Into<Request>) {
-        self.call(|groups, scope| _ = groups.handle(to, request.into(), "client", scope));
+        self.call(|groups, context| _ = groups.handle(to, request.into(), "client", context));
     }
 
     /// Applies committed metadata records.
@@ -92,10 +93,10 @@ impl Harness {
 
     /// Makes the broker the leader of every partition in this epoch with all records committed, or, with
     /// `None`, makes it resign.
-    pub(super) fn follow_all(&mut self, epoch: Option<i32>) {
+    pub(super) fn set_leadership(&mut self, epoch: Option<i32>) {
         for partition in 0..PARTITIONS {
-            self.call(|groups, scope| {
-                groups.follow(partition, epoch.map(|epoch| (epoch, Offset::MAX)), scope)
+            self.call(|groups, context| {
+                groups.update_leadership(partition, epoch.map(|epoch| (epoch, Offset::MAX)), context)
             });
         }
     }
@@ -123,7 +124,7 @@ impl Harness {
 
     /// Returns the error code of the only partition in the only response since the last call.
     pub(super) fn committed(&mut self) -> Option<i16> {
-        match &self.answers.drain(..).collect::<Vec<_>>()[..] {
+        match &self.responses.drain(..).collect::<Vec<_>>()[..] {
             [] => None,
             [Response::OffsetCommit(response)] => Some(response.topics[0].partitions[0].error_code),
             other => panic!("{other:?}"),
@@ -139,18 +140,19 @@ impl Harness {
     /// Fetches all committed offsets of a group as (partition, offset, leader epoch, metadata), or the error
     /// code.
     fn offsets(&mut self, group: &str) -> Result<Vec<(i32, Offset, i32, String)>, i16> {
-        let asked = OffsetFetchRequestGroup::default().with_group_id(GroupId(text(group))).with_topics(None);
-        let response = self.fetch(OffsetFetchRequest::default().with_groups(vec![asked]));
+        let requested =
+            OffsetFetchRequestGroup::default().with_group_id(GroupId(text(group))).with_topics(None);
+        let response = self.fetch(OffsetFetchRequest::default().with_groups(vec![requested]));
         let group = &response.groups[0];
         if group.error_code != NO_ERROR {
             return Err(group.error_code);
         }
         let partitions = group.topics.iter().flat_map(|topic| &topic.partitions);
-        let told = partitions.map(|p| {
+        let reported = partitions.map(|p| {
             let metadata = p.metadata.as_ref().map(ToString::to_string).unwrap_or_default();
             (p.partition_index, p.committed_offset, p.committed_leader_epoch, metadata)
         });
-        Ok(told.collect())
+        Ok(reported.collect())
     }
 
     pub(super) fn fetch(&mut self, request: OffsetFetchRequest) -> OffsetFetchResponse {
@@ -160,7 +162,7 @@ impl Harness {
     fn fetch_as(&mut self, version: i16, request: OffsetFetchRequest) -> OffsetFetchResponse {
         let to = self.to(ApiKey::OffsetFetch, version);
         self.send(to, request);
-        let Some(Response::OffsetFetch(response)) = self.answers.pop() else { panic!("no response") };
+        let Some(Response::OffsetFetch(response)) = self.responses.pop() else { panic!("no response") };
         *response
     }
 }
@@ -182,7 +184,7 @@ fn a_commit_is_acknowledged_and_visible_once_replicated() {
     harness.commit("g", 1, 42, -1);
     assert_eq!(harness.committed(), None);
     assert_eq!(harness.offsets("g"), Ok(vec![]), "not committed yet");
-    harness.call(|groups, scope| groups.follow(coordinator_partition, Some((1, 1)), scope));
+    harness.call(|groups, context| groups.update_leadership(coordinator_partition, Some((1, 1)), context));
     assert_eq!(harness.committed(), Some(NO_ERROR));
     assert_eq!(harness.offsets("g"), Ok(vec![(1, 42, 3, "note".to_owned())]));
 }
@@ -190,20 +192,20 @@ fn a_commit_is_acknowledged_and_visible_once_replicated() {
 #[test]
 fn offset_fetch_returns_not_coordinator_at_top_level_or_per_partition_by_version() {
     let mut harness = Harness::new();
-    harness.follow_all(None);
+    harness.set_leadership(None);
     let topic = OffsetFetchRequestTopic::default()
         .with_name(TopicName(text("orders")))
         .with_partition_indexes(vec![0, 1]);
     let request =
         OffsetFetchRequest::default().with_group_id(GroupId(text("g"))).with_topics(Some(vec![topic]));
     let refusal = ErrorCode::NotCoordinator.code();
-    let told = |version, harness: &mut Harness| {
-        let answer = harness.fetch_as(version, request.clone());
-        let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
-        (answer.error_code, partitions.map(|partition| partition.error_code).collect::<Vec<_>>())
+    let reported = |version, harness: &mut Harness| {
+        let response = harness.fetch_as(version, request.clone());
+        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        (response.error_code, partitions.map(|partition| partition.error_code).collect::<Vec<_>>())
     };
-    assert_eq!(told(1, &mut harness), (NO_ERROR, vec![refusal, refusal]));
-    assert_eq!(told(2, &mut harness), (refusal, vec![]));
+    assert_eq!(reported(1, &mut harness), (NO_ERROR, vec![refusal, refusal]));
+    assert_eq!(reported(2, &mut harness), (refusal, vec![]));
 }
 
 #[test]
@@ -211,10 +213,10 @@ fn offsets_survive_a_coordinator_change() {
     let mut harness = Harness::new();
     harness.commit("g", 0, 5, -1);
     harness.commit("g", 0, 9, -1);
-    harness.follow_all(None);
-    assert_eq!(harness.answers.len(), 2, "both commits get a response although their outcome is unknown");
+    harness.set_leadership(None);
+    assert_eq!(harness.responses.len(), 2, "both commits get a response although their outcome is unknown");
     assert_eq!(harness.offsets("g"), Err(ErrorCode::NotCoordinator.code()));
-    harness.follow_all(Some(2));
+    harness.set_leadership(Some(2));
     assert_eq!(harness.offsets("g"), Ok(vec![(0, 9, 3, "note".to_owned())]));
 }
 
@@ -225,7 +227,7 @@ fn rejected_commits_return_the_right_error_codes() {
     assert_eq!(harness.committed(), Some(ErrorCode::UnknownTopicOrPartition.code()));
     harness.commit("other", 0, 5, 3);
     assert_eq!(harness.committed(), Some(ErrorCode::GroupIdNotFound.code()));
-    harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas);
+    harness.log.append_errors.push_back(ErrorCode::NotEnoughReplicas);
     harness.commit("g", 0, 5, -1);
     assert_eq!(harness.committed(), Some(ErrorCode::CoordinatorNotAvailable.code()));
     harness.commit("g", 0, 5, -1);
@@ -242,26 +244,29 @@ fn rejected_commits_return_the_right_error_codes() {
 fn admin_requests_list_groups_and_delete_empty_ones() {
     let (mut harness, coordinator_partition) = (Harness::new(), partition_of("g", PARTITIONS));
     harness.commit("g", 0, 5, -1);
-    harness.call(|groups, scope| groups.follow(coordinator_partition, Some((1, 1)), scope));
+    harness.call(|groups, context| groups.update_leadership(coordinator_partition, Some((1, 1)), context));
     let listed = crate::group::admin::list_groups(&harness.coordinator.groups, &ListGroupsRequest::default());
     assert_eq!((listed.groups.len(), listed.groups[0].group_state.as_str()), (1, "Empty"));
     let request = DescribeGroupsRequest::default().with_groups(vec![GroupId(text("g")), GroupId(text("x"))]);
-    harness.call(|groups, scope| {
-        let described = super::admin::describe_groups(&groups.groups, 6, &request, scope);
-        let told: Vec<_> = described.groups.iter().map(|g| (g.error_code, g.group_state.as_str())).collect();
-        assert_eq!(told, [(NO_ERROR, "Empty"), (ErrorCode::GroupIdNotFound.code(), "Dead")]);
+    harness.call(|groups, context| {
+        let described = super::admin::describe_groups(&groups.groups, 6, &request, context);
+        let reported: Vec<_> =
+            described.groups.iter().map(|g| (g.error_code, g.group_state.as_str())).collect();
+        assert_eq!(reported, [(NO_ERROR, "Empty"), (ErrorCode::GroupIdNotFound.code(), "Dead")]);
     });
     let request =
         DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text("g")), GroupId(text("x"))]);
     let to = harness.to(ApiKey::DeleteGroups, 2);
-    harness.call(|groups, scope| groups.follow(partition_of("g", PARTITIONS), Some((1, 1)), scope));
+    harness.call(|groups, context| {
+        groups.update_leadership(partition_of("g", PARTITIONS), Some((1, 1)), context)
+    });
     harness.send(to, request);
-    assert!(!matches!(harness.answers.last(), Some(Response::DeleteGroups(_))), "not committed yet");
-    harness.follow_all(Some(1));
-    let Some(Response::DeleteGroups(response)) = harness.answers.pop() else { panic!("no response") };
+    assert!(!matches!(harness.responses.last(), Some(Response::DeleteGroups(_))), "not committed yet");
+    harness.set_leadership(Some(1));
+    let Some(Response::DeleteGroups(response)) = harness.responses.pop() else { panic!("no response") };
     let errors: Vec<i16> = response.results.iter().map(|result| result.error_code).collect();
     assert_eq!(errors, [NO_ERROR, ErrorCode::GroupIdNotFound.code()]);
-    harness.follow_all(Some(1));
+    harness.set_leadership(Some(1));
     assert_eq!(harness.offsets("g"), Ok(vec![]));
 }
 
@@ -271,10 +276,10 @@ fn unused_offsets_expire() {
     harness.commit("old", 0, 5, -1);
     harness.now += Duration::from_secs(6 * 86_400);
     harness.commit("new", 0, 5, -1);
-    harness.follow_all(Some(1));
+    harness.set_leadership(Some(1));
     harness.now += Duration::from_secs(86_400);
     harness.call(GroupCoordinator::handle_timer);
-    harness.follow_all(Some(1));
+    harness.set_leadership(Some(1));
     assert_eq!((harness.offsets("old"), harness.offsets("new").map(|all| all.len())), (Ok(vec![]), Ok(1)));
     let names: Vec<Arc<str>> = harness.coordinator.groups.classic.keys().cloned().collect();
     assert_eq!(names, [Arc::from("new")]);

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
+use super::context::CoordinatorContext;
 use super::groups::{Groups, PendingOperation};
 use super::offsets::accept_offsets;
 use super::record::{CommittedOffset, GroupRecord};
-use super::scope::Scope;
 use crate::collections::VecMap;
 use crate::coordinator::WriteBatch;
 use crate::ids::ProducerId;
@@ -92,15 +92,15 @@ pub(super) fn commit_offsets_in_transaction(
     to: ReplyTo,
     request: &TxnOffsetCommitRequest,
     verified: Result<(), ErrorCode>,
-    scope: &mut Scope<'_>,
+    context: &mut CoordinatorContext<'_>,
 ) {
     let (checked, accepted) =
-        accept_offsets(groups, &as_plain(request), to.api_version, Some(verified), scope);
-    let done: Response = as_transactional(checked).into();
-    let Some((partition, records)) = accepted else { return scope.out.reply(to, done) };
+        accept_offsets(groups, &as_plain(request), to.api_version, Some(verified), context);
+    let response: Response = as_transactional(checked).into();
+    let Some((partition, records)) = accepted else { return context.out.reply(to, response) };
     let transaction = Some((request.producer_id.0, request.producer_epoch));
-    let who = PendingOperation::Client { to, done, failed: commit_failed };
-    groups.write(partition, WriteBatch { records, transaction }, who, scope);
+    let operation = PendingOperation::Client { to, response, on_error: commit_failed };
+    groups.write(partition, WriteBatch { records, transaction }, operation, context);
 }
 
 fn as_plain(request: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
@@ -156,8 +156,8 @@ mod tests {
     fn harness(defects: DefectSet, generation: i32) -> Harness {
         let mut harness = Harness::with(defects);
         harness.commit("g", 0, 5, -1);
-        harness.follow_all(Some(1));
-        harness.answers.clear();
+        harness.set_leadership(Some(1));
+        harness.responses.clear();
         let partition =
             TxnOffsetCommitRequestPartition::default().with_partition_index(0).with_committed_offset(9);
         let topic = TxnOffsetCommitRequestTopic::default()
@@ -169,13 +169,15 @@ mod tests {
             .with_generation_id(generation)
             .with_topics(vec![topic]);
         let to = harness.to(ApiKey::TxnOffsetCommit, 3);
-        harness.call(|groups, scope| groups.commit_offsets_in_transaction(to, &request, Ok(()), scope));
-        harness.follow_all(Some(1));
+        harness.call(|groups, context| groups.commit_offsets_in_transaction(to, &request, Ok(()), context));
+        harness.set_leadership(Some(1));
         harness
     }
 
     fn committed_in_transaction(harness: &mut Harness) -> i16 {
-        let Some(Response::TxnOffsetCommit(response)) = harness.answers.pop() else { panic!("no response") };
+        let Some(Response::TxnOffsetCommit(response)) = harness.responses.pop() else {
+            panic!("no response")
+        };
         response.topics[0].partitions[0].error_code
     }
 
@@ -184,12 +186,12 @@ mod tests {
         let topic = OffsetFetchRequestTopics::default()
             .with_name(TopicName(text("orders")))
             .with_partition_indexes(vec![0]);
-        let asked = OffsetFetchRequestGroup::default()
+        let requested = OffsetFetchRequestGroup::default()
             .with_group_id(GroupId(text("g")))
             .with_topics(Some(vec![topic]));
-        let request = OffsetFetchRequest::default().with_groups(vec![asked]);
-        let told = harness.fetch(request.with_require_stable(require_stable));
-        let partition = &told.groups[0].topics[0].partitions[0];
+        let request = OffsetFetchRequest::default().with_groups(vec![requested]);
+        let response = harness.fetch(request.with_require_stable(require_stable));
+        let partition = &response.groups[0].topics[0].partitions[0];
         if partition.error_code == NO_ERROR {
             Ok(partition.committed_offset)
         } else {
@@ -206,9 +208,9 @@ mod tests {
             assert_eq!(committed_in_transaction(&mut harness), NO_ERROR);
             assert_eq!((offset(&mut harness, false), offset(&mut harness, true)), (Ok(5), UNSTABLE));
             harness.end_transaction("g", PRODUCER, is_commit);
-            harness.follow_all(Some(1));
+            harness.set_leadership(Some(1));
             assert_eq!(offset(&mut harness, true), Ok(wanted));
-            harness.follow_all(Some(2));
+            harness.set_leadership(Some(2));
             assert_eq!(offset(&mut harness, true), Ok(wanted), "the next coordinator loads the same offset");
         }
     }
@@ -216,10 +218,10 @@ mod tests {
     #[test]
     fn off_3_pending_offsets_survive_a_coordinator_change() {
         let mut harness = harness(DefectSet::none(), -1);
-        harness.follow_all(Some(2));
+        harness.set_leadership(Some(2));
         assert_eq!(offset(&mut harness, true), UNSTABLE);
         harness.end_transaction("g", PRODUCER, true);
-        harness.follow_all(Some(3));
+        harness.set_leadership(Some(3));
         assert_eq!(offset(&mut harness, true), Ok(9));
     }
 
@@ -228,7 +230,7 @@ mod tests {
         let mut harness = harness(DefectSet::none(), -1);
         harness.commit("g", 0, 12, -1);
         harness.end_transaction("g", PRODUCER, true);
-        harness.follow_all(Some(1));
+        harness.set_leadership(Some(1));
         assert_eq!(offset(&mut harness, true), Ok(12));
     }
 

@@ -21,7 +21,7 @@ use crate::trace::{AppendRole, Observation};
 
 /// The origin of the records that a leader appends (Kafka's `AppendOrigin`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Origin {
+enum AppendOrigin {
     /// A client or, for the metadata log, the quorum leader.
     Client,
     /// The group or transaction coordinator.
@@ -46,7 +46,7 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<AppendInfo, AppendError> {
-        self.append_from(Origin::Client, records, epoch, now, disk, out)
+        self.append_from(AppendOrigin::Client, records, epoch, now, disk, out)
     }
 
     /// Appends a coordinator's own records or a transaction marker. Neither has a sequence number, and both
@@ -63,12 +63,12 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<AppendInfo, AppendError> {
-        self.append_from(Origin::Coordinator, records, epoch, now, disk, out)
+        self.append_from(AppendOrigin::Coordinator, records, epoch, now, disk, out)
     }
 
     fn append_from(
         &mut self,
-        origin: Origin,
+        origin: AppendOrigin,
         records: Bytes,
         epoch: LeaderEpoch,
         now: Instant,
@@ -81,7 +81,8 @@ impl PartitionLog {
         }
         let mut headers = self.validate_for_leader(&records, origin, now)?;
         let record_count: i32 = headers.iter().map(|header| header.record_count).sum();
-        let log_append_time = if self.settings.log_append_time { self.settings.date_ms(now) } else { -1 };
+        let log_append_time =
+            if self.settings.log_append_time { self.settings.wall_clock_ms(now) } else { -1 };
         if let [header] = &headers[..]
             && header.has_producer()
             && let SequenceCheck::Duplicate(first) = self.check_producer(header, &records, origin)?
@@ -112,11 +113,11 @@ impl PartitionLog {
         &self,
         header: &BatchHeader,
         records: &Bytes,
-        origin: Origin,
+        origin: AppendOrigin,
     ) -> Result<SequenceCheck, AppendError> {
-        if origin == Origin::Coordinator {
+        if origin == AppendOrigin::Coordinator {
             let marker = markers(records, &[*header]).pop().flatten();
-            return self.producers.check_coordinated(header, marker).map(|()| SequenceCheck::Next);
+            return self.producers.check_coordinator_batch(header, marker).map(|()| SequenceCheck::Next);
         }
         let rejects = self.settings.defects.has(Defect::TxnProduceRejectedAfterElection);
         if rejects && header.is_transactional() && self.latest_epoch() > Some(0) {
@@ -127,8 +128,9 @@ impl PartitionLog {
             Err(AppendError::OutOfOrderSequence { .. }) if accepts_gaps => SequenceCheck::Next,
             check => check?,
         };
-        let is_beside = !header.is_transactional() && self.transactions.is_open(header.producer_id);
-        if check == SequenceCheck::Next && is_beside {
+        let is_outside_transaction =
+            !header.is_transactional() && self.transactions.is_open(header.producer_id);
+        if check == SequenceCheck::Next && is_outside_transaction {
             return Err(AppendError::OutsideOfTransaction);
         }
         Ok(check)
@@ -137,7 +139,7 @@ impl PartitionLog {
     fn validate_for_leader(
         &self,
         records: &Bytes,
-        origin: Origin,
+        origin: AppendOrigin,
         now: Instant,
     ) -> Result<Vec<BatchHeader>, AppendError> {
         let (is_metadata, max) = (self.id.is_metadata(), self.settings.max_message_bytes);
@@ -148,7 +150,7 @@ impl PartitionLog {
                 return Err(AppendError::TooLarge { size: batch.bytes.len(), max });
             }
             batch.validate()?;
-            let is_client = origin == Origin::Client && !is_metadata;
+            let is_client = origin == AppendOrigin::Client && !is_metadata;
             if batch.header.is_control() && is_client {
                 return Err(AppendError::InvalidRecord("clients may not write control records"));
             }
@@ -159,8 +161,8 @@ impl PartitionLog {
                 return Err(AppendError::InvalidRecord("clients may not choose offsets"));
             }
             // Coordinators take timestamps from a clock that is never set back.
-            let theirs = if is_client { now } else { now + self.settings.date_behind };
-            let max_timestamp = validate_content(&batch, &self.record_rules(theirs))?;
+            let writer_now = if is_client { now } else { now + self.settings.wall_clock_lag };
+            let max_timestamp = validate_content(&batch, &self.record_rules(writer_now))?;
             headers.push(BatchHeader { max_timestamp, ..batch.header });
         }
         match headers.len() {
@@ -179,12 +181,12 @@ impl PartitionLog {
     /// Returns the validation rules for records appended at `now`. With `LogAppendTime`, any timestamp is
     /// accepted (KIP-937).
     fn record_rules(&self, now: Instant) -> RecordRules {
-        let earliest = self.settings.date_ms(now).saturating_sub(self.settings.timestamp_before_max_ms);
-        let latest = self.settings.date_ms(now).saturating_add(self.settings.timestamp_after_max_ms);
-        let takes_any = self.settings.log_append_time || self.id.is_metadata();
+        let earliest = self.settings.wall_clock_ms(now).saturating_sub(self.settings.timestamp_before_max_ms);
+        let latest = self.settings.wall_clock_ms(now).saturating_add(self.settings.timestamp_after_max_ms);
+        let accepts_any = self.settings.log_append_time || self.id.is_metadata();
         RecordRules {
             needs_keys: self.settings.cleanup_policy.compacts,
-            timestamps: if takes_any { i64::MIN..=i64::MAX } else { earliest..=latest },
+            timestamps: if accepts_any { i64::MIN..=i64::MAX } else { earliest..=latest },
         }
     }
 
@@ -294,13 +296,13 @@ impl PartitionLog {
     ) -> Result<(), DiskError> {
         let (interval, active) = (self.settings.index_interval_bytes, self.active_mut());
         active.index_size.catch_up(&active.index, interval);
-        if self.roll_next || self.is_closed_to(self.active(), headers, now) {
+        if self.roll_next || self.should_roll(self.active(), headers, now) {
             self.roll(disk)?;
         }
         let active = self.active_mut();
-        active.modified = now;
+        active.modified_at = now;
         if active.size == 0 {
-            active.begun = now;
+            active.first_write_at = now;
         }
         let starts: Vec<_> = headers.iter().map(|header| (header.leader_epoch, header.base_offset)).collect();
         self.assign_epochs(&starts, disk)?;
@@ -309,16 +311,16 @@ impl PartitionLog {
         self.active_mut().append(bytes, headers, write, disk)?;
         for header in headers {
             let marker = if is_marker(header) { markers.next().flatten() } else { None };
-            self.producers.note(header, marker);
-            let aborted = self.transactions.note(header, marker);
-            out.fact(Observation::Appended { log: self.id.clone(), role, batch: header.fact() });
+            self.producers.update(header, marker);
+            let aborted = self.transactions.update(header, marker);
+            out.emit(Observation::Appended { log: self.id.clone(), role, batch: header.summary() });
             if let (Some(aborted), AppendRole::Leader(_)) = (aborted, role) {
                 let AbortedTransaction { producer_id, first_offset, last_offset } = aborted;
                 let log = self.id.clone();
-                out.fact(Observation::TransactionAborted { log, producer_id, first_offset, last_offset });
+                out.emit(Observation::TransactionAborted { log, producer_id, first_offset, last_offset });
             }
         }
-        self.emit_first_undecided(out);
+        self.emit_first_unstable_offset(out);
         Ok(())
     }
 
@@ -358,7 +360,7 @@ impl PartitionLog {
         if now.saturating_since(self.producers_checked) >= self.settings.producer_id_expiration_check {
             self.producers_checked = now;
             let expiration = self.settings.producer_id_expiration;
-            self.producers.expire(self.settings.date_ms(now), expiration, &self.transactions);
+            self.producers.expire(self.settings.wall_clock_ms(now), expiration, &self.transactions);
         }
     }
 }
@@ -404,12 +406,12 @@ mod tests {
         let second = log.append(batch(1, 10), 5).unwrap();
         assert_eq!((second.base_offset, second.log_append_time, second.duplicate), (3, -1, false));
         let epochs: Vec<_> =
-            log.log.batch_facts().map(|batch| (batch.base_offset, batch.leader_epoch)).collect();
+            log.log.batch_summaries().map(|batch| (batch.base_offset, batch.leader_epoch)).collect();
         assert_eq!(epochs, [(0, 4), (3, 5)]);
         assert_eq!(log.log.epoch_of(2), Some(4));
-        let facts = log.facts();
+        let events = log.events();
         let role = AppendRole::Leader(5);
-        assert!(matches!(facts.last(), Some(Observation::Appended { role: r, batch, .. })
+        assert!(matches!(events.last(), Some(Observation::Appended { role: r, batch, .. })
             if *r == role && batch.base_offset == 3));
     }
 
@@ -466,7 +468,7 @@ mod tests {
         let two = concat(&[batch(1, 1), batch(1, 1)]);
         assert!(matches!(log.append(two, 0), Err(AppendError::InvalidRecord(_))));
         assert!(matches!(log.append(BatchBuilder::new().build(), 0), Err(AppendError::InvalidRecord(_))));
-        assert!(matches!(log.append(produced(4, 0, -1, 1), 0), Err(AppendError::InvalidRecord(_))));
+        assert!(matches!(log.append(idempotent_batch(4, 0, -1, 1), 0), Err(AppendError::InvalidRecord(_))));
         assert!(matches!(log.append(Bytes::new(), 0), Err(AppendError::InvalidRecord(_))));
         assert!(matches!(log.append(batch(1, 1).slice(..65), 0), Err(AppendError::Corrupt(_))));
         assert!(matches!(log.append(batch(1, 300), 0), Err(AppendError::TooLarge { max: 200, .. })));
@@ -491,20 +493,20 @@ mod tests {
         let info = log.append(all, 2).unwrap();
         assert_eq!((info.base_offset, info.last_offset, info.record_count), (0, 3, 4));
         let bases: Vec<_> =
-            log.log.batch_facts().map(|batch| (batch.base_offset, batch.is_control)).collect();
+            log.log.batch_summaries().map(|batch| (batch.base_offset, batch.is_control)).collect();
         assert_eq!(bases, [(0, true), (1, false)]);
     }
 
     #[test]
     fn idm_1_duplicate_returns_the_original_offsets_and_is_not_appended() {
         let mut log = log();
-        log.append(produced(7, 0, 0, 2), 0).unwrap();
-        log.append(produced(7, 0, 2, 1), 0).unwrap();
-        log.facts();
-        let retry = log.append(produced(7, 0, 0, 2), 0).unwrap();
+        log.append(idempotent_batch(7, 0, 0, 2), 0).unwrap();
+        log.append(idempotent_batch(7, 0, 2, 1), 0).unwrap();
+        log.events();
+        let retry = log.append(idempotent_batch(7, 0, 0, 2), 0).unwrap();
         assert_eq!((retry.base_offset, retry.last_offset, retry.duplicate), (0, 1, true));
-        assert_eq!((log.log.log_end_offset(), log.facts().len()), (3, 0));
-        let gap = log.append(produced(7, 0, 9, 1), 0);
+        assert_eq!((log.log.log_end_offset(), log.events().len()), (3, 0));
+        let gap = log.append(idempotent_batch(7, 0, 9, 1), 0);
         assert_eq!(gap, Err(AppendError::OutOfOrderSequence { expected: 3, found: 9 }));
     }
 
@@ -512,11 +514,11 @@ mod tests {
     fn idm_3_expired_producer_may_use_any_sequence() {
         let settings = LogSettings { producer_id_expiration: Duration::from_secs(60), ..Default::default() };
         let mut log = Fixture::new(settings);
-        log.append(produced(7, 0, 0, 2), 0).unwrap();
-        assert!(log.append(produced(7, 0, 9, 1), 0).is_err());
+        log.append(idempotent_batch(7, 0, 0, 2), 0).unwrap();
+        assert!(log.append(idempotent_batch(7, 0, 9, 1), 0).is_err());
         let later = NOW + LogSettings::default().producer_id_expiration_check;
         let Fixture { disk, log, out } = &mut log;
-        assert!(log.append_as_leader(produced(7, 0, 9, 1), 0, later, disk, out).is_ok());
+        assert!(log.append_as_leader(idempotent_batch(7, 0, 9, 1), 0, later, disk, out).is_ok());
     }
 
     #[test]
@@ -534,15 +536,15 @@ mod tests {
         let (mut leader, mut follower) = (log(), log());
         leader.append_epochs(&[1, 1, 3]);
         let all = leader.read(0, 3, 10_000, true);
-        let info = follower.follow(all.slice(..all.len() - 1)).unwrap();
+        let info = follower.append_as_follower(all.slice(..all.len() - 1)).unwrap();
         assert_eq!(
             (info.base_offset, info.last_offset, info.record_count),
             (0, 1, 2),
             "the incomplete batch is not appended"
         );
-        let again = follower.follow(all.clone());
+        let again = follower.append_as_follower(all.clone());
         assert_eq!(again, Err(AppendError::UnexpectedOffset { expected: 2, found: 0 }));
-        follower.follow(leader.read(2, 3, 10_000, true)).unwrap();
+        follower.append_as_follower(leader.read(2, 3, 10_000, true)).unwrap();
         assert_eq!(follower.read(0, 3, 10_000, true), all);
         assert_eq!(follower.log.epochs(), leader.log.epochs());
     }
@@ -554,7 +556,7 @@ mod tests {
         let mut bytes = BytesMut::from(&leader.read(0, 2, 10_000, true)[..]);
         let last = bytes.len() - 1;
         bytes[last] ^= 1;
-        assert!(matches!(follower.follow(bytes.freeze()), Err(AppendError::Corrupt(_))));
+        assert!(matches!(follower.append_as_follower(bytes.freeze()), Err(AppendError::Corrupt(_))));
         assert_eq!(follower.log.log_end_offset(), 1);
     }
 
@@ -562,9 +564,9 @@ mod tests {
     fn idm_4_follower_tracks_producer_state() {
         let (mut leader, mut follower) = (log(), log());
         for sequence in 0..7 {
-            leader.append(produced(3, 1, sequence, 1), 0).unwrap();
+            leader.append(idempotent_batch(3, 1, sequence, 1), 0).unwrap();
         }
-        follower.follow(leader.read(0, 7, 10_000, true)).unwrap();
+        follower.append_as_follower(leader.read(0, 7, 10_000, true)).unwrap();
         assert_eq!(follower.log.producers(), leader.log.producers());
     }
 
@@ -580,7 +582,7 @@ mod tests {
         let mut follower = Fixture::new(LogSettings { segment_bytes: 2 * size as i32, ..Default::default() });
         let all =
             concat(&[log.read(0, 5, 10_000, true), log.read(2, 5, 10_000, true), log.read(4, 5, 9, true)]);
-        follower.follow(all).unwrap();
+        follower.append_as_follower(all).unwrap();
         let same: Vec<_> = follower.log.segments.iter().map(|segment| segment.base_offset).collect();
         assert_eq!(same, bases, "one Fetch response may fill several segments");
     }
@@ -588,15 +590,15 @@ mod tests {
     #[test]
     fn disk_error_leaves_the_log_unchanged() {
         let mut log = log();
-        log.append(produced(1, 0, 0, 1), 0).unwrap();
+        log.append(idempotent_batch(1, 0, 0, 1), 0).unwrap();
         let (epochs, producers) = (log.log.epochs().clone(), log.log.producers().clone());
         log.disk.fail_writes_with(Some(DiskError::Full));
-        assert_eq!(log.append(produced(1, 0, 1, 1), 6), Err(AppendError::Disk(DiskError::Full)));
+        assert_eq!(log.append(idempotent_batch(1, 0, 1, 1), 6), Err(AppendError::Disk(DiskError::Full)));
         assert_eq!(
             (log.log.log_end_offset(), log.log.epochs(), log.log.producers()),
             (1, &epochs, &producers)
         );
         log.disk.fail_writes_with(None);
-        assert_eq!(log.append(produced(1, 0, 1, 1), 6).map(|info| info.base_offset), Ok(1));
+        assert_eq!(log.append(idempotent_batch(1, 0, 1, 1), 6).map(|info| info.base_offset), Ok(1));
     }
 }

@@ -5,7 +5,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use super::record::Records;
 use crate::ids::*;
-use crate::trace::BatchFact;
+use crate::trace::BatchSummary;
 
 /// Size of the batch header in bytes.
 pub const HEADER_BYTES: usize = 61;
@@ -205,8 +205,8 @@ impl BatchHeader {
     }
 
     /// Returns the summary of the batch that is included in events.
-    pub fn fact(&self) -> BatchFact {
-        BatchFact {
+    pub fn summary(&self) -> BatchSummary {
+        BatchSummary {
             base_offset: self.base_offset,
             last_offset: self.last_offset(),
             leader_epoch: self.leader_epoch,
@@ -355,7 +355,7 @@ pub(super) fn seal(batch: &mut [u8]) {
 mod tests {
     use proptest::prelude::*;
 
-    use super::super::fixture::{batch, fill, produced};
+    use super::super::fixture::{batch, fill, idempotent_batch};
     use super::super::{BatchBuilder, Record};
     use super::*;
 
@@ -416,16 +416,16 @@ mod tests {
         let (first, second) = (batch(1, 5), batch(2, 5));
         let mut all = BytesMut::from(&first[..]);
         all.extend_from_slice(&second[..second.len() - 1]);
-        let mut cut = batches(all.freeze());
-        assert_eq!(cut.next().unwrap().unwrap().bytes, first);
+        let mut truncated = batches(all.freeze());
+        assert_eq!(truncated.next().unwrap().unwrap().bytes, first);
         let need = second.len();
-        assert_eq!(cut.next(), Some(Err(BatchError::Incomplete { have: need - 1, need })));
-        assert_eq!(cut.next(), None);
+        assert_eq!(truncated.next(), Some(Err(BatchError::Incomplete { have: need - 1, need })));
+        assert_eq!(truncated.next(), None);
     }
 
     #[test]
     fn stamping_keeps_the_checksum_and_copies_only_a_shared_buffer() {
-        let alone = produced(5, 1, 7, 3);
+        let alone = idempotent_batch(5, 1, 7, 3);
         let address = alone.as_ptr();
         let stamped = stamp(alone, 1_000, 8);
         assert_eq!(stamped.as_ptr(), address);
@@ -454,7 +454,7 @@ mod tests {
         assert_eq!((empty.header.record_count, empty.header.last_offset()), (0, 0));
         assert_eq!(empty.records().count(), 0);
         let control = parsed(&fill(BatchBuilder::new().control().transactional(), 1, 4)).header;
-        assert!(control.is_control() && control.is_transactional() && control.fact().is_control);
+        assert!(control.is_control() && control.is_transactional() && control.summary().is_control);
         assert!(!parsed(&batch(1, 1)).header.is_control());
     }
 

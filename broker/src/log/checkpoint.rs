@@ -16,7 +16,7 @@ pub const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
 ///
 /// Differs from Kafka: the file is never relied on, because each log tracks this itself
 /// (`cleaner/extents.rs`).
-pub const CLEANED_ENDS: &str = "cleaner-offset-checkpoint";
+pub const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
 /// Name of the recovery point checkpoint file.
 pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 
@@ -40,10 +40,10 @@ fn parse(text: &str) -> Option<VecMap<TopicPartition, Offset>> {
 }
 
 fn parse_line(line: &str) -> Option<(TopicPartition, Offset)> {
-    let mut words = line.split(' ');
-    let partition = TopicPartition::new(words.next()?, words.next()?.parse().ok()?);
-    let offset = words.next()?.parse().ok()?;
-    words.next().is_none().then_some((partition, offset))
+    let mut fields = line.split(' ');
+    let partition = TopicPartition::new(fields.next()?, fields.next()?.parse().ok()?);
+    let offset = fields.next()?.parse().ok()?;
+    fields.next().is_none().then_some((partition, offset))
 }
 
 /// Atomically replaces a checkpoint file: version 0, the entry count, then one `topic partition offset` line
@@ -68,7 +68,7 @@ pub fn write_offset_checkpoint(
 /// Removes a partition from the high watermark and recovery point checkpoints. Entries are keyed by name, so
 /// after a crash a re-created partition would otherwise treat records as committed or durable that are not.
 /// Fails on a disk error.
-pub(super) fn forget(
+pub(super) fn remove_partition(
     log_dir: LogDir,
     partition: &TopicPartition,
     disk: &mut dyn Disk,

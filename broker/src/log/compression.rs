@@ -10,9 +10,9 @@ use super::record::Records;
 /// Codec id of zstd, the highest valid id.
 pub(crate) const ZSTD: i16 = 4;
 /// Maximum decompressed size of a batch, in bytes.
-const LARGEST: usize = 64 << 20;
+const MAX_DECOMPRESSED_BYTES: usize = 64 << 20;
 /// Upper bound on snappy's compression ratio: 3 bytes of input copy at most 64 bytes.
-const SNAPPY_LARGEST_RATIO: usize = 32;
+const SNAPPY_MAX_RATIO: usize = 32;
 /// Magic bytes of the Java client's snappy framing (`org.xerial.snappy`). Two version fields and
 /// length-prefixed blocks follow.
 const XERIAL: &[u8] = b"\x82SNAPPY\0";
@@ -20,19 +20,19 @@ const XERIAL_VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
 const XERIAL_BLOCK: usize = 32 << 10;
 
 /// A batch with its records decompressed, if they were compressed.
-pub(super) struct Unpacked<'a> {
+pub(super) struct DecompressedBatch<'a> {
     header: &'a BatchHeader,
     body: Cow<'a, [u8]>,
 }
 
-impl<'a> Unpacked<'a> {
+impl<'a> DecompressedBatch<'a> {
     /// Decompresses the batch if needed. Fails with `Compressed` if decompression fails.
     pub fn of(batch: &'a Batch) -> Result<Self, BatchError> {
         let body = match batch.header.compression() {
             0 => batch.body().into(),
             codec => decompressed(codec, batch.body()).ok_or(BatchError::Compressed(codec))?.into(),
         };
-        Ok(Unpacked { header: &batch.header, body })
+        Ok(DecompressedBatch { header: &batch.header, body })
     }
 
     /// Returns an iterator over the records, without their record headers.
@@ -79,8 +79,8 @@ pub(super) fn compressed(codec: i16, body: &[u8]) -> Option<Vec<u8>> {
 
 fn read(decoder: impl Read) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
-    decoder.take(LARGEST as u64 + 1).read_to_end(&mut bytes).ok()?;
-    (bytes.len() <= LARGEST).then_some(bytes)
+    decoder.take(MAX_DECOMPRESSED_BYTES as u64 + 1).read_to_end(&mut bytes).ok()?;
+    (bytes.len() <= MAX_DECOMPRESSED_BYTES).then_some(bytes)
 }
 
 fn snappy(body: &[u8]) -> Option<Vec<u8>> {
@@ -90,7 +90,7 @@ fn snappy(body: &[u8]) -> Option<Vec<u8>> {
     while let Some((length, tail)) = rest.split_first_chunk() {
         let (block, tail) = tail.split_at_checked(u32::from_be_bytes(*length) as usize)?;
         bytes.extend(snappy_block(block)?);
-        if bytes.len() > LARGEST {
+        if bytes.len() > MAX_DECOMPRESSED_BYTES {
             return None;
         }
         rest = tail;
@@ -100,7 +100,7 @@ fn snappy(body: &[u8]) -> Option<Vec<u8>> {
 
 fn snappy_block(block: &[u8]) -> Option<Vec<u8>> {
     let claimed = snap::raw::decompress_len(block).ok()?;
-    let is_possible = claimed <= LARGEST && claimed / SNAPPY_LARGEST_RATIO <= block.len();
+    let is_possible = claimed <= MAX_DECOMPRESSED_BYTES && claimed / SNAPPY_MAX_RATIO <= block.len();
     is_possible.then(|| snap::raw::Decoder::new().decompress_vec(block).ok())?
 }
 
@@ -175,11 +175,11 @@ mod tests {
     }
 
     #[test]
-    fn a_compacted_log_wants_keys_in_compressed_batches_too() {
+    fn a_compacted_log_requires_keys_in_compressed_batches_too() {
         let cleanup_policy = CleanupPolicy { deletes: true, compacts: true };
         let mut log = Fixture::new(LogSettings { cleanup_policy, ..Default::default() });
         assert!(
-            matches!(log.append(batch().into(), 0), Err(AppendError::Records(flaws)) if flaws.len() == 5)
+            matches!(log.append(batch().into(), 0), Err(AppendError::Records(errors)) if errors.len() == 5)
         );
     }
 

@@ -73,7 +73,7 @@ pub enum AppendError {
     InvalidRecord(&'static str),
     /// Records that failed validation, each with its index in the batch (KIP-467).
     #[error("the topic does not take {} of these records", .0.len())]
-    Records(Vec<(i32, RecordFlaw)>),
+    Records(Vec<(i32, RecordValidationError)>),
     /// The disk failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
@@ -81,7 +81,7 @@ pub enum AppendError {
 
 /// The reason why a record failed validation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum RecordFlaw {
+pub enum RecordValidationError {
     /// The record has no key, and the topic is compacted.
     #[error("a compacted topic takes no record without a key")]
     NoKey,
@@ -111,7 +111,9 @@ impl AppendError {
             AppendError::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
             AppendError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
             AppendError::UnexpectedOffset { .. } => ErrorCode::UnknownServerError,
-            AppendError::Records(flaws) if flaws.iter().any(|(_, flaw)| *flaw != RecordFlaw::NoKey) => {
+            AppendError::Records(errors)
+                if errors.iter().any(|(_, error)| *error != RecordValidationError::NoKey) =>
+            {
                 ErrorCode::InvalidTimestamp
             }
             AppendError::InvalidRecord(_) | AppendError::Records(_) => ErrorCode::InvalidRecord,

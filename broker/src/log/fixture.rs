@@ -28,7 +28,7 @@ pub(super) fn batch(count: usize, size: usize) -> Bytes {
 }
 
 /// Returns a batch of `count` small records from an idempotent producer.
-pub(super) fn produced(id: ProducerId, epoch: ProducerEpoch, sequence: i32, count: usize) -> Bytes {
+pub(super) fn idempotent_batch(id: ProducerId, epoch: ProducerEpoch, sequence: i32, count: usize) -> Bytes {
     fill(BatchBuilder::new().producer(id, epoch, sequence), count, 1)
 }
 
@@ -55,7 +55,7 @@ impl Fixture {
         self.log.append_as_leader(records, epoch, NOW, &mut self.disk, &mut self.out)
     }
 
-    pub fn follow(&mut self, records: Bytes) -> Result<AppendInfo, AppendError> {
+    pub fn append_as_follower(&mut self, records: Bytes) -> Result<AppendInfo, AppendError> {
         self.log.append_as_follower(records, NOW, &mut self.disk, &mut self.out)
     }
 
@@ -93,12 +93,12 @@ impl Fixture {
     }
 
     /// Drains the events emitted so far.
-    pub fn facts(&mut self) -> Vec<Observation> {
+    pub fn events(&mut self) -> Vec<Observation> {
         let list = std::mem::take(&mut self.out.list);
-        let facts = list.into_iter().filter_map(|outgoing| match outgoing {
-            Outgoing::Fact(fact) => Some(fact),
+        let events = list.into_iter().filter_map(|outgoing| match outgoing {
+            Outgoing::Event(observation) => Some(observation),
             _ => None,
         });
-        facts.collect()
+        events.collect()
     }
 }

@@ -46,7 +46,7 @@ enum Metadata {
 pub(super) struct SyncState {
     recovery_point: Offset,
     /// The offset below which `flush.messages` requires records to be durable before they are acknowledged.
-    demanded: Offset,
+    required: Offset,
     /// Upper limit on the recovery point while the log moves to another log directory (see `future.rs`).
     pub ceiling: Option<Offset>,
     writes: u64,
@@ -63,7 +63,7 @@ impl SyncState {
     pub fn new(recovery_point: Offset, is_trusted: bool) -> SyncState {
         SyncState {
             recovery_point,
-            demanded: 0,
+            required: 0,
             ceiling: None,
             writes: 0,
             directory: (!is_trusted).then_some(0),
@@ -100,39 +100,39 @@ impl SyncState {
     /// Lowers the recovery point, and the targets of in-flight flushes, to at most `to`.
     pub fn lower(&mut self, to: Offset) {
         self.recovery_point = self.recovery_point.min(to);
-        self.demanded = self.demanded.min(to);
+        self.required = self.required.min(to);
         for flush in &mut self.flushes {
             flush.up_to = flush.up_to.min(to);
         }
     }
 
     /// Detaches the in-flight flushes, so that their completion does not advance the recovery point.
-    pub fn disown_flushes(&mut self) {
+    pub fn detach_flushes(&mut self) {
         self.side.extend(self.flushes.drain(..).flat_map(|flush| flush.outstanding));
     }
 
-    fn settle_metadata(&mut self, token: SyncToken, is_durable: bool) -> bool {
-        let is_it = self.metadata == Metadata::Syncing(token);
-        if is_it {
+    fn on_metadata_synced(&mut self, token: SyncToken, is_durable: bool) -> bool {
+        let is_match = self.metadata == Metadata::Syncing(token);
+        if is_match {
             self.metadata = if is_durable { Metadata::Durable } else { Metadata::Unknown };
         }
-        is_it
+        is_match
     }
 }
 
 impl PartitionLog {
     /// Returns whether at least `flush.messages` records are covered by no completed or in-flight flush.
-    pub fn wants_flush(&self) -> bool {
-        let asked = self.sync.flushes.iter().map(|flush| flush.up_to).max();
-        let covered = asked.unwrap_or(0).max(self.sync.recovery_point);
+    pub fn needs_flush(&self) -> bool {
+        let requested = self.sync.flushes.iter().map(|flush| flush.up_to).max();
+        let covered = requested.unwrap_or(0).max(self.sync.recovery_point);
         self.log_end_offset() - covered >= self.settings.flush_messages
     }
 
     /// Starts a flush if `flush.messages` requires one. The log then [awaits](Self::awaits_flush) its
     /// completion.
-    pub fn flush_if_wanted(&mut self, disk: &mut dyn Disk) {
-        if self.wants_flush() {
-            self.sync.demanded = self.log_end_offset();
+    pub fn maybe_flush(&mut self, disk: &mut dyn Disk) {
+        if self.needs_flush() {
+            self.sync.required = self.log_end_offset();
             self.flush(disk);
         }
     }
@@ -140,7 +140,7 @@ impl PartitionLog {
     /// Returns whether a flush required by `flush.messages` is in flight. Kafka's append blocks during such a
     /// flush, so until it completes the leader acknowledges nothing new and a follower does not fetch.
     pub fn awaits_flush(&self) -> bool {
-        self.sync.demanded > self.sync.recovery_point
+        self.sync.required > self.sync.recovery_point
     }
 
     /// Returns the leader's own end offset for computing the high watermark: the recovery point during a
@@ -191,7 +191,7 @@ impl PartitionLog {
     }
 
     /// Returns the tokens of this log's in-flight syncs.
-    pub fn expected_syncs(&self) -> impl Iterator<Item = SyncToken> {
+    pub fn pending_syncs(&self) -> impl Iterator<Item = SyncToken> {
         let metadata = match self.sync.metadata {
             Metadata::Syncing(token) => Some(token),
             Metadata::Durable | Metadata::Unknown => None,
@@ -199,7 +199,7 @@ impl PartitionLog {
         let flushes = self.sync.flushes.iter().flat_map(|flush| &flush.outstanding);
         metadata
             .into_iter()
-            .chain(self.start.expected_sync())
+            .chain(self.start.pending_sync())
             .chain(self.sync.side.iter().chain(flushes).copied())
     }
 
@@ -209,22 +209,22 @@ impl PartitionLog {
     /// failure the recovery point is unchanged and the next flush retries.
     pub fn on_synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, out: &mut Outbox) -> bool {
         let mut was_mine = self.sync.side.remove(&token);
-        was_mine |= self.sync.settle_metadata(token, result.is_ok());
+        was_mine |= self.sync.on_metadata_synced(token, result.is_ok());
         was_mine |= self.start.on_synced(token, result.is_ok());
         let mut finished = Vec::new();
-        let mut abandoned = VecSet::new();
+        let mut detached = VecSet::new();
         for mut flush in std::mem::take(&mut self.sync.flushes) {
             let concerns = flush.outstanding.remove(&token);
             was_mine |= concerns;
             if concerns && result.is_err() {
-                abandoned.append(&mut flush.outstanding);
+                detached.append(&mut flush.outstanding);
             } else if concerns && flush.outstanding.is_empty() {
                 finished.push(flush);
             } else {
                 self.sync.flushes.push(flush);
             }
         }
-        self.sync.side.append(&mut abandoned);
+        self.sync.side.append(&mut detached);
         if was_mine && result.is_err() {
             (self.pass, self.replaced) = (None, None); // recovery cleans up their files
         }
@@ -251,7 +251,7 @@ impl PartitionLog {
         if flush.up_to > self.sync.recovery_point {
             crate::invariant!(flush.up_to <= self.log_end_offset(), "{} flushed beyond its end", self.id);
             self.sync.recovery_point = flush.up_to;
-            out.fact(Observation::Flushed { log: self.id.clone(), up_to: flush.up_to });
+            out.emit(Observation::Flushed { log: self.id.clone(), up_to: flush.up_to });
         }
     }
 
@@ -286,10 +286,10 @@ mod tests {
         log.append_epochs(&[0, 0]);
         assert!(log.log.flush(&mut log.disk).is_some());
         log.append_epochs(&[0]);
-        log.facts();
+        log.events();
         finish_all(&mut log);
         assert_eq!(log.log.recovery_point(), 2);
-        assert_eq!(log.facts(), [Observation::Flushed { log: log_id(), up_to: 2 }]);
+        assert_eq!(log.events(), [Observation::Flushed { log: log_id(), up_to: 2 }]);
         log.flush();
         assert_eq!((log.log.recovery_point(), log.log.flush(&mut log.disk)), (3, None));
     }
@@ -355,11 +355,11 @@ mod tests {
     fn flush_messages_counts_what_no_flush_covers() {
         let mut log = Fixture::new(LogSettings { flush_messages: 2, ..Default::default() });
         log.append_epochs(&[0]);
-        assert!(!log.log.wants_flush());
+        assert!(!log.log.needs_flush());
         log.append_epochs(&[0]);
-        assert!(log.log.wants_flush());
-        log.log.flush_if_wanted(&mut log.disk);
-        assert!(!log.log.wants_flush(), "a flush is already in flight");
+        assert!(log.log.needs_flush());
+        log.log.maybe_flush(&mut log.disk);
+        assert!(!log.log.needs_flush(), "a flush is already in flight");
         assert!(log.log.awaits_flush() && log.log.acknowledgeable_end() == 0, "nothing is durable yet");
         log.flush();
         assert!(!log.log.awaits_flush() && log.log.acknowledgeable_end() == 2);

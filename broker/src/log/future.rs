@@ -26,7 +26,7 @@ pub struct FutureLog {
     log_dir: LogDir,
     dir: String,
     /// The segment copies, keyed by the source segment's file.
-    segments: VecMap<FileId, Copy>,
+    segments: VecMap<FileId, SegmentCopy>,
     /// The copied auxiliary files that recovery relies on, by name.
     side_files: VecMap<String, Bytes>,
     syncs: VecSet<SyncToken>,
@@ -35,7 +35,7 @@ pub struct FutureLog {
 }
 
 #[derive(Debug)]
-struct Copy {
+struct SegmentCopy {
     path: String,
     file: FileId,
     size: u64,
@@ -117,10 +117,10 @@ impl FutureLog {
         if !self.syncs.is_empty() {
             return Ok(MoveStatus::InProgress);
         }
-        self.follow(log, disk)?;
+        self.reconcile(log, disk)?;
         if self.is_covered {
             self.copy(log, &mut { u64::MAX }, disk)?;
-            return self.take_over(log, now, disk).map(MoveStatus::Moved);
+            return self.replace_current_log(log, now, disk).map(MoveStatus::Moved);
         }
         self.copy(log, budget, disk)?;
         if self.size_bytes() < log.size_bytes() {
@@ -135,7 +135,7 @@ impl FutureLog {
     }
 
     /// Drops the copies of segments that were truncated or deleted, and copies auxiliary files that changed.
-    fn follow(&mut self, log: &PartitionLog, disk: &mut dyn Disk) -> Result<(), DiskError> {
+    fn reconcile(&mut self, log: &PartitionLog, disk: &mut dyn Disk) -> Result<(), DiskError> {
         for (file, copy) in std::mem::take(&mut self.segments) {
             if log.segments.iter().any(|segment| segment.file == file && segment.size >= copy.size) {
                 self.segments.insert(file, copy);
@@ -162,7 +162,7 @@ impl FutureLog {
                 Some(copy) => copy,
                 None => {
                     let Segment { path, file, size, .. } = Segment::create(&self.dir, segment.name, 0, disk)?;
-                    Copy { path, file, size }
+                    SegmentCopy { path, file, size }
                 }
             };
             let bytes = (segment.size - copy.size).min(*budget);
@@ -175,7 +175,7 @@ impl FutureLog {
         Ok(())
     }
 
-    fn take_over(
+    fn replace_current_log(
         &self,
         log: &mut PartitionLog,
         now: Instant,
@@ -189,13 +189,13 @@ impl FutureLog {
             std::mem::replace(&mut log.location, location),
             std::mem::replace(&mut log.dir, self.dir.clone()),
         );
-        let token = log.write_identity(disk).inspect_err(|_| (log.location, log.dir) = before)?;
+        let token = log.write_partition_metadata(disk).inspect_err(|_| (log.location, log.dir) = before)?;
         let write = log.sync.next_write();
         for segment in &mut log.segments {
             let copy = &self.segments[&segment.file];
             (segment.path, segment.file, segment.dirty) = (copy.path.clone(), copy.file, Some(write));
         }
-        log.sync.disown_flushes();
+        log.sync.detach_flushes();
         log.sync.note_directory_change();
         log.stop_moving(disk);
         Ok(token)
@@ -241,7 +241,7 @@ pub fn remove_leftover(
         disk.remove_dir(&dir)?;
         disk.sync_dir(&dir);
     }
-    super::checkpoint::forget(log_dir, partition, disk)
+    super::checkpoint::remove_partition(log_dir, partition, disk)
 }
 
 #[cfg(test)]
@@ -251,7 +251,7 @@ mod tests {
     use rand_chacha::ChaCha8Rng;
 
     use super::*;
-    use crate::disk::{MemoryDisk, Remains};
+    use crate::disk::{MemoryDisk, UnsyncedData};
     use crate::ids::Uuid;
     use crate::log::{BatchBuilder, LogSettings, RecoveryHints, find_logs};
     use crate::rpc::Outbox;
@@ -308,8 +308,8 @@ mod tests {
             let (mut rng, mut disk) = (ChaCha8Rng::seed_from_u64(seed), MemoryDisk::new());
             let before = moving(&mut rng, &mut disk);
             let (remains, due) = match seed % 3 {
-                0 => (Remains::Everything, before.log_end_offset()),
-                _ => (Remains::Drawn(&mut rng), before.recovery_point()),
+                0 => (UnsyncedData::Kept, before.log_end_offset()),
+                _ => (UnsyncedData::Random(&mut rng), before.recovery_point()),
             };
             disk.power_loss(remains);
             let after = open(&mut disk);

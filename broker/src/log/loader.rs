@@ -16,17 +16,17 @@
 //! `leader-epoch-checkpoint` is written in Kafka's format but read only for gaps left by compaction.
 //! Elsewhere the batches hold the same information and cannot be stale.
 
-use super::adopt::adopt;
 use super::cleaner::{Extents, extents_path, finish_swaps};
 use super::error::LogError;
 use super::flush::SyncState;
+use super::import::import_kafka_log;
 use super::leader_epochs::LeaderEpochCache;
 use super::log_dir::LogLocation;
 use super::partition_log::{LogSettings, PartitionLog, RecoveryHints};
 use super::partition_metadata::{directory, metadata_path, parse_metadata};
 use super::producers::ProducerStates;
 use super::segment::{Segment, SegmentName};
-use super::start::{RecordedStart, StartState};
+use super::start::{LogStartCheckpoint, StartState};
 use super::transactions::{Marker, Transactions, is_marker};
 use crate::defects::Defect;
 use crate::ids::*;
@@ -71,21 +71,21 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<PartitionLog, LogError> {
         let dir = directory(location.log_dir, &id.partition);
-        let existed = has_identity(&id, &dir, disk)?;
+        let existed = has_partition_metadata(&id, &dir, disk)?;
         finish_swaps(&dir, disk)?;
         if existed && !id.is_metadata() {
-            adopt(&dir, disk)?;
+            import_kafka_log(&dir, disk)?;
         }
-        let remains = if existed { None } else { remove_remains(&dir, disk)? };
-        let recorded = if existed { RecordedStart::read(&dir, disk)? } else { None };
+        let stray_generation = if existed { None } else { remove_stray_segments(&dir, disk)? };
+        let recorded = if existed { LogStartCheckpoint::read(&dir, disk)? } else { None };
         let extents = Extents::read(&dir, disk)?;
         let mut loaded = load_segments(&dir, hints.clean_shutdown, recorded, extents.as_ref(), disk)?;
         let had_segments = !loaded.segments.is_empty();
-        let log_start = begin_at_recorded(&mut loaded, recorded, &dir, disk)?;
+        let log_start = recover_log_start(&mut loaded, recorded, &dir, disk)?;
         if loaded.segments.is_empty() {
             // Deleted segments may reappear after a power loss. Use a new generation so that they cannot
             // chain onto this segment.
-            let seen = loaded.seen_generation.max(remains);
+            let seen = loaded.seen_generation.max(stray_generation);
             let first = match (seen, log_start) {
                 (None, 0) => SegmentName::FIRST,
                 (seen, start) => SegmentName::root(seen.map_or(1, |seen| seen + 1), start),
@@ -114,7 +114,7 @@ impl PartitionLog {
             producers: ProducerStates::default(),
             producers_checked: now,
             transactions: Transactions::default(),
-            first_undecided: None,
+            first_unstable_offset: None,
             // Segments deleted before the crash may reappear after the next one, and their generations are
             // unknown. The current time is an upper bound, because a log is truncated less than once per
             // microsecond.
@@ -126,24 +126,26 @@ impl PartitionLog {
             replaced: None,
         };
         log.remove_when_durable(loaded.replaced, disk);
-        log.segments.iter_mut().for_each(|segment| (segment.begun, segment.modified) = (now, now));
+        log.segments
+            .iter_mut()
+            .for_each(|segment| (segment.first_write_at, segment.modified_at) = (now, now));
         log.high_watermark = hints.high_watermark.clamp(log.log_start_offset(), log_end);
-        log.fold_epochs(disk)?;
-        log.fold_producers(disk)?;
+        log.rebuild_epoch_cache(disk)?;
+        log.rebuild_producer_state(disk)?;
         if !is_durable {
-            log.distrust(recovery_point);
+            log.mark_unflushed(recovery_point);
         }
         if !existed {
-            log.write_identity(disk)?;
+            log.write_partition_metadata(disk)?;
         }
         log.refresh_epoch_file(disk)?;
-        log.report(existed, loaded.claimed_end, out);
+        log.emit_opened(existed, loaded.claimed_end, out);
         Ok(log)
     }
 
     /// Rebuilds the leader epoch cache. An epoch whose first batches were compacted away keeps its start
     /// offset from the checkpoint file, because followers truncate to that offset.
-    fn fold_epochs(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
+    fn rebuild_epoch_cache(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
         let is_needed = self.has_gaps && !self.settings.defects.has(Defect::EpochCheckpointLost);
         let file =
             if is_needed { disk.read_file(&format!("{}/leader-epoch-checkpoint", self.dir))? } else { None };
@@ -174,60 +176,60 @@ impl PartitionLog {
     }
 
     /// Rebuilds producer and transaction state from the batches. Fails on a disk error.
-    pub(super) fn fold_producers(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
+    pub(super) fn rebuild_producer_state(&mut self, disk: &dyn Disk) -> Result<(), DiskError> {
         let (mut producers, mut transactions) = (ProducerStates::default(), Transactions::default());
         for segment in &self.segments {
             for entry in &segment.index {
                 let header = &entry.header;
                 let marker = if is_marker(header) { Marker::of(&segment.batch(entry, disk)?) } else { None };
-                producers.note(header, marker);
-                transactions.note(header, marker);
+                producers.update(header, marker);
+                transactions.update(header, marker);
             }
         }
-        transactions.replicated(self.high_watermark);
+        transactions.on_high_watermark_updated(self.high_watermark);
         transactions.truncate_from_start(self.log_start);
         let expiration = self.settings.producer_id_expiration;
-        producers.expire(self.settings.date_ms(self.producers_checked), expiration, &transactions);
+        producers.expire(self.settings.wall_clock_ms(self.producers_checked), expiration, &transactions);
         (self.producers, self.transactions) = (producers, transactions);
         Ok(())
     }
 
     /// Marks the active segment, and every segment that extends above the recovery point, as unflushed.
-    fn distrust(&mut self, recovery_point: Offset) {
+    fn mark_unflushed(&mut self, recovery_point: Offset) {
         for segment in self.segments.iter_mut().filter(|segment| segment.next_offset() > recovery_point) {
             segment.dirty.get_or_insert(0);
         }
         self.active_mut().dirty.get_or_insert(0);
     }
 
-    fn report(&mut self, existed: bool, claimed_end: Offset, out: &mut Outbox) {
+    fn emit_opened(&mut self, existed: bool, claimed_end: Offset, out: &mut Outbox) {
         let (log, log_end) = (self.id.clone(), self.log_end_offset());
         if !existed {
-            out.fact(Observation::LogCreated { log });
+            out.emit(Observation::LogCreated { log });
             return;
         }
         if claimed_end > log_end {
             let reason = TruncationReason::Recovery;
-            out.fact(Observation::Truncated { log: log.clone(), from: claimed_end, to: log_end, reason });
+            out.emit(Observation::Truncated { log: log.clone(), from: claimed_end, to: log_end, reason });
         }
         if self.has_gaps {
-            out.fact(Observation::FoundCompacted { log: log.clone(), log_end });
+            out.emit(Observation::FoundCompacted { log: log.clone(), log_end });
         }
-        out.fact(Observation::LogOpened {
+        out.emit(Observation::LogOpened {
             log,
             log_start: self.log_start_offset(),
             log_end,
             high_watermark: self.high_watermark,
-            batches: self.batch_facts().collect(),
+            batches: self.batch_summaries().collect(),
         });
         self.emit_producer_state(out);
-        self.emit_first_undecided(out);
+        self.emit_first_unstable_offset(out);
     }
 }
 
 /// Returns whether the directory's `partition.metadata` identifies this log. Fails if it is malformed or has
 /// another topic id.
-fn has_identity(id: &LogId, dir: &str, disk: &dyn Disk) -> Result<bool, LogError> {
+fn has_partition_metadata(id: &LogId, dir: &str, disk: &dyn Disk) -> Result<bool, LogError> {
     let path = metadata_path(dir);
     let Some(content) = disk.read_file(&path)? else { return Ok(false) };
     match parse_metadata(&content) {
@@ -239,7 +241,7 @@ fn has_identity(id: &LogId, dir: &str, disk: &dyn Disk) -> Result<bool, LogError
 
 /// Deletes the segments of a directory without `partition.metadata`, which are left over from an interrupted
 /// deletion or from a log that never became durable. Returns the highest generation deleted.
-fn remove_remains(dir: &str, disk: &mut dyn Disk) -> Result<Option<u64>, DiskError> {
+fn remove_stray_segments(dir: &str, disk: &mut dyn Disk) -> Result<Option<u64>, DiskError> {
     let names = segment_names(dir, disk);
     for name in &names {
         disk.remove(&name.path(dir))?;
@@ -257,7 +259,7 @@ fn segment_names(dir: &str, disk: &dyn Disk) -> Vec<SegmentName> {
     names
 }
 
-struct Loaded {
+struct LoadedSegments {
     /// Paths of segments that a cleaned segment has replaced.
     replaced: Vec<String>,
     segments: Vec<Segment>,
@@ -280,13 +282,13 @@ struct Candidate {
 fn load_segments(
     dir: &str,
     clean_shutdown: bool,
-    recorded: Option<RecordedStart>,
+    recorded: Option<LogStartCheckpoint>,
     extents: Option<&Extents>,
     disk: &mut dyn Disk,
-) -> Result<Loaded, DiskError> {
+) -> Result<LoadedSegments, DiskError> {
     let names = segment_names(dir, disk);
     let newest = names.last().map(|name| name.generation);
-    let mut loaded = Loaded {
+    let mut loaded = LoadedSegments {
         replaced: Vec::new(),
         segments: Vec::new(),
         was_truncated: false,
@@ -295,7 +297,7 @@ fn load_segments(
     };
     let mut candidates: Vec<Candidate> = Vec::new();
     for name in names {
-        if extents.is_some() && candidates.iter().any(|candidate| candidate.segment.stands_for(&name)) {
+        if extents.is_some() && candidates.iter().any(|candidate| candidate.segment.replaces(&name)) {
             loaded.replaced.push(name.path(dir));
             continue;
         }
@@ -309,8 +311,8 @@ fn load_segments(
         }
         let claimed = if has_bad_tail { segment.claimed_end(disk)? } else { None };
         loaded.claimed_end = loaded.claimed_end.max(claimed.unwrap_or(segment.next_offset()));
-        let before = find_before(&candidates, &name);
-        let is_first = name.previous.is_none() || recorded.is_some_and(|recorded| recorded.names(&name));
+        let before = find_predecessor(&candidates, &name);
+        let is_first = name.previous.is_none() || recorded.is_some_and(|recorded| recorded.refers_to(&name));
         if !is_first && before.is_none() {
             disk.remove(&segment.path)?;
             loaded.was_truncated = true;
@@ -348,16 +350,16 @@ fn load_segments(
 /// Returns the log start offset: the recorded one, if the segment that it was recorded for is in the log.
 /// Deletes the segments before that one, or all segments if the log ends below its start offset
 /// (`LogLoader`).
-fn begin_at_recorded(
-    loaded: &mut Loaded,
-    recorded: Option<RecordedStart>,
+fn recover_log_start(
+    loaded: &mut LoadedSegments,
+    recorded: Option<LogStartCheckpoint>,
     dir: &str,
     disk: &mut dyn Disk,
 ) -> Result<Offset, DiskError> {
     let first = loaded.segments.first().map_or(0, |segment| segment.base_offset);
     let Some(recorded) = recorded else { return Ok(first) };
     let is_empty = loaded.segments.is_empty();
-    let holder = loaded.segments.iter().position(|segment| recorded.names(&segment.name));
+    let holder = loaded.segments.iter().position(|segment| recorded.refers_to(&segment.name));
     let end = loaded.segments.last().map_or(0, Segment::next_offset);
     let dead = match holder {
         Some(_) if end < recorded.offset => loaded.segments.len(),
@@ -375,14 +377,14 @@ fn begin_at_recorded(
 
 /// Finds the predecessor of `name`: the candidate that has the generation `name` refers to and extends to its
 /// base offset. If that segment is now shorter or missing, data in between was lost and `name` is unusable.
-fn find_before(candidates: &[Candidate], name: &SegmentName) -> Option<usize> {
+fn find_predecessor(candidates: &[Candidate], name: &SegmentName) -> Option<usize> {
     candidates.iter().rposition(|Candidate { segment, .. }| {
         let ends_there = segment.extent.filter(|extent| extent.end == name.base_offset);
         (Some(segment.name.generation) == name.previous
             || ends_there.is_some_and(|extent| Some(extent.generation) == name.previous))
             && segment.base_offset < name.base_offset
             && name.base_offset <= segment.next_offset()
-            && segment.has_border_at(name.base_offset)
+            && segment.has_boundary_at(name.base_offset)
     })
 }
 
@@ -401,14 +403,14 @@ mod tests {
     use super::super::write_offset_checkpoint;
     use super::*;
     use crate::disk::MemoryDisk;
-    use crate::trace::ProducerFact;
+    use crate::trace::ProducerSummary;
 
     const SEGMENT: &str = "orders-0/00000000000000000000.log";
 
     fn log() -> Fixture {
         let mut log = Fixture::new(LogSettings::default());
         for sequence in 0..3 {
-            log.append(produced(1, 0, sequence, 1), sequence).unwrap();
+            log.append(idempotent_batch(1, 0, sequence, 1), sequence).unwrap();
         }
         log
     }
@@ -420,9 +422,9 @@ mod tests {
     #[test]
     fn the_first_open_creates_and_the_second_finds() {
         let mut log = Fixture::new(LogSettings::default());
-        assert_eq!(log.facts(), [Observation::LogCreated { log: log_id() }]);
+        assert_eq!(log.events(), [Observation::LogCreated { log: log_id() }]);
         log.reopen(hints(false, 0, 0)).unwrap();
-        assert!(matches!(&log.facts()[..],
+        assert!(matches!(&log.events()[..],
             [Observation::LogOpened { batches, .. }, Observation::ProducerStates { states, .. }]
                 if batches.is_empty() && states.is_empty()));
     }
@@ -431,7 +433,7 @@ mod tests {
     fn in_memory_state_is_rebuilt_from_disk() {
         let mut log = log();
         let (epochs, producers) = (log.log.epochs().clone(), log.log.producers().clone());
-        let facts: Vec<_> = log.log.batch_facts().collect();
+        let events: Vec<_> = log.log.batch_summaries().collect();
         log.reopen(hints(false, 1, 2)).unwrap();
         assert_eq!((log.log.epochs(), log.log.producers()), (&epochs, &producers));
         assert_eq!((log.log.high_watermark(), log.log.recovery_point()), (2, 1));
@@ -440,37 +442,38 @@ mod tests {
             log_start: 0,
             log_end: 3,
             high_watermark: 2,
-            batches: facts,
+            batches: events,
         };
-        let producer = ProducerFact { producer_id: 1, producer_epoch: 0, last_sequence: 2, last_offset: 2 };
+        let producer =
+            ProducerSummary { producer_id: 1, producer_epoch: 0, last_sequence: 2, last_offset: 2 };
         let producers = Observation::ProducerStates { log: log_id(), log_end: 3, states: vec![producer] };
-        assert_eq!(log.facts(), [opened, producers]);
+        assert_eq!(log.events(), [opened, producers]);
     }
 
     #[test]
     fn log_4_recovery_truncates_at_the_corrupt_batch() {
         let mut log = log();
         let second = log.log.segments[0].index[1].position;
-        log.disk.flip(SEGMENT, second + 65);
+        log.disk.corrupt_byte(SEGMENT, second + 65);
         log.reopen(hints(false, 3, 3)).unwrap();
         assert_eq!((log.log.log_end_offset(), log.log.high_watermark(), log.log.recovery_point()), (1, 1, 1));
         assert_eq!(
             (log.log.latest_epoch(), log.log.producers().get(1).unwrap().last_sequence()),
             (Some(0), 0)
         );
-        let facts = log.facts();
+        let events = log.events();
         assert!(matches!(
-            facts[0],
+            events[0],
             Observation::Truncated { from: 2, to: 1, reason: TruncationReason::Recovery, .. }
         ));
-        assert!(matches!(facts[1], Observation::LogOpened { log_end: 1, .. }));
+        assert!(matches!(events[1], Observation::LogOpened { log_end: 1, .. }));
     }
 
     #[test]
     fn log_4_a_clean_shutdown_is_trusted() {
         let mut log = log();
         let second = log.log.segments[0].index[1].position;
-        log.disk.flip(SEGMENT, second + 65);
+        log.disk.corrupt_byte(SEGMENT, second + 65);
         log.reopen(hints(true, 0, 3)).unwrap();
         assert_eq!((log.log.log_end_offset(), log.log.recovery_point()), (3, 3));
     }
@@ -557,7 +560,7 @@ mod tests {
         log.disk.remove("orders-0/partition.metadata").unwrap();
         log.reopen(hints(true, 3, 3)).unwrap();
         assert_eq!(log.log.log_end_offset(), 0);
-        assert_eq!(log.facts(), [Observation::LogCreated { log: log_id() }]);
+        assert_eq!(log.events(), [Observation::LogCreated { log: log_id() }]);
     }
 
     #[test]

@@ -16,7 +16,7 @@
 //! | `loader.rs` | log loading and crash recovery (LOG-4) |
 //! | [`LogDir`], [`LogLocation`] (`log_dir.rs`) | which of `log.dirs` holds a log |
 //! | [`FutureLog`] (`future.rs`) | moving a log to another log directory (KIP-113) |
-//! | `adopt.rs` | importing a directory that Kafka wrote |
+//! | `import.rs` | importing a directory that Kafka wrote |
 //! | `append.rs`, `read.rs`, `truncate.rs`, `flush.rs` | the operations of [`PartitionLog`] |
 //! | `roll.rs` | segment rolling (LOG-3) |
 //! | `cleaner/` | compaction (CMP-1 to CMP-4) |
@@ -30,7 +30,6 @@
 //! | [`list_partitions`] (`partition_metadata.rs`) | partition directory names and `partition.metadata` (KIP-516) |
 //! | [`AppendError`], [`LogError`] (`error.rs`) | error types |
 
-mod adopt;
 mod append;
 mod batch;
 mod batch_builder;
@@ -42,6 +41,7 @@ mod error;
 mod fixture;
 mod flush;
 mod future;
+mod import;
 mod leader_epochs;
 mod loader;
 mod log_dir;
@@ -61,11 +61,11 @@ mod validate;
 pub use batch::{Batch, BatchError, BatchHeader, Batches, HEADER_BYTES, batches, stamp};
 pub use batch_builder::BatchBuilder;
 pub use checkpoint::{
-    CLEANED_ENDS, HIGH_WATERMARKS, RECOVERY_POINTS, read_offset_checkpoint, write_offset_checkpoint,
+    CLEANER_OFFSETS, HIGH_WATERMARKS, RECOVERY_POINTS, read_offset_checkpoint, write_offset_checkpoint,
 };
-pub use cleaner::{Cleaning, CompactionSettings, DirtyRange};
+pub use cleaner::{CleaningStatus, CompactionSettings, DirtyRange};
 pub(crate) use compression::ZSTD;
-pub use error::{AppendError, LogError, RecordFlaw};
+pub use error::{AppendError, LogError, RecordValidationError};
 pub use future::{FutureLog, MoveStatus, has_leftover, remove_leftover};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use log_dir::{LogDir, LogLocation};

@@ -1,6 +1,6 @@
 //! [`PartitionLog`] and its state: offsets, leader epochs and the high watermark.
 
-use super::cleaner::{CompactionSettings, Pass};
+use super::cleaner::{CleaningPass, CompactionSettings};
 use super::error::LogError;
 use super::flush::SyncState;
 use super::leader_epochs::{EpochEnd, LeaderEpochCache};
@@ -16,7 +16,7 @@ use crate::ids::*;
 use crate::io::{Disk, DiskError, SyncToken};
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
-use crate::trace::{BatchFact, LeaderView, Observation, ProducerFact};
+use crate::trace::{BatchSummary, LeaderView, Observation, ProducerSummary};
 
 /// The settings of one log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,13 +56,13 @@ pub struct LogSettings {
     /// The compaction settings.
     pub compaction: CompactionSettings,
     /// How far the machine's wall clock has been set back. Timers are not affected.
-    pub date_behind: Duration,
+    pub wall_clock_lag: Duration,
 }
 
 impl LogSettings {
     /// Returns the wall-clock time at `now`, in milliseconds since the Unix epoch.
-    pub(super) fn date_ms(&self, now: Instant) -> i64 {
-        now.date_ms(self.date_behind)
+    pub(super) fn wall_clock_ms(&self, now: Instant) -> i64 {
+        now.wall_clock_ms(self.wall_clock_lag)
     }
 }
 
@@ -85,7 +85,7 @@ impl Default for LogSettings {
             index_interval_bytes: 4096,
             producer_id_expiration_check: Duration::from_secs(600),
             compaction: CompactionSettings::default(),
-            date_behind: Duration::ZERO,
+            wall_clock_lag: Duration::ZERO,
         }
     }
 }
@@ -141,7 +141,7 @@ pub struct PartitionLog {
     pub(super) producers_checked: Instant,
     pub(super) transactions: Transactions,
     /// The first unstable offset as last reported in an event.
-    pub(super) first_undecided: Option<Offset>,
+    pub(super) first_unstable_offset: Option<Offset>,
     pub(super) sync: SyncState,
     /// Whether the next append must roll a new segment; see `truncate.rs`.
     pub(super) roll_next: bool,
@@ -149,7 +149,7 @@ pub struct PartitionLog {
     pub(super) generation: u64,
     /// Whether the log may have offset gaps, because it was compacted or replicated from a compacted log.
     pub(super) has_gaps: bool,
-    pub(super) pass: Option<Box<Pass>>,
+    pub(super) pass: Option<Box<CleaningPass>>,
     /// A pending sync, and the paths of replaced segments to delete once it completes.
     pub(super) replaced: Option<(SyncToken, Vec<String>)>,
 }
@@ -175,7 +175,7 @@ impl PartitionLog {
     /// # Errors
     ///
     /// Any disk error.
-    pub fn write_identity(&mut self, disk: &mut dyn Disk) -> Result<SyncToken, DiskError> {
+    pub fn write_partition_metadata(&mut self, disk: &mut dyn Disk) -> Result<SyncToken, DiskError> {
         let token =
             disk.replace(&metadata_path(&self.dir), metadata_text(self.id.topic_id, self.location))?;
         self.sync.note_metadata(token);
@@ -200,7 +200,7 @@ impl PartitionLog {
     /// Returns the last stable offset (LSO). Every transaction below it is committed or aborted for good
     /// (TXN-7).
     pub fn last_stable_offset(&self) -> Offset {
-        let decided = self.transactions.first_undecided().unwrap_or(Offset::MAX);
+        let decided = self.transactions.first_unstable_offset().unwrap_or(Offset::MAX);
         decided.max(self.log_start).min(self.high_watermark)
     }
 
@@ -241,9 +241,9 @@ impl PartitionLog {
     }
 
     /// Returns a summary of every batch from the log start offset on, in order.
-    pub fn batch_facts(&self) -> impl Iterator<Item = BatchFact> + '_ {
+    pub fn batch_summaries(&self) -> impl Iterator<Item = BatchSummary> + '_ {
         let headers = self.segments.iter().flat_map(|segment| &segment.index).map(|entry| entry.header);
-        headers.skip_while(|header| header.last_offset() < self.log_start).map(|header| header.fact())
+        headers.skip_while(|header| header.last_offset() < self.log_start).map(|header| header.summary())
     }
 
     /// Returns the current settings.
@@ -322,18 +322,18 @@ impl PartitionLog {
             return;
         }
         let from = std::mem::replace(&mut self.high_watermark, to);
-        self.transactions.replicated(to);
-        self.emit_first_undecided(out);
-        out.fact(Observation::HighWatermark { log: self.id.clone(), from, to, log_start, log_end, leader });
+        self.transactions.on_high_watermark_updated(to);
+        self.emit_first_unstable_offset(out);
+        out.emit(Observation::HighWatermark { log: self.id.clone(), from, to, log_start, log_end, leader });
     }
 
     /// Emits an event if the first unstable offset (the start of the earliest undecided transaction) has
     /// changed.
-    pub(super) fn emit_first_undecided(&mut self, out: &mut Outbox) {
-        let offset = self.transactions.first_undecided();
-        if offset != self.first_undecided {
-            self.first_undecided = offset;
-            out.fact(Observation::FirstUndecided { log: self.id.clone(), offset });
+    pub(super) fn emit_first_unstable_offset(&mut self, out: &mut Outbox) {
+        let offset = self.transactions.first_unstable_offset();
+        if offset != self.first_unstable_offset {
+            self.first_unstable_offset = offset;
+            out.emit(Observation::FirstUndecided { log: self.id.clone(), offset });
         }
     }
 
@@ -343,14 +343,14 @@ impl PartitionLog {
         if self.id.is_metadata() {
             return;
         }
-        let states = self.producers.iter().map(|(producer_id, state)| ProducerFact {
+        let states = self.producers.iter().map(|(producer_id, state)| ProducerSummary {
             producer_id,
             producer_epoch: state.epoch,
             last_sequence: state.last_sequence(),
             last_offset: state.last_offset(),
         });
         let (log, log_end, states) = (self.id.clone(), self.log_end_offset(), states.collect());
-        out.fact(Observation::ProducerStates { log, log_end, states });
+        out.emit(Observation::ProducerStates { log, log_end, states });
     }
 
     /// Relabels the log with the id of a re-created topic, keeping its records. Used only to reproduce
@@ -367,14 +367,14 @@ impl PartitionLog {
     ) -> Result<PartitionLog, LogError> {
         let token = disk.replace(&metadata_path(&self.dir), metadata_text(topic_id, self.location))?;
         self.sync.note_metadata(token);
-        out.fact(Observation::LogDeleted { log: self.id.clone() });
+        out.emit(Observation::LogDeleted { log: self.id.clone() });
         self.id.topic_id = topic_id;
-        out.fact(Observation::LogOpened {
+        out.emit(Observation::LogOpened {
             log: self.id.clone(),
             log_start: self.log_start_offset(),
             log_end: self.log_end_offset(),
             high_watermark: self.high_watermark,
-            batches: self.batch_facts().collect(),
+            batches: self.batch_summaries().collect(),
         });
         Ok(self)
     }
@@ -391,8 +391,8 @@ impl PartitionLog {
         self.abort_cleaning(disk)?;
         disk.remove_dir(&self.dir)?;
         disk.sync_dir(&self.dir);
-        super::checkpoint::forget(self.location.log_dir, &self.id.partition, disk)?;
-        out.fact(Observation::LogDeleted { log: self.id });
+        super::checkpoint::remove_partition(self.location.log_dir, &self.id.partition, disk)?;
+        out.emit(Observation::LogDeleted { log: self.id });
         Ok(())
     }
 }
@@ -418,7 +418,7 @@ mod tests {
     fn unchanged_high_watermark_emits_no_event() {
         let mut log = Fixture::new(LogSettings::default());
         log.append_epochs(&[0]);
-        log.facts();
+        log.events();
         let view = LeaderView {
             leader_epoch: 0,
             isr: vec![NodeId(1)],
@@ -430,7 +430,7 @@ mod tests {
         log.log.set_high_watermark(5, None, &mut log.out);
         let (id, leader) = (log_id(), Some(view));
         let moved = Observation::HighWatermark { log: id, from: 0, to: 1, log_start: 0, log_end: 1, leader };
-        assert_eq!(log.facts(), [moved]);
+        assert_eq!(log.events(), [moved]);
     }
 
     #[test]

@@ -79,7 +79,7 @@ pub enum SequenceCheck {
 pub struct ProducerStates {
     by_id: VecMap<ProducerId, ProducerState>,
     /// Whether any producer has expired since the state was last rebuilt from the log.
-    has_forgotten: bool,
+    has_expired_producers: bool,
 }
 
 impl ProducerStates {
@@ -115,7 +115,7 @@ impl ProducerStates {
     /// `InvalidProducerEpoch` or `OutOfOrderSequence`.
     pub fn check(&self, header: &BatchHeader, log_start: Offset) -> Result<SequenceCheck, AppendError> {
         let Some(state) = self.by_id.get(&header.producer_id) else {
-            let never_wrote = log_start == 0 && !self.has_forgotten;
+            let never_wrote = log_start == 0 && !self.has_expired_producers;
             return match header.base_sequence {
                 found if never_wrote && found != 0 => {
                     Err(AppendError::OutOfOrderSequence { expected: 0, found })
@@ -143,7 +143,11 @@ impl ProducerStates {
     /// # Errors
     ///
     /// `InvalidProducerEpoch` or `CoordinatorFenced` (TXN-6).
-    pub fn check_coordinated(&self, header: &BatchHeader, marker: Option<Marker>) -> Result<(), AppendError> {
+    pub fn check_coordinator_batch(
+        &self,
+        header: &BatchHeader,
+        marker: Option<Marker>,
+    ) -> Result<(), AppendError> {
         let Some(state) = self.by_id.get(&header.producer_id) else { return Ok(()) };
         state.check_epoch(header)?;
         match marker {
@@ -157,7 +161,7 @@ impl ProducerStates {
     /// Updates the state with a batch in the log, without validation, as followers and recovery require
     /// (IDM-2, IDM-4). A new producer epoch, which a marker may also bring, clears the cached batches
     /// (IDM-3). Batches written by a coordinator have no sequence number and are not cached.
-    pub fn note(&mut self, header: &BatchHeader, marker: Option<Marker>) {
+    pub fn update(&mut self, header: &BatchHeader, marker: Option<Marker>) {
         if !header.has_producer() {
             return;
         }
@@ -198,7 +202,7 @@ impl ProducerStates {
         self.by_id.retain(|id, state| {
             now_unix_ms.saturating_sub(state.last_timestamp) < expiration_ms || transactions.is_open(*id)
         });
-        self.has_forgotten |= self.by_id.len() < known;
+        self.has_expired_producers |= self.by_id.len() < known;
     }
 }
 
@@ -216,11 +220,11 @@ pub fn next_sequence(sequence: i32, by: i32) -> i32 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::{NOW, produced};
+    use super::super::fixture::{NOW, idempotent_batch};
     use super::*;
 
     fn header(epoch: ProducerEpoch, sequence: i32, count: usize, base: Offset) -> BatchHeader {
-        let bytes = super::super::stamp(produced(9, epoch, sequence, count), base, 0);
+        let bytes = super::super::stamp(idempotent_batch(9, epoch, sequence, count), base, 0);
         BatchHeader::parse(&bytes).unwrap()
     }
 
@@ -229,7 +233,7 @@ mod tests {
         let mut states = ProducerStates::default();
         let mut offset = 100;
         for (sequence, count) in batches {
-            states.note(&header(1, *sequence, *count, offset), None);
+            states.update(&header(1, *sequence, *count, offset), None);
             offset += *count as i64;
         }
         states
@@ -287,7 +291,7 @@ mod tests {
     #[test]
     fn idm_3_state_is_cleared_by_a_new_epoch_and_by_expiration() {
         let mut states = after(&[(0, 3)]);
-        states.note(&header(2, 0, 1, 103), None);
+        states.update(&header(2, 0, 1, 103), None);
         assert_eq!(states.get(9).map(|state| (state.epoch, state.batches.len())), Some((2, 1)));
         let (day, now) = (Duration::from_secs(86_400), NOW.as_unix_ms());
         states.expire(now + 86_399_999, day, &Transactions::default());

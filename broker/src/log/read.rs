@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 
-use super::compression::Unpacked;
+use super::compression::DecompressedBatch;
 use super::error::LogError;
 use super::partition_log::PartitionLog;
-use super::segment::{Entry, Segment};
+use super::segment::{IndexEntry, Segment};
 use crate::ids::*;
 use crate::io::Disk;
 
@@ -38,7 +38,7 @@ impl PartitionLog {
         let begin = batches[0].position;
         // Offsets and positions both increase along the index, so a binary search finds the first batch that
         // does not fit.
-        let fits = |entry: &Entry| {
+        let fits = |entry: &IndexEntry| {
             entry.header.last_offset() < until && (entry.end_position() - begin) as usize <= max_bytes
         };
         let mut count = batches.partition_point(fits);
@@ -98,20 +98,20 @@ impl PartitionLog {
         }
     }
 
-    fn entries(&self) -> impl Iterator<Item = (&Segment, &Entry)> {
+    fn entries(&self) -> impl Iterator<Item = (&Segment, &IndexEntry)> {
         self.segments.iter().flat_map(|segment| segment.index.iter().map(move |entry| (segment, entry)))
     }
 }
 
 fn first_at_or_after(
     segment: &Segment,
-    entry: &Entry,
+    entry: &IndexEntry,
     (timestamp_ms, from): (i64, Offset),
     disk: &dyn Disk,
 ) -> Result<Option<(i64, Offset)>, LogError> {
     let batch = segment.batch(entry, disk)?;
     let unreadable = Some((batch.header.max_timestamp, batch.header.base_offset.max(from)));
-    let Ok(unpacked) = Unpacked::of(&batch) else { return Ok(unreadable) };
+    let Ok(unpacked) = DecompressedBatch::of(&batch) else { return Ok(unreadable) };
     for record in unpacked.records() {
         let Ok(record) = record else { return Ok(unreadable) };
         if record.timestamp >= timestamp_ms && record.offset >= from {

@@ -36,11 +36,11 @@ impl PartitionLog {
         // Unreplicated records must not expire. The defect ignores this (R20, KAFKA-5634).
         let ignores_replication = self.settings.defects.has(Defect::DeleteBeyondHighWatermark);
         let bound = if ignores_replication { self.log_end_offset() } else { self.high_watermark };
-        let to = self.end_of_old(now, self.end_of_surplus(bound), bound);
+        let to = self.retention_ms_breach_end(now, self.retention_size_breach_end(bound), bound);
         if to <= self.log_start_offset() {
             return Ok(());
         }
-        self.state_expired(to, now, out);
+        self.emit_expired(to, now, out);
         if to > self.active().base_offset {
             self.roll(disk)?;
         }
@@ -53,7 +53,7 @@ impl PartitionLog {
 
     /// Returns the non-empty segments that end above the log start offset and at or below `bound`, oldest
     /// first.
-    fn whole_below(&self, bound: Offset) -> impl Iterator<Item = &Segment> {
+    fn deletable_segments(&self, bound: Offset) -> impl Iterator<Item = &Segment> {
         let start = self.log_start_offset();
         let alive = self.segments.iter().skip_while(move |segment| segment.next_offset() <= start);
         alive.take_while(move |segment| {
@@ -63,12 +63,12 @@ impl PartitionLog {
 
     /// Returns the end offset of the consecutive segments, starting at `from`, whose newest record is older
     /// than `retention.ms`.
-    fn end_of_old(&self, now: Instant, from: Offset, bound: Offset) -> Offset {
+    fn retention_ms_breach_end(&self, now: Instant, from: Offset, bound: Offset) -> Offset {
         if self.settings.retention_ms < 0 {
             return from;
         }
         let is_old = |segment: &&Segment| self.age_ms(segment, now) > self.settings.retention_ms;
-        let rest = self.whole_below(bound).skip_while(|segment| segment.next_offset() <= from);
+        let rest = self.deletable_segments(bound).skip_while(|segment| segment.next_offset() <= from);
         rest.take_while(is_old).last().map_or(from, Segment::next_offset)
     }
 
@@ -76,7 +76,7 @@ impl PartitionLog {
     fn age_ms(&self, segment: &Segment, now: Instant) -> i64 {
         let uses_first = self.settings.defects.has(Defect::RetentionByFirstTimestamp);
         let first = segment.first_timestamp().filter(|_| uses_first);
-        self.settings.date_ms(now).saturating_sub(first.unwrap_or_else(|| segment.largest_timestamp()))
+        self.settings.wall_clock_ms(now).saturating_sub(first.unwrap_or_else(|| segment.largest_timestamp()))
     }
 
     /// The total size of `segments` in bytes.
@@ -88,18 +88,18 @@ impl PartitionLog {
 
     /// Emits an event with the age of each segment below `to` and the size of the log once that segment is
     /// deleted.
-    fn state_expired(&self, to: Offset, now: Instant, out: &mut Outbox) {
+    fn emit_expired(&self, to: Offset, now: Instant, out: &mut Outbox) {
         let mut bytes_left = self.size_of(self.live_segments().iter());
-        let segments = self.whole_below(to).map(|segment| {
+        let segments = self.deletable_segments(to).map(|segment| {
             bytes_left -= segment.size;
             ExpiredSegment { end: segment.next_offset(), age_ms: self.age_ms(segment, now), bytes_left }
         });
-        out.fact(Observation::SegmentsExpired { log: self.id.clone(), segments: segments.collect() });
+        out.emit(Observation::SegmentsExpired { log: self.id.clone(), segments: segments.collect() });
     }
 
     /// Returns the end offset of the oldest segments that can be deleted while leaving at least
     /// `retention.bytes`.
-    fn end_of_surplus(&self, bound: Offset) -> Offset {
+    fn retention_size_breach_end(&self, bound: Offset) -> Offset {
         let Ok(wanted) = u64::try_from(self.settings.retention_bytes) else { return 0 };
         let start = self.log_start_offset();
         let alive = self.segments.iter().filter(|segment| segment.next_offset() > start);
@@ -109,7 +109,7 @@ impl PartitionLog {
             surplus = surplus.saturating_sub(segment.size);
             fits
         };
-        self.whole_below(bound).take_while(is_surplus).last().map_or(0, Segment::next_offset)
+        self.deletable_segments(bound).take_while(is_surplus).last().map_or(0, Segment::next_offset)
     }
 }
 
@@ -169,7 +169,7 @@ mod tests {
         let mut log = log(LogSettings { retention_ms: 1, ..Default::default() }, [9; 3]);
         assert_eq!(retained(&mut log, 3), 3);
         log.flush();
-        log.log.remove_dead_segments(&mut log.disk).unwrap();
+        log.log.delete_obsolete_segments(&mut log.disk).unwrap();
         assert_eq!((log.log.segments.len(), log.log.log_end_offset()), (1, 3));
         assert_eq!(retained(&mut log, 3), 3, "an empty segment stays");
     }

@@ -2,7 +2,7 @@
 
 use super::batch::BatchHeader;
 use super::partition_log::{LogSettings, PartitionLog};
-use super::segment::{Entry, Segment};
+use super::segment::{IndexEntry, Segment};
 use crate::time::Instant;
 
 /// Bytes of an entry of Kafka's `.index`.
@@ -25,7 +25,7 @@ pub(super) struct IndexSize {
 
 impl IndexSize {
     /// Counts the index entries that Kafka would have written for the batches appended since the last call.
-    pub fn catch_up(&mut self, index: &[Entry], interval_bytes: i32) {
+    pub fn catch_up(&mut self, index: &[IndexEntry], interval_bytes: i32) {
         for entry in &index[self.batches..] {
             self.largest_timestamp = self.largest_timestamp.max(entry.header.max_timestamp);
             if entry.position - self.position > interval_bytes.max(0) as u64 {
@@ -59,13 +59,13 @@ impl IndexSize {
 impl PartitionLog {
     /// Returns whether the log must roll instead of appending these batches to `segment`. Uses the clock only
     /// if the segment's first batch has no timestamp.
-    pub(super) fn is_closed_to(&self, segment: &Segment, headers: &[BatchHeader], now: Instant) -> bool {
+    pub(super) fn should_roll(&self, segment: &Segment, headers: &[BatchHeader], now: Instant) -> bool {
         let settings = &self.settings;
         let bytes: usize = headers.iter().map(BatchHeader::size_bytes).sum();
         let newest = headers.iter().map(|header| header.max_timestamp).max().unwrap_or(-1);
         let span = match segment.first_timestamp() {
             Some(first) => newest.saturating_sub(first),
-            None => now.as_unix_ms() - segment.begun.as_unix_ms(),
+            None => now.as_unix_ms() - segment.first_write_at.as_unix_ms(),
         };
         let is_overdue = settings.cleanup_policy.compacts && span > settings.compaction.max_lag_ms;
         segment.size > 0
@@ -79,7 +79,8 @@ impl PartitionLog {
     /// There can be several, because a truncation or crash also starts a new segment here (`truncate.rs`).
     pub(super) fn first_active(&self) -> usize {
         let is_roll = |pair: &[Segment]| {
-            let is_due = |first: &Entry| self.is_closed_to(&pair[0], &[first.header], pair[1].begun);
+            let is_due =
+                |first: &IndexEntry| self.should_roll(&pair[0], &[first.header], pair[1].first_write_at);
             pair[1].name.previous == Some(pair[1].name.generation)
                 || pair[1].index.first().is_some_and(is_due)
         };

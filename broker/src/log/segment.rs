@@ -14,14 +14,14 @@ use crate::time::Instant;
 
 /// The index entry of one batch.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Entry {
+pub(super) struct IndexEntry {
     /// Byte position of the batch in the segment file.
     pub position: u64,
     /// The batch header as stored on disk.
     pub header: BatchHeader,
 }
 
-impl Entry {
+impl IndexEntry {
     pub fn end_position(&self) -> u64 {
         self.position + self.header.size_bytes() as u64
     }
@@ -94,16 +94,16 @@ pub(super) struct Segment {
     /// Size of the file in bytes.
     pub size: u64,
     /// The position and header of each batch in the segment, in offset order. Only compaction leaves gaps.
-    pub index: Vec<Entry>,
+    pub index: Vec<IndexEntry>,
     /// Sequence number of the last write to the file, or `None` if the whole file is durable.
     pub dirty: Option<u64>,
     /// The offset range that the segment covers, if the cleaner produced it.
     pub extent: Option<Extent>,
     pub index_size: IndexSize,
     /// The time of the first write, or of opening the segment. Used for rolling if records have no timestamp.
-    pub begun: Instant,
+    pub first_write_at: Instant,
     /// The time of the last write, or of opening the segment.
-    pub modified: Instant,
+    pub modified_at: Instant,
 }
 
 impl Segment {
@@ -118,8 +118,8 @@ impl Segment {
             dirty: None,
             extent: None,
             index_size: IndexSize::default(),
-            begun: Instant::ZERO,
-            modified: Instant::ZERO,
+            first_write_at: Instant::ZERO,
+            modified_at: Instant::ZERO,
         }
     }
 
@@ -178,11 +178,11 @@ impl Segment {
         check_crc: bool,
         has_gaps: bool,
         disk: &dyn Disk,
-    ) -> Result<Option<Entry>, DiskError> {
+    ) -> Result<Option<IndexEntry>, DiskError> {
         let Ok(header) = BatchHeader::parse(&disk.read(self.file, position, HEADER_BYTES)?) else {
             return Ok(None);
         };
-        let entry = Entry { position, header };
+        let entry = IndexEntry { position, header };
         let gap = header.base_offset - self.next_offset();
         if gap < 0 || gap > 0 && !has_gaps || entry.end_position() > length {
             return Ok(None);
@@ -209,7 +209,7 @@ impl Segment {
     }
 
     /// Returns whether this cleaned segment has replaced `other`.
-    pub fn stands_for(&self, other: &SegmentName) -> bool {
+    pub fn replaces(&self, other: &SegmentName) -> bool {
         self.extent.is_some_and(|extent| {
             self.base_offset < other.base_offset
                 && other.base_offset < extent.end
@@ -219,7 +219,7 @@ impl Segment {
 
     /// Returns a checksum of the batches' CRCs and base offsets.
     pub fn digest(&self) -> u32 {
-        self.index.iter().fold(0, |digest, Entry { header, .. }| {
+        self.index.iter().fold(0, |digest, IndexEntry { header, .. }| {
             crc32c::crc32c_append(digest ^ header.crc, &header.base_offset.to_be_bytes())
         })
     }
@@ -234,11 +234,11 @@ impl Segment {
     /// record has one (`LogSegment.largestTimestamp`).
     pub fn largest_timestamp(&self) -> i64 {
         let largest = self.index.iter().map(|entry| entry.header.max_timestamp).max();
-        largest.filter(|timestamp| *timestamp >= 0).unwrap_or(self.modified.as_unix_ms())
+        largest.filter(|timestamp| *timestamp >= 0).unwrap_or(self.modified_at.as_unix_ms())
     }
 
     /// Reads a batch without verifying its CRC.
-    pub fn batch(&self, entry: &Entry, disk: &dyn Disk) -> Result<Batch, DiskError> {
+    pub fn batch(&self, entry: &IndexEntry, disk: &dyn Disk) -> Result<Batch, DiskError> {
         Ok(Batch {
             header: entry.header,
             bytes: disk.read(self.file, entry.position, entry.header.size_bytes())?,
@@ -265,7 +265,7 @@ impl Segment {
         let mut position = disk.append(self.file, bytes)?;
         crate::invariant!(position == self.size, "{}: {position} bytes, expected {}", self.path, self.size);
         for header in headers {
-            self.index.push(Entry { position, header: *header });
+            self.index.push(IndexEntry { position, header: *header });
             position += header.size_bytes() as u64;
         }
         self.size += length;
@@ -275,7 +275,7 @@ impl Segment {
     }
 
     /// Returns whether `offset` is a batch boundary or the end of the segment.
-    pub fn has_border_at(&self, offset: Offset) -> bool {
+    pub fn has_boundary_at(&self, offset: Offset) -> bool {
         let (before, after) = self.index.split_at(self.find(offset));
         after.first().map_or(self.next_offset(), |entry| entry.header.base_offset) == offset
             || before.last().is_some_and(|entry| entry.header.next_offset() == offset)
@@ -290,9 +290,9 @@ impl Segment {
     pub fn truncate(&mut self, to: Offset, write: u64, disk: &mut dyn Disk) -> Result<(), DiskError> {
         self.extent.take_if(|extent| to < extent.end);
         let keep = self.find(to);
-        let Some(first_cut) = self.index.get(keep) else { return Ok(()) };
-        disk.truncate(self.file, first_cut.position)?;
-        self.size = first_cut.position;
+        let Some(first_removed) = self.index.get(keep) else { return Ok(()) };
+        disk.truncate(self.file, first_removed.position)?;
+        self.size = first_removed.position;
         self.index.truncate(keep);
         self.index_size = IndexSize::default();
         self.dirty = Some(write);

@@ -21,37 +21,37 @@ const FILE: &str = "log-start-offset";
 
 /// The content of `log-start-offset`: the log start offset and the segment that contains it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct RecordedStart {
+pub(super) struct LogStartCheckpoint {
     pub offset: Offset,
     pub generation: u64,
     base_offset: Offset,
 }
 
-impl RecordedStart {
+impl LogStartCheckpoint {
     /// Reads the log's `log-start-offset` file. Returns `None` if it is missing or malformed, and fails on a
     /// disk error.
-    pub fn read(dir: &str, disk: &dyn Disk) -> Result<Option<RecordedStart>, DiskError> {
+    pub fn read(dir: &str, disk: &dyn Disk) -> Result<Option<LogStartCheckpoint>, DiskError> {
         let content = disk.read_file(&start_path(dir))?;
-        Ok(content.and_then(|bytes| RecordedStart::parse(std::str::from_utf8(&bytes).ok()?)))
+        Ok(content.and_then(|bytes| LogStartCheckpoint::parse(std::str::from_utf8(&bytes).ok()?)))
     }
 
-    fn parse(text: &str) -> Option<RecordedStart> {
+    fn parse(text: &str) -> Option<LogStartCheckpoint> {
         let mut lines = text.lines();
         if lines.next()? != "0" {
             return None;
         }
-        let mut words = lines.next()?.split(' ');
-        let offset = words.next()?.parse().ok()?;
-        let (generation, base_offset) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-        let is_whole = words.next().is_none() && lines.next().is_none();
+        let mut fields = lines.next()?.split(' ');
+        let offset = fields.next()?.parse().ok()?;
+        let (generation, base_offset) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+        let is_whole = fields.next().is_none() && lines.next().is_none();
         // The generation must leave room for a successor.
         (is_whole && generation < u64::MAX && 0 <= base_offset && base_offset <= offset)
-            .then_some(RecordedStart { offset, generation, base_offset })
+            .then_some(LogStartCheckpoint { offset, generation, base_offset })
     }
 
     /// Creates the entry for a log that starts at `offset` in `segment`.
-    pub fn within(segment: &SegmentName, offset: Offset) -> RecordedStart {
-        RecordedStart { offset, generation: segment.generation, base_offset: segment.base_offset }
+    pub fn within(segment: &SegmentName, offset: Offset) -> LogStartCheckpoint {
+        LogStartCheckpoint { offset, generation: segment.generation, base_offset: segment.base_offset }
     }
 
     /// Atomically replaces the log's `log-start-offset` file. Fails on a disk error.
@@ -64,7 +64,7 @@ impl RecordedStart {
     }
 
     /// Returns whether `segment` is the one that contained the log start offset when it was persisted.
-    pub fn names(&self, segment: &SegmentName) -> bool {
+    pub fn refers_to(&self, segment: &SegmentName) -> bool {
         (self.generation, self.base_offset) == (segment.generation, segment.base_offset)
     }
 }
@@ -79,14 +79,14 @@ pub(super) fn start_path(dir: &str) -> String {
 pub(super) struct StartState {
     writing: Option<SyncToken>,
     /// The content most recently written to the `log-start-offset` file.
-    recorded: Option<RecordedStart>,
+    recorded: Option<LogStartCheckpoint>,
     /// Whether the new log start offset is durable, so that the segments below it can be deleted.
     may_remove: bool,
 }
 
 impl StartState {
     /// Returns the token of the in-flight write of the `log-start-offset` file, if any.
-    pub fn expected_sync(&self) -> Option<SyncToken> {
+    pub fn pending_sync(&self) -> Option<SyncToken> {
         self.writing
     }
 
@@ -101,7 +101,7 @@ impl StartState {
 
 impl PartitionLog {
     /// Advances the log start offset to `to`. Does nothing if `to` is not above it. Segments are deleted
-    /// later, by [`PartitionLog::remove_dead_segments`]. Source: `UnifiedLog.maybeIncrementLogStartOffset`.
+    /// later, by [`PartitionLog::delete_obsolete_segments`]. Source: `UnifiedLog.maybeIncrementLogStartOffset`.
     ///
     /// # Errors
     ///
@@ -132,8 +132,8 @@ impl PartitionLog {
     ) -> Result<(), LogError> {
         let from = self.log_start_offset();
         self.abort_cleaning(disk)?;
-        let first = &self.segments[self.segment_holding(to)].name;
-        let recorded = RecordedStart::within(first, to);
+        let first = &self.segments[self.segment_containing(to)].name;
+        let recorded = LogStartCheckpoint::within(first, to);
         let token = recorded.write(&self.dir, disk)?;
         self.start = StartState { writing: Some(token), recorded: Some(recorded), may_remove: false };
         self.log_start = to;
@@ -142,7 +142,7 @@ impl PartitionLog {
             let epochs = self.epochs.clone();
             self.write_epochs(&epochs, disk)?;
         }
-        out.fact(Observation::LogStartAdvanced { log: self.id.clone(), from, to });
+        out.emit(Observation::LogStartAdvanced { log: self.id.clone(), from, to });
         Ok(())
     }
 
@@ -155,11 +155,11 @@ impl PartitionLog {
     /// # Errors
     ///
     /// Any disk error.
-    pub fn remove_dead_segments(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
+    pub fn delete_obsolete_segments(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
         if self
             .replaced
             .as_ref()
-            .is_some_and(|(awaited, _)| self.expected_syncs().all(|token| token != *awaited))
+            .is_some_and(|(awaited, _)| self.pending_syncs().all(|token| token != *awaited))
         {
             self.remove_replaced(disk)?;
         }
@@ -167,7 +167,7 @@ impl PartitionLog {
             return Ok(());
         }
         let is_named =
-            |segment: &Segment| self.start.recorded.is_some_and(|start| start.names(&segment.name));
+            |segment: &Segment| self.start.recorded.is_some_and(|start| start.refers_to(&segment.name));
         let dead = self.segments.iter().position(is_named).unwrap_or(0);
         for segment in self.segments.drain(..dead) {
             disk.remove(&segment.path)?;
@@ -178,11 +178,11 @@ impl PartitionLog {
 
     /// Returns the segment that contains the log start offset and all later ones.
     pub(super) fn live_segments(&self) -> &[Segment] {
-        &self.segments[self.segment_holding(self.log_start)..]
+        &self.segments[self.segment_containing(self.log_start)..]
     }
 
     /// Returns the index of the segment that contains, or would contain, `offset`.
-    pub(super) fn segment_holding(&self, offset: Offset) -> usize {
+    pub(super) fn segment_containing(&self, offset: Offset) -> usize {
         self.segments.partition_point(|segment| segment.base_offset <= offset).saturating_sub(1)
     }
 }
@@ -192,7 +192,7 @@ mod tests {
     use super::super::fixture::*;
     use super::super::{LogSettings, RecoveryHints};
     use super::*;
-    use crate::disk::Remains;
+    use crate::disk::UnsyncedData;
 
     /// Six records, one a segment, all committed and durable.
     fn log() -> Fixture {
@@ -201,7 +201,7 @@ mod tests {
         log.append_epochs(&[0, 0, 1, 1, 2, 2]);
         log.log.set_high_watermark(6, None, &mut log.out);
         log.flush();
-        log.facts();
+        log.events();
         log
     }
 
@@ -217,19 +217,19 @@ mod tests {
         for token in log.disk.complete_all() {
             log.log.on_synced(token, &Ok(()), &mut log.out);
         }
-        log.log.remove_dead_segments(&mut log.disk).unwrap();
+        log.log.delete_obsolete_segments(&mut log.disk).unwrap();
     }
 
     #[test]
     fn segments_are_deleted_only_after_the_log_start_is_durable() {
         let mut log = log();
         advance(&mut log, 3);
-        log.log.remove_dead_segments(&mut log.disk).unwrap();
+        log.log.delete_obsolete_segments(&mut log.disk).unwrap();
         assert_eq!((log.log.log_start_offset(), segments(&log)), (3, 6));
         finish_syncs(&mut log);
         assert_eq!((log.log.log_start_offset(), log.log.log_end_offset(), segments(&log)), (3, 6, 3));
         let moved = Observation::LogStartAdvanced { log: log_id(), from: 0, to: 3 };
-        assert_eq!(log.facts(), [moved]);
+        assert_eq!(log.events(), [moved]);
         assert!(log.log.read(2, 6, 99, true, &log.disk).is_err());
         assert!(!log.log.read(3, 6, 99, true, &log.disk).unwrap().is_empty());
     }
@@ -261,18 +261,18 @@ mod tests {
                 log.log.on_synced(token, &Ok(()), &mut log.out);
             }
             if removed {
-                log.log.remove_dead_segments(&mut log.disk).unwrap();
+                log.log.delete_obsolete_segments(&mut log.disk).unwrap();
             }
-            log.facts();
+            log.events();
             log.reopen(RecoveryHints::default()).unwrap();
             let found = (log.log.log_start_offset(), log.log.log_end_offset(), log.log.high_watermark());
             assert_eq!(found, (3, 6, 3), "durable {durable}, removed {removed}");
             assert_eq!(segments(&log), 3);
             assert_eq!(log.log.epochs().entries()[0].start_offset, 3);
-            let facts = log.facts();
+            let events = log.events();
             assert!(
-                matches!(&facts[..], [Observation::LogOpened { log_start: 3, batches, .. }, _] if batches.len() == 3),
-                "{facts:?}"
+                matches!(&events[..], [Observation::LogOpened { log_start: 3, batches, .. }, _] if batches.len() == 3),
+                "{events:?}"
             );
             log.append_epochs(&[2]);
             assert_eq!(log.log.log_end_offset(), 7);
@@ -293,7 +293,7 @@ mod tests {
 
     #[test]
     fn a_power_failure_brings_back_the_old_start_or_keeps_the_new_one() {
-        for remains in [Remains::Nothing, Remains::Everything] {
+        for remains in [UnsyncedData::Dropped, UnsyncedData::Kept] {
             let mut log = log();
             advance(&mut log, 3);
             log.disk.power_loss(remains);
@@ -313,7 +313,7 @@ mod tests {
         log.log.advance_log_start(5, &mut log.disk, &mut log.out).unwrap();
         let start = log.disk.pending_syncs();
         start.iter().for_each(|token| _ = log.disk.complete(*token));
-        log.disk.power_loss(Remains::Nothing);
+        log.disk.power_loss(UnsyncedData::Dropped);
         log.reopen(RecoveryHints::default()).unwrap();
         assert_eq!((log.log.log_start_offset(), log.log.log_end_offset()), (5, 5));
         log.append_epochs(&[1]);
@@ -351,10 +351,10 @@ mod tests {
     fn malformed_start_file_is_ignored() {
         for bad in ["", "1\n3 0 3\n", "0\n3 0\n", "0\n3 0 4\n", "0\n3 0 3 9\n", "0\n-1 0 -1\n", "0\n3 0 3\nx"]
         {
-            assert_eq!(RecordedStart::parse(bad), None, "{bad:?}");
+            assert_eq!(LogStartCheckpoint::parse(bad), None, "{bad:?}");
         }
-        assert_eq!(RecordedStart::parse(&format!("0\n3 {} 3\n", u64::MAX)), None);
-        let good = RecordedStart { offset: 7, generation: 2, base_offset: 5 };
-        assert_eq!(RecordedStart::parse(&good.text()), Some(good));
+        assert_eq!(LogStartCheckpoint::parse(&format!("0\n3 {} 3\n", u64::MAX)), None);
+        let good = LogStartCheckpoint { offset: 7, generation: 2, base_offset: 5 };
+        assert_eq!(LogStartCheckpoint::parse(&good.text()), Some(good));
     }
 }

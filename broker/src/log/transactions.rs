@@ -86,7 +86,7 @@ pub struct Transactions {
 
 impl Transactions {
     /// Updates the state with a batch and its marker, if any. Returns the transaction that the marker aborts.
-    pub(super) fn note(
+    pub(super) fn update(
         &mut self,
         header: &BatchHeader,
         marker: Option<Marker>,
@@ -115,7 +115,7 @@ impl Transactions {
     }
 
     /// The offset of the first record of the producer's open transaction.
-    pub fn open_since(&self, producer_id: ProducerId) -> Option<Offset> {
+    pub fn current_txn_first_offset(&self, producer_id: ProducerId) -> Option<Offset> {
         self.open.get(&producer_id).copied()
     }
 
@@ -126,13 +126,13 @@ impl Transactions {
 
     /// Treats the transactions whose markers are below `high_watermark` as complete, so that they no longer
     /// hold back the last stable offset.
-    pub(super) fn replicated(&mut self, high_watermark: Offset) {
+    pub(super) fn on_high_watermark_updated(&mut self, high_watermark: Offset) {
         self.unreplicated.retain(|marker, _| *marker >= high_watermark);
     }
 
     /// Returns the first unstable offset: the start of the earliest transaction that is open or whose marker
     /// is not yet replicated (TXN-7).
-    pub fn first_undecided(&self) -> Option<Offset> {
+    pub fn first_unstable_offset(&self) -> Option<Offset> {
         self.open.values().chain(self.unreplicated.values()).min().copied()
     }
 
@@ -148,7 +148,7 @@ impl Transactions {
     /// Drops the aborted transactions with these marker offsets (ascending), whose records the cleaner has
     /// removed. A consumer that received an aborted transaction without its marker would treat the producer's
     /// next transaction as aborted.
-    pub(super) fn forget_aborted(&mut self, markers: &[Offset]) {
+    pub(super) fn remove_aborted(&mut self, markers: &[Offset]) {
         self.aborted.retain(|aborted| markers.binary_search(&aborted.last_offset).is_err());
     }
 
@@ -240,13 +240,13 @@ mod tests {
         log.append(record(2, 0, 0), 0).unwrap();
         end(&mut log, 1, 0, false).unwrap();
         replicate(&mut log, 3);
-        let told = log.facts().into_iter().filter_map(|fact| match fact {
+        let reported = log.events().into_iter().filter_map(|observation| match observation {
             Observation::FirstUndecided { offset, .. } => Some(("undecided", offset)),
             Observation::TransactionAborted { last_offset, .. } => Some(("aborted", Some(last_offset))),
             _ => None,
         });
         let wanted = [("undecided", Some(0)), ("aborted", Some(2)), ("undecided", Some(1))];
-        assert_eq!(told.collect::<Vec<_>>(), wanted);
+        assert_eq!(reported.collect::<Vec<_>>(), wanted);
     }
 
     #[test]
@@ -280,9 +280,9 @@ mod tests {
     fn non_transactional_batch_is_rejected_during_an_open_transaction() {
         let mut log = log();
         log.append(record(1, 0, 0), 0).unwrap();
-        assert_eq!(log.append(produced(1, 0, 1, 1), 0), Err(AppendError::OutsideOfTransaction));
+        assert_eq!(log.append(idempotent_batch(1, 0, 1, 1), 0), Err(AppendError::OutsideOfTransaction));
         end(&mut log, 1, 0, true).unwrap();
-        assert!(log.append(produced(1, 0, 1, 1), 0).is_ok());
+        assert!(log.append(idempotent_batch(1, 0, 1, 1), 0).is_ok());
     }
 
     #[test]
@@ -308,7 +308,7 @@ mod tests {
         log.reopen(RecoveryHints::default()).unwrap();
         assert_eq!((log.log.producers().clone(), log.log.transactions().clone()), before, "after a crash");
         let mut follower = Fixture::new(LogSettings::default());
-        follower.follow(log.read(0, 3, 10_000, true)).unwrap();
+        follower.append_as_follower(log.read(0, 3, 10_000, true)).unwrap();
         assert_eq!(follower.log.transactions(), log.log.transactions(), "on a follower");
         assert_eq!(replicate(&mut follower, 3), 2);
     }

@@ -42,14 +42,14 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<(), LogError> {
         let (start, from) = (self.log_start_offset(), self.log_end_offset());
-        let first = self.batch_facts().next();
+        let first = self.batch_summaries().next();
         if to < start || first.map_or(to < from, |first| to <= first.last_offset) {
             return self.reset_to(to.min(start), reason, disk, out);
         }
         if to < from {
-            let cut = self.truncate_segments(to, disk);
+            let truncated = self.truncate_segments(to, disk);
             self.finish_truncation(from, reason, disk, out)?;
-            cut?;
+            truncated?;
         } else if self.settings.defects.has(Defect::EpochsKeptOnEmptyTruncate) {
             return Ok(());
         }
@@ -87,12 +87,12 @@ impl PartitionLog {
     ) -> Result<(), LogError> {
         let to = self.log_end_offset();
         self.sync.lower(to);
-        let folded = self.fold_producers(disk);
-        out.fact(Observation::Truncated { log: self.id.clone(), from, to, reason });
+        let rebuilt = self.rebuild_producer_state(disk);
+        out.emit(Observation::Truncated { log: self.id.clone(), from, to, reason });
         self.emit_producer_state(out);
-        self.emit_first_undecided(out);
+        self.emit_first_unstable_offset(out);
         self.set_high_watermark(self.high_watermark.min(to), None, out);
-        Ok(folded?)
+        Ok(rebuilt?)
     }
 
     /// Deletes all records and restarts the log at `offset`. A follower does this when the leader no longer
@@ -149,9 +149,9 @@ impl PartitionLog {
         self.producers = ProducerStates::default();
         self.transactions = Transactions::default();
         self.epochs = LeaderEpochCache::default();
-        out.fact(Observation::Truncated { log: self.id.clone(), from, to: offset, reason });
+        out.emit(Observation::Truncated { log: self.id.clone(), from, to: offset, reason });
         self.emit_producer_state(out);
-        self.emit_first_undecided(out);
+        self.emit_first_unstable_offset(out);
         self.set_high_watermark(offset, None, out);
         let epochs = self.epochs.clone();
         Ok(self.write_epochs(&epochs, disk)?)
@@ -164,7 +164,7 @@ mod tests {
     use super::super::fixture::*;
     use super::*;
     use crate::defects::DefectSet;
-    use crate::trace::ProducerFact;
+    use crate::trace::ProducerSummary;
 
     fn log() -> Fixture {
         let segment_bytes = 2 * batch(1, 1).len() as i32;
@@ -175,16 +175,16 @@ mod tests {
     fn log_6_truncation_covers_records_epochs_producers_and_the_high_watermark() {
         let mut log = log();
         for sequence in 0..6 {
-            log.append(produced(3, 0, sequence, 1), sequence / 2).unwrap();
+            log.append(idempotent_batch(3, 0, sequence, 1), sequence / 2).unwrap();
         }
         log.log.set_high_watermark(5, None, &mut log.out);
-        log.facts();
+        log.events();
         log.truncate(3);
         assert_eq!((log.log.log_end_offset(), log.log.high_watermark()), (3, 3));
         assert_eq!(log.log.latest_epoch(), Some(1));
         assert_eq!(log.log.producers().get(3).map(|state| state.last_sequence()), Some(2));
         let id = log_id();
-        let cut = Observation::Truncated {
+        let truncated = Observation::Truncated {
             log: id.clone(),
             from: 6,
             to: 3,
@@ -192,9 +192,10 @@ mod tests {
         };
         let lowered =
             Observation::HighWatermark { log: id, from: 5, to: 3, log_start: 0, log_end: 3, leader: None };
-        let producer = ProducerFact { producer_id: 3, producer_epoch: 0, last_sequence: 2, last_offset: 2 };
+        let producer =
+            ProducerSummary { producer_id: 3, producer_epoch: 0, last_sequence: 2, last_offset: 2 };
         let producers = Observation::ProducerStates { log: log_id(), log_end: 3, states: vec![producer] };
-        assert_eq!(log.facts(), [cut, producers, lowered]);
+        assert_eq!(log.events(), [truncated, producers, lowered]);
     }
 
     #[test]
@@ -203,10 +204,10 @@ mod tests {
         log.append_epochs(&[1, 1]);
         log.log.assign_epoch(5, 2, &mut log.disk).unwrap();
         assert_eq!(log.log.latest_epoch(), Some(5));
-        log.facts();
+        log.events();
         log.truncate(7);
         assert_eq!((log.log.latest_epoch(), log.log.log_end_offset()), (Some(1), 2));
-        assert_eq!(log.facts(), []);
+        assert_eq!(log.events(), []);
         let file = log.disk.read_file("orders-0/leader-epoch-checkpoint").unwrap().unwrap();
         assert_eq!(file, "0\n1\n1 0\n");
     }
@@ -251,7 +252,7 @@ mod tests {
         log.log.truncate_fully_and_start_at(50, &mut log.disk, &mut log.out).unwrap();
         assert_eq!((log.log.log_start_offset(), log.log.high_watermark()), (50, 50));
         log.append_epochs(&[2]);
-        log.facts();
+        log.events();
         log.truncate(20);
         let log_ = &log.log;
         assert_eq!((log_.log_start_offset(), log_.log_end_offset(), log_.high_watermark()), (20, 20, 20));

@@ -4,13 +4,13 @@ use std::ops::RangeInclusive;
 
 use super::batch::Batch;
 use super::compression::{ZSTD, decompressed};
-use super::error::{AppendError, RecordFlaw};
+use super::error::{AppendError, RecordValidationError};
 use super::record::{Record, Records};
 
 /// Maximum number of invalid records reported for one batch.
 ///
 /// Differs from Kafka: Kafka reports all of them, however many a few compressed bytes expand to.
-const MOST_NAMED: usize = 1_000;
+const MAX_RECORD_ERRORS: usize = 1_000;
 
 /// A topic's validation rules for each record.
 pub(super) struct RecordRules {
@@ -21,17 +21,14 @@ pub(super) struct RecordRules {
 }
 
 impl RecordRules {
-    fn flaw(&self, record: &Record<'_>) -> Option<RecordFlaw> {
+    fn check(&self, record: &Record<'_>) -> Option<RecordValidationError> {
         if self.needs_keys && record.key.is_none() {
-            return Some(RecordFlaw::NoKey);
+            return Some(RecordValidationError::NoKey);
         }
         let (timestamp, earliest, latest) =
             (record.timestamp, *self.timestamps.start(), *self.timestamps.end());
-        (timestamp >= 0 && !self.timestamps.contains(&timestamp)).then_some(RecordFlaw::Timestamp {
-            timestamp,
-            earliest,
-            latest,
-        })
+        (timestamp >= 0 && !self.timestamps.contains(&timestamp))
+            .then_some(RecordValidationError::Timestamp { timestamp, earliest, latest })
     }
 }
 
@@ -63,19 +60,19 @@ pub(super) fn validate_content(batch: &Batch, rules: &RecordRules) -> Result<i64
 }
 
 fn validate_records(batch: &Batch, records: Records<'_>, rules: &RecordRules) -> Result<i64, AppendError> {
-    let (mut flaws, mut largest) = (Vec::new(), -1);
+    let (mut errors, mut largest) = (Vec::new(), -1);
     for (index, record) in (0..).zip(records) {
         let record = record.map_err(|_| AppendError::InvalidRecord("malformed record"))?;
         if record.offset != batch.header.base_offset + i64::from(index) {
             return Err(AppendError::InvalidRecord("offsets are not consecutive"));
         }
         largest = largest.max(record.timestamp);
-        if let Some(flaw) = rules.flaw(&record).filter(|_| flaws.len() < MOST_NAMED) {
-            flaws.push((index, flaw));
+        if let Some(error) = rules.check(&record).filter(|_| errors.len() < MAX_RECORD_ERRORS) {
+            errors.push((index, error));
         }
     }
-    if !flaws.is_empty() {
-        return Err(AppendError::Records(flaws));
+    if !errors.is_empty() {
+        return Err(AppendError::Records(errors));
     }
     Ok(largest)
 }

@@ -165,7 +165,7 @@ impl QuotaKey {
     }
 
     /// Returns the quota key with this name, if there is one.
-    pub fn of_name(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         use QuotaKey::*;
         [
             ConsumerByteRate,

@@ -113,7 +113,7 @@ impl Field for QuotaKey {
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        from.text()?.and_then(QuotaKey::of_name).ok_or(Malformed("quota of an unknown key"))
+        from.text()?.and_then(QuotaKey::from_name).ok_or(Malformed("quota of an unknown key"))
     }
 }
 

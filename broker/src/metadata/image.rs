@@ -87,12 +87,12 @@ impl MetadataImage {
             let record = MetadataRecord::decode(bytes.clone())?;
             self.apply(*offset, &record, delta);
         }
-        self.applied_to(batch.last_offset, batch.epoch);
+        self.advance_applied(batch.last_offset, batch.epoch);
         Ok(())
     }
 
     /// Advances the applied offset and epoch to `offset` and `epoch`, which may belong to a control record.
-    pub fn applied_to(&mut self, offset: Offset, epoch: LeaderEpoch) {
+    pub fn advance_applied(&mut self, offset: Offset, epoch: LeaderEpoch) {
         self.applied_offset = self.applied_offset.max(offset);
         self.applied_epoch = self.applied_epoch.max(epoch);
     }
@@ -136,7 +136,7 @@ impl MetadataImage {
                 delta.changed_partitions.insert((r.topic_id, r.partition));
             }
             MetadataRecord::RemoveTopic(r) => self.remove_topic(offset, &r.topic_id, delta),
-            MetadataRecord::Config(r) => self.configure(r, delta),
+            MetadataRecord::Config(r) => self.apply_config(r, delta),
             MetadataRecord::FeatureLevel(r) => {
                 if r.level == 0 {
                     self.features.remove(&r.name);
@@ -145,7 +145,7 @@ impl MetadataImage {
                 }
                 delta.changed_cluster = true;
             }
-            MetadataRecord::ClientQuota(r) => self.limit(r, delta),
+            MetadataRecord::ClientQuota(r) => self.apply_client_quota(r, delta),
             MetadataRecord::ProducerIds(r) => {
                 invariant!(
                     r.next_producer_id > self.next_producer_id,
@@ -217,7 +217,7 @@ impl MetadataImage {
         delta.deleted_topics.push((*id, topic.name));
     }
 
-    fn configure(&mut self, r: &ConfigRecord, delta: &mut MetadataDelta) {
+    fn apply_config(&mut self, r: &ConfigRecord, delta: &mut MetadataDelta) {
         let key = (r.resource_type, r.resource_name.clone());
         let values = self.configs.entry(key.clone()).or_default();
         match &r.value {
@@ -236,7 +236,7 @@ impl MetadataImage {
         }
     }
 
-    fn limit(&mut self, r: &ClientQuotaRecord, delta: &mut MetadataDelta) {
+    fn apply_client_quota(&mut self, r: &ClientQuotaRecord, delta: &mut MetadataDelta) {
         let quotas = self.client_quotas.entry(r.entity.clone()).or_default();
         match r.value.0 {
             Some(value) => quotas.insert(r.key, value),

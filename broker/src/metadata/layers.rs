@@ -46,13 +46,17 @@ impl EffectiveConfig {
 pub struct ConfigLayers<'a>(Vec<(ConfigSource, Cow<'a, BTreeMap<String, String>>)>);
 
 impl<'a> ConfigLayers<'a> {
-    /// Builds the layers for a node with the static config `file`. Per-broker dynamic configs are included
+    /// Builds the layers for a node with the static config `static_config`. Per-broker dynamic configs are included
     /// only if `broker` is given.
-    pub fn new(image: &'a MetadataImage, broker: Option<NodeId>, file: &'a BrokerConfig) -> Self {
-        let own = broker.map(|_| (ConfigSource::Broker, Cow::Borrowed(image.broker_config(broker))));
-        let of_all = (ConfigSource::DefaultBroker, Cow::Owned(Self::of_all_brokers(image, file)));
+    pub fn new(image: &'a MetadataImage, broker: Option<NodeId>, static_config: &'a BrokerConfig) -> Self {
+        let overrides = broker.map(|_| (ConfigSource::Broker, Cow::Borrowed(image.broker_config(broker))));
+        let defaults =
+            (ConfigSource::DefaultBroker, Cow::Owned(Self::cluster_defaults(image, static_config)));
         ConfigLayers(
-            own.into_iter().chain([of_all, (ConfigSource::Static, Cow::Borrowed(&file.given))]).collect(),
+            overrides
+                .into_iter()
+                .chain([defaults, (ConfigSource::Static, Cow::Borrowed(&static_config.given))])
+                .collect(),
         )
     }
 
@@ -61,37 +65,37 @@ impl<'a> ConfigLayers<'a> {
     ///
     /// Differs from Kafka: its initial value is not a metadata record, but comes from each node's static
     /// config.
-    pub fn of_all_brokers(image: &MetadataImage, file: &BrokerConfig) -> BTreeMap<String, String> {
+    pub fn cluster_defaults(image: &MetadataImage, static_config: &BrokerConfig) -> BTreeMap<String, String> {
         let mut values = image.broker_config(None).clone();
         if image.features.contains_key(ELIGIBLE_LEADER_REPLICAS) {
             values
                 .entry("min.insync.replicas".into())
-                .or_insert_with(|| file.min_insync_replicas.to_string());
+                .or_insert_with(|| static_config.min_insync_replicas.to_string());
         }
         values
     }
 
     /// Resolves a broker config. Source: `ConfigHelper.configSynonyms`.
-    pub fn of_broker(&self, config: &ConfigDef) -> EffectiveConfig {
+    pub fn resolve_broker(&self, config: &ConfigDef) -> EffectiveConfig {
         let mut synonyms = self.synonyms(config);
         synonyms.drain(..synonyms.iter().take_while(|(_, name, _)| name != config.name).count());
         EffectiveConfig { value: synonyms.first().map(|(.., value)| config.canonical(value)), synonyms }
     }
 
-    /// Resolves a config of a topic, group or client metrics subscription whose overrides are `own`.
-    pub fn of(
+    /// Resolves a config of a topic, group or client metrics subscription whose overrides are `overrides`.
+    pub fn resolve(
         &self,
         resource: ResourceType,
         config: &ConfigDef,
-        own: &BTreeMap<String, String>,
+        overrides: &BTreeMap<String, String>,
     ) -> EffectiveConfig {
         let default = (config.default != "null").then(|| config.default.to_owned());
-        let twin = config.synonyms().next().and_then(|twin| ConfigDef::find("broker", twin));
-        let mut synonyms = twin.map_or_else(Vec::new, |twin| self.of_broker(twin).synonyms);
-        if resource == ResourceType::Group && twin.is_none() {
+        let synonym = config.synonyms().next().and_then(|synonym| ConfigDef::find("broker", synonym));
+        let mut synonyms = synonym.map_or_else(Vec::new, |synonym| self.resolve_broker(synonym).synonyms);
+        if resource == ResourceType::Group && synonym.is_none() {
             synonyms.extend(default.clone().map(|value| (ConfigSource::Default, config.name.into(), value)));
         }
-        let Some(value) = own.get(config.name).map(|value| config.canonical(value)) else {
+        let Some(value) = overrides.get(config.name).map(|value| config.canonical(value)) else {
             let set = self.synonyms(config).into_iter().find(|(source, ..)| *source != ConfigSource::Default);
             let inherited = set.map(|(_, name, value)| in_milliseconds(&name, config.canonical(&value)));
             return EffectiveConfig { value: inherited.or(default), synonyms };
@@ -133,9 +137,13 @@ mod tests {
     #[test]
     fn static_retention_hours_take_effect_and_are_reported_as_a_default() {
         let (image, hours) = (MetadataImage::default(), [("log.retention.hours".into(), "2".into())]);
-        let file = BrokerConfig::from_map(&hours.into()).unwrap();
+        let static_config = BrokerConfig::from_map(&hours.into()).unwrap();
         let config = ConfigDef::find("topic", "retention.ms").unwrap();
-        let found = ConfigLayers::new(&image, None, &file).of(ResourceType::Topic, config, &BTreeMap::new());
+        let found = ConfigLayers::new(&image, None, &static_config).resolve(
+            ResourceType::Topic,
+            config,
+            &BTreeMap::new(),
+        );
         assert_eq!((found.value.as_deref(), found.source()), (Some("7200000"), ConfigSource::Default));
     }
 }

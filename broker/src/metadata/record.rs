@@ -205,8 +205,8 @@ impl ResourceType {
     }
 
     /// Returns the type's name as used in messages and in
-    /// [`ConfigDef::whose`](crate::config::ConfigDef::whose).
-    pub fn word(self) -> &'static str {
+    /// [`ConfigDef::scope`](crate::config::ConfigDef::scope).
+    pub fn name(self) -> &'static str {
         match self {
             Self::Topic => "topic",
             Self::Broker => "broker",
@@ -217,7 +217,7 @@ impl ResourceType {
     }
 
     /// Returns the resource type with Kafka's numeric id `code`, or `None` if it is not supported.
-    pub fn of_code(code: i8) -> Option<Self> {
+    pub fn from_code(code: i8) -> Option<Self> {
         Self::ALL.into_iter().find(|t| t.code() == code)
     }
 }

@@ -123,7 +123,7 @@ impl LeaderRecoveryState {
     }
 
     /// Returns the state with Kafka's numeric code `code`, if there is one.
-    pub fn of_code(code: i8) -> Option<Self> {
+    pub fn from_code(code: i8) -> Option<Self> {
         match code {
             0 => Some(LeaderRecoveryState::Recovered),
             1 => Some(LeaderRecoveryState::Recovering),

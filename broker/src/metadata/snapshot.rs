@@ -112,7 +112,7 @@ impl MetadataImage {
         for record in &snapshot.records {
             image.apply(last, &MetadataRecord::decode(record.clone())?, &mut delta);
         }
-        image.applied_to(last, snapshot.epoch);
+        image.advance_applied(last, snapshot.epoch);
         Ok(image)
     }
 
@@ -192,8 +192,8 @@ impl MetadataDelta {
                 delta.changed_partitions.insert((topic.id, number));
             }
         }
-        let gone = before.topics.values().filter(|topic| !after.topics.contains_key(&topic.id));
-        delta.deleted_topics = gone.map(|topic| (topic.id, topic.name.clone())).collect();
+        let deleted = before.topics.values().filter(|topic| !after.topics.contains_key(&topic.id));
+        delta.deleted_topics = deleted.map(|topic| (topic.id, topic.name.clone())).collect();
         let brokers = before.brokers.keys().chain(after.brokers.keys());
         delta.changed_brokers =
             brokers.filter(|id| before.broker(**id) != after.broker(**id)).copied().collect();
@@ -323,7 +323,7 @@ mod tests {
         for (offset, record) in (from as Offset..).zip(records) {
             image.apply(offset, record, &mut MetadataDelta::default());
         }
-        image.applied_to((from + records.len()) as Offset - 1, 3);
+        image.advance_applied((from + records.len()) as Offset - 1, 3);
     }
 
     /// Normalizes the brokers' registration offsets, which a snapshot does not preserve.
@@ -336,18 +336,18 @@ mod tests {
         #[test]
         fn q_17_a_snapshot_and_the_rest_of_the_log_are_the_whole_log(
             choices in prop::collection::vec(any::<(u8, u8, u8)>(), 1..120),
-            cut in any::<prop::sample::Index>(),
+            split in any::<prop::sample::Index>(),
         ) {
             let (records, mut whole) = (history(&choices), MetadataImage::default());
             fold(&mut whole, 0, &records);
-            let cut = cut.index(records.len()) + 1;
+            let split = split.index(records.len()) + 1;
             let mut first = MetadataImage::default();
-            fold(&mut first, 0, &records[..cut]);
+            fold(&mut first, 0, &records[..split]);
             let snapshot = first.to_snapshot();
             prop_assert_eq!(snapshot.digest(), first.digest());
             let mut image = MetadataImage::from_snapshot(&snapshot).unwrap();
             prop_assert_eq!(comparable(image.clone()), comparable(first));
-            fold(&mut image, cut, &records[cut..]);
+            fold(&mut image, split, &records[split..]);
             prop_assert_eq!(image.digest(), whole.digest());
             prop_assert_eq!(comparable(image), comparable(whole));
         }
@@ -355,14 +355,14 @@ mod tests {
         #[test]
         fn a_delta_between_two_states_names_what_the_records_touched(
             choices in prop::collection::vec(any::<(u8, u8, u8)>(), 1..120),
-            cut in any::<prop::sample::Index>(),
+            split in any::<prop::sample::Index>(),
         ) {
             let records = history(&choices);
-            let cut = cut.index(records.len());
+            let split = split.index(records.len());
             let mut before = MetadataImage::default();
-            fold(&mut before, 0, &records[..cut]);
+            fold(&mut before, 0, &records[..split]);
             let (mut after, mut noted) = (before.clone(), MetadataDelta::default());
-            for (offset, record) in (cut as Offset..).zip(&records[cut..]) {
+            for (offset, record) in (split as Offset..).zip(&records[split..]) {
                 after.apply(offset, record, &mut noted);
             }
             let between = MetadataDelta::between(&before, &after);
@@ -372,11 +372,11 @@ mod tests {
                 let is_same = before.partition(&topic.id, number) == Some(registration);
                 prop_assert_eq!(between.changed_partitions.contains(&(topic.id, number)), !is_same);
             }
-            let gone: Vec<_> = noted.deleted_topics.iter().filter(|(id, _)| {
+            let deleted: Vec<_> = noted.deleted_topics.iter().filter(|(id, _)| {
                 before.topics.contains_key(id) && !after.topics.contains_key(id)
             }).map(|(id, _)| *id).collect();
             for (id, _) in &between.deleted_topics {
-                prop_assert!(gone.contains(id));
+                prop_assert!(deleted.contains(id));
             }
             prop_assert_eq!(MetadataDelta::between(&after, &after), MetadataDelta::default());
         }

@@ -96,11 +96,11 @@ pub(super) fn metadata(
                 .with_rack(b.rack.as_deref().map(text)),
         )
     });
-    let asked = request.topics.as_ref().filter(|topics| !(version == 0 && topics.is_empty()));
-    let mut topics: Vec<_> = match asked {
+    let requested = request.topics.as_ref().filter(|topics| !(version == 0 && topics.is_empty()));
+    let mut topics: Vec<_> = match requested {
         None => image.topics.values().map(|topic| known_topic(topic, image)).collect(),
         Some(topics) => {
-            let by_id = once_each(topics.iter().map(|topic| topic.topic_id).filter(|id| !id.is_nil()));
+            let by_id = distinct(topics.iter().map(|topic| topic.topic_id).filter(|id| !id.is_nil()));
             let by_name = requested_names(request).map(|name| topic_by_name(name, image));
             by_id.map(|id| topic_by_id(id, image)).chain(by_name).collect()
         }
@@ -115,7 +115,7 @@ pub(super) fn metadata(
         )
         .with_brokers(brokers.collect())
         .with_cluster_id(Some(text(cluster_id)))
-        .with_controller_id(BrokerId(some_broker(image)))
+        .with_controller_id(BrokerId(any_unfenced_broker(image)))
         .with_topics(topics)
 }
 
@@ -123,17 +123,17 @@ pub(super) fn metadata(
 /// send an empty name with an id.
 pub(super) fn requested_names(request: &MetadataRequest) -> impl Iterator<Item = &TopicName> {
     let topics = request.topics.iter().filter(|topics| topics.iter().all(|topic| topic.topic_id.is_nil()));
-    once_each(topics.flatten().filter_map(|topic| topic.name.as_ref()))
+    distinct(topics.flatten().filter_map(|topic| topic.name.as_ref()))
 }
 
-fn once_each<T: Ord + Copy>(all: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
+fn distinct<T: Ord + Copy>(all: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     let mut seen = VecSet::new();
     all.filter(move |one| seen.insert(*one))
 }
 
 /// Returns an unfenced broker to report as the controller. KRaft does this because any broker forwards admin
 /// requests (KIP-590).
-fn some_broker(image: &MetadataImage) -> i32 {
+fn any_unfenced_broker(image: &MetadataImage) -> i32 {
     image.brokers.values().find(|b| !b.fenced).map_or(NO_NODE, |b| b.id.0)
 }
 
@@ -233,6 +233,6 @@ pub(super) fn describe_cluster(
         )
         .with_endpoint_type(BROKER_ENDPOINTS)
         .with_cluster_id(text(&config.cluster_id))
-        .with_controller_id(BrokerId(controller.map_or(NO_NODE, |_| some_broker(image))))
+        .with_controller_id(BrokerId(controller.map_or(NO_NODE, |_| any_unfenced_broker(image))))
         .with_brokers(shown.filter_map(describe).collect())
 }

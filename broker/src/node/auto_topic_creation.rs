@@ -34,7 +34,7 @@ impl AutoTopicCreator {
 
     /// Creates the missing topics of a Metadata request, if both the request and `auto.create.topics.enable`
     /// allow it.
-    pub fn make_missing(
+    pub fn create_missing(
         &mut self,
         request: &MetadataRequest,
         image: &MetadataImage,
@@ -49,24 +49,24 @@ impl AutoTopicCreator {
         let missing: Vec<TopicName> =
             names.filter(|name| image.topic_by_name(name).is_none()).cloned().collect();
         if !missing.is_empty() {
-            self.make(&missing, controller, config, out);
+            self.create(&missing, controller, config, out);
         }
     }
 
     /// Requests the creation of these topics, skipping those for which a request is in flight.
-    pub fn make(
+    pub fn create(
         &mut self,
         names: &[TopicName],
         controller: Option<NodeId>,
         config: &BrokerConfig,
         out: &mut Outbox,
     ) {
-        self.ask(names.iter().map(|name| topic(name, config)).collect(), controller, config, out);
+        self.send_request(names.iter().map(|name| topic(name, config)).collect(), controller, config, out);
     }
 
     /// Requests the creation of a streams group's internal topics, regardless of `auto.create.topics.enable`
     /// (KIP-1071).
-    pub fn make_for_streams(
+    pub fn create_for_streams(
         &mut self,
         topics: &[TopicInfo],
         controller: Option<NodeId>,
@@ -84,17 +84,17 @@ impl AutoTopicCreator {
                 })
                 .with_configs(topic.topic_configs.iter().map(|(name, own)| value(name, own)).collect())
         });
-        self.ask(topics.collect(), controller, config, out);
+        self.send_request(topics.collect(), controller, config, out);
     }
 
-    fn ask(
+    fn send_request(
         &mut self,
         mut topics: Vec<CreatableTopic>,
         controller: Option<NodeId>,
         config: &BrokerConfig,
         out: &mut Outbox,
     ) {
-        topics.retain(|topic| !self.in_flight.values().flatten().any(|asked| *asked == topic.name));
+        topics.retain(|topic| !self.in_flight.values().flatten().any(|requested| *requested == topic.name));
         let Some(to) = controller.filter(|_| !topics.is_empty()) else { return };
         let timeout_ms = i32::try_from(config.request_timeout.as_millis()).unwrap_or(i32::MAX);
         self.calls += 1;

@@ -5,12 +5,12 @@ use rand::{RngCore, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::auto_topic_creation::AutoTopicCreator;
-use super::channels::Finished;
+use super::channels::CompletedCall;
 use super::forward::Forwarder;
-use super::lifecycle::{Lifecycle, LifecycleEvent};
+use super::lifecycle::{LifecycleEvent, LifecycleManager};
 use super::metadata_cache::MetadataResponseCache;
-use super::metadata_flow::Backlog;
-use super::producer_ids::ProducerIds;
+use super::metadata_flow::MetadataBacklog;
+use super::producer_ids::ProducerIdManager;
 use super::verification::Verifications;
 use crate::config::NodeConfig;
 use crate::group::GroupCoordinator;
@@ -27,9 +27,9 @@ use crate::transaction::TransactionCoordinator;
 /// The broker role of a node.
 pub(super) struct BrokerRole {
     pub image: MetadataImage,
-    pub backlog: Backlog,
+    pub backlog: MetadataBacklog,
     /// The changes to the image that have not been published yet.
-    news: MetadataDelta,
+    pending_delta: MetadataDelta,
     has_unpublished: bool,
     pub replica: ReplicaManager,
     pub groups: GroupCoordinator,
@@ -37,8 +37,8 @@ pub(super) struct BrokerRole {
     pub verifications: Verifications,
     pub topics: AutoTopicCreator,
     pub metadata_cache: MetadataResponseCache,
-    pub lifecycle: Lifecycle,
-    pub producer_ids: ProducerIds,
+    pub lifecycle: LifecycleManager,
+    pub producer_ids: ProducerIdManager,
     pub producer_quota: ClientQuotaManager,
     pub forwarder: Forwarder,
     pub controller: Option<NodeId>,
@@ -59,7 +59,7 @@ impl BrokerRole {
         let mut id = [0; 16];
         rng.fill_bytes(&mut id);
         let incarnation_id = Uuid::from_bytes(id);
-        let lifecycle = Lifecycle::new(
+        let lifecycle = LifecycleManager::new(
             config,
             incarnation_id,
             replica.previous_broker_epoch(),
@@ -68,7 +68,7 @@ impl BrokerRole {
         );
         Ok(BrokerRole {
             image: MetadataImage::default(),
-            news: MetadataDelta::default(),
+            pending_delta: MetadataDelta::default(),
             has_unpublished: false,
             replica,
             groups: GroupCoordinator::new(config, rng.next_u64(), now),
@@ -77,12 +77,12 @@ impl BrokerRole {
             topics: AutoTopicCreator::default(),
             metadata_cache: MetadataResponseCache::default(),
             lifecycle,
-            producer_ids: ProducerIds::new(config.node_id, config.broker.request_timeout),
+            producer_ids: ProducerIdManager::new(config.node_id, config.broker.request_timeout),
             producer_quota: ClientQuotaManager::new(QuotaKey::ProducerByteRate, &config.broker),
             forwarder: Forwarder::new(config.broker.request_timeout),
             controller: None,
-            shutdown_time: config.delays.shutdown.draw(&mut rng),
-            backlog: Backlog::new(config.delays.metadata, rng),
+            shutdown_time: config.delays.shutdown.sample(&mut rng),
+            backlog: MetadataBacklog::new(config.delays.metadata, rng),
         })
     }
 
@@ -95,7 +95,7 @@ impl BrokerRole {
     pub fn load(&mut self, batch: &CommittedBatch) -> Result<(), String> {
         self.has_unpublished = true;
         self.image
-            .apply_batch(batch, &mut self.news)
+            .apply_batch(batch, &mut self.pending_delta)
             .map_err(|error| format!("metadata batch at offset {} is unreadable: {error}", batch.base_offset))
     }
 
@@ -106,7 +106,7 @@ impl BrokerRole {
         if !std::mem::take(&mut self.has_unpublished) {
             return;
         }
-        let delta = std::mem::take(&mut self.news);
+        let delta = std::mem::take(&mut self.pending_delta);
         if !delta.is_empty() {
             self.with_replica(now, disk, out, |replica, scope| replica.apply(&delta, scope));
             self.report_log_dirs(now);
@@ -174,12 +174,12 @@ impl BrokerRole {
     /// now close its logs.
     pub fn handle_result(
         &mut self,
-        finished: Finished,
+        finished: CompletedCall,
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> bool {
-        let Finished { caller, id, from, result } = finished;
+        let CompletedCall { caller, id, from, result } = finished;
         match caller {
             Caller::Fetcher | Caller::AlterPartition | Caller::DirAssignments => {
                 self.with_replica(now, disk, out, |replica, scope| {
@@ -195,10 +195,12 @@ impl BrokerRole {
                 LifecycleEvent::ShutDownNow if self.shutdown_time.is_zero() => return true,
                 LifecycleEvent::ShutDownNow => self.lifecycle.close_until(now + self.shutdown_time),
             },
-            Caller::Forward if ProducerIds::owns(id) => self.producer_ids.handle_result(id, result, now, out),
+            Caller::Forward if ProducerIdManager::owns(id) => {
+                self.producer_ids.handle_result(id, result, now, out)
+            }
             Caller::Forward if AutoTopicCreator::owns(id) => self.topics.handle_result(id),
             Caller::Forward => self.forwarder.handle_result(id, result, out),
-            Caller::TransactionVerifications => self.opened(id, result, now, disk, out),
+            Caller::TransactionVerifications => self.on_verification_result(id, result, now, disk, out),
             Caller::TransactionMarkers => self.transactions.handle_result(id, from, result, now),
             Caller::Raft => {}
         }
@@ -217,8 +219,8 @@ impl BrokerRole {
         if self.replica.next_deadline().is_some_and(|at| at <= now) {
             self.with_replica(now, disk, out, |replica, scope| replica.handle_timer(scope));
         }
-        self.groups_due(now, disk, out);
-        self.transactions_due(now, disk, out);
+        self.handle_group_timers(now, disk, out);
+        self.handle_transaction_timers(now, disk, out);
         if self.lifecycle.next_deadline().is_some_and(|at| at <= now) {
             self.report_log_dirs(now);
         }

@@ -36,7 +36,7 @@ struct Channel {
 
 /// A completed request from this node to another node, with its response or error.
 #[derive(Debug)]
-pub struct Finished {
+pub struct CompletedCall {
     /// The component that made the call.
     pub caller: Caller,
     /// The id that the caller gave the call.
@@ -79,10 +79,11 @@ impl Channels {
         address: Option<Address>,
         now: Instant,
         out: &mut Effects,
-    ) -> Option<Finished> {
+    ) -> Option<CompletedCall> {
         let key = (call.caller, call.to);
-        let fail =
-            |error| Some(Finished { caller: call.caller, id: call.id, from: call.to, result: Err(error) });
+        let fail = |error| {
+            Some(CompletedCall { caller: call.caller, id: call.id, from: call.to, result: Err(error) })
+        };
         let api_key = call.request.api_key();
         let (_, version) = wire::versions(api_key);
         self.next_correlation = self.next_correlation.wrapping_add(1) & i32::MAX;
@@ -131,7 +132,7 @@ impl Channels {
     }
 
     /// Handles a closed connection by failing all its in-flight calls.
-    pub fn closed(&mut self, connection: ConnectionId) -> Vec<Finished> {
+    pub fn closed(&mut self, connection: ConnectionId) -> Vec<CompletedCall> {
         match self.by_connection.get(&connection) {
             Some(&key) => self.drop_channel(key, CallError::Disconnected),
             None => Vec::new(),
@@ -139,30 +140,35 @@ impl Channels {
     }
 
     /// Handles a response frame. One that cannot be decoded closes the connection.
-    pub fn received(&mut self, connection: ConnectionId, frame: Bytes, out: &mut Effects) -> Vec<Finished> {
+    pub fn received(
+        &mut self,
+        connection: ConnectionId,
+        frame: Bytes,
+        out: &mut Effects,
+    ) -> Vec<CompletedCall> {
         let Some(&key) = self.by_connection.get(&connection) else { return Vec::new() };
         let Some(channel) = self.channels.get_mut(&key) else { return Vec::new() };
-        let Some(asked) = channel.in_flight.pop_front() else {
+        let Some(request) = channel.in_flight.pop_front() else {
             return self.close(key, CallError::Unreadable, out);
         };
-        self.deadlines.cancel(&(key, asked.correlation_id));
-        let finished = |result| Finished { caller: key.0, id: asked.id, from: key.1, result };
-        match wire::decode_response(asked.api_key, asked.version, frame) {
-            Ok((correlation_id, response)) if correlation_id == asked.correlation_id => {
+        self.deadlines.cancel(&(key, request.correlation_id));
+        let finished = |result| CompletedCall { caller: key.0, id: request.id, from: key.1, result };
+        match wire::decode_response(request.api_key, request.version, frame) {
+            Ok((correlation_id, response)) if correlation_id == request.correlation_id => {
                 vec![finished(Ok(response))]
             }
             _ => {
-                let mut over = vec![finished(Err(CallError::Unreadable))];
-                over.extend(self.close(key, CallError::Disconnected, out));
-                over
+                let mut completed = vec![finished(Err(CallError::Unreadable))];
+                completed.extend(self.close(key, CallError::Disconnected, out));
+                completed
             }
         }
     }
 
     /// Fails the calls that have timed out. As in Kafka's `NetworkClient`, a timeout also closes the
     /// connection.
-    pub fn expire(&mut self, now: Instant, out: &mut Effects) -> Vec<Finished> {
-        let mut over = Vec::new();
+    pub fn expire(&mut self, now: Instant, out: &mut Effects) -> Vec<CompletedCall> {
+        let mut completed = Vec::new();
         while let Some((key, correlation_id)) = self.deadlines.pop_due(now) {
             let late = self
                 .channels
@@ -173,10 +179,10 @@ impl Channels {
                 if Some(finished.id) == late {
                     finished.result = Err(CallError::TimedOut);
                 }
-                over.push(finished);
+                completed.push(finished);
             }
         }
-        over
+        completed
     }
 
     /// Returns when the first in-flight call times out.
@@ -184,22 +190,22 @@ impl Channels {
         self.deadlines.next_deadline()
     }
 
-    fn close(&mut self, key: ChannelKey, error: CallError, out: &mut Effects) -> Vec<Finished> {
+    fn close(&mut self, key: ChannelKey, error: CallError, out: &mut Effects) -> Vec<CompletedCall> {
         if let Some(channel) = self.channels.get(&key) {
             out.push(Effect::Close { connection: channel.connection });
         }
         self.drop_channel(key, error)
     }
 
-    fn drop_channel(&mut self, key: ChannelKey, error: CallError) -> Vec<Finished> {
+    fn drop_channel(&mut self, key: ChannelKey, error: CallError) -> Vec<CompletedCall> {
         let Some(channel) = self.channels.remove(&key) else { return Vec::new() };
         self.by_connection.remove(&channel.connection);
-        let mut over = Vec::with_capacity(channel.in_flight.len());
+        let mut completed = Vec::with_capacity(channel.in_flight.len());
         for call in channel.in_flight {
             self.deadlines.cancel(&(key, call.correlation_id));
-            over.push(Finished { caller: key.0, id: call.id, from: key.1, result: Err(error) });
+            completed.push(CompletedCall { caller: key.0, id: call.id, from: key.1, result: Err(error) });
         }
-        over
+        completed
     }
 }
 
@@ -226,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn calls_wait_for_the_connection_and_share_it() {
+    fn calls_wait_for_the_connection_and_reuse_it() {
         let mut channels = Channels::new("n".into());
         let mut out = Effects::default();
         assert!(channels.call(call(1), address(), Instant(0), &mut out).is_none());
@@ -243,8 +249,8 @@ mod tests {
         channels.call(call(1), address(), Instant(0), &mut out);
         channels.call(call(2), address(), Instant(5_000), &mut out);
         assert_eq!(channels.next_deadline(), Some(Instant(10_000)));
-        let over = channels.expire(Instant(10_000), &mut out);
-        let results: Vec<_> = over.iter().map(|f| (f.id, f.result.clone().unwrap_err())).collect();
+        let completed = channels.expire(Instant(10_000), &mut out);
+        let results: Vec<_> = completed.iter().map(|f| (f.id, f.result.clone().unwrap_err())).collect();
         assert_eq!(results, [(1, CallError::TimedOut), (2, CallError::Disconnected)]);
         assert_eq!(channels.next_deadline(), None);
     }
@@ -252,7 +258,7 @@ mod tests {
     #[test]
     fn an_unknown_address_fails_at_once() {
         let mut channels = Channels::new("n".into());
-        let over = channels.call(call(1), None, Instant(0), &mut Effects::default()).unwrap();
-        assert_eq!(over.result, Err(CallError::Disconnected));
+        let completed = channels.call(call(1), None, Instant(0), &mut Effects::default()).unwrap();
+        assert_eq!(completed.result, Err(CallError::Disconnected));
     }
 }

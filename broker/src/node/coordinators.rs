@@ -44,14 +44,18 @@ impl CoordinatorLog for InternalLog<'_> {
 impl BrokerRole {
     /// Notifies each coordinator of changes in the leadership and high watermark of its partitions. Repeats
     /// until idle, because a coordinator's reaction can cause further changes.
-    pub(super) fn coordinate(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
+    pub(super) fn update_coordinators(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         loop {
-            while let Some(news) = self.replica.next_coordinator_update() {
-                let (partition, lead) = (news.partition, news.lead);
-                if news.topic == OFFSETS_TOPIC {
-                    self.with_groups(now, disk, out, |groups, scope| groups.follow(partition, lead, scope));
+            while let Some(update) = self.replica.next_coordinator_update() {
+                let (partition, leadership) = (update.partition, update.leadership);
+                if update.topic == OFFSETS_TOPIC {
+                    self.with_groups(now, disk, out, |groups, scope| {
+                        groups.update_leadership(partition, leadership, scope)
+                    });
                 } else {
-                    self.with_transactions(now, disk, out, |all, scope| all.follow(partition, lead, scope));
+                    self.with_transactions(now, disk, out, |all, scope| {
+                        all.update_leadership(partition, leadership, scope)
+                    });
                 }
             }
             if !self.transactions.has_markers(&self.image, now) {

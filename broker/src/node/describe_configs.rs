@@ -25,17 +25,17 @@ pub(super) fn describe_configs(
     config: &NodeConfig,
     image: &MetadataImage,
 ) -> DescribeConfigsResponse {
-    let results = request.resources.iter().map(|asked| {
+    let results = request.resources.iter().map(|requested| {
         let result = DescribeConfigsResult::default()
-            .with_resource_type(asked.resource_type)
-            .with_resource_name(asked.resource_name.clone());
-        let mut configs = match resource_of(asked, config, image) {
-            Ok(resource) => describe(resource, &asked.resource_name, config, image),
-            Err((code, why)) => {
-                return result.with_error_code(code.code()).with_error_message(Some(text(&why)));
+            .with_resource_type(requested.resource_type)
+            .with_resource_name(requested.resource_name.clone());
+        let mut configs = match resource_of(requested, config, image) {
+            Ok(resource) => describe(resource, &requested.resource_name, config, image),
+            Err((code, message)) => {
+                return result.with_error_code(code.code()).with_error_message(Some(text(&message)));
             }
         };
-        let keys = asked.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
+        let keys = requested.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
         configs.retain(|one| keys.is_none_or(|keys| keys.contains(&one.name)));
         configs.iter_mut().filter(|_| !request.include_synonyms).for_each(|one| one.synonyms.clear());
         result.with_error_message(None).with_configs(configs)
@@ -44,24 +44,24 @@ pub(super) fn describe_configs(
 }
 
 fn resource_of(
-    asked: &DescribeConfigsResource,
+    requested: &DescribeConfigsResource,
     config: &NodeConfig,
     image: &MetadataImage,
 ) -> Result<ResourceType, (ErrorCode, String)> {
-    let (name, me) = (asked.resource_name.as_str(), config.node_id);
-    let invalid = |why| Err((ErrorCode::InvalidRequest, why));
-    match ResourceType::of_code(asked.resource_type) {
+    let (name, me) = (requested.resource_name.as_str(), config.node_id);
+    let invalid = |message| Err((ErrorCode::InvalidRequest, message));
+    match ResourceType::from_code(requested.resource_type) {
         Some(ResourceType::Topic) if image.topic_id(name).is_none() => Err(match topic_name_error(name) {
-            Some(flaw) => (ErrorCode::InvalidTopicException, format!("Topic name is invalid: {flaw}")),
+            Some(error) => (ErrorCode::InvalidTopicException, format!("Topic name is invalid: {error}")),
             None => (ErrorCode::UnknownTopicOrPartition, format!("The topic '{name}' does not exist.")),
         }),
         Some(ResourceType::Broker) if name.is_empty() => Ok(ResourceType::Broker),
         Some(ResourceType::Broker | ResourceType::BrokerLogger) if name != me.to_string() => {
             invalid(format!("Unexpected broker id, expected {me} or empty string, but received {name}"))
         }
-        Some(resource) if name.is_empty() => invalid(format!("A {} needs a name.", resource.word())),
+        Some(resource) if name.is_empty() => invalid(format!("A {} needs a name.", resource.name())),
         Some(resource) => Ok(resource),
-        None => invalid(format!("Unsupported resource type: {}", asked.resource_type)),
+        None => invalid(format!("Unsupported resource type: {}", requested.resource_type)),
     }
 }
 
@@ -72,29 +72,31 @@ fn describe(
     image: &MetadataImage,
 ) -> Vec<DescribeConfigsResourceResult> {
     let layers = ConfigLayers::new(image, Some(config.node_id), &config.broker);
-    let (own, known) = (image.config(resource, name), ConfigDef::all(resource.word()));
-    let of_all = ConfigLayers::of_all_brokers(image, &config.broker);
+    let (own, known) = (image.config(resource, name), ConfigDef::all(resource.name()));
+    let cluster_defaults = ConfigLayers::cluster_defaults(image, &config.broker);
     let (source, own, mut all) = match resource {
         // The cluster-wide resource lists only the defaults that were set explicitly.
-        ResourceType::Broker if name.is_empty() => (ConfigSource::DefaultBroker, &of_all, Vec::new()),
+        ResourceType::Broker if name.is_empty() => {
+            (ConfigSource::DefaultBroker, &cluster_defaults, Vec::new())
+        }
         ResourceType::Broker => (
             ConfigSource::Broker,
             own,
-            known.map(|one| entry(one.name, Some(one), layers.of_broker(one))).collect(),
+            known.map(|one| entry(one.name, Some(one), layers.resolve_broker(one))).collect(),
         ),
         _ => (
             ConfigSource::Topic,
             own,
-            known.map(|one| entry(one.name, Some(one), layers.of(resource, one, own))).collect(),
+            known.map(|one| entry(one.name, Some(one), layers.resolve(resource, one, own))).collect(),
         ),
     };
     for (name, value) in own {
-        if all.iter().all(|told| told.name.as_str() != name) {
+        if all.iter().all(|listed| listed.name.as_str() != name) {
             let set = EffectiveConfig {
                 value: Some(value.clone()),
                 synonyms: vec![(source, name.clone(), value.clone())],
             };
-            all.push(entry(name, ConfigDef::find(resource.word(), name), set));
+            all.push(entry(name, ConfigDef::find(resource.name(), name), set));
         }
     }
     all
@@ -104,16 +106,16 @@ fn describe(
 /// plugin's password.
 fn entry(name: &str, known: Option<&ConfigDef>, effective: EffectiveConfig) -> DescribeConfigsResourceResult {
     let is_sensitive = known.is_none_or(ConfigDef::is_sensitive);
-    let told = |value: &str| (!is_sensitive).then(|| text(value));
+    let visible_value = |value: &str| (!is_sensitive).then(|| text(value));
     let synonyms = effective.synonyms.iter().map(|(source, name, value)| {
         DescribeConfigsSynonym::default()
             .with_name(text(name))
-            .with_value(told(value))
+            .with_value(visible_value(value))
             .with_source(*source as i8)
     });
     DescribeConfigsResourceResult::default()
         .with_name(text(name))
-        .with_value(effective.value.as_deref().and_then(told))
+        .with_value(effective.value.as_deref().and_then(visible_value))
         .with_synonyms(synonyms.collect())
         .with_is_sensitive(is_sensitive)
         .with_read_only(known.is_none_or(ConfigDef::is_read_only))
@@ -130,15 +132,15 @@ pub(super) fn list_config_resources(
     version: i16,
     image: &MetadataImage,
 ) -> ListConfigResourcesResponse {
-    let (asked, response) = (&request.resource_types, ListConfigResourcesResponse::default());
-    if asked.iter().any(|code| ResourceType::of_code(*code).is_none()) {
+    let (requested, response) = (&request.resource_types, ListConfigResourcesResponse::default());
+    if requested.iter().any(|code| ResourceType::from_code(*code).is_none()) {
         return response.with_error_code(ErrorCode::UnsupportedVersion.code());
     }
-    let is_asked = |resource: &ResourceType| match version {
+    let is_requested = |resource: &ResourceType| match version {
         0 => *resource == ResourceType::ClientMetrics,
-        _ => asked.is_empty() || asked.contains(&resource.code()),
+        _ => requested.is_empty() || requested.contains(&resource.code()),
     };
-    let resources = ResourceType::ALL.into_iter().filter(is_asked).flat_map(|resource| {
+    let resources = ResourceType::ALL.into_iter().filter(is_requested).flat_map(|resource| {
         let names: Vec<_> = match resource {
             ResourceType::Topic => image.topic_ids.keys().map(|name| text(name)).collect(),
             ResourceType::Broker | ResourceType::BrokerLogger => {

@@ -10,7 +10,7 @@ use crate::wire::messages::{DescribeTopicPartitionsRequest, DescribeTopicPartiti
 use crate::wire::{ErrorCode, Operations};
 
 /// The maximum number of partitions per page: the default of `max.request.partition.size.limit`.
-const PAGE: i32 = 2_000;
+const MAX_PAGE_PARTITIONS: i32 = 2_000;
 
 /// Builds one page of the response for the requested topics (or all), in name order from the cursor. Errors
 /// per topic: those of Metadata, and INVALID_REQUEST if the cursor is not at one of the requested topics.
@@ -34,7 +34,7 @@ pub(super) fn describe_topic_partitions(
     names.sort_unstable();
     names.dedup();
     let (first_topic, first_index) = cursor.unwrap_or_default();
-    let mut remaining = request.response_partition_limit.clamp(1, PAGE) as usize;
+    let mut remaining = request.response_partition_limit.clamp(1, MAX_PAGE_PARTITIONS) as usize;
     for name in names.into_iter().filter(|name| *name >= first_topic) {
         let next = |index| {
             Some(Cursor::default().with_topic_name(TopicName(text(name))).with_partition_index(index))
@@ -42,15 +42,15 @@ pub(super) fn describe_topic_partitions(
         if remaining == 0 {
             return response.with_next_cursor(next(0));
         }
-        let told = named(name).with_topic_authorized_operations(Operations::Topic.authorized(true));
+        let entry = named(name).with_topic_authorized_operations(Operations::Topic.authorized(true));
         let Some(topic) = image.topic_by_name(name) else {
-            response.topics.push(told.with_error_code(missing_topic_error(name).code()));
+            response.topics.push(entry.with_error_code(missing_topic_error(name).code()));
             continue;
         };
         let mut rest = partitions(topic, if name == first_topic { first_index } else { 0 }, image);
         let page: Vec<_> = rest.by_ref().take(remaining).collect();
         remaining -= page.len();
-        response.topics.push(told.with_topic_id(topic.id).with_partitions(page));
+        response.topics.push(entry.with_topic_id(topic.id).with_partitions(page));
         if let Some(partition) = rest.next() {
             return response.with_next_cursor(next(partition.partition_index));
         }

@@ -60,14 +60,14 @@ fn find(key: &StrBytes, key_type: i8, image: &MetadataImage) -> Coordinator {
         Some(topic) => coordinator_of(key, topic, image).ok_or(ErrorCode::CoordinatorNotAvailable),
         None => Err(ErrorCode::InvalidRequest),
     };
-    let answer = Coordinator::default().with_key(key.clone()).with_node_id(BrokerId(NO_NODE)).with_port(-1);
+    let response = Coordinator::default().with_key(key.clone()).with_node_id(BrokerId(NO_NODE)).with_port(-1);
     match found {
-        Ok((node, host, port)) => answer
+        Ok((node, host, port)) => response
             .with_error_code(NO_ERROR)
             .with_node_id(BrokerId(node.0))
             .with_host(StrBytes::from_string(host))
             .with_port(port),
-        Err(error) => answer.with_error_code(error.code()),
+        Err(error) => response.with_error_code(error.code()),
     }
 }
 

@@ -5,7 +5,7 @@
 //! clients retry.
 
 use crate::collections::VecMap;
-use crate::controller::refusals::not_controller;
+use crate::controller::not_controller::not_controller;
 use crate::ids::{NodeId, Uuid};
 use crate::io::{ConnectionId, Listener};
 use crate::rpc::{Call, CallResult, Caller, Outbox, Outgoing, ReplyTo};
@@ -20,7 +20,7 @@ use crate::wire::{NO_ERROR, Request, Response};
 const LATEST: i16 = i16::MAX;
 
 #[derive(Debug)]
-struct Relayed {
+struct ForwardedRequest {
     to: ReplyTo,
     request: Request,
 }
@@ -30,19 +30,19 @@ struct Relayed {
 pub struct Forwarder {
     request_timeout: Duration,
     next_call: u64,
-    relayed: VecMap<u64, Relayed>,
+    forwarded: VecMap<u64, ForwardedRequest>,
 }
 
 impl Forwarder {
     /// Creates a forwarder with no requests in flight.
     pub fn new(request_timeout: Duration) -> Self {
-        Forwarder { request_timeout, next_call: 0, relayed: VecMap::new() }
+        Forwarder { request_timeout, next_call: 0, forwarded: VecMap::new() }
     }
 
     /// Forwards a client's request, or responds with NOT_CONTROLLER if no controller is known.
-    pub fn relay(&mut self, to: ReplyTo, request: Request, controller: Option<NodeId>, out: &mut Outbox) {
-        let request = in_latest_layout(request, to.api_version);
-        let Some(controller) = controller else { return refuse(to, &request, out) };
+    pub fn forward(&mut self, to: ReplyTo, request: Request, controller: Option<NodeId>, out: &mut Outbox) {
+        let request = to_latest_version(request, to.api_version);
+        let Some(controller) = controller else { return respond_not_controller(to, &request, out) };
         self.next_call += 1;
         out.call(Call {
             caller: Caller::Forward,
@@ -52,29 +52,32 @@ impl Forwarder {
             request: request.clone(),
             timeout: self.request_timeout,
         });
-        self.relayed.insert(self.next_call, Relayed { to, request });
+        self.forwarded.insert(self.next_call, ForwardedRequest { to, request });
     }
 
     /// Sends the client the controller's response, or NOT_CONTROLLER if the call failed.
     pub fn handle_result(&mut self, id: u64, result: CallResult, out: &mut Outbox) {
-        let Some(relayed) = self.relayed.remove(&id) else { return };
+        let Some(forwarded) = self.forwarded.remove(&id) else { return };
         match result {
             Ok(response) => {
-                out.reply(relayed.to, in_layout_of(relayed.to.api_version, &relayed.request, response));
+                out.reply(
+                    forwarded.to,
+                    to_client_version(forwarded.to.api_version, &forwarded.request, response),
+                );
             }
-            Err(_) => refuse(relayed.to, &relayed.request, out),
+            Err(_) => respond_not_controller(forwarded.to, &forwarded.request, out),
         }
     }
 
     /// Drops the forwarded requests of a closed client connection.
     pub fn connection_closed(&mut self, connection: ConnectionId) {
-        self.relayed.retain(|_, relayed| relayed.to.connection != connection);
+        self.forwarded.retain(|_, forwarded| forwarded.to.connection != connection);
     }
 }
 
 /// Converts a request to the layout of its latest version, in which it is forwarded. DeleteTopics had a
 /// separate list of names before KIP-516, and UpdateFeatures used `allow_downgrade` before KIP-778.
-fn in_latest_layout(request: Request, version: i16) -> Request {
+fn to_latest_version(request: Request, version: i16) -> Request {
     match request {
         Request::DeleteTopics(mut request) => {
             let names = std::mem::take(&mut request.topic_names);
@@ -93,9 +96,9 @@ fn in_latest_layout(request: Request, version: i16) -> Request {
 }
 
 /// Clears the fields of a DescribeQuorum response that do not exist before version 2 (KIP-853).
-pub(super) fn without_disks_and_listeners(answer: &mut DescribeQuorumResponse) {
-    answer.nodes.clear();
-    for partition in answer.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+pub(super) fn clear_v2_quorum_fields(response: &mut DescribeQuorumResponse) {
+    response.nodes.clear();
+    for partition in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
         for replica in partition.current_voters.iter_mut().chain(&mut partition.observers) {
             replica.replica_directory_id = Uuid::nil();
         }
@@ -105,26 +108,26 @@ pub(super) fn without_disks_and_listeners(answer: &mut DescribeQuorumResponse) {
 /// Converts a response to the layout of the client's version. Before version 2, UpdateFeatures has
 /// per-feature results and DescribeQuorum has no directory ids or listeners. Before version 1, ElectLeaders
 /// has only per-partition errors.
-fn in_layout_of(version: i16, request: &Request, response: Response) -> Response {
+fn to_client_version(version: i16, request: &Request, response: Response) -> Response {
     match (request, response) {
-        (Request::UpdateFeatures(asked), Response::UpdateFeatures(mut answer)) if version < 2 => {
-            let (code, message) = (answer.error_code, answer.error_message.clone());
+        (Request::UpdateFeatures(update_request), Response::UpdateFeatures(mut body)) if version < 2 => {
+            let (code, message) = (body.error_code, body.error_message.clone());
             let result = |update: &FeatureUpdateKey| {
                 UpdatableFeatureResult::default()
                     .with_feature(update.feature.clone())
                     .with_error_code(code)
                     .with_error_message(message.clone())
             };
-            answer.results = asked.feature_updates.iter().map(result).collect();
-            Response::UpdateFeatures(answer)
+            body.results = update_request.feature_updates.iter().map(result).collect();
+            Response::UpdateFeatures(body)
         }
-        (_, Response::DescribeQuorum(mut answer)) if version < 2 => {
-            without_disks_and_listeners(&mut answer);
-            Response::DescribeQuorum(answer)
+        (_, Response::DescribeQuorum(mut body)) if version < 2 => {
+            clear_v2_quorum_fields(&mut body);
+            Response::DescribeQuorum(body)
         }
-        (_, Response::ElectLeaders(mut answer)) if version < 1 => {
-            answer.error_code = NO_ERROR;
-            Response::ElectLeaders(answer)
+        (_, Response::ElectLeaders(mut body)) if version < 1 => {
+            body.error_code = NO_ERROR;
+            Response::ElectLeaders(body)
         }
         (_, other) => other,
     }
@@ -132,9 +135,9 @@ fn in_layout_of(version: i16, request: &Request, response: Response) -> Response
 
 /// Responds with NOT_CONTROLLER. Only controller requests are forwarded, so any other request closes the
 /// connection.
-fn refuse(to: ReplyTo, request: &Request, out: &mut Outbox) {
+fn respond_not_controller(to: ReplyTo, request: &Request, out: &mut Outbox) {
     match not_controller(LATEST, request) {
-        Some(refusal) => out.reply(to, in_layout_of(to.api_version, request, refusal)),
+        Some(refusal) => out.reply(to, to_client_version(to.api_version, request, refusal)),
         None => out.list.push(Outgoing::Disconnect { to }),
     }
 }

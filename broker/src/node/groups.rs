@@ -2,7 +2,7 @@
 
 use super::broker_role::BrokerRole;
 use super::coordinators::InternalLog;
-use crate::group::{GroupCoordinator, OFFSETS_TOPIC, Scope};
+use crate::group::{CoordinatorContext, GroupCoordinator, OFFSETS_TOPIC};
 use crate::io::Disk;
 use crate::metadata::MetadataDelta;
 use crate::rpc::{Outbox, ReplyTo};
@@ -17,11 +17,11 @@ impl BrokerRole {
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
-        call: impl FnOnce(&mut GroupCoordinator, &mut Scope<'_>),
+        call: impl FnOnce(&mut GroupCoordinator, &mut CoordinatorContext<'_>),
     ) {
         let (topic, replica, image) = (OFFSETS_TOPIC, &mut self.replica, &self.image);
         let mut log = InternalLog { topic, replica, image, now, disk };
-        call(&mut self.groups, &mut Scope { log: &mut log, image, now, out });
+        call(&mut self.groups, &mut CoordinatorContext { log: &mut log, image, now, out });
     }
 
     /// Notifies the group coordinator of created and deleted topics. Committed offsets of deleted topics are
@@ -33,14 +33,14 @@ impl BrokerRole {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
-        let gone: Vec<_> = delta.deleted_topics.iter().map(|(_, name)| name.clone()).collect();
-        if !gone.is_empty() || self.groups.topic_count() != self.image.topics.len() {
-            self.with_groups(now, disk, out, |groups, scope| groups.topics_changed(&gone, scope));
+        let deleted: Vec<_> = delta.deleted_topics.iter().map(|(_, name)| name.clone()).collect();
+        if !deleted.is_empty() || self.groups.topic_count() != self.image.topics.len() {
+            self.with_groups(now, disk, out, |groups, scope| groups.topics_changed(&deleted, scope));
         }
     }
 
     /// Runs the group coordinator's timers that are due.
-    pub(super) fn groups_due(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
+    pub(super) fn handle_group_timers(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if self.groups.next_deadline().is_some_and(|at| at <= now) {
             self.with_groups(now, disk, out, GroupCoordinator::handle_timer);
         }

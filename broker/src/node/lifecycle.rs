@@ -72,7 +72,7 @@ pub enum LifecycleEvent {
 
 /// Registration and heartbeats of one broker.
 #[derive(Debug)]
-pub struct Lifecycle {
+pub struct LifecycleManager {
     node_id: NodeId,
     cluster_id: StrBytes,
     incarnation_id: Uuid,
@@ -84,18 +84,18 @@ pub struct Lifecycle {
     previous_broker_epoch: BrokerEpoch,
     state: State,
     /// Whether this incarnation has ever been unfenced.
-    has_run: bool,
+    was_unfenced: bool,
     broker_epoch: BrokerEpoch,
     /// Whether the controller has rejected this broker epoch, because the registration was replaced or
     /// removed.
     is_replaced: bool,
     controller: Option<NodeId>,
     /// The id of the in-flight call. There is at most one.
-    waiting_for: Option<u64>,
+    in_flight: Option<u64>,
     next_call: u64,
     next_at: Instant,
     /// The time at which the broker stops, with or without the controller's approval.
-    ends_at: Option<Instant>,
+    shutdown_deadline: Option<Instant>,
     /// Whether the shutdown was approved, after which no more heartbeats are sent.
     is_closing: bool,
     log_dirs: LogDirIds,
@@ -107,7 +107,7 @@ pub struct Lifecycle {
     log_dir_failure_deadline: Option<Instant>,
 }
 
-impl Lifecycle {
+impl LifecycleManager {
     /// Creates the lifecycle of a broker that just booted. `previous_broker_epoch` is its epoch before a
     /// clean shutdown, or -1 after an unclean one.
     pub fn new(
@@ -117,7 +117,7 @@ impl Lifecycle {
         log_dirs: LogDirIds,
         now: Instant,
     ) -> Self {
-        Lifecycle {
+        LifecycleManager {
             node_id: config.node_id,
             cluster_id: StrBytes::from_string(config.cluster_id.clone()),
             incarnation_id,
@@ -128,14 +128,14 @@ impl Lifecycle {
             request_timeout: config.broker.session_timeout / 2,
             previous_broker_epoch,
             state: State::Starting,
-            has_run: false,
+            was_unfenced: false,
             broker_epoch: -1,
             is_replaced: false,
             controller: None,
-            waiting_for: None,
+            in_flight: None,
             next_call: 0,
             next_at: now,
-            ends_at: None,
+            shutdown_deadline: None,
             is_closing: false,
             log_dirs,
             log_dirs_changed: false,
@@ -163,7 +163,7 @@ impl Lifecycle {
     pub fn set_controller(&mut self, controller: Option<NodeId>, now: Instant) {
         if controller != self.controller {
             self.controller = controller;
-            self.waiting_for = None;
+            self.in_flight = None;
             self.next_at = now;
         }
     }
@@ -181,30 +181,30 @@ impl Lifecycle {
     /// booting, in which case the process just exits. Source: `BrokerServer.shutdown`, which does nothing
     /// before the broker has started.
     pub fn shut_down(&mut self, now: Instant, out: &mut Outbox) -> bool {
-        if self.has_run {
+        if self.was_unfenced {
             self.enter(State::ShuttingDown, out);
             self.next_at = now;
-            self.ends_at.get_or_insert(now + CONTROLLED_SHUTDOWN_TIMEOUT);
+            self.shutdown_deadline.get_or_insert(now + CONTROLLED_SHUTDOWN_TIMEOUT);
         }
-        self.has_run
+        self.was_unfenced
     }
 
     /// Starts closing after an approved shutdown. The broker stops at `end`.
     pub fn close_until(&mut self, end: Instant) {
-        (self.is_closing, self.ends_at) = (true, Some(end));
+        (self.is_closing, self.shutdown_deadline) = (true, Some(end));
     }
 
     /// Returns true, once, when the broker has finished closing or its controlled shutdown has timed out.
     /// Approval may never come if there is no controller or the broker was unregistered.
-    pub fn is_over(&mut self, now: Instant) -> bool {
-        self.ends_at.take_if(|at| *at <= now).is_some()
+    pub fn take_shutdown_due(&mut self, now: Instant) -> bool {
+        self.shutdown_deadline.take_if(|at| *at <= now).is_some()
     }
 
     /// Returns when the next request to the controller is due or a timeout expires.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let next_request_at = (self.waiting_for.is_none() && self.controller.is_some() && !self.is_closing)
+        let next_request_at = (self.in_flight.is_none() && self.controller.is_some() && !self.is_closing)
             .then_some(self.next_at);
-        earliest(next_request_at, earliest(self.ends_at, self.log_dir_failure_deadline))
+        earliest(next_request_at, earliest(self.shutdown_deadline, self.log_dir_failure_deadline))
     }
 
     /// Sends a registration or heartbeat if one is due. `applied` is the last applied metadata offset.
@@ -214,7 +214,7 @@ impl Lifecycle {
                 .halt("a failed log directory could not be reported to the controller within log.dir.failure.timeout.ms");
         }
         let Some(controller) = self.controller else { return };
-        if self.waiting_for.is_some() || self.is_closing || now < self.next_at {
+        if self.in_flight.is_some() || self.is_closing || now < self.next_at {
             return;
         }
         let request = match self.state {
@@ -223,7 +223,7 @@ impl Lifecycle {
         };
         self.log_dirs_changed &= self.state == State::Starting;
         self.next_call += 1;
-        self.waiting_for = Some(self.next_call);
+        self.in_flight = Some(self.next_call);
         out.call(Call {
             caller: Caller::Lifecycle,
             id: self.next_call,
@@ -242,10 +242,10 @@ impl Lifecycle {
         now: Instant,
         out: &mut Outbox,
     ) -> LifecycleEvent {
-        if self.waiting_for != Some(id) {
+        if self.in_flight != Some(id) {
             return LifecycleEvent::None;
         }
-        self.waiting_for = None;
+        self.in_flight = None;
         self.next_at = now + self.heartbeat_interval;
         match result {
             Ok(Response::BrokerRegistration(response)) if response.error_code == NO_ERROR => {
@@ -260,7 +260,7 @@ impl Lifecycle {
             {
                 LifecycleEvent::None
             }
-            Ok(Response::BrokerHeartbeat(response)) => self.heartbeat_answered(
+            Ok(Response::BrokerHeartbeat(response)) => self.on_heartbeat_response(
                 response.error_code,
                 response.is_fenced,
                 response.should_shut_down,
@@ -274,7 +274,7 @@ impl Lifecycle {
         }
     }
 
-    fn heartbeat_answered(
+    fn on_heartbeat_response(
         &mut self,
         error_code: i16,
         is_fenced: bool,
@@ -286,7 +286,7 @@ impl Lifecycle {
         // incarnation, keeps sending heartbeats and never registers again.
         if error_code == ErrorCode::StaleBrokerEpoch.code() && !std::mem::replace(&mut self.is_replaced, true)
         {
-            out.fact(Observation::BrokerReplaced);
+            out.emit(Observation::BrokerReplaced);
         }
         if error_code != NO_ERROR {
             return LifecycleEvent::None;
@@ -297,11 +297,11 @@ impl Lifecycle {
         }
         match self.state {
             State::ShuttingDown if should_shut_down => {
-                self.ends_at = None;
+                self.shutdown_deadline = None;
                 return LifecycleEvent::ShutDownNow;
             }
             State::Unfencing if !is_fenced => {
-                self.has_run = true;
+                self.was_unfenced = true;
                 self.enter(State::Running, out);
             }
             State::Running if is_fenced => {
@@ -316,7 +316,7 @@ impl Lifecycle {
     fn enter(&mut self, state: State, out: &mut Outbox) {
         if self.state != state {
             self.state = state;
-            out.fact(Observation::BrokerState { state: state.name() });
+            out.emit(Observation::BrokerState { state: state.name() });
         }
     }
 

@@ -29,7 +29,7 @@ pub(super) struct MetadataResponseCache {
 impl MetadataResponseCache {
     /// Responds to a Metadata request, reusing the cached response if the request and the image are
     /// unchanged.
-    pub fn answer(
+    pub fn respond(
         &mut self,
         to: ReplyTo,
         request: MetadataRequest,
@@ -43,12 +43,12 @@ impl MetadataResponseCache {
                 && cached.request == request
         };
         if let Some(cached) = self.last.as_ref().filter(is_same) {
-            return out.list.push(Outgoing::ReplyWritten { to, body: cached.body.clone() });
+            return out.list.push(Outgoing::ReplyEncoded { to, body: cached.body.clone() });
         }
         let response: Response = api::metadata(&request, api_version, cluster_id, image).into();
         match wire::encode_body(&response, api_version) {
             Ok(body) => {
-                out.list.push(Outgoing::ReplyWritten { to, body: body.clone() });
+                out.list.push(Outgoing::ReplyEncoded { to, body: body.clone() });
                 self.last = Some(CachedResponse { request, api_version, applied_offset, body });
             }
             Err(_) => out.reply(to, response),
@@ -65,11 +65,11 @@ mod tests {
     use crate::wire::ApiKey;
 
     /// Returns the encoded response to a request for all topics.
-    fn ask(answers: &mut MetadataResponseCache, api_version: i16, image: &MetadataImage) -> Bytes {
+    fn request_metadata(cache: &mut MetadataResponseCache, api_version: i16, image: &MetadataImage) -> Bytes {
         let to = reply_to(ApiKey::Metadata, api_version, Listener::Client);
         let mut out = Outbox::default();
-        answers.answer(to, MetadataRequest::default().with_topics(None), "cluster", image, &mut out);
-        let Some(Outgoing::ReplyWritten { body, .. }) = out.list.pop() else { panic!("expected a response") };
+        cache.respond(to, MetadataRequest::default().with_topics(None), "cluster", image, &mut out);
+        let Some(Outgoing::ReplyEncoded { body, .. }) = out.list.pop() else { panic!("expected a response") };
         let fresh =
             api::metadata(&MetadataRequest::default().with_topics(None), api_version, "cluster", image);
         assert_eq!(body, wire::encode_body(&fresh.into(), api_version).unwrap());
@@ -78,12 +78,12 @@ mod tests {
 
     #[test]
     fn the_cached_response_is_reused_until_it_is_stale() {
-        let (mut answers, mut image) = (MetadataResponseCache::default(), MetadataImage::default());
-        let first = ask(&mut answers, 12, &image);
-        assert_eq!(first.as_ptr(), ask(&mut answers, 12, &image).as_ptr(), "the same bytes");
-        ask(&mut answers, 9, &image);
+        let (mut cache, mut image) = (MetadataResponseCache::default(), MetadataImage::default());
+        let first = request_metadata(&mut cache, 12, &image);
+        assert_eq!(first.as_ptr(), request_metadata(&mut cache, 12, &image).as_ptr(), "the same bytes");
+        request_metadata(&mut cache, 9, &image);
         let topic = TopicRecord { name: "orders".into(), topic_id: crate::ids::Uuid::from_u128(7) };
         image.apply(0, &MetadataRecord::Topic(topic), &mut MetadataDelta::default());
-        assert_ne!(first, ask(&mut answers, 12, &image));
+        assert_ne!(first, request_metadata(&mut cache, 12, &image));
     }
 }

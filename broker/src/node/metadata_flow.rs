@@ -16,7 +16,7 @@ const DIGEST_INTERVAL: i64 = 256;
 /// Returns whether the batch reaches or crosses an offset at which every node reports its metadata digest.
 /// The cost of a digest grows with the number of partitions, so the interval is at least that many records.
 /// All nodes choose the same offsets, because equal offsets mean equal images.
-fn is_milestone(batch: &CommittedBatch, partitions: usize) -> bool {
+fn is_digest_due(batch: &CommittedBatch, partitions: usize) -> bool {
     let interval = DIGEST_INTERVAL.max(partitions.next_power_of_two() as i64);
     batch.base_offset / interval != (batch.last_offset + 1) / interval
 }
@@ -24,21 +24,21 @@ fn is_milestone(batch: &CommittedBatch, partitions: usize) -> bool {
 /// Committed batches that the broker has not loaded yet. The delay varies between brokers, so a follower may
 /// learn of a new leader before that leader does, get an error, and pause for `replica.fetch.backoff.ms`.
 /// Source: the event queue of `MetadataLoader`.
-pub(super) struct Backlog {
+pub(super) struct MetadataBacklog {
     batches: Vec<CommittedBatch>,
     pub due_at: Option<Instant>,
     delay: Delay,
     rng: ChaCha8Rng,
 }
 
-impl Backlog {
-    pub fn new(delay: Delay, rng: ChaCha8Rng) -> Backlog {
-        Backlog { batches: Vec::new(), due_at: None, delay, rng }
+impl MetadataBacklog {
+    pub fn new(delay: Delay, rng: ChaCha8Rng) -> MetadataBacklog {
+        MetadataBacklog { batches: Vec::new(), due_at: None, delay, rng }
     }
 
     fn push(&mut self, batch: CommittedBatch, now: Instant) {
         self.batches.push(batch);
-        self.due_at.get_or_insert_with(|| now + self.delay.draw(&mut self.rng));
+        self.due_at.get_or_insert_with(|| now + self.delay.sample(&mut self.rng));
     }
 
     pub fn is_due(&self, now: Instant) -> bool {
@@ -53,10 +53,10 @@ impl Backlog {
 
 impl Node {
     /// Passes a committed batch to the controller immediately, and to the broker after its loading delay.
-    pub(super) fn committed(&mut self, batch: CommittedBatch, now: Instant, disk: &mut dyn Disk) {
+    pub(super) fn on_batch_committed(&mut self, batch: CommittedBatch, now: Instant, disk: &mut dyn Disk) {
         if let Some(controller) = &mut self.controller {
-            controller.committed(&batch, now, &mut self.outbox);
-            self.applied(&batch, now, disk);
+            controller.handle_commit(&batch, now, &mut self.outbox);
+            self.on_batch_applied(&batch, now, disk);
         }
         if let Some(broker) = &mut self.broker {
             broker.backlog.push(batch, now);
@@ -73,18 +73,18 @@ impl Node {
                 return self.outbox.halt(reason);
             }
             if self.controller.is_none() {
-                self.applied(&batch, now, disk);
+                self.on_batch_applied(&batch, now, disk);
             }
         }
     }
 
     /// Reports the metadata digest and writes a snapshot, if either is due after applying `batch`.
-    fn applied(&mut self, batch: &CommittedBatch, now: Instant, disk: &mut dyn Disk) {
-        let is_due = |image: &&MetadataImage| is_milestone(batch, image.partition_count());
+    fn on_batch_applied(&mut self, batch: &CommittedBatch, now: Instant, disk: &mut dyn Disk) {
+        let is_due = |image: &&MetadataImage| is_digest_due(batch, image.partition_count());
         if let Some(digest) = self.image().filter(is_due).map(MetadataImage::digest) {
-            self.outbox.fact(Observation::MetadataApplied { offset: batch.last_offset + 1, digest });
+            self.outbox.emit(Observation::MetadataApplied { offset: batch.last_offset + 1, digest });
         }
-        if self.raft.wants_snapshot(now)
+        if self.raft.is_snapshot_due(now)
             && let Some(snapshot) = self.image().map(|image| image.to_snapshot())
         {
             self.raft.write_snapshot(snapshot, now, disk, &mut self.outbox);
@@ -117,9 +117,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn milestones_are_where_a_multiple_is_reached() {
+    fn a_digest_is_due_at_each_multiple_of_the_interval() {
         let of = |partitions, base_offset, last_offset| {
-            is_milestone(&CommittedBatch { base_offset, last_offset, epoch: 1, records: vec![] }, partitions)
+            is_digest_due(&CommittedBatch { base_offset, last_offset, epoch: 1, records: vec![] }, partitions)
         };
         let is = |base_offset, last_offset| of(3, base_offset, last_offset);
         assert!(!is(0, 254) && is(0, 255) && is(255, 255) && is(200, 300));

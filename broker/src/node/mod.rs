@@ -27,7 +27,7 @@
 //! | `describe_client_quotas.rs` | DescribeClientQuotas |
 //! | `api.rs` | ApiVersions, Metadata, DescribeCluster |
 //! | `metadata_cache.rs` | the cache of the last Metadata response |
-//! | `describe_topics.rs`, `describe_logs.rs` | DescribeTopicPartitions, DescribeProducers |
+//! | `describe_topics.rs`, `describe_producers.rs` | DescribeTopicPartitions, DescribeProducers |
 //! | `security.rs` | stub responses for ACLs and SCRAM users, which are not modelled |
 //!
 //! *Invariant:* components never call each other directly. Every interaction passes through this module.
@@ -39,7 +39,7 @@ mod channels;
 mod coordinators;
 mod describe_client_quotas;
 mod describe_configs;
-mod describe_logs;
+mod describe_producers;
 mod describe_topics;
 mod find_coordinator;
 mod forward;

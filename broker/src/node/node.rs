@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::broker_role::BrokerRole;
-use super::channels::{Channels, Finished};
-use super::server::{Next, Server};
+use super::channels::{Channels, CompletedCall};
+use super::server::{NextRequest, Server};
 use crate::config::NodeConfig;
 use crate::controller::Controller;
 use crate::ids::NodeId;
@@ -122,9 +122,9 @@ impl Node {
     /// validate, delete and compact records.
     ///
     /// Differs from Kafka: timers and coordinators are not affected.
-    pub fn set_date_behind(&mut self, behind: Duration) {
+    pub fn set_wall_clock_lag(&mut self, lag: Duration) {
         if let Some(broker) = &mut self.broker {
-            broker.replica.set_date_behind(behind);
+            broker.replica.set_wall_clock_lag(lag);
         }
     }
 
@@ -163,8 +163,8 @@ impl Node {
         self.dispatch_next(next, now, disk);
     }
 
-    pub(super) fn dispatch_next(&mut self, next: Next, now: Instant, disk: &mut dyn Disk) {
-        if let Next::Request { to, request } = next {
+    pub(super) fn dispatch_next(&mut self, next: NextRequest, now: Instant, disk: &mut dyn Disk) {
+        if let NextRequest::Request { to, request } = next {
             let mut outbox = std::mem::take(&mut self.outbox);
             self.route(to, request, now, disk, &mut outbox);
             self.outbox = outbox;
@@ -202,7 +202,7 @@ impl Node {
             && broker.next_deadline().is_some_and(|at| at <= now)
         {
             broker.handle_timer(now, disk, &mut self.outbox);
-            if broker.lifecycle.is_over(now) {
+            if broker.lifecycle.take_shutdown_due(now) {
                 broker.replica.shutdown(disk, &mut self.outbox);
             }
         }
@@ -234,8 +234,9 @@ impl Node {
             self.raft.shut_down(now, disk, &mut self.outbox);
         }
         if self.raft.is_shut_down(now) {
-            let is_whole = self.broker.as_ref().is_none_or(|broker| !broker.replica.has_failed_log_dir());
-            self.outbox.halt(match (is_clean, is_whole) {
+            let all_dirs_online =
+                self.broker.as_ref().is_none_or(|broker| !broker.replica.has_failed_log_dir());
+            self.outbox.halt(match (is_clean, all_dirs_online) {
                 (true, true) => "controlled shutdown",
                 (true, false) => "shutdown with a failed log directory",
                 (false, _) => "shutdown requested during startup",
@@ -243,12 +244,12 @@ impl Node {
         }
     }
 
-    fn finish_calls(&mut self, finished: Vec<Finished>, now: Instant, disk: &mut dyn Disk) {
-        for over in finished {
-            if over.caller == Caller::Raft {
-                self.raft.handle_result(over.id, over.from, over.result, now, disk, &mut self.outbox);
+    fn finish_calls(&mut self, finished: Vec<CompletedCall>, now: Instant, disk: &mut dyn Disk) {
+        for call in finished {
+            if call.caller == Caller::Raft {
+                self.raft.handle_result(call.id, call.from, call.result, now, disk, &mut self.outbox);
             } else if let Some(broker) = &mut self.broker
-                && broker.handle_result(over, now, disk, &mut self.outbox)
+                && broker.handle_result(call, now, disk, &mut self.outbox)
             {
                 broker.replica.shutdown(disk, &mut self.outbox);
             }
@@ -260,7 +261,7 @@ impl Node {
     fn drain(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         loop {
             if let Some(broker) = &mut self.broker {
-                broker.coordinate(now, disk, &mut self.outbox);
+                broker.update_coordinators(now, disk, &mut self.outbox);
             }
             let outbox = std::mem::take(&mut self.outbox);
             let was_quiet = outbox.list.is_empty();
@@ -280,15 +281,15 @@ impl Node {
 
     fn send(&mut self, outgoing: Outgoing, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         match outgoing {
-            Outgoing::Fact(fact) => out.observe(fact),
+            Outgoing::Event(observation) => out.observe(observation),
             Outgoing::Reply { to, mut response } => {
                 self.throttle(to, Some(&mut response), now, out);
                 self.server.reply(to, &response, out);
                 let next = self.server.next(to.connection, out);
                 self.dispatch_next(next, now, disk);
             }
-            Outgoing::ReplyWritten { to, body } => {
-                self.server.reply_written(to, &body, out);
+            Outgoing::ReplyEncoded { to, body } => {
+                self.server.reply_encoded(to, &body, out);
                 let next = self.server.next(to.connection, out);
                 self.dispatch_next(next, now, disk);
             }
@@ -327,16 +328,16 @@ impl Node {
 
     fn handle_raft_event(&mut self, event: RaftEvent, now: Instant, disk: &mut dyn Disk) {
         match event {
-            RaftEvent::Committed(batch) => self.committed(batch, now, disk),
+            RaftEvent::Committed(batch) => self.on_batch_committed(batch, now, disk),
             RaftEvent::SnapshotLoaded(snapshot) => self.snapshot_loaded(&snapshot, now, disk),
             RaftEvent::BecameLeader { epoch } => {
                 if let Some(controller) = &mut self.controller {
-                    controller.became_leader(epoch, now, &mut self.raft, &mut self.outbox);
+                    controller.on_election(epoch, now, &mut self.raft, &mut self.outbox);
                 }
             }
             RaftEvent::Resigned { .. } => {
                 if let Some(controller) = &mut self.controller {
-                    controller.resigned(now, &mut self.outbox);
+                    controller.on_resignation(now, &mut self.outbox);
                 }
             }
             RaftEvent::LeaderChanged { leader, .. } => {

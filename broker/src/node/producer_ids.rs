@@ -11,11 +11,11 @@ use crate::wire::{NO_ERROR, Response};
 
 /// The base of this module's call ids, which keeps them distinct from other calls of [`Caller::Forward`].
 const FIRST_CALL: u64 = 1 << 63;
-const RETRY: Duration = Duration::from_millis(50);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// This broker's current block of producer ids, and the requests waiting for an id.
 #[derive(Debug)]
-pub struct ProducerIds {
+pub struct ProducerIdManager {
     node_id: NodeId,
     request_timeout: Duration,
     next: ProducerId,
@@ -23,22 +23,22 @@ pub struct ProducerIds {
     waiting: VecDeque<ReplyTo>,
     /// Whether the transaction coordinator needed a producer id when none was left, so a new block is
     /// required.
-    is_missed: bool,
+    is_exhausted: bool,
     in_flight: Option<u64>,
     next_call: u64,
     retry_at: Option<Instant>,
 }
 
-impl ProducerIds {
+impl ProducerIdManager {
     /// Creates a producer id manager that has no block of ids yet.
     pub fn new(node_id: NodeId, request_timeout: Duration) -> Self {
-        ProducerIds {
+        ProducerIdManager {
             node_id,
             request_timeout,
             next: 0,
             end: 0,
             waiting: VecDeque::new(),
-            is_missed: false,
+            is_exhausted: false,
             in_flight: None,
             next_call: FIRST_CALL,
             retry_at: None,
@@ -61,15 +61,15 @@ impl ProducerIds {
     /// requested.
     pub fn take(&mut self) -> Option<ProducerId> {
         let id = self.next;
-        self.is_missed = id >= self.end;
-        (!self.is_missed).then(|| {
+        self.is_exhausted = id >= self.end;
+        (!self.is_exhausted).then(|| {
             self.next += 1;
             id
         })
     }
 
-    fn is_wanted(&self) -> bool {
-        self.is_missed || !self.waiting.is_empty()
+    fn needs_block(&self) -> bool {
+        self.is_exhausted || !self.waiting.is_empty()
     }
 
     /// Drops the waiting requests of a closed client connection.
@@ -82,7 +82,7 @@ impl ProducerIds {
     /// controller.
     pub fn poll(&mut self, controller: Option<NodeId>, epoch: BrokerEpoch, now: Instant, out: &mut Outbox) {
         self.retry_at = self.retry_at.filter(|at| *at > now);
-        let (Some(to), true, None, None) = (controller, self.is_wanted(), self.in_flight, self.retry_at)
+        let (Some(to), true, None, None) = (controller, self.needs_block(), self.in_flight, self.retry_at)
         else {
             return;
         };
@@ -113,16 +113,16 @@ impl ProducerIds {
             {
                 self.next = block.producer_id_start.0;
                 self.end = self.next + i64::from(block.producer_id_len);
-                self.is_missed = false;
+                self.is_exhausted = false;
                 self.serve(out);
             }
-            _ => self.retry_at = Some(now + RETRY),
+            _ => self.retry_at = Some(now + RETRY_BACKOFF),
         }
     }
 
     /// Returns when the failed block request is retried.
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.retry_at.filter(|_| self.is_wanted())
+        self.retry_at.filter(|_| self.needs_block())
     }
 
     fn serve(&mut self, out: &mut Outbox) {
@@ -144,13 +144,14 @@ mod tests {
     /// Regression test: an isolated broker kept returning an expired backoff as its next deadline.
     #[test]
     fn an_expired_backoff_is_not_a_deadline_even_without_a_controller() {
-        let (mut ids, mut out) = (ProducerIds::new(NodeId(1), Duration::from_secs(30)), Outbox::default());
+        let (mut ids, mut out) =
+            (ProducerIdManager::new(NodeId(1), Duration::from_secs(30)), Outbox::default());
         let to = reply_to(ApiKey::InitProducerId, 5, Listener::Client);
         ids.init(to, &mut out);
         ids.poll(Some(NodeId(9)), 1, Instant(0), &mut out);
         ids.handle_result(FIRST_CALL + 1, Err(CallError::TimedOut), Instant(0), &mut out);
         let due = ids.next_deadline().expect("a retry is scheduled");
-        assert_eq!(due, Instant(0) + RETRY);
+        assert_eq!(due, Instant(0) + RETRY_BACKOFF);
         ids.poll(None, 1, due, &mut out);
         assert_eq!(ids.next_deadline(), None);
         ids.poll(Some(NodeId(9)), 1, due, &mut out);

@@ -4,7 +4,7 @@ use super::api;
 use super::broker_role::BrokerRole;
 use super::describe_client_quotas::describe_client_quotas;
 use super::describe_configs::{describe_configs, list_config_resources};
-use super::describe_logs::describe_producers;
+use super::describe_producers::describe_producers;
 use super::describe_topics::describe_topic_partitions;
 use super::find_coordinator::{find_coordinator, missing_topic};
 use super::node::Node;
@@ -51,14 +51,14 @@ impl Node {
             (Some(Component::Groups), _, Some(broker)) => {
                 let client = self.server.client_id(to.connection);
                 let missing = broker.handle_group_request(to, request, client, now, disk, out);
-                broker.topics.make_for_streams(&missing, broker.controller, &self.config.broker, out);
+                broker.topics.create_for_streams(&missing, broker.controller, &self.config.broker, out);
             }
             (Some(Component::Transactions), _, Some(broker)) => {
                 broker.handle_transaction_request(to, request, now, disk, out);
                 broker.poll(now, out);
             }
             (Some(Component::Relay), _, Some(broker)) => {
-                broker.forwarder.relay(to, request, broker.controller, out);
+                broker.forwarder.forward(to, request, broker.controller, out);
             }
             _ => out.list.push(Outgoing::Disconnect { to }),
         }
@@ -77,11 +77,11 @@ impl Node {
                 out.reply(to, api::api_versions(to.listener, to.api_version, self.image()))
             }
             Request::DescribeQuorum(request) => {
-                let mut answer = self.raft.describe_quorum(&request, &self.config.voters, now);
+                let mut response = self.raft.describe_quorum(&request, &self.config.voters, now);
                 if to.api_version < 2 {
-                    super::forward::without_disks_and_listeners(&mut answer);
+                    super::forward::clear_v2_quorum_fields(&mut response);
                 }
-                out.reply(to, answer);
+                out.reply(to, response);
             }
             request => self.raft.handle_request(to, request, now, disk, out),
         }
@@ -103,7 +103,7 @@ impl Node {
         let Some(broker) = &mut self.broker else { return out.list.push(Outgoing::Disconnect { to }) };
         match request {
             Request::Produce(request) => broker.produce(to, *request, now, disk, out),
-            Request::TxnOffsetCommit(request) => broker.commit_in_transaction(to, *request, now, disk, out),
+            Request::TxnOffsetCommit(request) => broker.txn_offset_commit(to, *request, now, disk, out),
             Request::Fetch(request) => {
                 let client = self.server.client_id(to.connection);
                 broker.with_replica(now, disk, out, |replica, scope| {
@@ -120,8 +120,8 @@ impl Node {
             }
             Request::Metadata(request) => {
                 let (image, config) = (&broker.image, &self.config.broker);
-                broker.topics.make_missing(&request, image, broker.controller, config, out);
-                broker.metadata_cache.answer(to, *request, &self.config.cluster_id, image, out);
+                broker.topics.create_missing(&request, image, broker.controller, config, out);
+                broker.metadata_cache.respond(to, *request, &self.config.cluster_id, image, out);
             }
             Request::AlterReplicaLogDirs(request) => {
                 broker.with_replica(now, disk, out, |replica, scope| {
@@ -141,7 +141,7 @@ impl Node {
             Request::FindCoordinator(request) => {
                 if let Some(topic) = missing_topic(&request, &broker.image) {
                     let name = TopicName(StrBytes::from_static_str(topic));
-                    broker.topics.make(&[name], broker.controller, &self.config.broker, out);
+                    broker.topics.create(&[name], broker.controller, &self.config.broker, out);
                 }
                 find_coordinator(to, &request, &broker.image, out);
             }
@@ -157,15 +157,15 @@ impl Node {
 fn describe(request: &Request, version: i16, broker: &BrokerRole, config: &NodeConfig) -> Option<Response> {
     let image = &broker.image;
     Some(match request {
-        Request::DescribeCluster(asked) => {
-            api::describe_cluster(asked, config, image, broker.controller).into()
+        Request::DescribeCluster(body) => {
+            api::describe_cluster(body, config, image, broker.controller).into()
         }
-        Request::DescribeConfigs(asked) => describe_configs(asked, config, image).into(),
-        Request::ListConfigResources(asked) => list_config_resources(asked, version, image).into(),
-        Request::DescribeClientQuotas(asked) => describe_client_quotas(asked, &image.client_quotas).into(),
-        Request::DescribeTopicPartitions(asked) => describe_topic_partitions(asked, image).into(),
-        Request::DescribeLogDirs(asked) => broker.replica.describe_log_dirs(asked).into(),
-        Request::DescribeProducers(asked) => describe_producers(asked, &broker.replica, image).into(),
-        other => super::security::answer(other)?,
+        Request::DescribeConfigs(body) => describe_configs(body, config, image).into(),
+        Request::ListConfigResources(body) => list_config_resources(body, version, image).into(),
+        Request::DescribeClientQuotas(body) => describe_client_quotas(body, &image.client_quotas).into(),
+        Request::DescribeTopicPartitions(body) => describe_topic_partitions(body, image).into(),
+        Request::DescribeLogDirs(body) => broker.replica.describe_log_dirs(body).into(),
+        Request::DescribeProducers(body) => describe_producers(body, &broker.replica, image).into(),
+        other => super::security::handle_request(other)?,
     })
 }

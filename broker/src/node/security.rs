@@ -11,22 +11,22 @@ use crate::wire::{ErrorCode, Request, Response};
 
 /// Returns SECURITY_DISABLED for an ACL request, RESOURCE_NOT_FOUND for each requested SCRAM user, and `None`
 /// for any other request.
-pub(super) fn answer(request: &Request) -> Option<Response> {
-    let (code, why) = (ErrorCode::SecurityDisabled.code(), Some(text("This cluster has no authorizer.")));
+pub(super) fn handle_request(request: &Request) -> Option<Response> {
+    let (code, message) = (ErrorCode::SecurityDisabled.code(), Some(text("This cluster has no authorizer.")));
     Some(match request {
         Request::DescribeAcls(_) => {
-            DescribeAclsResponse::default().with_error_code(code).with_error_message(why).into()
+            DescribeAclsResponse::default().with_error_code(code).with_error_message(message).into()
         }
-        Request::CreateAcls(asked) => {
-            let refused = AclCreationResult::default().with_error_code(code).with_error_message(why);
-            CreateAclsResponse::default().with_results(vec![refused; asked.creations.len()]).into()
+        Request::CreateAcls(body) => {
+            let refused = AclCreationResult::default().with_error_code(code).with_error_message(message);
+            CreateAclsResponse::default().with_results(vec![refused; body.creations.len()]).into()
         }
-        Request::DeleteAcls(asked) => {
-            let refused = DeleteAclsFilterResult::default().with_error_code(code).with_error_message(why);
-            DeleteAclsResponse::default().with_filter_results(vec![refused; asked.filters.len()]).into()
+        Request::DeleteAcls(body) => {
+            let refused = DeleteAclsFilterResult::default().with_error_code(code).with_error_message(message);
+            DeleteAclsResponse::default().with_filter_results(vec![refused; body.filters.len()]).into()
         }
-        Request::DescribeUserScramCredentials(asked) => {
-            let results = asked.users.iter().flatten().map(|user| {
+        Request::DescribeUserScramCredentials(body) => {
+            let results = body.users.iter().flatten().map(|user| {
                 DescribeUserScramCredentialsResult::default()
                     .with_user(user.name.clone())
                     .with_error_code(ErrorCode::ResourceNotFound.code())

@@ -18,20 +18,20 @@ use crate::wire::{self, ApiKey, Request, Response, StrBytes, WireError};
 const LENGTH_PREFIX: usize = 4;
 
 #[derive(Debug)]
-struct Accepted {
+struct IncomingConnection {
     listener: Listener,
     /// `client.id` of the last request.
     client_id: Option<StrBytes>,
     /// Size of the last request without its length prefix.
     request_bytes: usize,
     /// The request in progress. While it is set the channel is muted.
-    busy: Option<ReplyTo>,
+    in_progress: Option<ReplyTo>,
     waiting: VecDeque<Bytes>,
 }
 
 /// What to do with the next frame of a connection.
 #[derive(Debug)]
-pub enum Next {
+pub enum NextRequest {
     /// There is no request to handle: the channel is muted, unknown or empty.
     Nothing,
     /// A request to handle. The channel is muted until [`Server::reply`].
@@ -41,7 +41,7 @@ pub enum Next {
 /// The connections that peers opened to this node.
 #[derive(Debug, Default)]
 pub struct Server {
-    connections: VecMap<ConnectionId, Accepted>,
+    connections: VecMap<ConnectionId, IncomingConnection>,
     /// The throttled channels, each with the time at which it is unmuted.
     throttled: TimerQueue<ConnectionId>,
     /// The client connections accepted during startup, which are not read before [`Server::release`].
@@ -51,8 +51,11 @@ pub struct Server {
 impl Server {
     /// Registers a new incoming connection.
     pub fn accepted(&mut self, connection: ConnectionId, listener: Listener) {
-        let (client_id, request_bytes, busy, waiting) = (None, 0, None, VecDeque::new());
-        self.connections.insert(connection, Accepted { listener, client_id, request_bytes, busy, waiting });
+        let (client_id, request_bytes, in_progress, waiting) = (None, 0, None, VecDeque::new());
+        self.connections.insert(
+            connection,
+            IncomingConnection { listener, client_id, request_bytes, in_progress, waiting },
+        );
     }
 
     /// Returns the `client.id` of the connection's last request, or an empty string if it had none.
@@ -62,7 +65,7 @@ impl Server {
 
     /// Returns the client id (see [`Server::client_id`]) and the size in bytes of the connection's last
     /// request.
-    pub fn asked(&self, connection: ConnectionId) -> (&str, usize) {
+    pub fn last_request(&self, connection: ConnectionId) -> (&str, usize) {
         let bytes = self.connections.get(&connection).map_or(0, |accepted| accepted.request_bytes);
         (self.client_id(connection), bytes)
     }
@@ -106,14 +109,14 @@ impl Server {
     }
 
     /// Handles a received frame. One that cannot be decoded closes the connection.
-    pub fn received(&mut self, connection: ConnectionId, frame: Bytes, out: &mut Effects) -> Next {
+    pub fn received(&mut self, connection: ConnectionId, frame: Bytes, out: &mut Effects) -> NextRequest {
         let is_muted = self.is_muted(connection);
-        let Some(accepted) = self.connections.get_mut(&connection) else { return Next::Nothing };
-        if accepted.busy.is_some() || is_muted {
+        let Some(accepted) = self.connections.get_mut(&connection) else { return NextRequest::Nothing };
+        if accepted.in_progress.is_some() || is_muted {
             accepted.waiting.push_back(frame);
-            return Next::Nothing;
+            return NextRequest::Nothing;
         }
-        self.open(connection, frame, out)
+        self.decode_request(connection, frame, out)
     }
 
     /// Sends the response to the request in progress and unmutes the channel. Responses to closed connections
@@ -125,7 +128,7 @@ impl Server {
     }
 
     /// Like [`Server::reply`], but with an already encoded response body.
-    pub fn reply_written(&mut self, to: ReplyTo, body: &[u8], out: &mut Effects) {
+    pub fn reply_encoded(&mut self, to: ReplyTo, body: &[u8], out: &mut Effects) {
         if self.unmute(to) {
             self.send(to, wire::frame_body(to.api_key, to.api_version, to.correlation_id, body), out);
         }
@@ -145,8 +148,8 @@ impl Server {
     /// progress.
     pub fn unmute(&mut self, to: ReplyTo) -> bool {
         match self.connections.get_mut(&to.connection) {
-            Some(accepted) if accepted.busy == Some(to) => {
-                accepted.busy = None;
+            Some(accepted) if accepted.in_progress == Some(to) => {
+                accepted.in_progress = None;
                 true
             }
             _ => false,
@@ -154,15 +157,15 @@ impl Server {
     }
 
     /// Returns the next pipelined request of a channel, unless it is muted.
-    pub fn next(&mut self, connection: ConnectionId, out: &mut Effects) -> Next {
+    pub fn next(&mut self, connection: ConnectionId, out: &mut Effects) -> NextRequest {
         let is_muted = self.is_muted(connection);
-        let Some(accepted) = self.connections.get_mut(&connection) else { return Next::Nothing };
-        if accepted.busy.is_some() || is_muted {
-            return Next::Nothing;
+        let Some(accepted) = self.connections.get_mut(&connection) else { return NextRequest::Nothing };
+        if accepted.in_progress.is_some() || is_muted {
+            return NextRequest::Nothing;
         }
         match accepted.waiting.pop_front() {
-            Some(frame) => self.open(connection, frame, out),
-            None => Next::Nothing,
+            Some(frame) => self.decode_request(connection, frame, out),
+            None => NextRequest::Nothing,
         }
     }
 
@@ -173,8 +176,8 @@ impl Server {
         }
     }
 
-    fn open(&mut self, connection: ConnectionId, frame: Bytes, out: &mut Effects) -> Next {
-        let Some(accepted) = self.connections.get_mut(&connection) else { return Next::Nothing };
+    fn decode_request(&mut self, connection: ConnectionId, frame: Bytes, out: &mut Effects) -> NextRequest {
+        let Some(accepted) = self.connections.get_mut(&connection) else { return NextRequest::Nothing };
         accepted.request_bytes = frame.len().saturating_sub(LENGTH_PREFIX);
         match wire::decode_request(frame) {
             Ok((head, request)) => {
@@ -186,8 +189,8 @@ impl Server {
                     listener: accepted.listener,
                 };
                 accepted.client_id = head.client_id;
-                accepted.busy = Some(to);
-                Next::Request { to, request }
+                accepted.in_progress = Some(to);
+                NextRequest::Request { to, request }
             }
             Err(WireError::UnsupportedVersion { api_key: ApiKey::ApiVersions, correlation_id, .. }) => {
                 match wire::unsupported_version_response(correlation_id) {
@@ -199,7 +202,7 @@ impl Server {
             Err(error) => {
                 tracing::debug!(%error, %connection, "closing a connection on an unreadable frame");
                 self.disconnect(connection, out);
-                Next::Nothing
+                NextRequest::Nothing
             }
         }
     }
@@ -227,13 +230,13 @@ mod tests {
     fn pipelined_requests_wait_for_the_previous_response() {
         let (mut server, connection) = server();
         let mut out = Effects::default();
-        let Next::Request { to, .. } = server.received(connection, frame(1), &mut out) else {
+        let NextRequest::Request { to, .. } = server.received(connection, frame(1), &mut out) else {
             panic!("first")
         };
-        assert!(matches!(server.received(connection, frame(2), &mut out), Next::Nothing));
-        assert!(matches!(server.next(connection, &mut out), Next::Nothing));
+        assert!(matches!(server.received(connection, frame(2), &mut out), NextRequest::Nothing));
+        assert!(matches!(server.next(connection, &mut out), NextRequest::Nothing));
         server.reply(to, &ApiVersionsResponse::default().into(), &mut out);
-        let Next::Request { to, .. } = server.next(connection, &mut out) else { panic!("second") };
+        let NextRequest::Request { to, .. } = server.next(connection, &mut out) else { panic!("second") };
         assert_eq!((to.correlation_id, out.list.len()), (2, 1));
     }
 
@@ -241,15 +244,15 @@ mod tests {
     fn a_throttled_connection_is_read_again_when_its_time_is_over() {
         let (mut server, connection) = server();
         let mut out = Effects::default();
-        let Next::Request { to, .. } = server.received(connection, frame(1), &mut out) else {
+        let NextRequest::Request { to, .. } = server.received(connection, frame(1), &mut out) else {
             panic!("first")
         };
         server.throttle(connection, Instant(500));
         server.reply(to, &ApiVersionsResponse::default().into(), &mut out);
-        assert!(matches!(server.received(connection, frame(2), &mut out), Next::Nothing));
+        assert!(matches!(server.received(connection, frame(2), &mut out), NextRequest::Nothing));
         assert_eq!((server.pop_throttled(Instant(499)), server.next_deadline()), (None, Some(Instant(500))));
         assert_eq!(server.pop_throttled(Instant(500)), Some(connection));
-        assert!(matches!(server.next(connection, &mut out), Next::Request { .. }));
+        assert!(matches!(server.next(connection, &mut out), NextRequest::Request { .. }));
         server.throttle(connection, Instant(900));
         server.disconnect(connection, &mut out);
         assert_eq!(server.next_deadline(), None);
@@ -260,17 +263,17 @@ mod tests {
         let (mut server, connection) = server();
         let mut out = Effects::default();
         let garbage = Bytes::from_static(&[0, 0, 0, 4, 0x7f, 0x7f, 0, 0]);
-        assert!(matches!(server.received(connection, garbage, &mut out), Next::Nothing));
+        assert!(matches!(server.received(connection, garbage, &mut out), NextRequest::Nothing));
         assert!(matches!(out.list[..], [Effect::Close { .. }]));
     }
 
     #[test]
-    fn an_unknown_version_of_api_versions_is_answered_in_the_v0_layout() {
+    fn an_unknown_version_of_api_versions_gets_a_v0_response() {
         let (mut server, connection) = server();
         let mut out = Effects::default();
         let mut bytes = BytesMut::from(&frame(9)[..]);
         bytes[6..8].copy_from_slice(&77i16.to_be_bytes());
-        assert!(matches!(server.received(connection, bytes.freeze(), &mut out), Next::Nothing));
+        assert!(matches!(server.received(connection, bytes.freeze(), &mut out), NextRequest::Nothing));
         let [Effect::Send { frame, .. }] = &out.list[..] else { panic!("expected one response") };
         let (correlation, response) = wire::decode_response(ApiKey::ApiVersions, 0, frame.clone()).unwrap();
         let Response::ApiVersions(response) = response else { panic!("ApiVersions") };

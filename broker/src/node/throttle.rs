@@ -23,16 +23,16 @@ impl Node {
         }
         let throttled = match (to.api_key, response) {
             (ApiKey::Produce, response) => {
-                let (client, bytes) = self.server.asked(to.connection);
+                let (client, bytes) = self.server.last_request(to.connection);
                 let throttled = broker.producer_quota.record(client, bytes, quotas, now);
                 out.observe(broker.producer_quota.observation(client, bytes, throttled));
-                if let Some(Response::Produce(answer)) = response {
-                    answer.throttle_time_ms = throttled.as_millis() as i32;
+                if let Some(Response::Produce(body)) = response {
+                    body.throttle_time_ms = throttled.as_millis() as i32;
                 }
                 throttled
             }
-            (_, Some(Response::Fetch(answer))) => {
-                Duration::from_millis(u64::from(answer.throttle_time_ms.unsigned_abs()))
+            (_, Some(Response::Fetch(body))) => {
+                Duration::from_millis(u64::from(body.throttle_time_ms.unsigned_abs()))
             }
             _ => Duration::ZERO,
         };

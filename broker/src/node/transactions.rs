@@ -5,7 +5,7 @@ use super::coordinators::InternalLog;
 use crate::io::Disk;
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
 use crate::time::Instant;
-use crate::transaction::{Scope, TRANSACTION_STATE_TOPIC, TransactionCoordinator};
+use crate::transaction::{CoordinatorContext, TRANSACTION_STATE_TOPIC, TransactionCoordinator};
 use crate::wire::Request;
 
 impl BrokerRole {
@@ -16,17 +16,20 @@ impl BrokerRole {
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
-        call: impl FnOnce(&mut TransactionCoordinator, &mut Scope<'_>),
+        call: impl FnOnce(&mut TransactionCoordinator, &mut CoordinatorContext<'_>),
     ) {
         let (topic, replica, image) = (TRANSACTION_STATE_TOPIC, &mut self.replica, &self.image);
         let mut log = InternalLog { topic, replica, image, now, disk };
         let mut new_producer_id = || self.producer_ids.take();
         let new_producer_id = &mut new_producer_id;
-        call(&mut self.transactions, &mut Scope { log: &mut log, new_producer_id, image, now, out });
+        call(
+            &mut self.transactions,
+            &mut CoordinatorContext { log: &mut log, new_producer_id, image, now, out },
+        );
     }
 
     /// Runs the transaction coordinator's timers that are due.
-    pub(super) fn transactions_due(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
+    pub(super) fn handle_transaction_timers(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if self.transactions.next_deadline().is_some_and(|at| at <= now) {
             self.with_transactions(now, disk, out, TransactionCoordinator::handle_timer);
         }

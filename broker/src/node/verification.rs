@@ -32,15 +32,15 @@ const ABORTABLE_PRODUCE_VERSION: i16 = 11;
 
 /// A request that is waiting for verification.
 #[derive(Debug)]
-enum Held {
+enum HeldRequest {
     Produce(ProduceRequest),
     Commit(TxnOffsetCommitRequest),
 }
 
 #[derive(Debug)]
-struct Waiting {
+struct PendingVerification {
     to: ReplyTo,
-    request: Held,
+    request: HeldRequest,
     /// Whether the leader adds the partitions to the transaction (`transaction.version` 2) instead of only
     /// verifying them.
     is_adding: bool,
@@ -52,7 +52,7 @@ struct Waiting {
 pub(super) struct Verifications {
     timeout: Duration,
     last_call: u64,
-    waiting: VecMap<u64, Waiting>,
+    waiting: VecMap<u64, PendingVerification>,
 }
 
 impl Verifications {
@@ -68,13 +68,13 @@ impl Verifications {
 
     /// Sends AddPartitionsToTxn to the transaction coordinator. Returns the request back if there is no
     /// coordinator.
-    fn ask(
+    fn send_request(
         &mut self,
         id: &str,
-        waiting: Waiting,
+        waiting: PendingVerification,
         image: &MetadataImage,
         out: &mut Outbox,
-    ) -> Option<Waiting> {
+    ) -> Option<PendingVerification> {
         let Some((to, ..)) = coordinator_of(id, TRANSACTION_STATE_TOPIC, image) else { return Some(waiting) };
         self.last_call += 1;
         out.call(Call {
@@ -172,9 +172,9 @@ impl BrokerRole {
             false => self.replica.verifications(&request, to.api_version, &self.image),
         };
         let is_adding = to.api_version >= ADDING_PRODUCE_VERSION;
-        self.hold(
+        self.verify_and_execute(
             &id,
-            Waiting { to, request: Held::Produce(request), is_adding, verifications },
+            PendingVerification { to, request: HeldRequest::Produce(request), is_adding, verifications },
             now,
             disk,
             out,
@@ -183,7 +183,7 @@ impl BrokerRole {
 
     /// Handles a TxnOffsetCommit request: verifies its transaction if needed, then passes it to the group
     /// coordinator.
-    pub fn commit_in_transaction(
+    pub fn txn_offset_commit(
         &mut self,
         to: ReplyTo,
         request: TxnOffsetCommitRequest,
@@ -193,10 +193,10 @@ impl BrokerRole {
     ) {
         let id = request.transactional_id.clone();
         // A request that commits no offsets opens no transaction.
-        let has_any = request.topics.iter().any(|asked| {
-            let known = self.image.topic_by_name(&asked.name);
+        let has_any = request.topics.iter().any(|requested| {
+            let known = self.image.topic_by_name(&requested.name);
             known.is_some_and(|known| {
-                asked.partitions.iter().any(|one| known.partitions.contains_key(&one.partition_index))
+                requested.partitions.iter().any(|one| known.partitions.contains_key(&one.partition_index))
             })
         });
         let topic = self.image.topic_by_name(OFFSETS_TOPIC).filter(|_| has_any);
@@ -209,9 +209,9 @@ impl BrokerRole {
         });
         let verifications = verification.into_iter().collect();
         let is_adding = to.api_version >= ADDING_COMMIT_VERSION;
-        self.hold(
+        self.verify_and_execute(
             &id,
-            Waiting { to, request: Held::Commit(request), is_adding, verifications },
+            PendingVerification { to, request: HeldRequest::Commit(request), is_adding, verifications },
             now,
             disk,
             out,
@@ -220,9 +220,16 @@ impl BrokerRole {
 
     /// Executes a request immediately if it opens no transaction, and otherwise once the coordinator has
     /// responded.
-    fn hold(&mut self, id: &str, waiting: Waiting, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
+    fn verify_and_execute(
+        &mut self,
+        id: &str,
+        waiting: PendingVerification,
+        now: Instant,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) {
         if waiting.verifications.is_empty() {
-            return self.dispatch_next(
+            return self.execute_verified(
                 waiting.to,
                 waiting.request,
                 &VerificationResults::new(),
@@ -231,16 +238,16 @@ impl BrokerRole {
                 out,
             );
         }
-        if let Some(waiting) = self.verifications.ask(id, waiting, &self.image, out) {
+        if let Some(waiting) = self.verifications.send_request(id, waiting, &self.image, out) {
             let error = Err(ErrorCode::CoordinatorNotAvailable);
             let verified =
                 waiting.verifications.iter().map(|verification| (verification.key, error)).collect();
-            self.dispatch_next(waiting.to, waiting.request, &verified, now, disk, out);
+            self.execute_verified(waiting.to, waiting.request, &verified, now, disk, out);
         }
     }
 
     /// Handles the result of a verification call and executes the request that waited for it.
-    pub fn opened(
+    pub fn on_verification_result(
         &mut self,
         call: u64,
         result: CallResult,
@@ -249,7 +256,7 @@ impl BrokerRole {
         out: &mut Outbox,
     ) {
         let Some(waiting) = self.verifications.waiting.remove(&call) else { return };
-        let Waiting { to, request, is_adding, mut verifications } = waiting;
+        let PendingVerification { to, request, is_adding, mut verifications } = waiting;
         if is_adding {
             // The previous transaction may have ended in this partition meanwhile. Its records had an older
             // producer epoch, so they cannot be confused with these.
@@ -257,28 +264,28 @@ impl BrokerRole {
                 verification.guard = self.replica.guard(&verification.key, verification.producer.0)
             });
         }
-        self.dispatch_next(to, request, &results_of(&verifications, result), now, disk, out);
+        self.execute_verified(to, request, &results_of(&verifications, result), now, disk, out);
     }
 
-    fn dispatch_next(
+    fn execute_verified(
         &mut self,
         to: ReplyTo,
-        request: Held,
+        request: HeldRequest,
         verified: &VerificationResults,
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
         match request {
-            Held::Produce(request) => {
-                let told =
+            HeldRequest::Produce(request) => {
+                let map_error =
                     |result: &Result<_, _>| result.map_err(|error| produce_error(error, to.api_version));
-                let verified = verified.iter().map(|(key, result)| (*key, told(result))).collect();
+                let verified = verified.iter().map(|(key, result)| (*key, map_error(result))).collect();
                 self.with_replica(now, disk, out, |replica, scope| {
                     replica.produce(to, request, &verified, scope)
                 });
             }
-            Held::Commit(request) => {
+            HeldRequest::Commit(request) => {
                 let producer = (request.producer_id.0, request.producer_epoch);
                 let result = verified.iter().next().map_or(Ok(()), |(key, result)| {
                     let is_late = self

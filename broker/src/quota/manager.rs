@@ -11,7 +11,7 @@ use crate::trace::Observation;
 const ANONYMOUS: &str = "ANONYMOUS";
 
 /// The user and client id that share a rate. Each is empty if the applicable quota is not scoped to it.
-type Sharers = (&'static str, String);
+type RateKey = (&'static str, String);
 
 /// The tracker of clients' byte rates, which computes their throttle times (`ClientQuotaManager`).
 ///
@@ -21,7 +21,7 @@ type Sharers = (&'static str, String);
 pub struct ClientQuotaManager {
     key: QuotaKey,
     window: Window,
-    rates: VecMap<Sharers, Rate>,
+    rates: VecMap<RateKey, Rate>,
 }
 
 impl ClientQuotaManager {
@@ -37,13 +37,13 @@ impl ClientQuotaManager {
     /// Records `bytes` and returns the client's throttle time, which is zero if it is within its quota or has
     /// none.
     pub fn record(&mut self, client_id: &str, bytes: usize, quotas: &ClientQuotas, now: Instant) -> Duration {
-        let Some((sharers, limit)) = self.quota(client_id, quotas) else { return Duration::ZERO };
+        let Some((rate_key, limit)) = self.quota(client_id, quotas) else { return Duration::ZERO };
         let window = self.window;
-        if !self.rates.contains_key(&sharers) {
+        if !self.rates.contains_key(&rate_key) {
             // An idle rate is equivalent to a new one, so drop it.
             self.rates.retain(|_, rate| !rate.is_idle(window, now));
         }
-        let rate = self.rates.entry(sharers).or_default();
+        let rate = self.rates.entry(rate_key).or_default();
         rate.record(bytes as i64, window, now);
         rate.throttle_time(limit, window, now)
     }
@@ -59,8 +59,8 @@ impl ClientQuotaManager {
     ) -> Duration {
         let throttled = self.record(client_id, bytes, quotas, now);
         if !throttled.is_zero()
-            && let Some((sharers, _)) = self.quota(client_id, quotas)
-            && let Some(rate) = self.rates.get_mut(&sharers)
+            && let Some((rate_key, _)) = self.quota(client_id, quotas)
+            && let Some(rate) = self.rates.get_mut(&rate_key)
         {
             rate.record(-(bytes as i64), self.window, now);
         }
@@ -75,13 +75,13 @@ impl ClientQuotaManager {
 
     /// Returns the largest response in bytes that would not always be throttled, or `None` if the client has
     /// no quota.
-    pub fn max_at_once(&self, client_id: &str, quotas: &ClientQuotas) -> Option<usize> {
+    pub fn max_response_bytes(&self, client_id: &str, quotas: &ClientQuotas) -> Option<usize> {
         let (_, limit) = self.quota(client_id, quotas)?;
         Some(usize::try_from(self.window.burst(limit)).unwrap_or(usize::MAX))
     }
 
     /// Returns the quota that applies to a client, and the entity that shares it.
-    fn quota(&self, client_id: &str, quotas: &ClientQuotas) -> Option<(Sharers, i64)> {
+    fn quota(&self, client_id: &str, quotas: &ClientQuotas) -> Option<(RateKey, i64)> {
         let limit = |(entity, limits): (_, &VecMap<QuotaKey, Quota>)| {
             Some((entity, limits.get(&self.key)?.get() as i64))
         };
@@ -123,12 +123,12 @@ mod tests {
         let manager = manager();
         assert_eq!(manager.quota("p", &quotas), Some((("", "p".into()), 2)));
         assert_eq!(manager.quota("q", &quotas), Some((("", "q".into()), 1)));
-        assert_eq!(manager.max_at_once("p", &quotas), Some(20));
+        assert_eq!(manager.max_response_bytes("p", &quotas), Some(20));
         assert_eq!(manager.quota("p", &ClientQuotas::new()), None);
     }
 
     #[test]
-    fn clients_share_the_quota_of_their_user_and_have_one_each_by_default() {
+    fn a_user_quota_spans_its_clients_and_a_default_quota_is_per_client() {
         use QuotaName::*;
         let throttled = |entity: QuotaEntity| {
             let mut manager = manager();
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_sent_does_not_count() {
+    fn unsent_bytes_do_not_count() {
         let quotas = ClientQuotas::from_iter([(
             entity(QuotaName::Any, QuotaName::Default),
             limits(QuotaKey::ProducerByteRate, 1_000),

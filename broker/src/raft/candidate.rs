@@ -43,18 +43,18 @@ mod tests {
     /// it sent.
     fn candidate() -> (Harness, Vec<crate::rpc::Call>) {
         let mut harness = Harness::new(1);
-        let asked = calls(&harness.tick());
-        harness.voted(&asked[0], 0, true);
-        let asked = calls(&harness.sync());
-        (harness, asked)
+        let requests = calls(&harness.tick());
+        harness.voted(&requests[0], 0, true);
+        let requests = calls(&harness.sync());
+        (harness, requests)
     }
 
     #[test]
     fn a_losing_candidate_backs_off_and_sends_pre_votes_in_the_same_epoch() {
-        let (mut harness, asked) = candidate();
-        assert_eq!((harness.raft.epoch(), asked.len()), (1, 2));
-        harness.voted(&asked[0], 1, false);
-        harness.voted(&asked[1], 1, false);
+        let (mut harness, requests) = candidate();
+        assert_eq!((harness.raft.epoch(), requests.len()), (1, 2));
+        harness.voted(&requests[0], 1, false);
+        harness.voted(&requests[1], 1, false);
         let again = calls(&harness.tick());
         assert_eq!(again.iter().map(|c| c.to).collect::<Vec<_>>(), [TWO, THREE]);
         assert_eq!(harness.raft.epoch(), 1, "a pre-vote does not bump the epoch");
@@ -65,11 +65,11 @@ mod tests {
 
     #[test]
     fn a_response_from_another_epoch_does_not_count_as_a_vote() {
-        let (mut harness, asked) = candidate();
+        let (mut harness, requests) = candidate();
         let at = Leadership { epoch: 0, leader: None };
-        harness.result(&asked[0], Ok(vote_response(None, at, true).into()));
+        harness.result(&requests[0], Ok(vote_response(None, at, true).into()));
         assert!(!harness.raft.is_leader());
-        harness.voted(&asked[1], 1, true);
+        harness.voted(&requests[1], 1, true);
         harness.sync();
         assert!(harness.raft.is_leader());
         let led = RaftEvent::LeaderChanged { leader: Some(NodeId(1)), epoch: 1 };

@@ -25,7 +25,7 @@ pub struct Progress {
     /// The replica's log end offset at its last fetch.
     pub end: Offset,
     fetched_at: Instant,
-    leader_end_then: Offset,
+    last_fetch_leader_end: Offset,
     /// The last time at which the replica was caught up with the leader.
     pub caught_up_at: Option<Instant>,
 }
@@ -38,7 +38,7 @@ pub struct ReplicaProgress {
 
 /// A read-only view of the state that only the quorum leader has.
 #[derive(Debug, Clone, Copy)]
-pub struct Leading<'a> {
+pub struct LeaderStatus<'a> {
     /// Whether the leader has appended its LeaderChange record.
     pub has_started: bool,
     /// The high watermark, or `None` until the LeaderChange record is committed.
@@ -53,7 +53,7 @@ impl ReplicaProgress {
     ///
     /// The replica is caught up as of now if it has the whole log. It was caught up as of its previous fetch
     /// if it has reached the leader's log end offset of that time (KIP-836).
-    pub fn fetched(
+    pub fn record_fetch(
         &mut self,
         replica: NodeId,
         directory_id: Uuid,
@@ -66,14 +66,14 @@ impl ReplicaProgress {
         let caught_up_at = if offset >= leader_end {
             Some(now)
         } else {
-            let had_all = before.filter(|b| offset >= b.leader_end_then).map(|b| b.fetched_at);
+            let had_all = before.filter(|b| offset >= b.last_fetch_leader_end).map(|b| b.fetched_at);
             had_all.max(before.and_then(|b| b.caught_up_at))
         };
         let progress = Progress {
             directory_id,
             end: offset,
             fetched_at: now,
-            leader_end_then: leader_end,
+            last_fetch_leader_end: leader_end,
             caught_up_at,
         };
         self.replicas.insert(replica, progress);
@@ -101,7 +101,7 @@ fn replica_state(replica: NodeId, end: Offset) -> ReplicaState {
         .with_last_caught_up_timestamp(-1)
 }
 
-fn is_about_the_quorum(request: &DescribeQuorumRequest) -> bool {
+fn is_for_metadata_partition(request: &DescribeQuorumRequest) -> bool {
     let [topic] = request.topics.as_slice() else { return false };
     let [partition] = topic.partitions.as_slice() else { return false };
     topic.topic_name.0.as_str() == METADATA_TOPIC && partition.partition_index == 0
@@ -113,14 +113,14 @@ fn is_about_the_quorum(request: &DescribeQuorumRequest) -> bool {
 pub fn describe_quorum(
     request: &DescribeQuorumRequest,
     endpoints: &VecMap<NodeId, Address>,
-    leading: Option<Leading>,
+    leader_status: Option<LeaderStatus>,
     state: &RaftState,
     now: Instant,
 ) -> DescribeQuorumResponse {
-    if !is_about_the_quorum(request) {
+    if !is_for_metadata_partition(request) {
         return unknown_partitions(request);
     }
-    let Some(leader) = leading else {
+    let Some(leader) = leader_status else {
         return DescribeQuorumResponse::default()
             .with_error_code(ErrorCode::NotLeaderOrFollower.code())
             .with_error_message(None);
@@ -181,7 +181,7 @@ mod tests {
     use super::*;
     use crate::wire::messages::{TopicName, describe_quorum_request as request};
 
-    fn about(topic: &str, partition: i32) -> DescribeQuorumRequest {
+    fn request_for(topic: &str, partition: i32) -> DescribeQuorumRequest {
         let partition = request::PartitionData::default().with_partition_index(partition);
         let topic = request::TopicData::default()
             .with_topic_name(TopicName(StrBytes::from_string(topic.to_owned())))
@@ -199,9 +199,9 @@ mod tests {
         let epoch = harness.elect();
         harness.fetch(4, epoch, 0, 0);
         harness.fetch(2, epoch, 1, epoch);
-        let told = describe(&harness, &about(METADATA_TOPIC, 0));
-        let partition = &told.topics[0].partitions[0];
-        assert_eq!((told.error_code, partition.error_code), (0, 0));
+        let response = describe(&harness, &request_for(METADATA_TOPIC, 0));
+        let partition = &response.topics[0].partitions[0];
+        assert_eq!((response.error_code, partition.error_code), (0, 0));
         assert_eq!((partition.leader_id.0, partition.leader_epoch, partition.high_watermark), (1, epoch, 1));
         let now = harness.now.as_unix_ms();
         let row = |r: &ReplicaState| {
@@ -211,9 +211,11 @@ mod tests {
         assert_eq!(voters, [(1, 1, now, now), (2, 1, now, now), (3, -1, -1, -1)]);
         let observers: Vec<_> = partition.observers.iter().map(row).collect();
         assert_eq!(observers, [(4, 0, now, -1)]);
-        assert_eq!(told.nodes.iter().map(|n| n.node_id.0).collect::<Vec<_>>(), [1, 2, 3]);
+        assert_eq!(response.nodes.iter().map(|n| n.node_id.0).collect::<Vec<_>>(), [1, 2, 3]);
         harness.now = harness.now + OBSERVER_SESSION + Duration::from_millis(1);
-        assert!(describe(&harness, &about(METADATA_TOPIC, 0)).topics[0].partitions[0].observers.is_empty());
+        assert!(
+            describe(&harness, &request_for(METADATA_TOPIC, 0)).topics[0].partitions[0].observers.is_empty()
+        );
     }
 
     #[test]
@@ -221,13 +223,13 @@ mod tests {
         let mut progress = ReplicaProgress::default();
         let two = NodeId(2);
         let caught_up = |p: &ReplicaProgress| p.replicas[&two].caught_up_at;
-        progress.fetched(two, Uuid::nil(), 3, 9, Instant(1));
+        progress.record_fetch(two, Uuid::nil(), 3, 9, Instant(1));
         assert_eq!(caught_up(&progress), None);
-        progress.fetched(two, Uuid::nil(), 9, 12, Instant(2));
+        progress.record_fetch(two, Uuid::nil(), 9, 12, Instant(2));
         assert_eq!(caught_up(&progress), Some(Instant(1)));
-        progress.fetched(two, Uuid::nil(), 10, 12, Instant(3));
+        progress.record_fetch(two, Uuid::nil(), 10, 12, Instant(3));
         assert_eq!(caught_up(&progress), Some(Instant(1)), "the last caught-up time never moves back");
-        progress.fetched(two, Uuid::nil(), 12, 12, Instant(4));
+        progress.record_fetch(two, Uuid::nil(), 12, 12, Instant(4));
         assert_eq!(caught_up(&progress), Some(Instant(4)));
     }
 
@@ -235,11 +237,11 @@ mod tests {
     fn non_leaders_and_other_topics_return_errors() {
         let harness = Harness::new(1);
         let not_leader = ErrorCode::NotLeaderOrFollower.code();
-        assert_eq!(describe(&harness, &about(METADATA_TOPIC, 0)).error_code, not_leader);
+        assert_eq!(describe(&harness, &request_for(METADATA_TOPIC, 0)).error_code, not_leader);
         let unknown = ErrorCode::UnknownTopicOrPartition.code();
-        for asked in [about("orders", 0), about(METADATA_TOPIC, 1)] {
-            let told = describe(&harness, &asked);
-            assert_eq!((told.error_code, told.topics[0].partitions[0].error_code), (0, unknown));
+        for request in [request_for("orders", 0), request_for(METADATA_TOPIC, 1)] {
+            let response = describe(&harness, &request);
+            assert_eq!((response.error_code, response.topics[0].partitions[0].error_code), (0, unknown));
         }
         assert_eq!(describe(&harness, &DescribeQuorumRequest::default()).topics, []);
     }

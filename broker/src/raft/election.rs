@@ -1,8 +1,8 @@
 //! One round of Vote requests to all voters, for a pre-vote or a real vote.
 
-use super::answer::Answer;
 use super::messages::{Candidacy, vote_request, with_voter_directory};
 use super::peer_calls::PeerCalls;
+use super::response::RaftResponse;
 use super::state::RaftState;
 use super::voters::majority;
 use crate::collections::{VecMap, VecSet};
@@ -46,7 +46,7 @@ impl Election {
     }
 
     /// Sends a Vote request to every voter for which one is due.
-    pub fn ask(&mut self, pre_vote: bool, state: &mut RaftState, now: Instant) {
+    pub fn request_votes(&mut self, pre_vote: bool, state: &mut RaftState, now: Instant) {
         let candidacy = Candidacy {
             candidate: state.me,
             epoch: state.quorum.epoch,
@@ -64,15 +64,21 @@ impl Election {
 
     /// Counts a Vote response from the current epoch. If there was no usable response, or the request failed
     /// as a whole, it is retried after a backoff.
-    pub fn on_answer(&mut self, voter: NodeId, answer: Option<Answer>, state: &RaftState, now: Instant) {
-        match answer {
-            Some(Answer::Vote(head, granted))
-                if head.leadership.is_some_and(|told| told.epoch == state.quorum.epoch)
+    pub fn on_response(
+        &mut self,
+        voter: NodeId,
+        response: Option<RaftResponse>,
+        state: &RaftState,
+        now: Instant,
+    ) {
+        match response {
+            Some(RaftResponse::Vote(head, granted))
+                if head.leadership.is_some_and(|reported| reported.epoch == state.quorum.epoch)
                     && (granted || head.error == NO_ERROR) =>
             {
                 self.record(voter, granted);
             }
-            _ => self.calls.again(voter, now + state.timing.retry_backoff),
+            _ => self.calls.retry_at(voter, now + state.timing.retry_backoff),
         }
     }
 

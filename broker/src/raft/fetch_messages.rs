@@ -105,7 +105,11 @@ pub enum FetchOutcome {
 }
 
 /// Builds a Fetch response. `high_watermark` is `None` while a new leader has not established one (KIP-595).
-pub fn fetch_response(answer: FetchOutcome, at: Leadership, high_watermark: Option<Offset>) -> FetchResponse {
+pub fn fetch_response(
+    outcome: FetchOutcome,
+    at: Leadership,
+    high_watermark: Option<Offset>,
+) -> FetchResponse {
     let mut partition = fetch_response::PartitionData::default()
         .with_partition_index(0)
         .with_log_start_offset(0)
@@ -115,7 +119,7 @@ pub fn fetch_response(answer: FetchOutcome, at: Leadership, high_watermark: Opti
                 .with_leader_id(wire_id(at.leader))
                 .with_leader_epoch(at.epoch),
         );
-    match answer {
+    match outcome {
         FetchOutcome::Refused(error) => partition.error_code = code(Some(error)),
         FetchOutcome::Diverging { epoch, end_offset } => {
             partition.diverging_epoch =
@@ -153,7 +157,7 @@ pub fn read_endpoints(response: &FetchResponse) -> impl Iterator<Item = (NodeId,
 
 /// A parsed Fetch response for the metadata log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fetched {
+pub struct FetchResult {
     /// The error, and the epoch and leader known to the responder.
     pub head: ResponseHead,
     /// The leader's high watermark, if it knows one.
@@ -167,10 +171,10 @@ pub struct Fetched {
 }
 
 /// Parses a Fetch response for the metadata log. Returns `None` if it is malformed.
-pub fn read_fetch_response(response: &FetchResponse) -> Option<Fetched> {
+pub fn read_fetch_response(response: &FetchResponse) -> Option<FetchResult> {
     if response.error_code != NO_ERROR {
         let head = ResponseHead::refused(response.error_code);
-        return Some(Fetched {
+        return Some(FetchResult {
             head,
             high_watermark: None,
             diverging: None,
@@ -184,7 +188,7 @@ pub fn read_fetch_response(response: &FetchResponse) -> Option<Fetched> {
     }
     let [p] = topic.partitions.as_slice() else { return None };
     let (d, id) = (&p.diverging_epoch, &p.snapshot_id);
-    Some(Fetched {
+    Some(FetchResult {
         head: ResponseHead::new(p.error_code, p.current_leader.leader_epoch, p.current_leader.leader_id.0),
         high_watermark: (p.high_watermark >= 0).then_some(p.high_watermark),
         diverging: (d.epoch >= 0 && d.end_offset >= 0).then_some((d.epoch, d.end_offset)),
@@ -229,11 +233,11 @@ mod tests {
     #[test]
     fn every_kind_of_fetch_response_round_trips() {
         let at = Leadership { epoch: 3, leader: Some(NodeId(1)) };
-        let read = |answer, hw| read_fetch_response(&fetch_response(answer, at, hw)).unwrap();
+        let read = |outcome, hw| read_fetch_response(&fetch_response(outcome, at, hw)).unwrap();
         let head = ResponseHead { error: 0, leadership: Some(at) };
         let records = Bytes::from_static(b"r");
         let got = read(FetchOutcome::Records(records.clone()), None);
-        assert_eq!(got, Fetched { head, high_watermark: None, diverging: None, snapshot: None, records });
+        assert_eq!(got, FetchResult { head, high_watermark: None, diverging: None, snapshot: None, records });
         let got = read(FetchOutcome::Diverging { epoch: 2, end_offset: 0 }, Some(5));
         assert_eq!((got.diverging, got.high_watermark), (Some((2, 0)), Some(5)));
         let id = SnapshotId { end_offset: 7, epoch: 2 };

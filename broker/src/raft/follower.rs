@@ -2,11 +2,11 @@
 //! watermark (KIP-595).
 
 use super::RaftError;
-use super::answer::Answer;
-use super::fetch_messages::{Fetched, ReplicaFetch, fetch_request};
-use super::snapshot_fetch::Download;
+use super::fetch_messages::{FetchResult, ReplicaFetch, fetch_request};
+use super::response::RaftResponse;
+use super::snapshot_fetch::SnapshotDownload;
 use super::snapshot_file::{SnapshotContent, SnapshotId};
-use super::snapshot_messages::SnapshotPart;
+use super::snapshot_messages::SnapshotChunk;
 use super::state::RaftState;
 use super::timing::{MAX_FETCH_SIZE_BYTES, MAX_FETCH_WAIT};
 use crate::defects::Defect;
@@ -24,9 +24,9 @@ pub struct Fetcher {
     in_flight: Option<(u64, Offset)>,
     not_before: Instant,
     /// The snapshot being fetched instead of records, if any.
-    download: Option<Download>,
+    download: Option<SnapshotDownload>,
     /// A fetched snapshot that is being written to disk. It replaces the log once it is durable.
-    installs: Option<SnapshotId>,
+    pending_install: Option<SnapshotId>,
     /// Whether an observer is fetching from random voters to discover the leader, after a fetch timeout.
     is_discovering: bool,
 }
@@ -49,7 +49,7 @@ impl Fetcher {
         let is_flushed = !must_flush(state)
             || state.log.flushed() == state.log.end()
             || state.defects.has(Defect::UnsyncedFetchCounts);
-        let is_idle = self.in_flight.is_none() && self.installs.is_none();
+        let is_idle = self.in_flight.is_none() && self.pending_install.is_none();
         (has_target && is_flushed && is_idle).then_some(self.not_before)
     }
 
@@ -64,7 +64,7 @@ impl Fetcher {
         let leader = state.quorum.leader.filter(|_| !self.is_discovering);
         let Some(target) = leader.or_else(|| pick_fetch_target(state)) else { return };
         let id = match &self.download {
-            Some(download) => download.ask(target, state),
+            Some(download) => download.request_chunk(target, state),
             None => send_fetch(target, state),
         };
         self.in_flight = Some((id, state.log.end()));
@@ -81,7 +81,7 @@ impl Fetcher {
     /// which is false after an unusable response because it would only be repeated.
     fn apply_fetched(
         &mut self,
-        fetched: Fetched,
+        fetched: FetchResult,
         state: &mut RaftState,
         now: Instant,
         disk: &mut dyn Disk,
@@ -126,7 +126,7 @@ impl Fetcher {
         state: &mut RaftState,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
-        state.may_begin_at(id.end_offset)?;
+        state.check_snapshot_end(id.end_offset)?;
         if id.epoch > state.quorum.epoch {
             // A snapshot from a future epoch is corrupt or bogus. Fetch again after the backoff.
             return Ok(());
@@ -134,7 +134,7 @@ impl Fetcher {
         let file = state.log.snapshots().read(id, disk)?;
         match file.and_then(|file| SnapshotContent::decode(id, file)) {
             Some(content) => state.install_snapshot(content, disk)?,
-            None => self.download = Some(Download::new(id)),
+            None => self.download = Some(SnapshotDownload::new(id)),
         }
         Ok(())
     }
@@ -142,27 +142,27 @@ impl Fetcher {
     /// Handles a received snapshot chunk. Once complete, the snapshot is written, and it replaces the log
     /// when it is durable. Returns whether the next fetch may be sent immediately, which is false if the
     /// snapshot is corrupt or a local snapshot is still being written.
-    fn part_taken(
+    fn on_snapshot_chunk(
         &mut self,
-        part: &SnapshotPart,
+        chunk: &SnapshotChunk,
         state: &mut RaftState,
         disk: &mut dyn Disk,
     ) -> Result<bool, RaftError> {
-        let Some(download) = self.download.take_if(|download| download.is_complete(part.size)) else {
+        let Some(download) = self.download.take_if(|download| download.is_complete(chunk.size)) else {
             return Ok(true);
         };
         let Some(content) = download.content().filter(|_| !state.log.snapshots().is_writing()) else {
             return Ok(false);
         };
-        self.installs = Some(content.id());
+        self.pending_install = Some(content.id());
         state.log.write_snapshot(&content, disk, &mut state.held.outbox)?;
         Ok(true)
     }
 
     /// Handles a snapshot becoming durable. Returns whether it is the one fetched from the leader, which must
     /// now replace the log.
-    pub fn has_waited_for(&mut self, id: SnapshotId) -> bool {
-        self.installs.take_if(|own| *own == id).is_some()
+    pub fn take_pending_install(&mut self, id: SnapshotId) -> bool {
+        self.pending_install.take_if(|own| *own == id).is_some()
     }
 }
 
@@ -175,8 +175,8 @@ fn must_flush(state: &RaftState) -> bool {
 /// Picks a random node to fetch from: another voter, or a leader that this node does not yet know as a voter
 /// and otherwise could never rediscover (KAFKA-19354).
 fn pick_fetch_target(state: &mut RaftState) -> Option<NodeId> {
-    let newcomer = state.quorum.leader.filter(|leader| !state.membership.voters().contains(leader));
-    let known = state.membership.voters().iter().copied().chain(newcomer);
+    let non_voter_leader = state.quorum.leader.filter(|leader| !state.membership.voters().contains(leader));
+    let known = state.membership.voters().iter().copied().chain(non_voter_leader);
     let others: Vec<NodeId> = known.filter(|n| *n != state.me).collect();
     state.timing.pick(&others)
 }
@@ -195,7 +195,7 @@ fn send_fetch(target: NodeId, state: &mut RaftState) -> u64 {
     };
     let id = state.call(target, fetch_request(&state.cluster_id, &fetch));
     if state.membership.is_voter() {
-        state.held.fact(Observation::QuorumFetched { epoch: fetch.epoch, offset: fetch.offset });
+        state.held.emit(Observation::QuorumFetched { epoch: fetch.epoch, offset: fetch.offset });
     }
     id
 }
@@ -224,39 +224,41 @@ impl Follower {
     /// # Errors
     ///
     /// Fails on a disk error, or if the response contradicts committed records.
-    pub fn on_answer(
+    pub fn on_response(
         &mut self,
-        (from, answer): (NodeId, Option<Answer>),
+        (from, response): (NodeId, Option<RaftResponse>),
         state: &mut RaftState,
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
-        let asked_at = self.fetcher.finish(state, now);
-        let is_of_this_epoch =
-            |answer: &Answer| answer.head().leadership.is_none_or(|told| told.epoch == state.quorum.epoch);
-        let goes_on = match answer.filter(is_of_this_epoch).filter(|_| state.quorum.leader == Some(from)) {
-            Some(Answer::Fetched(fetched))
-                if fetched.head.error == NO_ERROR && asked_at == Some(state.log.end()) =>
+        let fetch_offset = self.fetcher.finish(state, now);
+        let is_of_this_epoch = |response: &RaftResponse| {
+            response.head().leadership.is_none_or(|reported| reported.epoch == state.quorum.epoch)
+        };
+        let fetch_now = match response.filter(is_of_this_epoch).filter(|_| state.quorum.leader == Some(from))
+        {
+            Some(RaftResponse::Fetch(fetched))
+                if fetched.head.error == NO_ERROR && fetch_offset == Some(state.log.end()) =>
             {
                 (self.has_fetched, self.fetcher.is_discovering) = (true, false);
-                let goes_on = self.fetcher.apply_fetched(fetched, state, now, disk)?;
+                let fetch_now = self.fetcher.apply_fetched(fetched, state, now, disk)?;
                 state.deliver_committed(disk)?;
-                goes_on
+                fetch_now
             }
-            Some(Answer::Part(head, part)) => {
+            Some(RaftResponse::FetchSnapshot(head, chunk)) => {
                 let download = self.fetcher.download.as_mut().filter(|_| head.error == NO_ERROR);
-                if !download.is_some_and(|download| download.take(&part)) {
+                if !download.is_some_and(|download| download.append_chunk(&chunk)) {
                     // The leader has another snapshot by now, or the chunk is invalid. Fall back to a normal
                     // fetch.
                     self.fetcher.download = None;
                     return Ok(());
                 }
-                self.fetcher.part_taken(&part, state, disk)?
+                self.fetcher.on_snapshot_chunk(&chunk, state, disk)?
             }
             _ => return Ok(()),
         };
         self.fetch_deadline = now + state.timing.fetch_timeout;
-        if goes_on {
+        if fetch_now {
             self.fetcher.not_before = now;
         }
         Ok(())
@@ -278,7 +280,7 @@ mod tests {
     /// Returns a follower of node 2 in epoch 5, and its in-flight fetch.
     fn follower() -> (Harness, Call) {
         let mut harness = Harness::new(1);
-        harness.ask(begin_request("c", NodeId(1), TWO, 5));
+        harness.send(begin_request("c", NodeId(1), TWO, 5));
         let fetch = calls(&harness.sync()).pop().unwrap();
         (harness, fetch)
     }
@@ -336,10 +338,10 @@ mod tests {
         let fetch = calls(&harness.sync()).pop().unwrap();
         let file = harness.disk.list("__cluster_metadata-0").into_iter().find(|name| name.ends_with(".log"));
         const MAGIC: u64 = 16;
-        assert!(harness.disk.flip(&format!("__cluster_metadata-0/{}", file.unwrap()), MAGIC));
+        assert!(harness.disk.corrupt_byte(&format!("__cluster_metadata-0/{}", file.unwrap()), MAGIC));
         let list = harness.fetched(&fetch, 5, FetchOutcome::Records(batch(1, 5)), Some(2));
         assert!(
-            matches!(&list[..], [Outgoing::Fact(Observation::Appended { .. }), .., Outgoing::Halt { .. }]),
+            matches!(&list[..], [Outgoing::Event(Observation::Appended { .. }), .., Outgoing::Halt { .. }]),
             "{list:?}"
         );
     }
@@ -384,9 +386,9 @@ mod tests {
     fn a_second_leader_of_the_epoch_halts_the_node() {
         let (mut harness, fetch) = follower();
         let at = super::super::Leadership { epoch: 5, leader: Some(NodeId(3)) };
-        let answer = FetchOutcome::Refused(ErrorCode::NotLeaderOrFollower);
-        let list =
-            harness.result(&fetch, Ok(super::super::fetch_messages::fetch_response(answer, at, None).into()));
+        let response = FetchOutcome::Refused(ErrorCode::NotLeaderOrFollower);
+        let list = harness
+            .result(&fetch, Ok(super::super::fetch_messages::fetch_response(response, at, None).into()));
         assert!(
             matches!(&list[..], [Outgoing::Halt { reason }] if reason.contains("two leaders")),
             "{list:?}"
@@ -398,26 +400,26 @@ mod tests {
     fn a_voter_that_loses_its_leader_starts_a_pre_vote() {
         let (mut harness, _) = follower();
         let began = harness.now;
-        let asked = calls(&harness.tick());
+        let sent = calls(&harness.tick());
         assert_eq!(harness.now.saturating_since(began), Duration::from_secs(2));
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (5, Some(TWO)));
-        assert_eq!(asked.len(), 2);
+        assert_eq!(sent.len(), 2);
     }
 
     #[test]
     fn a_voter_reports_its_fetch_offset() {
         let (mut harness, fetch) = follower();
         harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(0));
-        let said = harness.sync();
+        let outputs = harness.sync();
         let fetched =
-            |o: &Outgoing| matches!(o, Outgoing::Fact(Observation::QuorumFetched { epoch: 5, offset: 1 }));
-        assert!(said.iter().any(fetched), "{said:?}");
+            |o: &Outgoing| matches!(o, Outgoing::Event(Observation::QuorumFetched { epoch: 5, offset: 1 }));
+        assert!(outputs.iter().any(fetched), "{outputs:?}");
     }
 
     #[test]
     fn k04_fetches_again_before_flushing() {
         let mut harness = Harness::with_defects(1, [Defect::UnsyncedFetchCounts]);
-        harness.ask(begin_request("c", NodeId(1), TWO, 5));
+        harness.send(begin_request("c", NodeId(1), TWO, 5));
         let fetch = calls(&harness.sync()).pop().unwrap();
         let list = harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(0));
         assert_eq!(calls(&list).iter().map(offset).collect::<Vec<_>>(), [1], "nothing of it is synced");
@@ -426,10 +428,10 @@ mod tests {
     #[test]
     fn an_observer_looks_for_the_leader_and_never_becomes_a_candidate() {
         let mut harness = Harness::unsynced(4);
-        let asked = calls(&harness.sync()).pop().unwrap();
+        let sent = calls(&harness.sync()).pop().unwrap();
         let at = super::super::Leadership { epoch: 5, leader: Some(TWO) };
-        let answer = FetchOutcome::Refused(ErrorCode::FencedLeaderEpoch);
-        harness.result(&asked, Ok(super::super::fetch_messages::fetch_response(answer, at, None).into()));
+        let response = FetchOutcome::Refused(ErrorCode::FencedLeaderEpoch);
+        harness.result(&sent, Ok(super::super::fetch_messages::fetch_response(response, at, None).into()));
         let fetch = calls(&harness.sync()).pop().unwrap();
         assert_eq!(fetch.to, TWO);
         let again = harness.tick();
@@ -443,20 +445,20 @@ mod tests {
         let leader = NodeId(9);
         let at = super::super::Leadership { epoch: 5, leader: Some(leader) };
         let refuses = || {
-            let answer = FetchOutcome::Refused(ErrorCode::NotLeaderOrFollower);
-            Ok(super::super::fetch_messages::fetch_response(answer, at, None).into())
+            let response = FetchOutcome::Refused(ErrorCode::NotLeaderOrFollower);
+            Ok(super::super::fetch_messages::fetch_response(response, at, None).into())
         };
-        let asked = calls(&harness.sync()).pop().unwrap();
-        harness.result(&asked, refuses());
+        let sent = calls(&harness.sync()).pop().unwrap();
+        harness.result(&sent, refuses());
         assert_eq!(calls(&harness.sync()).pop().map(|fetch| fetch.to), Some(leader));
-        let mut asked = Vec::new();
+        let mut sent = Vec::new();
         for _ in 0..40 {
             for call in calls(&harness.tick()) {
-                asked.push(call.to);
+                sent.push(call.to);
                 harness.result(&call, refuses());
             }
         }
-        let timed_out = asked.iter().position(|to| *to != leader).expect("a voter is asked who leads");
-        assert!(asked[timed_out..].contains(&leader), "{asked:?}");
+        let timed_out = sent.iter().position(|to| *to != leader).expect("a Fetch is sent to a voter to discover the leader");
+        assert!(sent[timed_out..].contains(&leader), "{sent:?}");
     }
 }

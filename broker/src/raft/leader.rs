@@ -6,14 +6,14 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use super::control_records::leader_change;
-use super::describe::{Leading, ReplicaProgress};
+use super::describe::{LeaderStatus, ReplicaProgress};
 use super::fetch_messages::{FetchOutcome, ReplicaFetch, fetch_response};
 use super::leader_fetch::FetchPurgatory;
 use super::messages::{begin_request, with_leader_endpoint};
-use super::metadata_log::Position;
+use super::metadata_log::FetchValidation;
 use super::peer_calls::PeerCalls;
 use super::state::RaftState;
-use super::voter_changes::{Proposal, VoterChanges};
+use super::voter_changes::{VoterChange, VoterChanges};
 use super::voters::majority;
 use super::{Leadership, RaftError, RaftEvent};
 use crate::collections::{VecMap, VecSet, sort_by_key};
@@ -31,14 +31,14 @@ use crate::wire::ErrorCode;
 struct QuorumCheck {
     timeout: Duration,
     deadline: Instant,
-    heard: VecSet<NodeId>,
+    fetched_voters: VecSet<NodeId>,
 }
 
 /// The state of the quorum leader.
 #[derive(Debug, Clone)]
 pub struct Leader {
     /// The flushed log end offset of each other voter, or `None` until it fetches in this epoch.
-    ends: VecMap<NodeId, Option<Offset>>,
+    end_offsets: VecMap<NodeId, Option<Offset>>,
     /// Whether the leader is itself a voter. A removed leader keeps leading until its removal is committed
     /// (KIP-853).
     is_voter: bool,
@@ -86,10 +86,10 @@ impl Leader {
         let quorum_check = checks_quorum.then(|| QuorumCheck {
             timeout: check_quorum_timeout,
             deadline: now + check_quorum_timeout,
-            heard: VecSet::new(),
+            fetched_voters: VecSet::new(),
         });
         Leader {
-            ends: others().map(|n| (n, None)).collect(),
+            end_offsets: others().map(|n| (n, None)).collect(),
             is_voter: voters.contains(&me),
             always_counts: defects.has(Defect::LeaderAlwaysCounts),
             changes: VoterChanges::default(),
@@ -116,29 +116,29 @@ impl Leader {
     /// The latest fetch wins even if its offset is lower: a voter that lost its disk must not be counted for
     /// the records it lost.
     fn record_fetch(&mut self, replica: NodeId, offset: Offset) {
-        if let Some(end) = self.ends.get_mut(&replica) {
+        if let Some(end) = self.end_offsets.get_mut(&replica) {
             *end = Some(offset);
         }
     }
 
     /// Switches to a new voter set (KIP-853), keeping the known progress of each replica.
     fn adopt_voters(&mut self, me: NodeId, voters: &VecSet<NodeId>, now: Instant) {
-        let known = std::mem::take(&mut self.ends);
+        let known = std::mem::take(&mut self.end_offsets);
         let end_of = |n: &NodeId| {
             known.get(n).copied().unwrap_or_else(|| self.progress.of(*n).map(|replica| replica.end))
         };
-        self.ends = voters.iter().filter(|n| **n != me).map(|n| (*n, end_of(n))).collect();
+        self.end_offsets = voters.iter().filter(|n| **n != me).map(|n| (*n, end_of(n))).collect();
         self.is_voter = voters.contains(&me);
-        self.begin.keep_only(self.ends.keys().copied(), now);
+        self.begin.set_peers(self.end_offsets.keys().copied(), now);
         if let Some(check) = &mut self.quorum_check {
-            check.heard.retain(|n| self.ends.contains_key(n));
+            check.fetched_voters.retain(|n| self.end_offsets.contains_key(n));
             check.deadline = check.deadline.max(now + check.timeout);
         }
     }
 
     /// Returns the size of the voter set.
     fn voter_count(&self) -> usize {
-        self.ends.len() + usize::from(self.is_voter)
+        self.end_offsets.len() + usize::from(self.is_voter)
     }
 
     /// Returns how many voters other than the leader are needed for a majority.
@@ -148,16 +148,16 @@ impl Leader {
 
     /// Records a fetch from `replica` in this epoch. Once a majority (including the leader) has fetched, the
     /// check-quorum timer is reset.
-    pub fn heard_from(&mut self, replica: NodeId, now: Instant) {
-        if !self.ends.contains_key(&replica) {
+    pub fn update_check_quorum(&mut self, replica: NodeId, now: Instant) {
+        if !self.end_offsets.contains_key(&replica) {
             return;
         }
         self.begin.done(replica);
         let enough = self.others_needed();
         if let Some(check) = &mut self.quorum_check {
-            check.heard.insert(replica);
-            if check.heard.len() >= enough {
-                check.heard.clear();
+            check.fetched_voters.insert(replica);
+            if check.fetched_voters.len() >= enough {
+                check.fetched_voters.clear();
                 check.deadline = now + check.timeout;
             }
         }
@@ -178,19 +178,19 @@ impl Leader {
     /// highest offset that a majority has reached. Returns `None` unless it is above both the epoch's start
     /// offset and the current high watermark (Raft §5.4.2, Q-10).
     fn next_high_watermark(&self, own_flushed: Offset) -> Option<Offset> {
-        let mut ends: Vec<Offset> = self.ends.values().map(|end| end.unwrap_or(-1)).collect();
+        let mut end_offsets: Vec<Offset> = self.end_offsets.values().map(|end| end.unwrap_or(-1)).collect();
         if self.is_voter || self.always_counts {
-            ends.push(own_flushed);
+            end_offsets.push(own_flushed);
         }
-        ends.sort_unstable_by(|a, b| b.cmp(a));
-        let reached = ends[majority(self.voter_count()) - 1];
+        end_offsets.sort_unstable_by(|a, b| b.cmp(a));
+        let reached = end_offsets[majority(self.voter_count()) - 1];
         let is_of_this_epoch = reached > self.epoch_start || (self.commits_old_epochs && reached >= 0);
         (is_of_this_epoch && Some(reached) > self.high_watermark).then_some(reached)
     }
 
     /// Returns the preferred successors: the other voters, longest log first (KIP-595).
     pub fn successors(&self) -> Vec<NodeId> {
-        let mut voters: Vec<_> = self.ends.iter().map(|(n, end)| (end.unwrap_or(-1), *n)).collect();
+        let mut voters: Vec<_> = self.end_offsets.iter().map(|(n, end)| (end.unwrap_or(-1), *n)).collect();
         sort_by_key(&mut voters, |(end, n)| (std::cmp::Reverse(*end), *n));
         voters.into_iter().map(|(_, n)| n).collect()
     }
@@ -208,8 +208,8 @@ impl Leader {
     }
 
     /// Returns a read-only view of the leader's state.
-    pub fn leading(&self) -> Leading<'_> {
-        Leading {
+    pub fn status(&self) -> LeaderStatus<'_> {
+        LeaderStatus {
             has_started: self.has_started,
             high_watermark: self.high_watermark,
             progress: &self.progress,
@@ -254,22 +254,24 @@ impl Leader {
         }
         state.log.request_flush(disk);
         self.advance_high_watermark(state, disk)?;
-        self.fetches.wake(self.high_watermark, state, now, disk)?;
+        self.fetches.complete_ready(self.high_watermark, state, now, disk)?;
         for voter in self.begin.due(now) {
             let request = begin_request(&state.cluster_id, voter, state.me, self.epoch);
             let request = with_leader_endpoint(request, state.membership.advertised_address());
             self.begin.sent(voter, state.call(voter, request));
         }
         if let Some(committed) = self.high_watermark {
-            self.changes.settle(committed, &mut state.held, now);
+            self.changes.complete_ready(committed, &mut state.held, now);
         }
         Ok(())
     }
 
     /// Returns whether the leader's own removal from the voter set is committed (KIP-853).
     pub fn is_removed(&self, state: &RaftState) -> bool {
-        let named = state.membership.sets().latest_offset();
-        !state.membership.voters().contains(&state.me) && named.is_some() && named < self.high_watermark
+        let voters_offset = state.membership.sets().latest_offset();
+        !state.membership.voters().contains(&state.me)
+            && voters_offset.is_some()
+            && voters_offset < self.high_watermark
     }
 
     /// Appends the batches that were queued during the linger time.
@@ -321,8 +323,8 @@ impl Leader {
 
     /// Handles the completion of a BeginQuorumEpoch request. The request is repeated until the voter fetches
     /// (KIP-595), in case the voter acknowledged it and then forgot the leader or never fetched.
-    pub fn on_answer(&mut self, voter: NodeId, state: &RaftState, now: Instant) {
-        self.begin.again(voter, now + state.timing.fetch_timeout / 2);
+    pub fn on_response(&mut self, voter: NodeId, state: &RaftState, now: Instant) {
+        self.begin.retry_at(voter, now + state.timing.fetch_timeout / 2);
     }
 
     /// Handles a Fetch request from the current epoch: records the replica's progress, then responds or parks
@@ -337,39 +339,41 @@ impl Leader {
         let is_voter = state.membership.voters().contains(&fetch.replica);
         if state.defects.has(Defect::FetchOfNonVoterRefused)
             && !is_voter
-            && state.membership.sets().ever_had(fetch.replica)
+            && state.membership.sets().was_voter(fetch.replica)
         {
             let refusal = fetch_response(
                 FetchOutcome::Refused(ErrorCode::InconsistentVoterSet),
-                state.recorded(),
+                state.recorded_leadership(),
                 None,
             );
             state.held.reply(to, refusal);
             return Ok(());
         }
-        self.heard_from(fetch.replica, now);
+        self.update_check_quorum(fetch.replica, now);
         // A replica's fetch offset is not counted unless its log is a prefix of the leader's.
-        let unusable = match state.log.position_of(fetch.offset, fetch.last_epoch) {
-            Position::Prefix => None,
-            Position::Diverging(epoch, end_offset) => Some(FetchOutcome::Diverging { epoch, end_offset }),
-            Position::Snapshot(id) => Some(FetchOutcome::Snapshot(id)),
-            Position::Gone => Some(FetchOutcome::Refused(ErrorCode::OffsetOutOfRange)),
+        let unusable = match state.log.validate_offset_and_epoch(fetch.offset, fetch.last_epoch) {
+            FetchValidation::Prefix => None,
+            FetchValidation::Diverging(epoch, end_offset) => {
+                Some(FetchOutcome::Diverging { epoch, end_offset })
+            }
+            FetchValidation::Snapshot(id) => Some(FetchOutcome::Snapshot(id)),
+            FetchValidation::OutOfRange => Some(FetchOutcome::Refused(ErrorCode::OffsetOutOfRange)),
         };
-        if let Some(answer) = unusable {
-            self.fetches.answer((to, &fetch), answer, self.high_watermark, state);
+        if let Some(outcome) = unusable {
+            self.fetches.reply((to, &fetch), outcome, self.high_watermark, state);
             return Ok(());
         }
         self.record_fetch(fetch.replica, fetch.offset);
-        self.progress.fetched(fetch.replica, fetch.directory_id, fetch.offset, state.log.end(), now);
+        self.progress.record_fetch(fetch.replica, fetch.directory_id, fetch.offset, state.log.end(), now);
         self.advance_high_watermark(state, disk)?;
-        self.fetches.take((to, fetch), self.high_watermark, state, now, disk)?;
-        self.fetches.wake(self.high_watermark, state, now, disk)
+        self.fetches.complete_or_park((to, fetch), self.high_watermark, state, now, disk)?;
+        self.fetches.complete_ready(self.high_watermark, state, now, disk)
     }
 
     /// Appends a validated voter set change. The new voter set takes effect immediately.
     pub fn change_voters(
         &mut self,
-        (to, proposal): (ReplyTo, Proposal),
+        (to, proposal): (ReplyTo, VoterChange),
         state: &mut RaftState,
         now: Instant,
         disk: &mut dyn Disk,
@@ -384,7 +388,7 @@ impl Leader {
     /// Ends this node's leadership and fails pending fetches and voter changes. `at` is the epoch and leader
     /// that it now knows.
     pub fn step_down(self, at: Leadership, state: &mut RaftState) {
-        self.fetches.refuse(at, &mut state.held);
+        self.fetches.fail_all(at, &mut state.held);
         self.changes.refuse(&mut state.held);
         if self.is_announced {
             // Not held back until the state is durable: the controller should stop acting as leader as early
@@ -405,11 +409,19 @@ mod tests {
     use crate::trace::Observation;
     use crate::wire::Request;
 
-    const PATIENCE: Duration = Duration::from_secs(3);
+    const CHECK_QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 
     fn leader_with(voters: i32, epoch_start: Offset, defects: &DefectSet) -> Leader {
         let voters = (1..=voters).map(NodeId).collect();
-        Leader::new(NodeId(1), &voters, vec![NodeId(1)], epoch_start, PATIENCE, defects, Instant(0))
+        Leader::new(
+            NodeId(1),
+            &voters,
+            vec![NodeId(1)],
+            epoch_start,
+            CHECK_QUORUM_TIMEOUT,
+            defects,
+            Instant(0),
+        )
     }
 
     fn leader(voters: i32, epoch_start: Offset) -> Leader {
@@ -420,11 +432,11 @@ mod tests {
     fn a_leader_without_fetches_from_a_majority_has_lost_its_quorum() {
         let mut leader = leader(5, 0);
         let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
-        leader.heard_from(NodeId(2), at(1));
-        leader.heard_from(NodeId(2), at(2));
-        leader.heard_from(NodeId(99), at(2));
+        leader.update_check_quorum(NodeId(2), at(1));
+        leader.update_check_quorum(NodeId(2), at(2));
+        leader.update_check_quorum(NodeId(99), at(2));
         assert!(!leader.has_lost_quorum(at(2)) && leader.has_lost_quorum(at(3)));
-        leader.heard_from(NodeId(5), at(2));
+        leader.update_check_quorum(NodeId(5), at(2));
         assert!(!leader.has_lost_quorum(at(4)) && leader.has_lost_quorum(at(5)));
         assert!(!super::tests::leader(1, 0).has_lost_quorum(at(1_000)), "a single voter is its own majority");
     }
@@ -432,7 +444,7 @@ mod tests {
     #[test]
     fn k05_never_runs_check_quorum() {
         let leader = leader_with(3, 0, &DefectSet::of([Defect::NoCheckQuorum]));
-        assert!(!leader.has_lost_quorum(Instant::ZERO + PATIENCE * 1_000));
+        assert!(!leader.has_lost_quorum(Instant::ZERO + CHECK_QUORUM_TIMEOUT * 1_000));
     }
 
     #[test]
@@ -457,11 +469,11 @@ mod tests {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         harness.fetch(2, epoch, 1, epoch);
-        let heard_at = harness.now;
+        let fetched_at = harness.now;
         while harness.raft.is_leader() {
             harness.tick();
         }
-        assert_eq!(harness.now.saturating_since(heard_at), Duration::from_secs(3));
+        assert_eq!(harness.now.saturating_since(fetched_at), Duration::from_secs(3));
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (epoch, None));
         assert!(harness.events.contains(&RaftEvent::Resigned { epoch }));
         while harness.raft.epoch() == epoch {
@@ -476,17 +488,17 @@ mod tests {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         let is_begin = |c: &Call| c.to == NodeId(3) && matches!(c.request, Request::BeginQuorumEpoch(_));
-        let mut told = 0;
+        let mut sent = 0;
         for _ in 0..40 {
-            for call in std::mem::take(&mut harness.asked).into_iter().filter(is_begin) {
-                told += 1;
+            for call in std::mem::take(&mut harness.sent).into_iter().filter(is_begin) {
+                sent += 1;
                 let at = Leadership { epoch, leader: Some(NodeId(1)) };
                 harness.result(&call, Ok(begin_response(None, at).into()));
             }
             harness.fetch(2, epoch, 1, epoch);
             harness.tick();
         }
-        assert!(told > 2, "an acknowledgement does not stop BeginQuorumEpoch: {told} sent");
+        assert!(sent > 2, "an acknowledgement does not stop BeginQuorumEpoch: {sent} sent");
         harness.fetch(3, epoch, 1, epoch);
         for _ in 0..40 {
             harness.fetch(2, epoch, 1, epoch);
@@ -561,10 +573,10 @@ mod tests {
         assert_eq!(harness.raft.append(epoch, vec![value("a"), value("b")], now), Ok(2));
         assert_eq!(harness.raft.append(epoch, vec![value("c")], now), Ok(3));
         assert_eq!(harness.raft.log_end_offset(), 1);
-        let facts = harness.tick();
+        let events = harness.tick();
         assert_eq!((harness.raft.log_end_offset(), harness.now.saturating_since(now).as_millis()), (4, 25));
-        let appended = |o: &&Outgoing| matches!(o, Outgoing::Fact(Observation::Appended { .. }));
-        assert_eq!(facts.iter().filter(appended).count(), 2);
+        let appended = |o: &&Outgoing| matches!(o, Outgoing::Event(Observation::Appended { .. }));
+        assert_eq!(events.iter().filter(appended).count(), 2);
         harness.sync();
         harness.fetch(2, epoch, 4, epoch);
         let committed: Vec<_> = harness

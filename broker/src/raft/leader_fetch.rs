@@ -2,8 +2,8 @@
 //! polling.
 
 use super::fetch_messages::{FetchOutcome, ReplicaFetch, fetch_response, read_fetch_request, with_endpoint};
-use super::snapshot_messages::{SnapshotFetch, SnapshotPart, read_snapshot_request, snapshot_response};
-use super::state::{Held, RaftState};
+use super::snapshot_messages::{SnapshotChunk, SnapshotFetch, read_snapshot_request, snapshot_response};
+use super::state::{HeldOutputs, RaftState};
 use super::timing::MAX_FETCH_SIZE_BYTES;
 use super::{Leadership, RaftError};
 use crate::collections::VecMap;
@@ -22,13 +22,13 @@ use crate::wire::messages::{
 ///
 /// Returns the error response if the request is invalid or this node is not the leader of the request's
 /// epoch. It includes the leader's endpoint if the sender may not know it.
-pub fn admit(
+pub fn validate_fetch(
     request: &FetchRequest,
     at: Leadership,
     state: &RaftState,
 ) -> Result<ReplicaFetch, Box<FetchResponse>> {
     let refuse = |error: ErrorCode| Box::new(FetchResponse::default().with_error_code(error.code()));
-    if let Some(error) = state.misdirected(request.cluster_id.as_ref(), BrokerId(-1)) {
+    if let Some(error) = state.recipient_error(request.cluster_id.as_ref(), BrokerId(-1)) {
         return Err(refuse(error));
     }
     let fetch = read_fetch_request(request).ok_or_else(|| refuse(ErrorCode::InvalidRequest))?;
@@ -57,7 +57,7 @@ fn fetch_error(epoch: LeaderEpoch, at: Leadership, me: NodeId) -> Option<ErrorCo
 /// # Errors
 ///
 /// Returns any disk error.
-pub fn answer_snapshot_request(
+pub fn handle_fetch_snapshot(
     request: &FetchSnapshotRequest,
     at: Leadership,
     state: &RaftState,
@@ -65,23 +65,23 @@ pub fn answer_snapshot_request(
 ) -> Result<(FetchSnapshotResponse, Option<NodeId>), RaftError> {
     let refuse =
         |error: ErrorCode| Ok((FetchSnapshotResponse::default().with_error_code(error.code()), None));
-    if let Some(error) = state.misdirected(request.cluster_id.as_ref(), BrokerId(-1)) {
+    if let Some(error) = state.recipient_error(request.cluster_id.as_ref(), BrokerId(-1)) {
         return refuse(error);
     }
     let Some(fetch) = read_snapshot_request(request) else { return refuse(ErrorCode::InvalidRequest) };
-    let answer = match fetch_error(fetch.epoch, at, state.me) {
+    let outcome = match fetch_error(fetch.epoch, at, state.me) {
         Some(error) => Err(error),
-        None => snapshot_part(&fetch, state, disk)?,
+        None => snapshot_chunk(&fetch, state, disk)?,
     };
-    let served = answer.is_ok().then_some(fetch.replica);
-    Ok((snapshot_response(answer, at), served))
+    let served = outcome.is_ok().then_some(fetch.replica);
+    Ok((snapshot_response(outcome, at), served))
 }
 
-fn snapshot_part(
+fn snapshot_chunk(
     fetch: &SnapshotFetch,
     state: &RaftState,
     disk: &dyn Disk,
-) -> Result<Result<SnapshotPart, ErrorCode>, RaftError> {
+) -> Result<Result<SnapshotChunk, ErrorCode>, RaftError> {
     let Some(file) = state.log.snapshots().read(fetch.id, disk)? else {
         return Ok(Err(ErrorCode::SnapshotNotFound));
     };
@@ -89,7 +89,7 @@ fn snapshot_part(
     let Some(position) = position else { return Ok(Err(ErrorCode::PositionOutOfRange)) };
     let wanted = usize::try_from(fetch.max_bytes.min(MAX_FETCH_SIZE_BYTES)).unwrap_or(0);
     let end = position.saturating_add(wanted).min(file.len());
-    Ok(Ok(SnapshotPart {
+    Ok(Ok(SnapshotChunk {
         id: fetch.id,
         size: file.len() as i64,
         position: fetch.position,
@@ -99,7 +99,7 @@ fn snapshot_part(
 
 /// A Fetch request that waits for new records or a new high watermark, for at most `MAX_FETCH_WAIT`.
 #[derive(Debug, Clone)]
-struct Parked {
+struct ParkedFetch {
     to: ReplyTo,
     fetch: ReplicaFetch,
     /// The time at which to respond even if there is nothing new.
@@ -110,9 +110,9 @@ struct Parked {
 /// leader exposes.
 #[derive(Debug, Clone, Default)]
 pub struct FetchPurgatory {
-    parked: Vec<Parked>,
+    parked: Vec<ParkedFetch>,
     /// The high watermark last sent to each replica.
-    told: VecMap<NodeId, Option<Offset>>,
+    sent_high_watermarks: VecMap<NodeId, Option<Offset>>,
 }
 
 impl FetchPurgatory {
@@ -122,7 +122,7 @@ impl FetchPurgatory {
     /// # Errors
     ///
     /// Returns any disk error.
-    pub fn take(
+    pub fn complete_or_park(
         &mut self,
         (to, fetch): (ReplyTo, ReplicaFetch),
         high_watermark: Option<Offset>,
@@ -131,7 +131,7 @@ impl FetchPurgatory {
         disk: &dyn Disk,
     ) -> Result<(), RaftError> {
         let deadline = now + fetch.max_wait;
-        self.serve(Parked { to, fetch, deadline }, high_watermark, state, now, disk)
+        self.try_complete(ParkedFetch { to, fetch, deadline }, high_watermark, state, now, disk)
     }
 
     /// Completes the parked fetches for which there is something new, or whose wait has expired.
@@ -139,7 +139,7 @@ impl FetchPurgatory {
     /// # Errors
     ///
     /// Returns any disk error.
-    pub fn wake(
+    pub fn complete_ready(
         &mut self,
         high_watermark: Option<Offset>,
         state: &mut RaftState,
@@ -147,7 +147,7 @@ impl FetchPurgatory {
         disk: &dyn Disk,
     ) -> Result<(), RaftError> {
         let parked = std::mem::take(&mut self.parked);
-        parked.into_iter().try_for_each(|parked| self.serve(parked, high_watermark, state, now, disk))
+        parked.into_iter().try_for_each(|parked| self.try_complete(parked, high_watermark, state, now, disk))
     }
 
     /// Responds to a fetch if its wait has expired, there are new records, or the replica's high watermark is
@@ -157,20 +157,21 @@ impl FetchPurgatory {
     /// record or timeout, so less has to be committed again after a failover. A replica that does not send
     /// its high watermark (before v18) is assumed to know the one last sent to it. If that response was lost,
     /// it learns it from the next one.
-    fn serve(
+    fn try_complete(
         &mut self,
-        parked: Parked,
+        parked: ParkedFetch,
         high_watermark: Option<Offset>,
         state: &mut RaftState,
         now: Instant,
         disk: &dyn Disk,
     ) -> Result<(), RaftError> {
         let fetch = &parked.fetch;
-        let known = fetch.high_watermark.or_else(|| self.told.get(&fetch.replica).copied().flatten());
+        let known =
+            fetch.high_watermark.or_else(|| self.sent_high_watermarks.get(&fetch.replica).copied().flatten());
         if parked.deadline <= now || fetch.offset < state.log.end() || known < high_watermark {
             let records =
                 state.log.read(fetch.offset, usize::try_from(fetch.max_bytes).unwrap_or(0), disk)?;
-            self.answer((parked.to, fetch), FetchOutcome::Records(records), high_watermark, state);
+            self.reply((parked.to, fetch), FetchOutcome::Records(records), high_watermark, state);
         } else {
             self.parked.push(parked);
         }
@@ -178,15 +179,15 @@ impl FetchPurgatory {
     }
 
     /// Responds to a fetch immediately.
-    pub fn answer(
+    pub fn reply(
         &mut self,
         (to, fetch): (ReplyTo, &ReplicaFetch),
-        answer: FetchOutcome,
+        reply: FetchOutcome,
         high_watermark: Option<Offset>,
         state: &mut RaftState,
     ) {
-        self.told.insert(fetch.replica, high_watermark);
-        let response = fetch_response(answer, state.recorded(), high_watermark);
+        self.sent_high_watermarks.insert(fetch.replica, high_watermark);
+        let response = fetch_response(reply, state.recorded_leadership(), high_watermark);
         state.held.reply(to, response);
     }
 
@@ -196,7 +197,7 @@ impl FetchPurgatory {
     }
 
     /// Fails all parked fetches with NOT_LEADER_OR_FOLLOWER, because this node is no longer the leader.
-    pub fn refuse(self, at: Leadership, held: &mut Held) {
+    pub fn fail_all(self, at: Leadership, held: &mut HeldOutputs) {
         for parked in self.parked {
             held.reply(
                 parked.to,
@@ -219,8 +220,8 @@ mod tests {
     #[test]
     fn only_replicas_of_the_same_epoch_are_served() {
         let mut harness = Harness::new(1);
-        let follower_asked = harness.fetch(2, 0, 0, 0).map(|f| f.head.error);
-        assert_eq!(follower_asked, error(ErrorCode::NotLeaderOrFollower));
+        let follower_error = harness.fetch(2, 0, 0, 0).map(|f| f.head.error);
+        assert_eq!(follower_error, error(ErrorCode::NotLeaderOrFollower));
         let epoch = harness.elect();
         let mut code = |e| harness.fetch(2, e, 0, 0).map(|f| f.head.error);
         assert_eq!(code(epoch - 1), error(ErrorCode::FencedLeaderEpoch));
@@ -233,8 +234,8 @@ mod tests {
     fn a_diverging_replica_gets_the_diverging_epoch_and_is_not_counted() {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
-        let told = harness.fetch(2, epoch, 1, epoch - 1).unwrap();
-        assert_eq!((told.diverging, told.records.is_empty()), (Some((epoch - 1, 0)), true));
+        let response = harness.fetch(2, epoch, 1, epoch - 1).unwrap();
+        assert_eq!((response.diverging, response.records.is_empty()), (Some((epoch - 1, 0)), true));
         assert_eq!(harness.fetch(2, epoch, 7, epoch).unwrap().diverging, Some((epoch, 1)));
         assert_eq!(harness.raft.high_watermark(), 0);
         assert_eq!(harness.fetch(2, epoch, 1, epoch).unwrap().diverging, None);
@@ -268,14 +269,14 @@ mod tests {
         harness.fetch(2, epoch, 1, epoch);
         assert_eq!(harness.fetch(2, epoch, 1, epoch), None);
         let parked_at = harness.now;
-        let answered = |list: &[crate::rpc::Outgoing]| {
+        let responses = |list: &[crate::rpc::Outgoing]| {
             list.iter().any(|o| matches!(o, crate::rpc::Outgoing::Reply { .. }))
         };
-        while !answered(&harness.tick()) {}
+        while !responses(&harness.tick()) {}
         assert_eq!(harness.now.saturating_since(parked_at).as_millis(), 500);
         assert_eq!(harness.fetch(2, epoch, 1, epoch), None);
         let (now, mut out) = (harness.now, crate::rpc::Outbox::default());
         harness.raft.resign(now, &mut harness.disk, &mut out);
-        assert!(answered(&out.list));
+        assert!(responses(&out.list));
     }
 }

@@ -5,18 +5,18 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::answer::Answer;
 use super::directory::Directory;
 use super::fetch_messages::read_endpoints;
 use super::follower::Fetcher;
 use super::leader::Leader;
 use super::messages::read_vote_endpoints;
-use super::metadata_log::{MetadataLog, Synced};
+use super::metadata_log::{MetadataLog, SyncOutcome};
 use super::quorum_state::{QuorumState, QuorumStateFile};
+use super::response::RaftResponse;
 use super::roles::Role;
 use super::snapshot_file::SnapshotContent;
 use super::state::RaftState;
-use super::voter_changes::Proposal;
+use super::voter_changes::VoterChange;
 use super::{Leadership, RaftError, RaftEvent, describe, leader_fetch, voting};
 use crate::collections::VecMap;
 use crate::config::NodeConfig;
@@ -36,7 +36,7 @@ pub(super) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An input that is queued while the quorum state is being persisted.
 #[derive(Debug)]
-enum Received {
+enum QueuedInput {
     Request(ReplyTo, Request),
     Result(u64, NodeId, CallResult),
 }
@@ -49,8 +49,8 @@ pub struct Raft {
     directory: Directory,
     file: QuorumStateFile,
     /// The epoch and leader last reported to the node.
-    told: Leadership,
-    inbox: VecDeque<Received>,
+    reported_leadership: Leadership,
+    inbox: VecDeque<QueuedInput>,
     halted: bool,
 }
 
@@ -79,12 +79,12 @@ impl Raft {
             state: RaftState::open(config, (seed, directory.id), opened, now, disk)?,
             directory,
             file,
-            told: Leadership { epoch: -1, leader: None },
+            reported_leadership: Leadership { epoch: -1, leader: None },
             inbox: VecDeque::new(),
             halted: false,
         };
         raft.role.enter_boot_role(recorded, &mut raft.state, now);
-        raft.drive_until_quiet(now, disk, out)?;
+        raft.drive_until_idle(now, disk, out)?;
         Ok(raft)
     }
 
@@ -98,8 +98,8 @@ impl Raft {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
-        self.inbox.push_back(Received::Request(to, request));
-        self.settle(Ok(()), now, disk, out);
+        self.inbox.push_back(QueuedInput::Request(to, request));
+        self.finish_input(Ok(()), now, disk, out);
     }
 
     /// Handles the result of a call made as [`crate::rpc::Caller::Raft`]. A result that is no longer awaited
@@ -113,8 +113,8 @@ impl Raft {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
-        self.inbox.push_back(Received::Result(id, from, result));
-        self.settle(Ok(()), now, disk, out);
+        self.inbox.push_back(QueuedInput::Result(id, from, result));
+        self.finish_input(Ok(()), now, disk, out);
     }
 
     /// Handles a completed disk sync. Returns `false` if the token does not belong to Raft. A failed sync
@@ -130,22 +130,22 @@ impl Raft {
         let outcome = if let Some(written) = self.file.on_synced(token, result) {
             written.map_err(RaftError::from).map(|state| {
                 let QuorumState { epoch, voted_for, leader } = state;
-                out.fact(Observation::QuorumStatePersisted { epoch, voted_for, leader });
+                out.emit(Observation::QuorumStatePersisted { epoch, voted_for, leader });
             })
         } else if self.directory.on_synced(token) {
             result.clone().map_err(RaftError::from)
         } else {
             match self.state.log.on_synced(token, result, disk, out) {
-                Ok(Synced::NotMine) => return false,
-                Ok(Synced::Log) => self
+                Ok(SyncOutcome::Unrelated) => return false,
+                Ok(SyncOutcome::Log) => self
                     .role
                     .leader_mut()
                     .map_or(Ok(()), |leader| leader.advance_high_watermark(&mut self.state, disk)),
-                Ok(Synced::Snapshot(content)) => self.on_snapshot_durable(content, disk),
+                Ok(SyncOutcome::Snapshot(content)) => self.on_snapshot_durable(content, disk),
                 Err(error) => Err(error),
             }
         };
-        self.settle(outcome, now, disk, out);
+        self.finish_input(outcome, now, disk, out);
         true
     }
 
@@ -153,7 +153,7 @@ impl Raft {
     pub fn handle_timer(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if !(self.halted || self.waits_for_disk()) {
             self.role.on_timer(&mut self.state, now);
-            self.settle(Ok(()), now, disk, out);
+            self.finish_input(Ok(()), now, disk, out);
         }
     }
 
@@ -201,7 +201,7 @@ impl Raft {
     }
 
     /// Returns whether a snapshot is due. Called after each committed batch is applied.
-    pub fn wants_snapshot(&self, now: Instant) -> bool {
+    pub fn is_snapshot_due(&self, now: Instant) -> bool {
         self.state.snapshot_policy.is_due(now) && !self.halted && !self.state.log.snapshots().is_writing()
     }
 
@@ -223,14 +223,14 @@ impl Raft {
         {
             return;
         }
-        self.state.snapshot_policy.begun(now);
+        self.state.snapshot_policy.reset(now);
         let voters = self.state.membership.sets().at(metadata.end_offset).cloned();
         let written = self.state.log.write_snapshot(
             &SnapshotContent { metadata, voters },
             disk,
             &mut self.state.held.outbox,
         );
-        self.settle(written, now, disk, out);
+        self.finish_input(written, now, disk, out);
     }
 
     /// Resigns gracefully, sending the voters EndQuorumEpoch with the preferred successors. Does nothing if
@@ -238,7 +238,7 @@ impl Raft {
     pub fn resign(&mut self, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         if !self.halted {
             self.role.resign_leadership(&mut self.state, now);
-            self.settle(Ok(()), now, disk, out);
+            self.finish_input(Ok(()), now, disk, out);
         }
     }
 
@@ -303,7 +303,7 @@ impl Raft {
         describe::describe_quorum(
             request,
             endpoints,
-            self.role.leader().map(Leader::leading),
+            self.role.leader().map(Leader::status),
             &self.state,
             now,
         )
@@ -319,7 +319,7 @@ impl Raft {
 
     /// Finishes the handling of every input: halts the node on an error, and otherwise runs the state machine
     /// until it is idle or must wait for the disk.
-    fn settle(
+    fn finish_input(
         &mut self,
         outcome: Result<(), RaftError>,
         now: Instant,
@@ -330,14 +330,14 @@ impl Raft {
             self.inbox.clear();
             return;
         }
-        if let Err(error) = outcome.and_then(|()| self.drive_until_quiet(now, disk, out)) {
+        if let Err(error) = outcome.and_then(|()| self.drive_until_idle(now, disk, out)) {
             self.halted = true;
             self.emit_log_events(out);
             out.halt(format!("metadata quorum: {error}"));
         }
     }
 
-    fn drive_until_quiet(
+    fn drive_until_idle(
         &mut self,
         now: Instant,
         disk: &mut dyn Disk,
@@ -358,8 +358,8 @@ impl Raft {
             }
             self.release(out);
             match self.inbox.pop_front() {
-                Some(Received::Request(to, request)) => self.on_request(to, request, now, disk)?,
-                Some(Received::Result(id, from, result)) => self.on_result(id, from, result, now, disk)?,
+                Some(QueuedInput::Request(to, request)) => self.on_request(to, request, now, disk)?,
+                Some(QueuedInput::Result(id, from, result)) => self.on_result(id, from, result, now, disk)?,
                 None => return Ok(()),
             }
         }
@@ -371,7 +371,7 @@ impl Raft {
         let is_log_event = |one: &Outgoing| {
             matches!(
                 one,
-                Outgoing::Fact(
+                Outgoing::Event(
                     Observation::Appended { .. }
                         | Observation::Truncated { .. }
                         | Observation::LogStartAdvanced { .. }
@@ -392,12 +392,12 @@ impl Raft {
     /// Releases the held outputs and events, now that the state they depend on is durable.
     fn release(&mut self, out: &mut Outbox) {
         out.list.append(&mut self.state.held.outbox.list);
-        let now_told = self.role.leadership(&self.state);
-        if now_told != self.told {
-            self.told = now_told;
+        let leadership = self.role.leadership(&self.state);
+        if leadership != self.reported_leadership {
+            self.reported_leadership = leadership;
             self.state
                 .events
-                .push(RaftEvent::LeaderChanged { leader: now_told.leader, epoch: now_told.epoch });
+                .push(RaftEvent::LeaderChanged { leader: leadership.leader, epoch: leadership.epoch });
         }
         self.state.events.append(&mut self.state.held.events);
     }
@@ -410,14 +410,14 @@ impl Raft {
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
         let Raft { role, state, .. } = self;
-        let (at, leading) = (role.leadership(state), role.leader().map(Leader::leading));
+        let (at, leader_status) = (role.leadership(state), role.leader().map(Leader::status));
         let response: Response = match request {
             Request::Vote(request) => voting::on_vote_request(&request, role, state, now).into(),
             Request::BeginQuorumEpoch(request) => {
                 voting::on_begin_request(&request, role, state, now)?.into()
             }
             Request::EndQuorumEpoch(request) => voting::on_end_request(&request, role, state, now)?.into(),
-            Request::Fetch(request) => match leader_fetch::admit(&request, at, state) {
+            Request::Fetch(request) => match leader_fetch::validate_fetch(&request, at, state) {
                 Ok(fetch) => {
                     return role
                         .leader_mut()
@@ -426,22 +426,22 @@ impl Raft {
                 Err(refusal) => (*refusal).into(),
             },
             Request::FetchSnapshot(request) => {
-                let (response, served) = leader_fetch::answer_snapshot_request(&request, at, state, disk)?;
+                let (response, served) = leader_fetch::handle_fetch_snapshot(&request, at, state, disk)?;
                 if let Some((leader, replica)) = role.leader_mut().zip(served) {
-                    leader.heard_from(replica, now);
+                    leader.update_check_quorum(replica, now);
                 }
                 response.into()
             }
             Request::AddRaftVoter(request) => {
-                let proposal = Proposal::add(&request, leading, state, now);
+                let proposal = VoterChange::add(&request, leader_status, state, now);
                 return self.change_voters(to, proposal, now, disk);
             }
             Request::RemoveRaftVoter(request) => {
-                let proposal = Proposal::remove(&request, leading, state);
+                let proposal = VoterChange::remove(&request, leader_status, state);
                 return self.change_voters(to, proposal, now, disk);
             }
             Request::UpdateRaftVoter(request) => {
-                let proposal = Proposal::update(&request, leading, state);
+                let proposal = VoterChange::update(&request, leader_status, state);
                 return self.change_voters(to, proposal, now, disk);
             }
             _ => {
@@ -456,7 +456,7 @@ impl Raft {
     fn change_voters(
         &mut self,
         to: ReplyTo,
-        proposal: Proposal,
+        proposal: VoterChange,
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
@@ -485,8 +485,8 @@ impl Raft {
             }
             _ => {}
         }
-        let answer = result.ok().as_ref().and_then(Answer::read);
-        self.role.on_answer((from, answer), &mut self.state, now, disk)
+        let parsed = result.ok().as_ref().and_then(RaftResponse::read);
+        self.role.on_response((from, parsed), &mut self.state, now, disk)
     }
 
     /// Handles a snapshot becoming durable: installs it in place of the log if it was fetched from the
@@ -498,9 +498,9 @@ impl Raft {
     ) -> Result<(), RaftError> {
         let MetadataSnapshot { end_offset: offset, epoch, .. } = content.metadata;
         let digest = content.metadata.digest();
-        self.state.held.fact(Observation::SnapshotWritten { offset, epoch, digest });
+        self.state.held.emit(Observation::SnapshotWritten { offset, epoch, digest });
         if let Role::Follower(follower) = &mut self.role
-            && follower.fetcher.has_waited_for(content.id())
+            && follower.fetcher.take_pending_install(content.id())
         {
             self.state.install_snapshot(content, disk)?;
         }
@@ -521,39 +521,40 @@ mod tests {
     #[test]
     fn vote_requests_leave_only_when_the_own_vote_is_durable() {
         let mut harness = Harness::new(1);
-        let asked = calls(&harness.tick());
-        assert!(calls(&harness.voted(&asked[0], 0, true)).is_empty());
+        let requests = calls(&harness.tick());
+        assert!(calls(&harness.voted(&requests[0], 0, true)).is_empty());
         assert_eq!(calls(&harness.sync()).iter().map(|c| c.to).collect::<Vec<_>>(), [NodeId(2), NodeId(3)]);
     }
 
     #[test]
     fn k01_votes_before_the_vote_is_on_the_disk() {
-        for (defects, answers) in [(vec![], 0), (vec![Defect::VoteNotDurable], 1)] {
+        for (defects, responses) in [(vec![], 0), (vec![Defect::VoteNotDurable], 1)] {
             let mut harness = Harness::with_defects(1, defects);
-            let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
-            let list = harness.ask(vote_request("c", NodeId(1), &asked));
+            let candidacy =
+                Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
+            let list = harness.send(vote_request("c", NodeId(1), &candidacy));
             let replies = list.iter().filter(|o| matches!(o, Outgoing::Reply { .. }));
-            assert_eq!(replies.count(), answers);
+            assert_eq!(replies.count(), responses);
         }
     }
 
     #[test]
     fn a_failed_sync_halts_the_node() {
         let mut harness = Harness::new(1);
-        let asked = calls(&harness.tick());
-        harness.voted(&asked[0], 0, true);
+        let requests = calls(&harness.tick());
+        harness.voted(&requests[0], 0, true);
         let token = harness.disk.pending_syncs()[0];
         let mut out = Outbox::default();
         let failed = Err(DiskError::Io("disk".into()));
         assert!(harness.raft.handle_synced(token, &failed, harness.now, &mut harness.disk, &mut out));
         assert!(matches!(&out.list[..], [Outgoing::Halt { .. }]), "{:?}", out.list);
-        assert!(harness.ask(MetadataRequest::default()).is_empty());
+        assert!(harness.send(MetadataRequest::default()).is_empty());
     }
 
     #[test]
     fn a_non_raft_request_closes_its_connection() {
         let mut harness = Harness::new(1);
-        assert!(matches!(&harness.ask(MetadataRequest::default())[..], [Outgoing::Disconnect { .. }]));
+        assert!(matches!(&harness.send(MetadataRequest::default())[..], [Outgoing::Disconnect { .. }]));
     }
 
     #[test]

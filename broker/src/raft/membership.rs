@@ -1,7 +1,7 @@
 //! A node's view of quorum membership: the voters, whether it is one, and the other nodes' addresses
 //! (KIP-853).
 
-use super::voters::{VoterSet, VoterSets};
+use super::voters::{VoterSet, VoterSetHistory};
 use crate::collections::{VecMap, VecSet};
 use crate::config::NodeConfig;
 use crate::ids::{NodeId, Offset, Uuid};
@@ -15,8 +15,8 @@ pub(super) struct Membership {
     directory_id: Uuid,
     is_controller: bool,
     is_voter: bool,
-    is_fixed: bool,
-    sets: VoterSets,
+    is_static: bool,
+    sets: VoterSetHistory,
     /// The node ids of the latest voter set in `sets`.
     ids: VecSet<NodeId>,
     own_address: Address,
@@ -31,8 +31,8 @@ impl Membership {
             directory_id,
             is_controller: config.is_controller,
             is_voter: config.is_controller && config.voters.contains_key(&config.node_id),
-            is_fixed: config.features.get(KRAFT_VERSION.name) == Some(&0),
-            sets: VoterSets::new(&config.voters),
+            is_static: config.features.get(KRAFT_VERSION.name) == Some(&0),
+            sets: VoterSetHistory::new(&config.voters),
             ids: config.voters.keys().copied().collect(),
             own_address: Address::new(config.host.clone(), Listener::Controller.port()),
             learned_addresses: VecMap::new(),
@@ -50,8 +50,8 @@ impl Membership {
     }
 
     /// Returns whether the cluster has `kraft.version` 0, in which the voter set is static.
-    pub fn is_fixed(&self) -> bool {
-        self.is_fixed
+    pub fn is_static(&self) -> bool {
+        self.is_static
     }
 
     /// Returns the ids of the current voters.
@@ -60,13 +60,13 @@ impl Membership {
     }
 
     /// Returns all known voter sets.
-    pub fn sets(&self) -> &VoterSets {
+    pub fn sets(&self) -> &VoterSetHistory {
         &self.sets
     }
 
     /// Returns the voter sets for updating as the log changes. A new latest set takes effect only after
     /// [`Membership::adopt_latest`].
-    pub fn sets_mut(&mut self) -> &mut VoterSets {
+    pub fn sets_mut(&mut self) -> &mut VoterSetHistory {
         &mut self.sets
     }
 
@@ -77,8 +77,8 @@ impl Membership {
     }
 
     /// Records leader addresses received from peers. These leaders may not be in any known voter set.
-    pub fn learn_addresses(&mut self, told: impl IntoIterator<Item = (NodeId, Address)>) {
-        self.learned_addresses.extend(told);
+    pub fn learn_addresses(&mut self, addresses: impl IntoIterator<Item = (NodeId, Address)>) {
+        self.learned_addresses.extend(addresses);
     }
 
     /// Returns a node's controller listener, from the latest voter set or else as advertised by a peer.
@@ -100,7 +100,7 @@ impl Membership {
     }
 
     /// Returns the offset of the current voter set's record (-1 for the configured set) and the voters' ids.
-    pub fn known(&self) -> (Offset, Vec<NodeId>) {
+    pub fn current_voters(&self) -> (Offset, Vec<NodeId>) {
         (self.sets.latest_offset().unwrap_or(-1), self.ids.iter().copied().collect())
     }
 
@@ -112,8 +112,9 @@ impl Membership {
     /// voters, if the leader removes itself and crashes before the other has the record, Kafka never elects a
     /// leader again.
     fn may_vote(&self, high_watermark: Offset) -> bool {
-        let has_me =
-            |set: &VoterSet| set.get(&self.me).is_some_and(|voter| voter.has_disk(self.directory_id));
+        let has_me = |set: &VoterSet| {
+            set.get(&self.me).is_some_and(|voter| voter.matches_directory(self.directory_id))
+        };
         let uncommitted = self.sets.latest_offset().filter(|offset| *offset >= high_watermark);
         let was_there = |offset| has_me(self.sets.at(offset).unwrap_or(self.sets.configured()));
         self.is_controller && (has_me(self.sets.latest()) || uncommitted.is_some_and(was_there))

@@ -308,11 +308,11 @@ mod tests {
 
     #[test]
     fn requests_round_trip() {
-        let asked =
+        let candidacy =
             Candidacy { candidate: NodeId(1), epoch: 5, last_epoch: 4, end_offset: 17, pre_vote: false };
-        let in_advance = Candidacy { last_epoch: 5, pre_vote: true, ..asked };
-        for asked in [asked, in_advance] {
-            assert_eq!(read_vote_request(&vote_request("c", NodeId(2), &asked)), Some(asked));
+        let in_advance = Candidacy { last_epoch: 5, pre_vote: true, ..candidacy };
+        for candidacy in [candidacy, in_advance] {
+            assert_eq!(read_vote_request(&vote_request("c", NodeId(2), &candidacy)), Some(candidacy));
         }
         assert_eq!(read_begin_request(&begin_request("c", NodeId(2), NodeId(1), 5)), Some((5, NodeId(1))));
         let successors = vec![NodeId(3), NodeId(2)];
@@ -343,7 +343,7 @@ mod tests {
 
     #[test]
     fn a_vote_with_an_error_is_no_vote() {
-        let answer = vote_response(Some(ErrorCode::FencedLeaderEpoch), AT, true);
-        assert_eq!(read_vote_response(&answer).map(|(_, granted)| granted), Some(false));
+        let response = vote_response(Some(ErrorCode::FencedLeaderEpoch), AT, true);
+        assert_eq!(read_vote_response(&response).map(|(_, granted)| granted), Some(false));
     }
 }

@@ -15,11 +15,11 @@ use crate::log::{AppendError, BatchBuilder, LogError, LogSettings, PartitionLog,
 use crate::metadata::CommittedBatch;
 use crate::rpc::Outbox;
 use crate::time::Instant;
-use crate::trace::{BatchFact, LeaderView, TruncationReason};
+use crate::trace::{BatchSummary, LeaderView, TruncationReason};
 
 /// How a replica's log relates to this one (KIP-595, KIP-630).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Position {
+pub enum FetchValidation {
     /// The replica's log is a prefix of this one, so it can fetch records.
     Prefix,
     /// The replica's log diverges. Holds the largest common epoch and its end offset in this log.
@@ -28,14 +28,14 @@ pub enum Position {
     Snapshot(SnapshotId),
     /// The records that the replica needs are in neither the log nor a snapshot. This happens only if the
     /// known bug K08 (KAFKA-14238) is enabled.
-    Gone,
+    OutOfRange,
 }
 
 /// What a completed disk sync belonged to.
 #[derive(Debug)]
-pub enum Synced {
+pub enum SyncOutcome {
     /// The sync was not requested by the metadata log.
-    NotMine,
+    Unrelated,
     /// The sync was a flush of the log.
     Log,
     /// The sync made this snapshot durable.
@@ -86,7 +86,7 @@ impl MetadataLog {
             return Err(RaftError::SnapshotMissing { log_start: start });
         }
         if let Some(id) = newest.as_ref().map(SnapshotContent::id)
-            && !log.continues(id)
+            && !log.is_consistent_with(id)
         {
             log.reset_to_snapshot(id, disk, out)?;
         }
@@ -95,7 +95,7 @@ impl MetadataLog {
 
     /// Returns whether the log is consistent with the snapshot: it starts at the snapshot's end offset, or
     /// contains the snapshot's last record with the same epoch.
-    fn continues(&self, id: SnapshotId) -> bool {
+    fn is_consistent_with(&self, id: SnapshotId) -> bool {
         let is_at_start = self.log.log_start_offset() == id.end_offset;
         self.end() >= id.end_offset && (is_at_start || self.log.epoch_of(id.end_offset - 1) == Some(id.epoch))
     }
@@ -122,7 +122,7 @@ impl MetadataLog {
         &self.snapshots
     }
 
-    /// Starts writing a snapshot. Completion is reported as [`Synced::Snapshot`].
+    /// Starts writing a snapshot. Completion is reported as [`SyncOutcome::Snapshot`].
     ///
     /// # Errors
     ///
@@ -200,12 +200,12 @@ impl MetadataLog {
     /// Compares a replica's log, which ends at `offset` with `last_epoch`, with this one. An empty log is
     /// sent a snapshot, if there is one, even if no records were deleted. Source:
     /// `ReplicatedLog.validateOffsetAndEpoch`.
-    pub fn position_of(&self, offset: Offset, last_epoch: LeaderEpoch) -> Position {
+    pub fn validate_offset_and_epoch(&self, offset: Offset, last_epoch: LeaderEpoch) -> FetchValidation {
         let start = self.log.log_start_offset();
         let Some(latest) = self.snapshots.latest() else {
             return match offset {
-                0 if start == 0 => Position::Prefix,
-                _ if offset < start => Position::Gone,
+                0 if start == 0 => FetchValidation::Prefix,
+                _ if offset < start => FetchValidation::OutOfRange,
                 _ => self.compare(offset, last_epoch),
             };
         };
@@ -213,13 +213,17 @@ impl MetadataLog {
             && (offset < start
                 || offset == start && self.epoch_before_start() != Some(last_epoch)
                 || self.snapshots.earliest().is_some_and(|earliest| last_epoch < earliest.epoch));
-        if offset == 0 || is_below { Position::Snapshot(latest) } else { self.compare(offset, last_epoch) }
+        if offset == 0 || is_below {
+            FetchValidation::Snapshot(latest)
+        } else {
+            self.compare(offset, last_epoch)
+        }
     }
 
-    fn compare(&self, offset: Offset, last_epoch: LeaderEpoch) -> Position {
+    fn compare(&self, offset: Offset, last_epoch: LeaderEpoch) -> FetchValidation {
         let (epoch, end_offset) = self.end_of_epoch(last_epoch);
         let differs = epoch != last_epoch || end_offset < offset;
-        if differs { Position::Diverging(epoch, end_offset) } else { Position::Prefix }
+        if differs { FetchValidation::Diverging(epoch, end_offset) } else { FetchValidation::Prefix }
     }
 
     /// Truncates the log where it diverges from the leader's: at the lower of the two logs' end offsets for
@@ -269,9 +273,15 @@ impl MetadataLog {
     /// Returns any disk error.
     pub fn control_batches(&self, from: Offset, disk: &dyn Disk) -> Result<Bytes, RaftError> {
         let mut found = BytesMut::new();
-        let is_wanted = |fact: &BatchFact| fact.is_control && fact.base_offset >= from;
-        for fact in self.log.batch_facts().filter(is_wanted) {
-            found.extend_from_slice(&self.log.read(fact.base_offset, fact.last_offset + 1, 0, true, disk)?);
+        let is_wanted = |batch: &BatchSummary| batch.is_control && batch.base_offset >= from;
+        for batch in self.log.batch_summaries().filter(is_wanted) {
+            found.extend_from_slice(&self.log.read(
+                batch.base_offset,
+                batch.last_offset + 1,
+                0,
+                true,
+                disk,
+            )?);
         }
         Ok(found.freeze())
     }
@@ -324,16 +334,16 @@ impl MetadataLog {
         result: &Result<(), DiskError>,
         disk: &mut dyn Disk,
         out: &mut Outbox,
-    ) -> Result<Synced, RaftError> {
+    ) -> Result<SyncOutcome, RaftError> {
         if let Some(written) = self.snapshots.on_synced(token, result) {
-            return Ok(Synced::Snapshot(written?));
+            return Ok(SyncOutcome::Snapshot(written?));
         }
         if !self.log.on_synced(token, result, out) {
-            return Ok(Synced::NotMine);
+            return Ok(SyncOutcome::Unrelated);
         }
         result.clone()?;
-        self.log.remove_dead_segments(disk)?;
-        Ok(Synced::Log)
+        self.log.delete_obsolete_segments(disk)?;
+        Ok(SyncOutcome::Log)
     }
 
     /// Raises the high watermark. A lower value is ignored, because committed records stay committed.

@@ -53,12 +53,11 @@
 //! | `peer_calls.rs` | sends a request to every voter until each has responded |
 //! | `describe.rs` | handles DescribeQuorum |
 //! | `timing.rs` | timeouts and their randomization |
-//! | `messages.rs`, `fetch_messages.rs`, `answer.rs` | building and parsing messages |
+//! | `messages.rs`, `fetch_messages.rs`, `response.rs` | building and parsing messages |
 //!
 //! Deliberately not modelled (KIP-853): a vote is persisted with the candidate's node id only, without its
 //! directory id, and controllers do not join the quorum automatically.
 
-mod answer;
 mod candidate;
 mod control_records;
 mod describe;
@@ -76,6 +75,7 @@ mod peer_calls;
 mod prospective;
 mod quorum_state;
 mod resigned;
+mod response;
 mod roles;
 mod snapshot_fetch;
 mod snapshot_file;

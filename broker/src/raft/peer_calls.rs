@@ -49,14 +49,14 @@ impl PeerCalls {
     }
 
     /// Replaces the set of peers. Calls to new peers are due at `now`, and removed peers are dropped.
-    pub fn keep_only(&mut self, peers: impl IntoIterator<Item = NodeId>, now: Instant) {
+    pub fn set_peers(&mut self, peers: impl IntoIterator<Item = NodeId>, now: Instant) {
         let old = std::mem::take(&mut self.peers);
         let call = |peer: NodeId| (peer, old.get(&peer).copied().unwrap_or(PeerCall::Due(now)));
         self.peers = peers.into_iter().map(call).collect();
     }
 
     /// Schedules another call to `peer` at `at`.
-    pub fn again(&mut self, peer: NodeId, at: Instant) {
+    pub fn retry_at(&mut self, peer: NodeId, at: Instant) {
         self.peers.insert(peer, PeerCall::Due(at));
     }
 
@@ -80,7 +80,7 @@ mod tests {
         calls.done(NodeId(2));
         assert_eq!(calls.due(Instant(9)), []);
         assert!(calls.is_waiting_for(7, NodeId(1)) && !calls.is_waiting_for(7, NodeId(2)));
-        calls.again(NodeId(1), Instant(5));
+        calls.retry_at(NodeId(1), Instant(5));
         assert!(!calls.is_waiting_for(7, NodeId(1)));
         assert_eq!(
             (calls.next_deadline(), calls.due(Instant(4)), calls.due(Instant(5))),

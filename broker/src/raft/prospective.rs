@@ -36,38 +36,38 @@ mod tests {
     use crate::wire::Request;
 
     fn is_pre_vote(call: &Call) -> bool {
-        matches!(&call.request, Request::Vote(r) if read_vote_request(r).is_some_and(|asked| asked.pre_vote))
+        matches!(&call.request, Request::Vote(r) if read_vote_request(r).is_some_and(|candidacy| candidacy.pre_vote))
     }
 
     /// Returns a follower of node 2 in epoch 5 whose fetch timeout expired, and the requests it sent.
     fn timed_out_follower(defects: impl IntoIterator<Item = Defect>) -> (Harness, Vec<Call>) {
         let mut harness = Harness::with_defects(1, defects);
-        harness.answer(begin_request("c", NodeId(1), TWO, 5));
-        let mut asked = calls(&harness.tick());
-        asked.extend(calls(&harness.sync()));
-        (harness, asked)
+        harness.send_and_sync(begin_request("c", NodeId(1), TWO, 5));
+        let mut requests = calls(&harness.tick());
+        requests.extend(calls(&harness.sync()));
+        (harness, requests)
     }
 
     #[test]
     fn a_pre_vote_persists_nothing_and_a_majority_makes_a_candidate() {
-        let (mut harness, asked) = timed_out_follower([]);
-        assert!(asked.iter().all(is_pre_vote) && asked.len() == 2);
+        let (mut harness, requests) = timed_out_follower([]);
+        assert!(requests.iter().all(is_pre_vote) && requests.len() == 2);
         assert!(harness.disk.pending_syncs().is_empty(), "the role lives in memory only");
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (5, Some(TWO)));
-        let list = harness.voted(&asked[1], 5, true);
+        let list = harness.voted(&requests[1], 5, true);
         assert!(calls(&list).is_empty(), "the own vote is not durable yet");
-        let asked = calls(&harness.sync());
-        assert!(asked.len() == 2 && !asked.iter().any(is_pre_vote));
+        let requests = calls(&harness.sync());
+        assert!(requests.len() == 2 && !requests.iter().any(is_pre_vote));
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (6, None));
     }
 
     #[test]
     fn a_voter_that_loses_a_pre_vote_follows_again_and_retries_after_a_full_timeout() {
-        let (mut harness, asked) = timed_out_follower([]);
-        harness.voted(&asked[0], 5, false);
-        let list = harness.voted(&asked[1], 5, false);
+        let (mut harness, requests) = timed_out_follower([]);
+        harness.voted(&requests[0], 5, false);
+        let list = harness.voted(&requests[1], 5, false);
         let role = |o: &Outgoing| match o {
-            Outgoing::Fact(Observation::QuorumRoleChanged { role, .. }) => Some(*role),
+            Outgoing::Event(Observation::QuorumRoleChanged { role, .. }) => Some(*role),
             _ => None,
         };
         assert_eq!(list.iter().filter_map(role).collect::<Vec<_>>(), [QuorumRole::Follower]);
@@ -85,10 +85,10 @@ mod tests {
     fn kip_853_a_rejection_carries_the_endpoint_of_an_unconfigured_leader() {
         let (newcomer, address) = (NodeId(9), Address::new("nine", 9093));
         let mut peer = Harness::new(2);
-        peer.answer(with_leader_endpoint(begin_request("c", TWO, newcomer, 6), Some(&address)));
-        let (mut harness, asked) = timed_out_follower([]);
-        let refusal = peer.answer(asked[0].request.clone()).unwrap();
-        harness.result(&asked[0], Ok(refusal));
+        peer.send_and_sync(with_leader_endpoint(begin_request("c", TWO, newcomer, 6), Some(&address)));
+        let (mut harness, requests) = timed_out_follower([]);
+        let refusal = peer.send_and_sync(requests[0].request.clone()).unwrap();
+        harness.result(&requests[0], Ok(refusal));
         assert_eq!(
             (harness.raft.leader(), harness.raft.address_of(newcomer)),
             (Some(newcomer), Some(&address))
@@ -98,11 +98,11 @@ mod tests {
     #[test]
     fn a_voter_without_responses_keeps_retrying() {
         let mut harness = Harness::new(1);
-        let mut asked = 0;
+        let mut requests = 0;
         for _ in 0..20 {
-            asked += calls(&harness.tick()).len();
+            requests += calls(&harness.tick()).len();
         }
-        assert!(asked >= 6, "it asks again and again: {asked}");
+        assert!(requests >= 6, "it asks again and again: {requests}");
         assert_eq!(harness.raft.epoch(), 0);
     }
 
@@ -119,8 +119,8 @@ mod tests {
 
     #[test]
     fn k06_bumps_the_epoch_without_a_pre_vote() {
-        let (harness, asked) = timed_out_follower([Defect::NoPreVote]);
-        assert!(!asked.iter().any(is_pre_vote));
+        let (harness, requests) = timed_out_follower([Defect::NoPreVote]);
+        assert!(!requests.iter().any(is_pre_vote));
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (6, None));
     }
 }

@@ -29,10 +29,10 @@ impl Resigned {
     }
 
     /// Handles the completion of an EndQuorumEpoch call. It is retried if the voter did not respond.
-    pub fn on_answer(&mut self, voter: NodeId, has_answered: bool, state: &RaftState, now: Instant) {
-        match has_answered {
+    pub fn on_response(&mut self, voter: NodeId, has_responded: bool, state: &RaftState, now: Instant) {
+        match has_responded {
             true => self.calls.done(voter),
-            false => self.calls.again(voter, now + state.timing.fetch_timeout / 2),
+            false => self.calls.retry_at(voter, now + state.timing.fetch_timeout / 2),
         }
     }
 }
@@ -60,12 +60,12 @@ mod tests {
         let mut harness = Harness::new(1);
         let epoch = harness.elect();
         harness.fetch(3, epoch, 1, epoch);
-        let told = calls(&shut_down(&mut harness).list);
+        let requests = calls(&shut_down(&mut harness).list);
         assert!(harness.events.contains(&RaftEvent::Resigned { epoch }));
-        let Request::EndQuorumEpoch(request) = &told[0].request else { panic!("{told:?}") };
+        let Request::EndQuorumEpoch(request) = &requests[0].request else { panic!("{requests:?}") };
         assert_eq!(read_end_request(request), Some((epoch, NodeId(1), vec![THREE, TWO])));
         assert!(!harness.raft.is_shut_down(harness.now));
-        harness.answer(begin_request("c", NodeId(1), THREE, epoch + 1));
+        harness.send_and_sync(begin_request("c", NodeId(1), THREE, epoch + 1));
         assert!(harness.raft.is_shut_down(harness.now));
     }
 
@@ -89,7 +89,7 @@ mod tests {
     fn a_follower_or_observer_shuts_down_immediately() {
         let mut harness = Harness::new(1);
         assert!(!harness.raft.is_shut_down(harness.now), "no shutdown was requested");
-        harness.answer(begin_request("c", NodeId(1), TWO, 5));
+        harness.send_and_sync(begin_request("c", NodeId(1), TWO, 5));
         shut_down(&mut harness);
         assert!(harness.raft.is_shut_down(harness.now));
         let mut observer = Harness::new(4);
@@ -100,8 +100,8 @@ mod tests {
     #[test]
     fn an_observer_that_shuts_down_waits_until_its_log_is_on_the_disk() {
         let mut harness = Harness::unsynced(4);
-        let asked = calls(&harness.sync()).pop().unwrap();
-        harness.fetched(&asked, 5, FetchOutcome::Records(Default::default()), None);
+        let request = calls(&harness.sync()).pop().unwrap();
+        harness.fetched(&request, 5, FetchOutcome::Records(Default::default()), None);
         let fetch = calls(&harness.sync()).pop().unwrap();
         harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(1));
         harness.sync();

@@ -1,6 +1,5 @@
 //! The roles of a node in the quorum, and every transition between them.
 
-use super::answer::Answer;
 use super::candidate::Candidate;
 use super::election::Election;
 use super::follower::{Fetcher, Follower};
@@ -9,6 +8,7 @@ use super::peer_calls::PeerCalls;
 use super::prospective::Prospective;
 use super::quorum_state::QuorumState;
 use super::resigned::Resigned;
+use super::response::RaftResponse;
 use super::state::RaftState;
 use super::{Leadership, RaftError};
 use crate::defects::Defect;
@@ -41,7 +41,7 @@ pub enum Role {
 
 impl Role {
     /// Returns the role as it is reported in the trace.
-    fn fact(&self) -> QuorumRole {
+    fn quorum_role(&self) -> QuorumRole {
         match self {
             Role::Unattached { .. } => QuorumRole::Unattached,
             Role::Follower(_) => QuorumRole::Follower,
@@ -131,13 +131,13 @@ impl Role {
                 let retries = prospective.retries;
                 self.become_candidate(retries, state, now);
             }
-            Role::Prospective(prospective) => prospective.election.ask(true, state, now),
+            Role::Prospective(prospective) => prospective.election.request_votes(true, state, now),
             Role::Candidate(candidate) if candidate.election.is_won() => {
                 let granting = candidate.election.granting();
                 self.become_leader(granting, state, now);
             }
             Role::Candidate(candidate) if candidate.backing_off_until.is_some() => {}
-            Role::Candidate(candidate) => candidate.election.ask(false, state, now),
+            Role::Candidate(candidate) => candidate.election.request_votes(false, state, now),
             Role::Leader(leader) => {
                 leader.drive(state, now, disk)?;
                 if leader.is_removed(state) {
@@ -156,10 +156,10 @@ impl Role {
             Role::Resigned(resigned) if resigned.election_deadline <= now => self.leave_led_epoch(state, now),
             _ if state.shutdown_deadline.is_some() => {}
             Role::Unattached { election_deadline: Some(at), .. } if *at <= now => {
-                self.stand_for_election(0, state, now)
+                self.start_election(0, state, now)
             }
             Role::Follower(follower) if follower.fetch_deadline <= now => match state.membership.is_voter() {
-                true => self.stand_for_election(0, state, now),
+                true => self.start_election(0, state, now),
                 false => follower.discover_leader(state, now),
             },
             Role::Prospective(prospective) if prospective.election_deadline <= now => {
@@ -167,7 +167,7 @@ impl Role {
             }
             Role::Candidate(candidate) if candidate.backing_off_until.is_some_and(|at| at <= now) => {
                 let retries = candidate.retries + 1;
-                self.stand_for_election(retries, state, now);
+                self.start_election(retries, state, now);
             }
             Role::Candidate(candidate) if candidate.election_deadline <= now => {
                 candidate.start_backoff(&mut state.timing, now)
@@ -178,35 +178,35 @@ impl Role {
 
     /// Handles the completion of one of this role's calls. The epoch and leader in the response are processed
     /// first, and may end the role.
-    pub fn on_answer(
+    pub fn on_response(
         &mut self,
-        (from, answer): (NodeId, Option<Answer>),
+        (from, response): (NodeId, Option<RaftResponse>),
         state: &mut RaftState,
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
-        if let Some(told) = answer.as_ref().and_then(|answer| answer.head().leadership)
-            && self.learn(told, state, now)?
+        if let Some(reported) = response.as_ref().and_then(|response| response.head().leadership)
+            && self.maybe_transition(reported, state, now)?
         {
             return Ok(());
         }
         match self {
             Role::Unattached { fetcher, .. } => _ = fetcher.finish(state, now),
-            Role::Follower(follower) => follower.on_answer((from, answer), state, now, disk)?,
+            Role::Follower(follower) => follower.on_response((from, response), state, now, disk)?,
             Role::Prospective(prospective) => {
-                prospective.election.on_answer(from, answer, state, now);
+                prospective.election.on_response(from, response, state, now);
                 if prospective.election.is_lost() {
                     self.pre_vote_lost(state, now);
                 }
             }
             Role::Candidate(candidate) => {
-                candidate.election.on_answer(from, answer, state, now);
+                candidate.election.on_response(from, response, state, now);
                 if candidate.election.is_lost() {
                     candidate.start_backoff(&mut state.timing, now);
                 }
             }
-            Role::Leader(leader) => leader.on_answer(from, state, now),
-            Role::Resigned(resigned) => resigned.on_answer(from, answer.is_some(), state, now),
+            Role::Leader(leader) => leader.on_response(from, state, now),
+            Role::Resigned(resigned) => resigned.on_response(from, response.is_some(), state, now),
         }
         Ok(())
     }
@@ -232,7 +232,8 @@ impl Role {
         } else if let Some(leader) = recorded.leader.filter(|l| state.membership.voters().contains(l)) {
             self.become_follower(recorded.epoch, leader, state, now);
         } else {
-            let election_deadline = state.membership.is_voter().then(|| first_election(state, now));
+            let election_deadline =
+                state.membership.is_voter().then(|| initial_election_deadline(state, now));
             self.wait_for_leader(election_deadline, state, now);
         }
     }
@@ -243,31 +244,31 @@ impl Role {
     /// # Errors
     ///
     /// Fails if the peer reports a second leader for the current epoch.
-    pub fn learn(
+    pub fn maybe_transition(
         &mut self,
-        told: Leadership,
+        reported: Leadership,
         state: &mut RaftState,
         now: Instant,
     ) -> Result<bool, RaftError> {
         // Ignore a report that names this node as the leader (possible after it lost its disk). The leader
         // need not be a known voter: the record that adds it may not have arrived yet (KIP-853).
-        let leader = told.leader.filter(|l| *l != state.me);
-        if told.epoch > state.quorum.epoch {
+        let leader = reported.leader.filter(|l| *l != state.me);
+        if reported.epoch > state.quorum.epoch {
             match leader {
-                Some(leader) => self.become_follower(told.epoch, leader, state, now),
-                None => self.become_unattached(told.epoch, state, now),
+                Some(leader) => self.become_follower(reported.epoch, leader, state, now),
+                None => self.become_unattached(reported.epoch, state, now),
             }
             return Ok(true);
         }
-        if told.epoch < state.quorum.epoch {
+        if reported.epoch < state.quorum.epoch {
             return Ok(false);
         }
         match (state.quorum.leader, leader) {
             (Some(known), Some(claimed)) if known != claimed => {
-                Err(RaftError::InconsistentLeader { epoch: told.epoch, known, claimed })
+                Err(RaftError::InconsistentLeader { epoch: reported.epoch, known, claimed })
             }
             (None, Some(leader)) => {
-                self.become_follower(told.epoch, leader, state, now);
+                self.become_follower(reported.epoch, leader, state, now);
                 Ok(true)
             }
             _ => Ok(false),
@@ -280,7 +281,7 @@ impl Role {
         let election_deadline = match left {
             _ if !state.membership.is_voter() => None,
             Some(deadline) => Some(deadline),
-            None => Some(first_election(state, now)),
+            None => Some(initial_election_deadline(state, now)),
         };
         state.quorum = QuorumState { epoch, leader: None, voted_for: None };
         self.set_role(Role::Unattached { election_deadline, fetcher: Fetcher::new(now) }, state);
@@ -312,7 +313,7 @@ impl Role {
 
     /// Starts an election after a timeout. The voter runs a pre-vote first, and becomes a candidate if a
     /// majority grants it.
-    fn stand_for_election(&mut self, retries: u32, state: &mut RaftState, now: Instant) {
+    fn start_election(&mut self, retries: u32, state: &mut RaftState, now: Instant) {
         if state.defects.has(Defect::NoPreVote) {
             return self.become_candidate(retries, state, now);
         }
@@ -378,7 +379,7 @@ impl Role {
     fn become_resigned(&mut self, successors: Vec<NodeId>, state: &mut RaftState, now: Instant) {
         let others = state.membership.voters().iter().copied().filter(|n| *n != state.me);
         let calls = PeerCalls::to_all(others, now);
-        let election_deadline = first_election(state, now);
+        let election_deadline = initial_election_deadline(state, now);
         self.set_role(Role::Resigned(Resigned { election_deadline, calls, successors }), state);
     }
 
@@ -397,9 +398,9 @@ impl Role {
     fn set_role(&mut self, role: Role, state: &mut RaftState) {
         let old = std::mem::replace(self, role);
         let at = self.leadership(state);
-        state.held.fact(Observation::QuorumRoleChanged {
+        state.held.emit(Observation::QuorumRoleChanged {
             epoch: at.epoch,
-            role: self.fact(),
+            role: self.quorum_role(),
             leader: at.leader,
         });
         if let Role::Leader(old) = old {
@@ -409,7 +410,7 @@ impl Role {
 }
 
 /// Returns when a voter that knows no leader starts an election. A single voter starts immediately.
-fn first_election(state: &mut RaftState, now: Instant) -> Instant {
+fn initial_election_deadline(state: &mut RaftState, now: Instant) -> Instant {
     if state.membership.voters().len() == 1 { now } else { now + state.timing.election_timeout() }
 }
 

@@ -6,22 +6,22 @@
 use bytes::BytesMut;
 
 use super::snapshot_file::{SnapshotContent, SnapshotId};
-use super::snapshot_messages::{SnapshotFetch, SnapshotPart, snapshot_request};
+use super::snapshot_messages::{SnapshotChunk, SnapshotFetch, snapshot_request};
 use super::state::RaftState;
 use super::timing::MAX_FETCH_SIZE_BYTES;
 use crate::ids::NodeId;
 
 /// A snapshot that is being fetched from the leader.
 #[derive(Debug, Clone)]
-pub struct Download {
+pub struct SnapshotDownload {
     id: SnapshotId,
     bytes: BytesMut,
 }
 
-impl Download {
+impl SnapshotDownload {
     /// Starts an empty download of the given snapshot.
     pub fn new(id: SnapshotId) -> Self {
-        Download { id, bytes: BytesMut::new() }
+        SnapshotDownload { id, bytes: BytesMut::new() }
     }
 
     fn position(&self) -> i64 {
@@ -29,19 +29,19 @@ impl Download {
     }
 
     /// Appends a chunk if it is the expected next one and is not empty. Returns whether it was appended.
-    pub fn take(&mut self, part: &SnapshotPart) -> bool {
-        let fits = part.id == self.id
-            && part.position == self.position()
-            && !part.bytes.is_empty()
-            && self.position() + part.bytes.len() as i64 <= part.size;
+    pub fn append_chunk(&mut self, chunk: &SnapshotChunk) -> bool {
+        let fits = chunk.id == self.id
+            && chunk.position == self.position()
+            && !chunk.bytes.is_empty()
+            && self.position() + chunk.bytes.len() as i64 <= chunk.size;
         if fits {
-            self.bytes.extend_from_slice(&part.bytes);
+            self.bytes.extend_from_slice(&chunk.bytes);
         }
         fits
     }
 
     /// Sends `target` a FetchSnapshot request for the next chunk and returns the call id.
-    pub fn ask(&self, target: NodeId, state: &mut RaftState) -> u64 {
+    pub fn request_chunk(&self, target: NodeId, state: &mut RaftState) -> u64 {
         let fetch = SnapshotFetch {
             replica: state.me,
             directory_id: state.directory_id,

@@ -70,7 +70,7 @@ pub fn read_snapshot_request(request: &FetchSnapshotRequest) -> Option<SnapshotF
 
 /// A chunk of a snapshot file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SnapshotPart {
+pub struct SnapshotChunk {
     /// The snapshot that the chunk belongs to.
     pub id: SnapshotId,
     /// Size of the whole file in bytes.
@@ -82,20 +82,20 @@ pub struct SnapshotPart {
 }
 
 /// Builds a FetchSnapshot response with a chunk or an error.
-pub fn snapshot_response(answer: Result<SnapshotPart, ErrorCode>, at: Leadership) -> FetchSnapshotResponse {
+pub fn snapshot_response(result: Result<SnapshotChunk, ErrorCode>, at: Leadership) -> FetchSnapshotResponse {
     let leader = fetch_snapshot_response::LeaderIdAndEpoch::default()
         .with_leader_id(wire_id(at.leader))
         .with_leader_epoch(at.epoch);
     let mut partition =
         fetch_snapshot_response::PartitionSnapshot::default().with_index(0).with_current_leader(leader);
-    match answer {
+    match result {
         Err(error) => partition.error_code = code(Some(error)),
-        Ok(part) => {
+        Ok(chunk) => {
             partition.snapshot_id = fetch_snapshot_response::SnapshotId::default()
-                .with_end_offset(part.id.end_offset)
-                .with_epoch(part.id.epoch);
-            (partition.size, partition.position) = (part.size, part.position);
-            partition.unaligned_records = part.bytes;
+                .with_end_offset(chunk.id.end_offset)
+                .with_epoch(chunk.id.epoch);
+            (partition.size, partition.position) = (chunk.size, chunk.position);
+            partition.unaligned_records = chunk.bytes;
         }
     }
     let topic = fetch_snapshot_response::TopicSnapshot::default()
@@ -106,8 +106,8 @@ pub fn snapshot_response(answer: Result<SnapshotPart, ErrorCode>, at: Leadership
 
 /// Parses a FetchSnapshot response. Returns `None` if it is malformed. The chunk is meaningless if the head
 /// has an error.
-pub fn read_snapshot_response(response: &FetchSnapshotResponse) -> Option<(ResponseHead, SnapshotPart)> {
-    let nothing = SnapshotPart {
+pub fn read_snapshot_response(response: &FetchSnapshotResponse) -> Option<(ResponseHead, SnapshotChunk)> {
+    let nothing = SnapshotChunk {
         id: SnapshotId { end_offset: -1, epoch: -1 },
         size: -1,
         position: -1,
@@ -119,13 +119,13 @@ pub fn read_snapshot_response(response: &FetchSnapshotResponse) -> Option<(Respo
     let [topic] = response.topics.as_slice() else { return None };
     let [p] = topic.partitions.as_slice() else { return None };
     let head = ResponseHead::new(p.error_code, p.current_leader.leader_epoch, p.current_leader.leader_id.0);
-    let part = SnapshotPart {
+    let chunk = SnapshotChunk {
         id: SnapshotId { end_offset: p.snapshot_id.end_offset, epoch: p.snapshot_id.epoch },
         size: p.size,
         position: p.position,
         bytes: p.unaligned_records.clone(),
     };
-    Some((head, part))
+    Some((head, chunk))
 }
 
 #[cfg(test)]
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn a_request_round_trips() {
-        let asked = SnapshotFetch {
+        let fetch = SnapshotFetch {
             replica: NodeId(4),
             directory_id: Uuid::from_u128(8),
             epoch: 3,
@@ -144,8 +144,8 @@ mod tests {
             position: 5,
             max_bytes: 70,
         };
-        assert_eq!(read_snapshot_request(&snapshot_request("c", &asked)), Some(asked));
-        let without_id = SnapshotFetch { replica: NodeId(-1), ..asked };
+        assert_eq!(read_snapshot_request(&snapshot_request("c", &fetch)), Some(fetch));
+        let without_id = SnapshotFetch { replica: NodeId(-1), ..fetch };
         assert_eq!(read_snapshot_request(&snapshot_request("c", &without_id)), None);
         assert_eq!(read_snapshot_request(&FetchSnapshotRequest::default()), None);
     }
@@ -153,9 +153,9 @@ mod tests {
     #[test]
     fn every_kind_of_response_round_trips() {
         let at = Leadership { epoch: 3, leader: Some(NodeId(1)) };
-        let part = SnapshotPart { id: ID, size: 7, position: 5, bytes: Bytes::from_static(b"ab") };
+        let chunk = SnapshotChunk { id: ID, size: 7, position: 5, bytes: Bytes::from_static(b"ab") };
         let head = ResponseHead { error: 0, leadership: Some(at) };
-        assert_eq!(read_snapshot_response(&snapshot_response(Ok(part.clone()), at)), Some((head, part)));
+        assert_eq!(read_snapshot_response(&snapshot_response(Ok(chunk.clone()), at)), Some((head, chunk)));
         let refused = snapshot_response(Err(ErrorCode::SnapshotNotFound), at);
         let head = read_snapshot_response(&refused).map(|(head, _)| head.error);
         assert_eq!(head, Some(ErrorCode::SnapshotNotFound.code()));

@@ -25,12 +25,12 @@ impl SnapshotPolicy {
     }
 
     /// Counts a committed batch towards the next snapshot.
-    pub fn committed(&mut self, batch: &CommittedBatch) {
+    pub fn on_committed(&mut self, batch: &CommittedBatch) {
         self.bytes_since += batch.records.iter().map(|(_, record)| record.len() as i64).sum::<i64>();
     }
 
     /// Resets the byte count and the timer when a snapshot is started.
-    pub fn begun(&mut self, now: Instant) {
+    pub fn reset(&mut self, now: Instant) {
         (self.bytes_since, self.last_at) = (0, now);
     }
 

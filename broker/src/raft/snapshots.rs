@@ -146,7 +146,7 @@ impl Snapshots {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::{MemoryDisk, Remains};
+    use crate::disk::{MemoryDisk, UnsyncedData};
     use crate::metadata::MetadataSnapshot;
 
     fn content(end_offset: i64) -> SnapshotContent {
@@ -185,7 +185,7 @@ mod tests {
     #[test]
     fn a_crash_at_any_point_of_writing_leaves_the_old_snapshot_or_the_new_one() {
         for completed in 0..2 {
-            for remains in [Remains::Nothing, Remains::Everything] {
+            for remains in [UnsyncedData::Dropped, UnsyncedData::Kept] {
                 let mut disk = MemoryDisk::new();
                 let (mut snapshots, _) = Snapshots::open("d", &mut disk).unwrap();
                 snapshots.write(&content(10), &mut disk).unwrap();
@@ -209,7 +209,7 @@ mod tests {
         for end in [10, 20] {
             disk.replace(&content(end).id().path("d"), content(end).encode()).unwrap();
         }
-        disk.flip(&content(20).id().path("d"), 70);
+        disk.corrupt_byte(&content(20).id().path("d"), 70);
         let (snapshots, newest) = Snapshots::open("d", &mut disk).unwrap();
         assert_eq!(newest.map(|c| c.metadata.end_offset), Some(10));
         assert_eq!((snapshots.latest(), files(&disk)), (Some(content(10).id()), 1));

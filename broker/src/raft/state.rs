@@ -23,14 +23,14 @@ use crate::wire::{ErrorCode, Request, Response, StrBytes};
 
 /// The messages, observer events and Raft events that are held, in order, until the quorum state is durable.
 #[derive(Debug, Default)]
-pub struct Held {
+pub struct HeldOutputs {
     pub outbox: Outbox,
     pub events: Vec<RaftEvent>,
 }
 
-impl Held {
-    pub fn fact(&mut self, fact: Observation) {
-        self.outbox.fact(fact);
+impl HeldOutputs {
+    pub fn emit(&mut self, observation: Observation) {
+        self.outbox.emit(observation);
     }
 
     pub fn reply(&mut self, to: ReplyTo, response: impl Into<Response>) {
@@ -50,7 +50,7 @@ pub struct RaftState {
     pub quorum: QuorumState,
     pub log: MetadataLog,
     pub snapshot_policy: SnapshotPolicy,
-    pub held: Held,
+    pub held: HeldOutputs,
     /// The events that are ready to be delivered to the node.
     pub events: Vec<RaftEvent>,
     /// During a graceful shutdown, the time until which the node waits for another leader.
@@ -83,7 +83,7 @@ impl RaftState {
             quorum: QuorumState::default(),
             log,
             snapshot_policy: SnapshotPolicy::new(&config.broker, now),
-            held: Held::default(),
+            held: HeldOutputs::default(),
             events: Vec::new(),
             shutdown_deadline: None,
             defects: config.defects.clone(),
@@ -95,13 +95,13 @@ impl RaftState {
         }
         let unread = state.log.control_batches(state.delivered_to, disk)?;
         state.note_appended(state.delivered_to, unread);
-        let (offset, voters) = state.membership.known();
-        state.held.fact(Observation::VotersKnown { offset, voters });
+        let (offset, voters) = state.membership.current_voters();
+        state.held.emit(Observation::VotersKnown { offset, voters });
         Ok(state)
     }
 
     /// Returns the epoch and leader in the quorum state, even if that leader has since resigned.
-    pub fn recorded(&self) -> Leadership {
+    pub fn recorded_leadership(&self) -> Leadership {
         Leadership { epoch: self.quorum.epoch, leader: self.quorum.leader }
     }
 
@@ -124,7 +124,7 @@ impl RaftState {
 
     /// Returns the error for a request addressed to another cluster or voter. An absent id is accepted
     /// (KIP-595).
-    pub fn misdirected(&self, cluster_id: Option<&StrBytes>, voter_id: BrokerId) -> Option<ErrorCode> {
+    pub fn recipient_error(&self, cluster_id: Option<&StrBytes>, voter_id: BrokerId) -> Option<ErrorCode> {
         if cluster_id.is_some_and(|id| id.as_str() != self.cluster_id) {
             Some(ErrorCode::InconsistentClusterId)
         } else if voter_id.0 >= 0 && voter_id.0 != self.me.0 {
@@ -140,7 +140,7 @@ impl RaftState {
             self.membership.note_committed(self.log.high_watermark());
             for batch in self.log.committed_from(self.delivered_to, disk)? {
                 self.delivered_to = batch.last_offset + 1;
-                self.snapshot_policy.committed(&batch);
+                self.snapshot_policy.on_committed(&batch);
                 self.held.events.push(RaftEvent::Committed(batch));
             }
         }
@@ -157,7 +157,7 @@ impl RaftState {
         content: SnapshotContent,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
-        self.may_begin_at(content.metadata.end_offset)?;
+        self.check_snapshot_end(content.metadata.end_offset)?;
         self.log.reset_to_snapshot(content.id(), disk, &mut self.held.outbox)?;
         self.load(content);
         Ok(())
@@ -168,7 +168,7 @@ impl RaftState {
     /// # Errors
     ///
     /// Fails if `to` is below the local high watermark.
-    pub fn may_begin_at(&self, to: Offset) -> Result<(), RaftError> {
+    pub fn check_snapshot_end(&self, to: Offset) -> Result<(), RaftError> {
         let high_watermark = self.log.high_watermark();
         if to < high_watermark {
             return Err(RaftError::TruncationBelowHighWatermark { to, high_watermark });
@@ -180,12 +180,12 @@ impl RaftState {
     fn load(&mut self, SnapshotContent { metadata, voters }: SnapshotContent) {
         let (offset, epoch, digest) = (metadata.end_offset, metadata.epoch, metadata.digest());
         let before = self.membership.sets().latest().clone();
-        self.membership.sets_mut().restart(offset, voters);
+        self.membership.sets_mut().reset(offset, voters);
         if *self.membership.sets().latest() != before {
             self.voters_changed();
         }
         self.delivered_to = offset;
-        self.held.fact(Observation::SnapshotLoaded { offset, epoch, digest });
+        self.held.emit(Observation::SnapshotLoaded { offset, epoch, digest });
         self.held.events.push(RaftEvent::SnapshotLoaded(metadata));
     }
 
@@ -196,7 +196,7 @@ impl RaftState {
             let is_in_log = from <= batch.header.base_offset && batch.header.last_offset() < self.log.end();
             if batch.header.is_control() && is_in_log {
                 for (offset, set) in sets_in(&batch) {
-                    self.membership.sets_mut().note(offset, set);
+                    self.membership.sets_mut().add(offset, set);
                     has_changed = true;
                 }
             }
@@ -218,7 +218,7 @@ impl RaftState {
     /// Adopts the latest voter set and emits the event for the change.
     pub fn voters_changed(&mut self) {
         self.membership.adopt_latest(self.log.high_watermark());
-        let (offset, voters) = self.membership.known();
-        self.held.fact(Observation::VotersChanged { offset, voters });
+        let (offset, voters) = self.membership.current_voters();
+        self.held.emit(Observation::VotersChanged { offset, voters });
     }
 }

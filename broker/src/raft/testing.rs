@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::fetch_messages::FetchOutcome;
-use super::fetch_messages::{Fetched, ReplicaFetch, fetch_request, fetch_response, read_fetch_response};
+use super::fetch_messages::{FetchResult, ReplicaFetch, fetch_request, fetch_response, read_fetch_response};
 use super::messages::{Candidacy, vote_request, vote_response};
 use super::{Leadership, Raft, RaftEvent};
 use crate::config::NodeConfig;
@@ -24,7 +24,7 @@ pub struct Harness {
     pub now: Instant,
     pub events: Vec<RaftEvent>,
     /// Every request that the node has sent since the harness was created.
-    pub asked: Vec<Call>,
+    pub sent: Vec<Call>,
     config: NodeConfig,
 }
 
@@ -57,7 +57,7 @@ impl Harness {
     fn boot(config: NodeConfig) -> Harness {
         let (mut disk, now) = (MemoryDisk::new(), Instant(1_000));
         let raft = Raft::boot(&config, 1, now, &mut disk, &mut Outbox::default()).unwrap();
-        Harness { raft, disk, now, events: Vec::new(), asked: Vec::new(), config }
+        Harness { raft, disk, now, events: Vec::new(), sent: Vec::new(), config }
     }
 
     /// Crashes the process and boots it again. The page cache survives, and no sync is completed.
@@ -68,7 +68,7 @@ impl Harness {
 
     fn collect(&mut self, out: Outbox) -> Vec<Outgoing> {
         self.events.extend(self.raft.take_events());
-        self.asked.extend(calls(&out.list));
+        self.sent.extend(calls(&out.list));
         out.list
     }
 
@@ -87,7 +87,7 @@ impl Harness {
     }
 
     /// Sends a request to the node and returns its immediate outputs.
-    pub fn ask(&mut self, request: impl Into<Request>) -> Vec<Outgoing> {
+    pub fn send(&mut self, request: impl Into<Request>) -> Vec<Outgoing> {
         let (request, mut out) = (request.into(), Outbox::default());
         let to = reply_to(request.api_key(), 0, Listener::Controller);
         self.raft.handle_request(to, request, self.now, &mut self.disk, &mut out);
@@ -95,8 +95,8 @@ impl Harness {
     }
 
     /// Sends a request to the node, completes the syncs, and returns the response.
-    pub fn answer(&mut self, request: impl Into<Request>) -> Option<Response> {
-        let mut all = self.ask(request);
+    pub fn send_and_sync(&mut self, request: impl Into<Request>) -> Option<Response> {
+        let mut all = self.send(request);
         all.extend(self.sync());
         all.into_iter()
             .find_map(|o| if let Outgoing::Reply { response, .. } = o { Some(response) } else { None })
@@ -109,7 +109,7 @@ impl Harness {
         last_epoch: LeaderEpoch,
         end_offset: Offset,
     ) -> bool {
-        self.ask_vote(Candidacy { candidate, epoch, last_epoch, end_offset, pre_vote: false })
+        self.request_vote(Candidacy { candidate, epoch, last_epoch, end_offset, pre_vote: false })
     }
 
     /// Sends a pre-vote request and returns whether the node grants it.
@@ -120,11 +120,11 @@ impl Harness {
         last_epoch: LeaderEpoch,
         end_offset: Offset,
     ) -> bool {
-        self.ask_vote(Candidacy { candidate, epoch, last_epoch, end_offset, pre_vote: true })
+        self.request_vote(Candidacy { candidate, epoch, last_epoch, end_offset, pre_vote: true })
     }
 
-    fn ask_vote(&mut self, asked: Candidacy) -> bool {
-        match self.answer(vote_request("c", NodeId(1), &asked)) {
+    fn request_vote(&mut self, candidacy: Candidacy) -> bool {
+        match self.send_and_sync(vote_request("c", NodeId(1), &candidacy)) {
             Some(Response::Vote(v)) => v.topics[0].partitions[0].vote_granted,
             other => panic!("{other:?}"),
         }
@@ -136,8 +136,8 @@ impl Harness {
         epoch: LeaderEpoch,
         offset: Offset,
         last_epoch: LeaderEpoch,
-    ) -> Option<Fetched> {
-        match self.answer(fetch_of(replica, epoch, offset, last_epoch))? {
+    ) -> Option<FetchResult> {
+        match self.send_and_sync(fetch_of(replica, epoch, offset, last_epoch))? {
             Response::Fetch(response) => read_fetch_response(&response),
             other => panic!("{other:?}"),
         }
@@ -151,7 +151,7 @@ impl Harness {
         offset: Offset,
         last_epoch: LeaderEpoch,
     ) {
-        self.ask(fetch_of(replica, epoch, offset, last_epoch));
+        self.send(fetch_of(replica, epoch, offset, last_epoch));
     }
 
     /// Fires the timer at the node's next deadline without completing any sync.
@@ -183,10 +183,10 @@ impl Harness {
 
     /// Makes the node the leader. Its quorum state is durable, but its first record is not.
     pub fn elect_unsynced(&mut self) -> LeaderEpoch {
-        let asked = calls(&self.tick());
-        self.voted(&asked[0], self.raft.epoch(), true);
-        let asked = calls(&self.sync());
-        self.voted(&asked[0], self.raft.epoch(), true);
+        let sent = calls(&self.tick());
+        self.voted(&sent[0], self.raft.epoch(), true);
+        let sent = calls(&self.sync());
+        self.voted(&sent[0], self.raft.epoch(), true);
         let mut out = Outbox::default();
         for token in self.disk.complete_all() {
             self.raft.handle_synced(token, &Ok(()), self.now, &mut self.disk, &mut out);
@@ -201,11 +201,11 @@ impl Harness {
         &mut self,
         call: &Call,
         epoch: LeaderEpoch,
-        answer: FetchOutcome,
+        outcome: FetchOutcome,
         hw: Option<Offset>,
     ) -> Vec<Outgoing> {
         let at = Leadership { epoch, leader: Some(call.to) };
-        self.result(call, Ok(fetch_response(answer, at, hw).into()))
+        self.result(call, Ok(fetch_response(outcome, at, hw).into()))
     }
 }
 

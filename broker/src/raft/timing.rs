@@ -58,12 +58,12 @@ impl Timing {
 
     fn up_to(&mut self, limit: Duration) -> Duration {
         let micros = u64::try_from(limit.as_micros()).unwrap_or(u64::MAX);
-        if micros == 0 { Duration::ZERO } else { Duration::from_micros(self.draw(0, micros - 1)) }
+        if micros == 0 { Duration::ZERO } else { Duration::from_micros(self.sample(0, micros - 1)) }
     }
 
     /// Returns a random number in `least..=most`.
-    fn draw(&mut self, least: u64, most: u64) -> u64 {
-        if self.is_fixed { least } else { self.rng.gen_range(least..=most) }
+    fn sample(&mut self, min: u64, max: u64) -> u64 {
+        if self.is_fixed { min } else { self.rng.gen_range(min..=max) }
     }
 
     /// Returns how long a leader continues without fetches from a majority: 1.5 times the fetch timeout
@@ -81,7 +81,7 @@ impl Timing {
     /// Returns the backoff after `retries` lost elections: binary exponential, capped at
     /// `controller.quorum.election.backoff.max.ms` (KIP-595).
     pub fn election_backoff(&mut self, retries: u32) -> Duration {
-        let units = self.draw(1, 1 << retries.min(16));
+        let units = self.sample(1, 1 << retries.min(16));
         Duration::from_millis(units * ELECTION_BACKOFF_UNIT_MS).min(self.backoff_max)
     }
 
@@ -127,13 +127,13 @@ mod tests {
 
     #[test]
     fn election_timeouts_are_one_to_two_times_the_config_and_determined_by_the_seed() {
-        let draw = |seed| {
+        let sample = |seed| {
             let mut timing = timing(seed);
             (0..64).map(|_| timing.election_timeout()).collect::<Vec<_>>()
         };
-        assert!(draw(1).iter().all(|d| (Duration::from_secs(1)..Duration::from_secs(2)).contains(d)));
-        assert_eq!(draw(1), draw(1));
-        assert_ne!(draw(1), draw(2));
+        assert!(sample(1).iter().all(|d| (Duration::from_secs(1)..Duration::from_secs(2)).contains(d)));
+        assert_eq!(sample(1), sample(1));
+        assert_ne!(sample(1), sample(2));
     }
 
     #[test]

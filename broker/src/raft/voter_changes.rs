@@ -10,8 +10,8 @@
 
 use super::RaftError;
 use super::control_records::ControlRecord;
-use super::describe::Leading;
-use super::state::{Held, RaftState};
+use super::describe::LeaderStatus;
+use super::state::{HeldOutputs, RaftState};
 use super::voters::{Voter, VoterSet};
 use crate::defects::Defect;
 use crate::ids::{NodeId, Offset, Uuid};
@@ -31,11 +31,11 @@ const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3_600);
 /// `controller.quorum.request.timeout.ms`.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The `kraft.version` level at which the voter set is stored in the log.
-const NAMES_VOTERS: i16 = 1;
+const DYNAMIC_QUORUM_VERSION: i16 = 1;
 
 /// The type of request that started a voter change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Change {
+enum ChangeKind {
     /// AddRaftVoter.
     Add,
     /// RemoveRaftVoter.
@@ -45,8 +45,8 @@ enum Change {
 }
 
 /// A requested voter change and the result of validating it.
-pub struct Proposal {
-    change: Change,
+pub struct VoterChange {
+    change: ChangeKind,
     /// The new voter set, or the error with which the request is rejected.
     pub set: Result<VoterSet, ErrorCode>,
     timeout: Duration,
@@ -55,69 +55,80 @@ pub struct Proposal {
 /// A voter change that is appended but not yet committed.
 #[derive(Debug, Clone)]
 struct PendingChange {
-    change: Change,
+    change: ChangeKind,
     to: ReplyTo,
     offset: Offset,
     /// The time at which the request fails with REQUEST_TIMED_OUT. The change itself is not undone.
     deadline: Instant,
 }
 
-fn answer(change: Change, error: Option<ErrorCode>) -> Response {
+fn build_response(change: ChangeKind, error: Option<ErrorCode>) -> Response {
     let code = error.map_or(0, |error| error.code());
     match change {
-        Change::Add => AddRaftVoterResponse::default().with_error_code(code).with_error_message(None).into(),
-        Change::Remove => {
+        ChangeKind::Add => {
+            AddRaftVoterResponse::default().with_error_code(code).with_error_message(None).into()
+        }
+        ChangeKind::Remove => {
             RemoveRaftVoterResponse::default().with_error_code(code).with_error_message(None).into()
         }
-        Change::Update => UpdateRaftVoterResponse::default().with_error_code(code).into(),
+        ChangeKind::Update => UpdateRaftVoterResponse::default().with_error_code(code).into(),
     }
 }
 
-impl Proposal {
+impl VoterChange {
     /// Validates an AddRaftVoter request, which promotes a caught-up observer to a voter.
     pub fn add(
         request: &AddRaftVoterRequest,
-        leading: Option<Leading>,
+        leader_status: Option<LeaderStatus>,
         state: &RaftState,
         now: Instant,
-    ) -> Proposal {
-        let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leading, state);
+    ) -> VoterChange {
+        let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leader_status, state);
         let set = checked.and_then(|(id, leader)| {
             let listener = request.listeners.first().ok_or(ErrorCode::InvalidRequest)?;
-            may_change(leader, state)?;
+            check_can_change(leader, state)?;
             if state.membership.voters().contains(&id) {
                 return Err(ErrorCode::DuplicateVoter);
             }
-            let directory_id = caught_up(id, request.voter_directory_id, leader, now)?;
+            let directory_id = caught_up_directory_id(id, request.voter_directory_id, leader, now)?;
             let mut set = state.membership.sets().latest().clone();
             let address = Some(Address::new(listener.host.as_str(), listener.port));
             set.insert(id, Voter { directory_id, address });
             Ok(set)
         });
         let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-        Proposal { change: Change::Add, set, timeout }
+        VoterChange { change: ChangeKind::Add, set, timeout }
     }
 
     /// Validates a RemoveRaftVoter request. The voter to remove may be the leader.
-    pub fn remove(request: &RemoveRaftVoterRequest, leading: Option<Leading>, state: &RaftState) -> Proposal {
-        let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leading, state);
+    pub fn remove(
+        request: &RemoveRaftVoterRequest,
+        leader_status: Option<LeaderStatus>,
+        state: &RaftState,
+    ) -> VoterChange {
+        let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leader_status, state);
         let set = checked.and_then(|(id, leader)| {
-            may_change(leader, state)?;
+            check_can_change(leader, state)?;
             let mut set = state.membership.sets().latest().clone();
-            let is_there = set.get(&id).is_some_and(|voter| voter.has_disk(request.voter_directory_id));
-            if !is_there {
+            let is_voter =
+                set.get(&id).is_some_and(|voter| voter.matches_directory(request.voter_directory_id));
+            if !is_voter {
                 return Err(ErrorCode::VoterNotFound);
             }
             set.remove(&id);
             // The voter set must not become empty.
             if set.is_empty() { Err(ErrorCode::InvalidRequest) } else { Ok(set) }
         });
-        Proposal { change: Change::Remove, set, timeout: REMOVAL_TIMEOUT }
+        VoterChange { change: ChangeKind::Remove, set, timeout: REMOVAL_TIMEOUT }
     }
 
     /// Validates an UpdateRaftVoter request, with which a voter reports its directory id and endpoint.
-    pub fn update(request: &UpdateRaftVoterRequest, leading: Option<Leading>, state: &RaftState) -> Proposal {
-        let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leading, state);
+    pub fn update(
+        request: &UpdateRaftVoterRequest,
+        leader_status: Option<LeaderStatus>,
+        state: &RaftState,
+    ) -> VoterChange {
+        let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leader_status, state);
         let set = checked.and_then(|(id, leader)| {
             if request.current_leader_epoch < state.quorum.epoch {
                 return Err(ErrorCode::FencedLeaderEpoch);
@@ -126,9 +137,9 @@ impl Proposal {
                 return Err(ErrorCode::UnknownLeaderEpoch);
             }
             let listener = request.listeners.first().ok_or(ErrorCode::InvalidRequest)?;
-            may_change(leader, state)?;
+            check_can_change(leader, state)?;
             let mut set = state.membership.sets().latest().clone();
-            let voter = set.get_mut(&id).filter(|voter| voter.has_disk(request.voter_directory_id));
+            let voter = set.get_mut(&id).filter(|voter| voter.matches_directory(request.voter_directory_id));
             let Some(voter) = voter else { return Err(ErrorCode::VoterNotFound) };
             if !request.voter_directory_id.is_nil() {
                 voter.directory_id = request.voter_directory_id;
@@ -136,39 +147,43 @@ impl Proposal {
             voter.address = Some(Address::new(listener.host.as_str(), listener.port));
             Ok(set)
         });
-        Proposal { change: Change::Update, set, timeout: REMOVAL_TIMEOUT }
+        VoterChange { change: ChangeKind::Update, set, timeout: REMOVAL_TIMEOUT }
     }
 
     /// Responds with the proposal's error, or with NOT_LEADER_OR_FOLLOWER if it has none.
-    pub fn refuse(self, to: ReplyTo, held: &mut Held) {
-        held.reply(to, answer(self.change, Some(self.set.err().unwrap_or(ErrorCode::NotLeaderOrFollower))));
+    pub fn refuse(self, to: ReplyTo, held: &mut HeldOutputs) {
+        held.reply(
+            to,
+            build_response(self.change, Some(self.set.err().unwrap_or(ErrorCode::NotLeaderOrFollower))),
+        );
     }
 }
 
 fn check_request<'a>(
     cluster_id: Option<&StrBytes>,
     voter: i32,
-    leading: Option<Leading<'a>>,
+    leader_status: Option<LeaderStatus<'a>>,
     state: &RaftState,
-) -> Result<(NodeId, Leading<'a>), ErrorCode> {
+) -> Result<(NodeId, LeaderStatus<'a>), ErrorCode> {
     if cluster_id.is_some_and(|id| id.as_str() != state.cluster_id) {
         return Err(ErrorCode::InconsistentClusterId);
     }
-    let leader = leading.ok_or(ErrorCode::NotLeaderOrFollower)?;
+    let leader = leader_status.ok_or(ErrorCode::NotLeaderOrFollower)?;
     if voter < 0 { Err(ErrorCode::InvalidRequest) } else { Ok((NodeId(voter), leader)) }
 }
 
 /// Checks that a voter change may start: the first record of the leader's epoch and any previous change must
 /// be committed.
-fn may_change(leader: Leading, state: &RaftState) -> Result<(), ErrorCode> {
+fn check_can_change(leader: LeaderStatus, state: &RaftState) -> Result<(), ErrorCode> {
     let has_committed =
         leader.high_watermark.is_some() || state.defects.has(Defect::VotersChangeBeforeOwnEpoch);
     let committed = leader.high_watermark.unwrap_or(0);
-    let is_alone = state.membership.sets().latest_offset().is_none_or(|offset| offset < committed)
-        || state.defects.has(Defect::ConcurrentVoterChanges);
-    if !(leader.has_started && has_committed && is_alone) {
+    let has_no_pending_change =
+        state.membership.sets().latest_offset().is_none_or(|offset| offset < committed)
+            || state.defects.has(Defect::ConcurrentVoterChanges);
+    if !(leader.has_started && has_committed && has_no_pending_change) {
         Err(ErrorCode::RequestTimedOut)
-    } else if state.membership.is_fixed() {
+    } else if state.membership.is_static() {
         Err(ErrorCode::UnsupportedVersion)
     } else {
         Ok(())
@@ -177,8 +192,16 @@ fn may_change(leader: Leading, state: &RaftState) -> Result<(), ErrorCode> {
 
 /// Returns the directory id of the observer if it is, or recently was, caught up. Commits must not have to
 /// wait for a new voter to catch up.
-fn caught_up(id: NodeId, asked: Uuid, leader: Leading, now: Instant) -> Result<Uuid, ErrorCode> {
-    let observer = leader.progress.of(id).filter(|o| asked.is_nil() || o.directory_id == asked);
+fn caught_up_directory_id(
+    id: NodeId,
+    requested_directory: Uuid,
+    leader: LeaderStatus,
+    now: Instant,
+) -> Result<Uuid, ErrorCode> {
+    let observer = leader
+        .progress
+        .of(id)
+        .filter(|o| requested_directory.is_nil() || o.directory_id == requested_directory);
     observer
         .filter(|o| o.caught_up_at.is_some_and(|at| now.saturating_since(at) < CAUGHT_UP_WITHIN))
         .map(|observer| observer.directory_id)
@@ -199,34 +222,34 @@ impl VoterChanges {
     pub fn begin(
         &mut self,
         to: ReplyTo,
-        proposal: Proposal,
+        proposal: VoterChange,
         state: &mut RaftState,
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
-        let Proposal { change, set: Ok(set), timeout } = proposal else {
+        let VoterChange { change, set: Ok(set), timeout } = proposal else {
             proposal.refuse(to, &mut state.held);
             return Ok(());
         };
         let mut records = vec![ControlRecord::Voters(set.clone())];
         if state.membership.sets().latest_offset().is_none() {
-            records.insert(0, ControlRecord::KRaftVersion(NAMES_VOTERS));
+            records.insert(0, ControlRecord::KRaftVersion(DYNAMIC_QUORUM_VERSION));
         }
         let out = &mut state.held.outbox;
         let first = state.log.append_control(state.quorum.epoch, &records, now, disk, out)?;
         let offset = first + records.len() as Offset - 1;
-        state.membership.sets_mut().note(offset, set);
+        state.membership.sets_mut().add(offset, set);
         state.voters_changed();
         self.0.push(PendingChange { change, to, offset, deadline: now + timeout });
         Ok(())
     }
 
     /// Responds to the requests whose change is committed or has timed out.
-    pub fn settle(&mut self, committed: Offset, held: &mut Held, now: Instant) {
+    pub fn complete_ready(&mut self, committed: Offset, held: &mut HeldOutputs, now: Instant) {
         for pending in self.0.extract_if(.., |pending| pending.offset < committed || pending.deadline <= now)
         {
             let error = (pending.offset >= committed).then_some(ErrorCode::RequestTimedOut);
-            held.reply(pending.to, answer(pending.change, error));
+            held.reply(pending.to, build_response(pending.change, error));
         }
     }
 
@@ -237,9 +260,9 @@ impl VoterChanges {
 
     /// Fails all pending requests because this node is no longer the leader. The next leader may still commit
     /// their changes.
-    pub fn refuse(self, held: &mut Held) {
+    pub fn refuse(self, held: &mut HeldOutputs) {
         for pending in self.0 {
-            held.reply(pending.to, answer(pending.change, Some(ErrorCode::NotLeaderOrFollower)));
+            held.reply(pending.to, build_response(pending.change, Some(ErrorCode::NotLeaderOrFollower)));
         }
     }
 }
@@ -298,12 +321,12 @@ mod tests {
     #[test]
     fn a_change_takes_effect_immediately_and_is_acknowledged_when_committed() {
         let (mut harness, epoch) = leader(&[]);
-        assert_eq!(code(harness.answer(add(4))), None);
+        assert_eq!(code(harness.send_and_sync(add(4))), None);
         assert_eq!(voters(&harness), [1, 2, 3, 4]);
         harness.fetch(2, epoch, 3, epoch);
         assert_eq!(harness.raft.high_watermark(), 1, "two of four are no majority");
-        let asked = harness.fetch(4, epoch, 3, epoch);
-        assert!(asked.is_some() && harness.raft.high_watermark() == 3);
+        let fetched = harness.fetch(4, epoch, 3, epoch);
+        assert!(fetched.is_some() && harness.raft.high_watermark() == 3);
     }
 
     #[test]
@@ -311,20 +334,23 @@ mod tests {
         let (mut harness, _) = leader(&[]);
         let end = harness.raft.log_end_offset();
         let foreign = add(4).with_cluster_id(Some(StrBytes::from_static_str("other")));
-        assert_eq!(code(harness.answer(foreign)), refused(ErrorCode::InconsistentClusterId));
-        assert_eq!(code(harness.answer(add(2))), refused(ErrorCode::DuplicateVoter));
+        assert_eq!(code(harness.send_and_sync(foreign)), refused(ErrorCode::InconsistentClusterId));
+        assert_eq!(code(harness.send_and_sync(add(2))), refused(ErrorCode::DuplicateVoter));
         assert_eq!(
-            code(harness.answer(add(5))),
+            code(harness.send_and_sync(add(5))),
             refused(ErrorCode::RequestTimedOut),
             "node 5 has never fetched"
         );
-        assert_eq!(code(harness.answer(add(4).with_listeners(vec![]))), refused(ErrorCode::InvalidRequest));
-        assert_eq!(code(harness.answer(remove(9))), refused(ErrorCode::VoterNotFound));
+        assert_eq!(
+            code(harness.send_and_sync(add(4).with_listeners(vec![]))),
+            refused(ErrorCode::InvalidRequest)
+        );
+        assert_eq!(code(harness.send_and_sync(remove(9))), refused(ErrorCode::VoterNotFound));
         let other_disk = add(4).with_voter_directory_id(Uuid::from_u128(99));
-        assert_eq!(code(harness.answer(other_disk)), refused(ErrorCode::RequestTimedOut));
+        assert_eq!(code(harness.send_and_sync(other_disk)), refused(ErrorCode::RequestTimedOut));
         assert_eq!((harness.raft.log_end_offset(), voters(&harness)), (end, vec![1, 2, 3]));
         let mut follower = Harness::new(1);
-        assert_eq!(code(follower.answer(add(4))), refused(ErrorCode::NotLeaderOrFollower));
+        assert_eq!(code(follower.send_and_sync(add(4))), refused(ErrorCode::NotLeaderOrFollower));
     }
 
     #[test]
@@ -333,8 +359,8 @@ mod tests {
         let features = VecMap::from_iter([(KRAFT_VERSION.name.to_string(), 0)]);
         harness.raft.state.membership =
             Membership::new(&NodeConfig { features, ..config(1) }, harness.raft.state.directory_id);
-        assert_eq!(code(harness.answer(add(4))), refused(ErrorCode::UnsupportedVersion));
-        assert_eq!(code(harness.answer(remove(3))), refused(ErrorCode::UnsupportedVersion));
+        assert_eq!(code(harness.send_and_sync(add(4))), refused(ErrorCode::UnsupportedVersion));
+        assert_eq!(code(harness.send_and_sync(remove(3))), refused(ErrorCode::UnsupportedVersion));
         assert_eq!(voters(&harness), [1, 2, 3]);
     }
 
@@ -345,7 +371,7 @@ mod tests {
         {
             let mut harness = Harness::with_defects(1, defects);
             harness.elect();
-            assert_eq!(code(harness.answer(remove(3))), expected);
+            assert_eq!(code(harness.send_and_sync(remove(3))), expected);
         }
     }
 
@@ -355,8 +381,8 @@ mod tests {
             [(vec![], vec![1, 2, 3, 4]), (vec![Defect::ConcurrentVoterChanges], vec![1, 2, 4])]
         {
             let (mut harness, _) = leader(&defects);
-            harness.answer(add(4));
-            harness.answer(remove(3));
+            harness.send_and_sync(add(4));
+            harness.send_and_sync(remove(3));
             assert_eq!(voters(&harness), expected);
         }
     }
@@ -365,7 +391,7 @@ mod tests {
     fn k10_counts_a_leader_that_was_removed() {
         for (defects, committed) in [(vec![], 1), (vec![Defect::LeaderAlwaysCounts], 3)] {
             let (mut harness, epoch) = leader(&defects);
-            harness.answer(remove(1));
+            harness.send_and_sync(remove(1));
             assert_eq!(voters(&harness), [2, 3]);
             harness.fetch(2, epoch, 3, epoch);
             assert_eq!(harness.raft.high_watermark(), committed, "{defects:?}");
@@ -375,7 +401,7 @@ mod tests {
     #[test]
     fn a_removed_leader_leads_until_that_is_committed() {
         let (mut harness, epoch) = leader(&[]);
-        harness.answer(remove(1));
+        harness.send_and_sync(remove(1));
         harness.fetch(2, epoch, 3, epoch);
         assert!(harness.raft.is_leader());
         harness.fetch(3, epoch, 3, epoch);
@@ -389,28 +415,29 @@ mod tests {
             [(vec![], 0), (vec![Defect::FetchOfNonVoterRefused], ErrorCode::InconsistentVoterSet.code())]
         {
             let (mut harness, epoch) = leader(&defects);
-            harness.answer(remove(3));
-            let told = harness.fetch(3, epoch, 1, epoch).expect("a response");
-            assert_eq!(told.head.error, expected);
+            harness.send_and_sync(remove(3));
+            let response = harness.fetch(3, epoch, 1, epoch).expect("a response");
+            assert_eq!(response.head.error, expected);
         }
     }
 
     #[test]
     fn a_voter_set_is_discarded_when_its_record_is_truncated() {
         let (mut harness, epoch) = leader(&[]);
-        harness.answer(remove(3));
+        harness.send_and_sync(remove(3));
         harness.restart();
         harness.sync();
         assert_eq!(voters(&harness), [1, 2], "it is in the log");
-        let facts = harness.ask(super::super::messages::begin_request("c", NodeId(1), NodeId(2), epoch + 1));
-        let mut all = facts;
+        let events =
+            harness.send(super::super::messages::begin_request("c", NodeId(1), NodeId(2), epoch + 1));
+        let mut all = events;
         all.extend(harness.sync());
         let fetch = super::super::testing::calls(&all).pop().expect("a fetch");
         let diverging = super::super::fetch_messages::FetchOutcome::Diverging { epoch, end_offset: 1 };
         let list = harness.fetched(&fetch, epoch + 1, diverging, Some(0));
         assert_eq!(voters(&harness), [1, 2, 3]);
         let changed = |o: &crate::rpc::Outgoing| {
-            matches!(o, crate::rpc::Outgoing::Fact(Observation::VotersChanged { offset: -1, .. }))
+            matches!(o, crate::rpc::Outgoing::Event(Observation::VotersChanged { offset: -1, .. }))
         };
         assert!(list.iter().any(changed), "{list:?}");
     }

@@ -29,7 +29,7 @@ pub struct Voter {
 
 impl Voter {
     /// Returns whether `directory_id` matches this voter's. A nil id on either side matches any.
-    pub fn has_disk(&self, directory_id: Uuid) -> bool {
+    pub fn matches_directory(&self, directory_id: Uuid) -> bool {
         self.directory_id.is_nil() || directory_id.is_nil() || self.directory_id == directory_id
     }
 }
@@ -40,20 +40,20 @@ pub type VoterSet = VecMap<NodeId, Voter>;
 /// All voter sets known to a node, with the offset at which each takes effect
 /// (`KRaftControlRecordStateMachine`).
 #[derive(Debug, Clone)]
-pub struct VoterSets {
+pub struct VoterSetHistory {
     configured: VoterSet,
     /// The voter sets from the log, in order, each with its record's offset (or the last offset of its
     /// snapshot).
-    named: Vec<(Offset, VoterSet)>,
+    entries: Vec<(Offset, VoterSet)>,
 }
 
-impl VoterSets {
+impl VoterSetHistory {
     /// Creates a history that has only the configured voter set.
     pub fn new(configured: &VecMap<NodeId, Address>) -> Self {
         let voter = |(id, address): (&NodeId, &Address)| {
             (*id, Voter { directory_id: Uuid::nil(), address: Some(address.clone()) })
         };
-        VoterSets { configured: configured.iter().map(voter).collect(), named: Vec::new() }
+        VoterSetHistory { configured: configured.iter().map(voter).collect(), entries: Vec::new() }
     }
 
     /// Returns the voter set of `controller.quorum.voters`.
@@ -68,40 +68,40 @@ impl VoterSets {
 
     /// Returns the voter set that is in effect.
     pub fn latest(&self) -> &VoterSet {
-        self.named.last().map_or(&self.configured, |(_, set)| set)
+        self.entries.last().map_or(&self.configured, |(_, set)| set)
     }
 
     /// Returns the offset of the latest voter set's record, or `None` if the configured set is in effect.
     pub fn latest_offset(&self) -> Option<Offset> {
-        self.named.last().map(|(offset, _)| *offset)
+        self.entries.last().map(|(offset, _)| *offset)
     }
 
     /// Returns the latest voter set recorded below `offset`, if any.
     pub fn at(&self, offset: Offset) -> Option<&VoterSet> {
-        self.named.iter().rev().find(|(named_at, _)| *named_at < offset).map(|(_, set)| set)
+        self.entries.iter().rev().find(|(entry_offset, _)| *entry_offset < offset).map(|(_, set)| set)
     }
 
     /// Returns whether the node was in any voter set before the latest one.
-    pub fn ever_had(&self, id: NodeId) -> bool {
-        let earlier = self.named.iter().rev().skip(1).map(|(_, set)| set);
+    pub fn was_voter(&self, id: NodeId) -> bool {
+        let earlier = self.entries.iter().rev().skip(1).map(|(_, set)| set);
         earlier.chain([&self.configured]).any(|set| set.contains_key(&id))
     }
 
     /// Adds the voter set of the record at `offset`.
-    pub fn note(&mut self, offset: Offset, set: VoterSet) {
+    pub fn add(&mut self, offset: Offset, set: VoterSet) {
         self.truncate(offset);
-        self.named.push((offset, set));
+        self.entries.push((offset, set));
     }
 
     /// Discards the voter sets at or above `end`, the new log end offset.
     pub fn truncate(&mut self, end: Offset) {
-        self.named.retain(|(offset, _)| *offset < end);
+        self.entries.retain(|(offset, _)| *offset < end);
     }
 
     /// Resets the history to the voter set of a snapshot with end offset `end`. `set` is `None` if the
     /// snapshot has none.
-    pub fn restart(&mut self, end: Offset, set: Option<VoterSet>) {
-        self.named = set.into_iter().map(|set| (end - 1, set)).collect();
+    pub fn reset(&mut self, end: Offset, set: Option<VoterSet>) {
+        self.entries = set.into_iter().map(|set| (end - 1, set)).collect();
     }
 }
 
@@ -124,11 +124,11 @@ mod tests {
         ids.iter().map(voter).collect()
     }
 
-    fn sets() -> VoterSets {
+    fn sets() -> VoterSetHistory {
         let configured = [1, 2, 3].map(|id| (NodeId(id), Address::new("h", 9093))).into_iter().collect();
-        let mut sets = VoterSets::new(&configured);
-        sets.note(5, set(&[1, 2, 3, 4]));
-        sets.note(9, set(&[1, 2, 4]));
+        let mut sets = VoterSetHistory::new(&configured);
+        sets.add(5, set(&[1, 2, 3, 4]));
+        sets.add(9, set(&[1, 2, 4]));
         sets
     }
 
@@ -154,10 +154,10 @@ mod tests {
             (sets.at(6).map(ids), sets.at(10).map(ids)),
             (Some(vec![1, 2, 3, 4]), Some(vec![1, 2, 4]))
         );
-        assert!(sets.ever_had(NodeId(3)) && !sets.ever_had(NodeId(5)));
-        sets.restart(20, Some(set(&[7])));
+        assert!(sets.was_voter(NodeId(3)) && !sets.was_voter(NodeId(5)));
+        sets.reset(20, Some(set(&[7])));
         assert_eq!((ids(sets.latest()), sets.latest_offset()), (vec![7], Some(19)));
-        sets.restart(30, None);
+        sets.reset(30, None);
         assert_eq!(ids(sets.latest()), [1, 2, 3]);
     }
 
@@ -165,7 +165,7 @@ mod tests {
     fn a_voter_is_identified_by_its_directory_id() {
         let known = Voter { directory_id: Uuid::from_u128(1), address: None };
         let unknown = Voter { directory_id: Uuid::nil(), address: None };
-        assert!(known.has_disk(Uuid::from_u128(1)) && !known.has_disk(Uuid::from_u128(2)));
-        assert!(known.has_disk(Uuid::nil()) && unknown.has_disk(Uuid::from_u128(2)));
+        assert!(known.matches_directory(Uuid::from_u128(1)) && !known.matches_directory(Uuid::from_u128(2)));
+        assert!(known.matches_directory(Uuid::nil()) && unknown.matches_directory(Uuid::from_u128(2)));
     }
 }

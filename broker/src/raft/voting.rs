@@ -25,13 +25,13 @@ pub fn on_vote_request(
     now: Instant,
 ) -> VoteResponse {
     let refuse = |error: ErrorCode| VoteResponse::default().with_error_code(error.code());
-    if let Some(error) = state.misdirected(request.cluster_id.as_ref(), request.voter_id) {
+    if let Some(error) = state.recipient_error(request.cluster_id.as_ref(), request.voter_id) {
         return refuse(error);
     }
-    let Some(asked) = read_vote_request(request) else {
+    let Some(candidacy) = read_vote_request(request) else {
         return refuse(ErrorCode::InvalidRequest);
     };
-    let error = if asked.epoch < state.quorum.epoch {
+    let error = if candidacy.epoch < state.quorum.epoch {
         Some(ErrorCode::FencedLeaderEpoch)
     } else if !read_voter_directory(request).is_nil() && read_voter_directory(request) != state.directory_id {
         // This node id now has another disk, so it is not the voter that the request addresses (KIP-853).
@@ -41,17 +41,21 @@ pub fn on_vote_request(
     };
     let mut granted = false;
     if error.is_none() {
-        if asked.epoch > state.quorum.epoch {
-            role.become_unattached(asked.epoch, state, now);
+        if candidacy.epoch > state.quorum.epoch {
+            role.become_unattached(candidacy.epoch, state, now);
         }
-        granted = if asked.pre_vote { grants_pre_vote(&asked, role, state) } else { grants(&asked, state) };
-        if granted && !asked.pre_vote && state.quorum.voted_for.is_none() {
-            role.become_voted(asked.candidate, state, now);
+        granted = if candidacy.pre_vote {
+            grants_pre_vote(&candidacy, role, state)
+        } else {
+            grants_vote(&candidacy, state)
+        };
+        if granted && !candidacy.pre_vote && state.quorum.voted_for.is_none() {
+            role.become_voted(candidacy.candidate, state, now);
         }
     }
     if granted {
-        let (epoch, candidate) = (asked.epoch, asked.candidate);
-        state.held.fact(match asked.pre_vote {
+        let (epoch, candidate) = (candidacy.epoch, candidacy.candidate);
+        state.held.emit(match candidacy.pre_vote {
             true => Observation::PreVoteGranted { epoch, candidate },
             false => Observation::VoteGranted { epoch, candidate },
         });
@@ -63,23 +67,23 @@ pub fn on_vote_request(
 /// Returns whether a candidate in the current epoch gets the vote. A node that has voted grants it only to
 /// the same candidate, and one that knows a leader rejects it. Otherwise the candidate's log must be at least
 /// as up to date as this one (Raft §5.4.1).
-fn grants(asked: &Candidacy, state: &RaftState) -> bool {
+fn grants_vote(candidacy: &Candidacy, state: &RaftState) -> bool {
     if let Some(voted_for) = state.quorum.voted_for {
-        return voted_for == asked.candidate && state.quorum.leader.is_none();
+        return voted_for == candidacy.candidate && state.quorum.leader.is_none();
     }
-    state.quorum.leader.is_none() && is_up_to_date(asked, state)
+    state.quorum.leader.is_none() && is_up_to_date(candidacy, state)
 }
 
 /// Returns whether to grant a pre-vote (KIP-996). A leader rejects it, as does a follower that has fetched
 /// from its leader. Otherwise the candidate's log must be up to date. A pre-vote is not persisted, is not
 /// binding, and resets no timer.
-fn grants_pre_vote(asked: &Candidacy, role: &Role, state: &RaftState) -> bool {
+fn grants_pre_vote(candidacy: &Candidacy, role: &Role, state: &RaftState) -> bool {
     let has_leader = matches!(role, Role::Leader(_) | Role::Follower(Follower { has_fetched: true, .. }));
-    !has_leader && is_up_to_date(asked, state)
+    !has_leader && is_up_to_date(candidacy, state)
 }
 
-fn is_up_to_date(asked: &Candidacy, state: &RaftState) -> bool {
-    (asked.last_epoch, asked.end_offset) >= (state.log.last_epoch(), state.log.end())
+fn is_up_to_date(candidacy: &Candidacy, state: &RaftState) -> bool {
+    (candidacy.last_epoch, candidacy.end_offset) >= (state.log.last_epoch(), state.log.end())
 }
 
 /// Handles a BeginQuorumEpoch request, with which a new leader announces itself.
@@ -90,7 +94,7 @@ pub fn on_begin_request(
     now: Instant,
 ) -> Result<BeginQuorumEpochResponse, RaftError> {
     let refuse = |error: ErrorCode| BeginQuorumEpochResponse::default().with_error_code(error.code());
-    if let Some(error) = state.misdirected(request.cluster_id.as_ref(), request.voter_id) {
+    if let Some(error) = state.recipient_error(request.cluster_id.as_ref(), request.voter_id) {
         return Ok(refuse(error));
     }
     let Some((epoch, leader)) = read_begin_request(request) else {
@@ -101,7 +105,7 @@ pub fn on_begin_request(
         if let Some(address) = read_leader_endpoint(request) {
             state.membership.learn_addresses([(leader, address)]);
         }
-        role.learn(Leadership { epoch, leader: Some(leader) }, state, now)?;
+        role.maybe_transition(Leadership { epoch, leader: Some(leader) }, state, now)?;
     }
     Ok(begin_response(error, role.leadership(state)))
 }
@@ -115,7 +119,7 @@ pub fn on_end_request(
     now: Instant,
 ) -> Result<EndQuorumEpochResponse, RaftError> {
     let refuse = |error: ErrorCode| EndQuorumEpochResponse::default().with_error_code(error.code());
-    if let Some(error) = state.misdirected(request.cluster_id.as_ref(), BrokerId(-1)) {
+    if let Some(error) = state.recipient_error(request.cluster_id.as_ref(), BrokerId(-1)) {
         return Ok(refuse(error));
     }
     let Some((epoch, leader, successors)) = read_end_request(request) else {
@@ -123,7 +127,7 @@ pub fn on_end_request(
     };
     let error = claim_error(epoch, leader, state);
     if error.is_none() {
-        role.learn(Leadership { epoch, leader: Some(leader) }, state, now)?;
+        role.maybe_transition(Leadership { epoch, leader: Some(leader) }, state, now)?;
         if let Role::Follower(Follower { fetch_deadline, .. }) = role
             && state.membership.is_voter()
         {
@@ -163,7 +167,7 @@ mod tests {
     fn one_vote_per_epoch_and_the_same_again_for_the_same_candidate() {
         let mut harness = Harness::new(1);
         assert!(harness.vote(TWO, 5, 0, 0));
-        assert!(harness.vote(TWO, 5, 0, 0), "a repeated request gets the same answer");
+        assert!(harness.vote(TWO, 5, 0, 0), "a repeated request gets the same response");
         assert!(!harness.vote(THREE, 5, 0, 0));
         assert!(harness.vote(THREE, 6, 0, 0), "a new epoch is a new vote");
     }
@@ -171,14 +175,14 @@ mod tests {
     #[test]
     fn a_vote_is_sent_only_when_durable_and_survives_a_restart() {
         let mut harness = Harness::new(1);
-        let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
-        assert!(harness.ask(vote_request("c", NodeId(1), &asked)).is_empty());
+        let candidacy = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
+        assert!(harness.send(vote_request("c", NodeId(1), &candidacy)).is_empty());
         let released = harness.sync();
         let names: Vec<_> = released
             .iter()
             .map(|o| match o {
-                Outgoing::Fact(Observation::QuorumStatePersisted { .. }) => "persisted",
-                Outgoing::Fact(Observation::VoteGranted { .. }) => "granted",
+                Outgoing::Event(Observation::QuorumStatePersisted { .. }) => "persisted",
+                Outgoing::Event(Observation::VoteGranted { .. }) => "granted",
                 Outgoing::Reply { .. } => "reply",
                 _ => "other",
             })
@@ -195,8 +199,8 @@ mod tests {
     fn state_read_at_boot_is_not_trusted_until_it_is_durable() {
         let mut harness = Harness::unsynced(1);
         assert_eq!(harness.raft.next_deadline(), None);
-        let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
-        assert!(harness.ask(vote_request("c", NodeId(1), &asked)).is_empty());
+        let candidacy = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
+        assert!(harness.send(vote_request("c", NodeId(1), &candidacy)).is_empty());
     }
 
     #[test]
@@ -212,7 +216,7 @@ mod tests {
     #[test]
     fn a_node_that_knows_a_leader_does_not_vote_in_its_epoch() {
         let mut harness = Harness::new(1);
-        assert!(harness.answer(begin_request("c", NodeId(1), TWO, 5)).is_some());
+        assert!(harness.send_and_sync(begin_request("c", NodeId(1), TWO, 5)).is_some());
         assert_eq!(harness.raft.leader(), Some(TWO));
         assert!(!harness.vote(THREE, 5, 4, 99));
         assert!(harness.vote(THREE, 6, 4, 99));
@@ -220,7 +224,7 @@ mod tests {
     }
 
     fn begin_error(harness: &mut Harness, request: BeginQuorumEpochRequest) -> (i16, i16) {
-        match harness.answer(request) {
+        match harness.send_and_sync(request) {
             Some(Response::BeginQuorumEpoch(r)) => {
                 (r.error_code, r.topics.first().map_or(0, |t| t.partitions[0].error_code))
             }
@@ -250,10 +254,10 @@ mod tests {
     #[test]
     fn a_vote_request_for_another_directory_id_is_rejected() {
         let mut harness = Harness::new(1);
-        let asked = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
-        let request = vote_request("c", NodeId(1), &asked);
+        let candidacy = Candidacy { candidate: TWO, epoch: 5, last_epoch: 0, end_offset: 0, pre_vote: false };
+        let request = vote_request("c", NodeId(1), &candidacy);
         let of_disk = |id| with_voter_directory(request.clone(), id);
-        let error = |harness: &mut Harness, request| match harness.answer(request) {
+        let error = |harness: &mut Harness, request| match harness.send_and_sync(request) {
             Some(Response::Vote(r)) => r.topics[0].partitions[0].error_code,
             other => panic!("{other:?}"),
         };
@@ -266,15 +270,15 @@ mod tests {
     fn a_node_that_does_not_know_the_candidate_yet_votes_for_it() {
         let mut harness = Harness::new(1);
         assert!(harness.vote(NodeId(9), 5, 0, 0));
-        harness.answer(begin_request("c", NodeId(1), NodeId(9), 5));
+        harness.send_and_sync(begin_request("c", NodeId(1), NodeId(9), 5));
         assert_eq!(harness.raft.leader(), Some(NodeId(9)));
     }
 
     #[test]
     fn the_first_successor_stands_for_election_at_once() {
         let mut harness = Harness::new(1);
-        harness.answer(begin_request("c", NodeId(1), TWO, 5));
-        harness.answer(end_request("c", TWO, 5, &[NodeId(1), THREE]));
+        harness.send_and_sync(begin_request("c", NodeId(1), TWO, 5));
+        harness.send_and_sync(end_request("c", TWO, 5, &[NodeId(1), THREE]));
         let began = harness.now;
         assert_eq!(calls(&harness.tick()).len(), 2);
         assert_eq!(harness.now, began);
@@ -284,13 +288,13 @@ mod tests {
     fn a_pre_vote_is_granted_to_an_up_to_date_log_unless_the_leader_is_alive() {
         let mut harness = Harness::new(1);
         assert!(harness.pre_vote(TWO, 0, 0, 0));
-        let list = harness.ask(begin_request("c", NodeId(1), TWO, 5));
+        let list = harness.send(begin_request("c", NodeId(1), TWO, 5));
         assert!(calls(&list).is_empty());
         let fetch = calls(&harness.sync()).pop().unwrap();
         assert!(harness.pre_vote(THREE, 5, 5, 0), "a leader that was only announced");
         harness.fetched(&fetch, 5, FetchOutcome::Records(batch(0, 5)), Some(0));
         let before = (harness.raft.epoch(), harness.raft.leader(), harness.disk.pending_syncs());
-        assert!(!harness.pre_vote(THREE, 5, 5, 1), "the leader answered a fetch");
+        assert!(!harness.pre_vote(THREE, 5, 5, 1), "the leader responded to a fetch");
         assert_eq!((harness.raft.epoch(), harness.raft.leader()), (before.0, before.1));
         assert!(!harness.vote(THREE, 6, 4, 9), "a shorter log");
         assert!(harness.pre_vote(THREE, 6, 5, 1), "a higher epoch has no leader yet");

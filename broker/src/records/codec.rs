@@ -241,8 +241,8 @@ mod tests {
 
     #[test]
     fn a_huge_length_does_not_allocate() {
-        let cut = Err(Malformed("record cut short"));
-        assert_eq!(Reader::flexible(&[255, 255, 255, 255, 15, 1, 2]).get::<Vec<i8>>(), cut);
-        assert_eq!(Reader::plain(&[127, 255, 255, 255, 1, 2]).get::<Vec<i8>>(), cut);
+        let truncated = Err(Malformed("record cut short"));
+        assert_eq!(Reader::flexible(&[255, 255, 255, 255, 15, 1, 2]).get::<Vec<i8>>(), truncated);
+        assert_eq!(Reader::plain(&[127, 255, 255, 255, 1, 2]).get::<Vec<i8>>(), truncated);
     }
 }

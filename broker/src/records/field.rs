@@ -51,7 +51,7 @@ macro_rules! numbers {
 
 numbers! { i8 i16 u16 i32 i64 f64 }
 
-/// Implements `Field` for an enum that is encoded as Kafka's 8-bit code for it (`code` and `of_code`). The
+/// Implements `Field` for an enum that is encoded as Kafka's 8-bit code for it (`code` and `from_code`). The
 /// second argument is the error message for an unknown code.
 macro_rules! coded {
     ($type:ty, $unknown:literal) => {
@@ -61,7 +61,7 @@ macro_rules! coded {
             }
 
             fn read(from: &mut $crate::records::Reader<'_>) -> Result<Self, $crate::records::Malformed> {
-                Self::of_code(from.get()?).ok_or($crate::records::Malformed($unknown))
+                Self::from_code(from.get()?).ok_or($crate::records::Malformed($unknown))
             }
         }
     };

@@ -22,10 +22,10 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// A proposal stays here until it gets a definitive response. It is never dropped on a timeout, because the
 /// controller may have applied it. It is resent instead (REP-9).
 #[derive(Debug, Default)]
-pub struct AlterPartitions {
+pub struct AlterPartitionManager {
     /// Whether the known bug R23 is enabled: any AlterPartition response is treated as the response to the
     /// current proposal.
-    takes_any_answer: bool,
+    accepts_any_response: bool,
     waiting: VecMap<PartitionKey, IsrProposal>,
     in_flight: Option<InFlight>,
     calls: u64,
@@ -42,10 +42,13 @@ struct InFlight {
 /// The response to one proposed ISR change: the partition, the proposal number and the controller's result.
 pub type ProposalResponse = (PartitionKey, u64, IsrResponse);
 
-impl AlterPartitions {
+impl AlterPartitionManager {
     /// Creates a manager with no pending ISR changes.
     pub fn new(defects: &DefectSet) -> Self {
-        AlterPartitions { takes_any_answer: defects.has(Defect::UnmatchedIsrAnswer), ..Self::default() }
+        AlterPartitionManager {
+            accepts_any_response: defects.has(Defect::UnmatchedIsrResponse),
+            ..Self::default()
+        }
     }
 
     /// Queues an ISR change to send to the controller, replacing any older one for the same partition.
@@ -129,62 +132,64 @@ impl AlterPartitions {
 
     /// Handles the response to request `id`. Proposals that it does not cover stay pending and are resent
     /// after the backoff.
-    pub fn answered(&mut self, id: u64, result: CallResult, now: Instant) -> Vec<ProposalResponse> {
+    pub fn completed(&mut self, id: u64, result: CallResult, now: Instant) -> Vec<ProposalResponse> {
         let call = match self.in_flight.take_if(|call| call.id == id) {
             Some(call) => call,
-            None if self.takes_any_answer => InFlight { id, sent: Vec::new() },
+            None if self.accepts_any_response => InFlight { id, sent: Vec::new() },
             None => return Vec::new(),
         };
-        let answer = match result {
-            Ok(Response::AlterPartition(answer)) if answer.error_code == 0 => answer,
+        let response = match result {
+            Ok(Response::AlterPartition(response)) if response.error_code == 0 => response,
             _ => {
-                self.pause(now);
+                self.back_off(now);
                 return Vec::new();
             }
         };
-        let mut answers = answers_by_partition(&answer);
-        if self.takes_any_answer {
-            let asked = self.waiting.iter().map(|(key, proposal)| (*key, proposal.number));
-            return asked.filter_map(|(key, number)| Some((key, number, answers.remove(&key)?))).collect();
+        let mut responses = responses_by_partition(&response);
+        if self.accepts_any_response {
+            let pending = self.waiting.iter().map(|(key, proposal)| (*key, proposal.number));
+            return pending
+                .filter_map(|(key, number)| Some((key, number, responses.remove(&key)?)))
+                .collect();
         }
-        let answered: Vec<ProposalResponse> = call
+        let completed: Vec<ProposalResponse> = call
             .sent
             .iter()
-            .filter_map(|(key, number)| answers.remove(key).map(|answer| (*key, *number, answer)))
+            .filter_map(|(key, number)| responses.remove(key).map(|response| (*key, *number, response)))
             .collect();
-        if answered.len() < call.sent.len() {
-            self.pause(now);
+        if completed.len() < call.sent.len() {
+            self.back_off(now);
         }
-        answered
+        completed
     }
 
     /// Starts the retry backoff.
-    pub fn pause(&mut self, now: Instant) {
+    pub fn back_off(&mut self, now: Instant) {
         self.not_before = now + RETRY_BACKOFF;
     }
 }
 
-fn answers_by_partition(answer: &AlterPartitionResponse) -> VecMap<(TopicId, i32), IsrResponse> {
-    let mut answers = VecMap::new();
-    for topic in &answer.topics {
+fn responses_by_partition(response: &AlterPartitionResponse) -> VecMap<(TopicId, i32), IsrResponse> {
+    let mut responses = VecMap::new();
+    for topic in &response.topics {
         for data in &topic.partitions {
-            let answer = IsrResponse {
+            let response = IsrResponse {
                 error: ErrorCode::try_from_code(data.error_code),
                 leader_epoch: data.leader_epoch,
                 partition_epoch: data.partition_epoch,
                 isr: data.isr.iter().map(|id| NodeId(id.0)).collect(),
             };
-            answers.insert((topic.topic_id, data.partition_index), answer);
+            responses.insert((topic.topic_id, data.partition_index), response);
         }
     }
-    answers
+    responses
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::ids::Uuid;
-    use crate::wire::messages::alter_partition_response as answers;
+    use crate::wire::messages::alter_partition_response as responses;
 
     const KEY: PartitionKey = (Uuid::from_u128(7), 0);
 
@@ -194,18 +199,18 @@ mod tests {
     }
 
     fn granted(isr: &[i32]) -> CallResult {
-        let data = answers::PartitionData::default()
+        let data = responses::PartitionData::default()
             .with_leader_epoch(3)
             .with_partition_epoch(6)
             .with_isr(isr.iter().map(|id| (*id).into()).collect());
-        let topic = answers::TopicData::default().with_topic_id(KEY.0).with_partitions(vec![data]);
+        let topic = responses::TopicData::default().with_topic_id(KEY.0).with_partitions(vec![data]);
         Ok(AlterPartitionResponse::default().with_topics(vec![topic]).into())
     }
 
     /// Sends proposal 1 to a controller that responds only after it has been replaced and proposal 2 is in
     /// flight. Returns the result of handling that late response.
-    fn late_answer(defects: &DefectSet) -> Vec<ProposalResponse> {
-        let mut alter = AlterPartitions::new(defects);
+    fn late_response(defects: &DefectSet) -> Vec<ProposalResponse> {
+        let mut alter = AlterPartitionManager::new(defects);
         let mut out = Outbox::default();
         for (controller, proposal) in [(9, proposal(1, &[1, 2])), (8, proposal(2, &[1, 2, 3]))] {
             alter.set_controller(Some(NodeId(controller)));
@@ -213,18 +218,18 @@ mod tests {
             assert_eq!(alter.send(NodeId(1), 100, Duration::from_secs(30), Instant::ZERO, &mut out), None);
         }
         assert_eq!(out.list.len(), 2, "both proposals were sent");
-        alter.answered(1, granted(&[1, 2]), Instant::ZERO)
+        alter.completed(1, granted(&[1, 2]), Instant::ZERO)
     }
 
     #[test]
     fn response_to_a_dropped_request_is_ignored() {
-        assert_eq!(late_answer(&DefectSet::none()), []);
+        assert_eq!(late_response(&DefectSet::none()), []);
     }
 
     #[test]
     fn r23_matches_a_late_response_to_the_next_proposal() {
-        let defects = DefectSet::of([Defect::UnmatchedIsrAnswer]);
-        let taken = late_answer(&defects);
+        let defects = DefectSet::of([Defect::UnmatchedIsrResponse]);
+        let taken = late_response(&defects);
         assert_eq!(taken.len(), 1);
         assert_eq!((taken[0].0, taken[0].1, &taken[0].2.isr[..]), (KEY, 2, &[NodeId(1), NodeId(2)][..]));
     }

@@ -4,21 +4,21 @@ use crate::defects::Defect;
 use crate::io::Disk;
 use crate::log::{LogDir, LogError, PartitionLog};
 use crate::metadata::{MetadataDelta, MetadataImage, PartitionRegistration, TopicImage};
-use crate::replica::alter_partition::AlterPartitions;
-use crate::replica::follower::Fetchers;
-use crate::replica::log_dirs::Moves;
-use crate::replica::partitions::{Event, Partitions};
-use crate::replica::reads::Reads;
+use crate::replica::alter_partition::AlterPartitionManager;
+use crate::replica::follower::ReplicaFetcherManager;
+use crate::replica::log_dirs::LogDirMoves;
+use crate::replica::partitions::{PartitionEvent, Partitions};
+use crate::replica::reads::FetchManager;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
 
 /// The parts of the replica manager that a metadata change affects, borrowed while it is applied.
 pub(super) struct Reconciler<'a> {
     pub partitions: &'a mut Partitions,
-    pub fetchers: &'a mut Fetchers,
-    pub proposals: &'a mut AlterPartitions,
-    pub reads: &'a mut Reads,
-    pub moves: &'a mut Moves,
+    pub fetchers: &'a mut ReplicaFetcherManager,
+    pub proposals: &'a mut AlterPartitionManager,
+    pub reads: &'a mut FetchManager,
+    pub moves: &'a mut LogDirMoves,
 }
 
 impl Reconciler<'_> {
@@ -67,17 +67,18 @@ impl Reconciler<'_> {
             return self.drop_partition(&key, scope.disk, scope.out);
         }
         if self.partitions.get(&key).is_none() && !self.partitions.is_offline(&key) {
-            self.partitions.host(key, topic, scope);
+            self.partitions.create_partition(key, topic, scope);
         }
-        if let Err(error) = self.take_role(key, registration, scope) {
+        if let Err(error) = self.apply_role(key, registration, scope) {
             let log_dir = self.partitions[&key].log.log_dir();
-            scope
-                .out
-                .fail(log_dir, format!("failed to change the role of {}-{}: {error}", topic.name, key.1));
+            scope.out.fail_log_dir(
+                log_dir,
+                format!("failed to change the role of {}-{}: {error}", topic.name, key.1),
+            );
         }
     }
 
-    fn take_role(
+    fn apply_role(
         &mut self,
         key: PartitionKey,
         registration: &PartitionRegistration,
@@ -100,10 +101,10 @@ impl Reconciler<'_> {
         if after.0 != before.0 {
             let log = partition.log.id().clone();
             self.fetchers.fetch_from(key, log, after.0, source, scope.out);
-            self.partitions.note(key, Event::Changed);
+            self.partitions.push_event(key, PartitionEvent::Changed);
         }
         if after.1 != before.1 {
-            self.partitions.note(key, Event::HighWatermark);
+            self.partitions.push_event(key, PartitionEvent::HighWatermark);
         }
         // Re-evaluate followers that left the ISR without a leader epoch bump, because they may be able to
         // rejoin.
@@ -118,7 +119,7 @@ impl Reconciler<'_> {
     /// old value, which an eligible leader replica does not have (KIP-966).
     fn reconfigure(&mut self, image: &MetadataImage, delta: &MetadataDelta) -> Vec<PartitionKey> {
         let topics: Vec<&TopicImage> = if delta.changed_cluster && self.partitions.configure_broker(image) {
-            self.fetchers.touch_all();
+            self.fetchers.mark_all_changed();
             image.topics.values().collect()
         } else {
             delta.changed_configs.iter().filter_map(|name| image.topic_by_name(name)).collect()
@@ -128,12 +129,12 @@ impl Reconciler<'_> {
 
     /// Removes a partition from this broker: deletes its log and wakes the requests that wait on it.
     fn drop_partition(&mut self, key: &PartitionKey, disk: &mut dyn Disk, out: &mut Outbox) {
-        self.moves.forget(self.partitions, key, disk, out);
-        self.partitions.forget_offline(key, out);
+        self.moves.remove_partition(self.partitions, key, disk, out);
+        self.partitions.remove_offline(key, out);
         let Some(log) = self.stop_serving(key, out) else { return };
         let log_dir = log.log_dir();
         if let Err(error) = log.delete(disk, out) {
-            out.fail(log_dir, format!("failed to delete a log: {error}"));
+            out.fail_log_dir(log_dir, format!("failed to delete a log: {error}"));
         }
     }
 
@@ -149,7 +150,7 @@ impl Reconciler<'_> {
         let (log, leader_epoch) = self.partitions.remove(key)?;
         self.fetchers.fetch_from(*key, log.id().clone(), leader_epoch, None, out);
         self.proposals.withdraw(key, None);
-        self.partitions.note(*key, Event::Changed);
+        self.partitions.push_event(*key, PartitionEvent::Changed);
         Some(log)
     }
 }

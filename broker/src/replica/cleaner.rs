@@ -5,8 +5,8 @@
 
 use crate::collections::VecSet;
 use crate::io::Disk;
-use crate::log::{Cleaning, LogError, PartitionLog};
-use crate::replica::flushing::Flushing;
+use crate::log::{CleaningStatus, LogError, PartitionLog};
+use crate::replica::flushing::FlushManager;
 use crate::replica::internal::InternalTopics;
 use crate::replica::partitions::Partitions;
 use crate::replica::{PartitionKey, Scope};
@@ -15,11 +15,11 @@ use crate::time::{Duration, Instant};
 use crate::trace::Observation;
 
 /// Minimum backoff, so that time advances even with `log.cleaner.backoff.ms=0`. Not taken from Kafka.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
+const MIN_BACKOFF: Duration = Duration::from_millis(10);
 
 /// The scheduler of log compaction on one broker.
 #[derive(Debug, Default)]
-pub(super) struct Cleaner {
+pub(super) struct LogCleaner {
     /// The partition being cleaned.
     current: Option<PartitionKey>,
     /// Partitions marked uncleanable because their logs could not be read (KIP-346).
@@ -28,8 +28,8 @@ pub(super) struct Cleaner {
     next: Option<Instant>,
 }
 
-impl Cleaner {
-    /// Returns when [`work`](Cleaner::work) must next be called.
+impl LogCleaner {
+    /// Returns when [`run`](LogCleaner::run) must next be called.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.next
     }
@@ -42,29 +42,29 @@ impl Cleaner {
     /// Starts the cleaner once the broker has a compacted log. Logs of internal topics, which nearly every
     /// cluster has, count only after they have rolled.
     pub fn wake_if_needed(&mut self, partitions: &Partitions, internal: &InternalTopics, now: Instant) {
-        let needs_it = |(key, log): (&PartitionKey, &PartitionLog)| {
-            partitions.is_for_cleaner(log) && (!internal.contains(&key.0) || log.has_rolled())
+        let needs_cleaner = |(key, log): (&PartitionKey, &PartitionLog)| {
+            partitions.is_cleanable(log) && (!internal.contains(&key.0) || log.has_rolled())
         };
-        if self.next.is_none() && !partitions.is_stopping() && partitions.logs().any(needs_it) {
+        if self.next.is_none() && !partitions.is_stopping() && partitions.logs().any(needs_cleaner) {
             self.next = Some(now + partitions.config().cleaner_backoff);
         }
     }
 
     /// Cleans logs until it has to wait. As in Kafka, the cleaner also applies retention to compacted logs.
-    pub fn work(&mut self, partitions: &mut Partitions, flushing: &mut Flushing, scope: &mut Scope<'_>) {
-        self.next = Some(scope.now + partitions.config().cleaner_backoff.max(SHORTEST_PAUSE));
+    pub fn run(&mut self, partitions: &mut Partitions, flushing: &mut FlushManager, scope: &mut Scope<'_>) {
+        self.next = Some(scope.now + partitions.config().cleaner_backoff.max(MIN_BACKOFF));
         loop {
             let key = self.current.or_else(|| self.dirtiest(partitions, scope.now));
             match key.map(|key| self.clean(key, partitions, scope)) {
-                Some(Cleaning::Syncing) => return,
-                Some(Cleaning::Throttled(until)) => return self.next = Some(until),
-                Some(Cleaning::Over) | None => self.current = None,
+                Some(CleaningStatus::Syncing) => return,
+                Some(CleaningStatus::Throttled(until)) => return self.next = Some(until),
+                Some(CleaningStatus::Finished) | None => self.current = None,
             }
-            flushing.write_cleaned_ends(partitions, scope.disk, scope.out);
-            let is_its = |(key, log): &(&PartitionKey, &PartitionLog)| {
-                partitions.is_for_cleaner(log) && !self.uncleanable.contains(key)
+            flushing.write_cleaner_offsets(partitions, scope.disk, scope.out);
+            let is_cleanable = |(key, log): &(&PartitionKey, &PartitionLog)| {
+                partitions.is_cleanable(log) && !self.uncleanable.contains(key)
             };
-            let own = partitions.logs().filter(is_its).map(|(key, _)| *key).collect();
+            let own = partitions.logs().filter(is_cleanable).map(|(key, _)| *key).collect();
             partitions.apply_retention(own, scope);
             if key.is_none() {
                 return;
@@ -79,7 +79,7 @@ impl Cleaner {
         if let Some(log) = log
             && let Err(error) = log.abort_cleaning(disk)
         {
-            out.fail(log.log_dir(), format!("failed to stop the cleaner: {error}"));
+            out.fail_log_dir(log.log_dir(), format!("failed to stop the cleaner: {error}"));
         }
     }
 
@@ -92,22 +92,27 @@ impl Cleaner {
         logs.filter_map(|(key, log)| Some((log.dirty_range(now)?.ratio_ppm, *key))).max().map(|(_, key)| key)
     }
 
-    fn clean(&mut self, key: PartitionKey, partitions: &mut Partitions, scope: &mut Scope<'_>) -> Cleaning {
-        let Some(log) = partitions.log_mut(&key) else { return Cleaning::Over };
+    fn clean(
+        &mut self,
+        key: PartitionKey,
+        partitions: &mut Partitions,
+        scope: &mut Scope<'_>,
+    ) -> CleaningStatus {
+        let Some(log) = partitions.log_mut(&key) else { return CleaningStatus::Finished };
         let dirty_range = if self.current.replace(key).is_none() { log.dirty_range(scope.now) } else { None };
         let begun = dirty_range
             .map_or(Ok(()), |dirty_range| log.begin_cleaning(dirty_range, scope.now, scope.disk, scope.out));
         match begun.and_then(|()| log.clean(scope.now, scope.disk, scope.out)) {
             Ok(cleaning) => return cleaning,
             Err(LogError::Disk(error)) => {
-                scope.out.fail(log.log_dir(), format!("failed to clean {}: {error}", log.id()))
+                scope.out.fail_log_dir(log.log_dir(), format!("failed to clean {}: {error}", log.id()))
             }
             Err(error) => {
                 tracing::warn!("{} cannot be compacted, and is left as it is: {error}", log.id());
-                scope.out.fact(Observation::Uncleanable { log: log.id().clone(), reason: error.to_string() });
+                scope.out.emit(Observation::Uncleanable { log: log.id().clone(), reason: error.to_string() });
             }
         }
         self.uncleanable.insert(key);
-        Cleaning::Over
+        CleaningStatus::Finished
     }
 }

@@ -16,7 +16,7 @@ use crate::wire::{ErrorCode, Response};
 
 /// One partition of a delayed produce. It completes when the high watermark reaches `required` (REP-10).
 #[derive(Debug, Clone)]
-pub struct Awaited {
+pub struct PendingPartition {
     /// The partition.
     pub key: PartitionKey,
     /// The offset that the high watermark must reach: one past the request's last record.
@@ -28,27 +28,27 @@ pub struct Awaited {
 
 /// The response to a delayed request, as it will be sent if replication succeeds.
 #[derive(Debug)]
-pub enum Appended {
+pub enum PendingResponse {
     /// A Produce response.
     Produce(ProduceResponse),
     /// A WriteTxnMarkers response. Each marker's partitions are indexed consecutively across its topics.
     Markers(WriteTxnMarkersResponse),
 }
 
-impl Appended {
+impl PendingResponse {
     /// Sets the error code of one partition in the response.
     fn set_error(&mut self, at: (usize, usize), error: ErrorCode) {
         let code = match self {
-            Appended::Produce(response) => {
+            PendingResponse::Produce(response) => {
                 let topic = response.responses.get_mut(at.0);
                 topic
                     .and_then(|topic| topic.partition_responses.get_mut(at.1))
-                    .map(|answer| &mut answer.error_code)
+                    .map(|entry| &mut entry.error_code)
             }
-            Appended::Markers(response) => {
+            PendingResponse::Markers(response) => {
                 let topics = response.markers.get_mut(at.0).map(|marker| marker.topics.iter_mut());
                 let mut partitions = topics.into_iter().flatten().flat_map(|topic| &mut topic.partitions);
-                partitions.nth(at.1).map(|answer| &mut answer.error_code)
+                partitions.nth(at.1).map(|entry| &mut entry.error_code)
             }
         };
         if let Some(code) = code {
@@ -58,8 +58,8 @@ impl Appended {
 
     fn into_response(self) -> Response {
         match self {
-            Appended::Produce(response) => response.into(),
-            Appended::Markers(response) => response.into(),
+            PendingResponse::Produce(response) => response.into(),
+            PendingResponse::Markers(response) => response.into(),
         }
     }
 }
@@ -70,15 +70,15 @@ pub struct DelayedProduce {
     /// The destination of the response.
     pub to: ReplyTo,
     /// The response to send if replication succeeds.
-    pub response: Appended,
+    pub response: PendingResponse,
     /// The partitions that are not yet replicated.
-    pub awaited: Vec<Awaited>,
+    pub awaited: Vec<PendingPartition>,
     /// The time at which the request's `timeout_ms` expires.
     pub deadline: Instant,
 }
 
 impl DelayedProduce {
-    fn settle(
+    fn try_complete(
         &mut self,
         key: &PartitionKey,
         up_to: Offset,
@@ -93,8 +93,8 @@ impl DelayedProduce {
             if let Some(error) = error {
                 response.set_error(awaited.at, error);
             }
-            if let (Some(leader), Appended::Produce(response)) = (leader, &mut *response) {
-                leader.tell_producer(response, awaited.at, to);
+            if let (Some(leader), PendingResponse::Produce(response)) = (leader, &mut *response) {
+                leader.add_to_produce_response(response, awaited.at, to);
             }
             false
         });
@@ -111,14 +111,19 @@ pub(super) struct DelayedProduces {
 impl DelayedProduces {
     /// Responds immediately if everything is already replicated, and otherwise adds the request to the
     /// purgatory.
-    pub fn answer_or_park(&mut self, partitions: &Partitions, mut produce: DelayedProduce, out: &mut Outbox) {
+    pub fn complete_or_park(
+        &mut self,
+        partitions: &Partitions,
+        mut produce: DelayedProduce,
+        out: &mut Outbox,
+    ) {
         let mut awaited = std::mem::take(&mut produce.awaited);
         awaited.retain(|part| {
             let Some(partition) = partitions.get(&part.key) else { return true };
             if partition.log.high_watermark() < part.required {
                 return true;
             }
-            if let Some(error) = after_append(partition) {
+            if let Some(error) = min_isr_error(partition) {
                 produce.response.set_error(part.at, error);
             }
             false
@@ -141,10 +146,10 @@ impl DelayedProduces {
     }
 
     /// Completes the delayed produces that the partition's high watermark has reached.
-    pub fn settle(&mut self, partitions: &Partitions, key: &PartitionKey, out: &mut Outbox) {
+    pub fn try_complete(&mut self, partitions: &Partitions, key: &PartitionKey, out: &mut Outbox) {
         let partition = partitions.get(key);
         let reached = partition.map_or(0, |partition| partition.log.high_watermark());
-        self.replicated(key, reached, partition.and_then(after_append), out);
+        self.replicated(key, reached, partition.and_then(min_isr_error), out);
     }
 
     /// Completes this partition in all produces that wait for `high_watermark` or less. `error` is set if the
@@ -156,17 +161,17 @@ impl DelayedProduces {
         error: Option<ErrorCode>,
         out: &mut Outbox,
     ) {
-        self.settle_up_to(key, high_watermark, error, None, out);
+        self.complete_up_to(key, high_watermark, error, None, out);
     }
 
     /// Fails this partition in all delayed produces with NOT_LEADER_OR_FOLLOWER after leadership is lost.
     /// Whether their records were replicated is unknown. Produce responses name the new leader.
     pub fn fail(&mut self, key: &PartitionKey, leader: &LeaderHint, out: &mut Outbox) {
         let error = ErrorCode::NotLeaderOrFollower;
-        self.settle_up_to(key, Offset::MAX, Some(error), Some(leader), out);
+        self.complete_up_to(key, Offset::MAX, Some(error), Some(leader), out);
     }
 
-    fn settle_up_to(
+    fn complete_up_to(
         &mut self,
         key: &PartitionKey,
         up_to: Offset,
@@ -178,14 +183,14 @@ impl DelayedProduces {
         while let Some(&entry) = self.watched.range(range.clone()).next() {
             self.watched.remove(&entry);
             let Some(produce) = self.produces.get_mut(entry.2) else { continue };
-            produce.settle(key, up_to, error, leader);
+            produce.try_complete(key, up_to, error, leader);
             if produce.awaited.is_empty() {
-                self.answer(entry.2, out);
+                self.respond(entry.2, out);
             }
         }
     }
 
-    fn answer(&mut self, id: OperationId, out: &mut Outbox) {
+    fn respond(&mut self, id: OperationId, out: &mut Outbox) {
         if let Some(produce) = self.remove(id) {
             out.reply(produce.to, produce.response.into_response());
         }
@@ -216,7 +221,7 @@ impl DelayedProduces {
     }
 
     /// Drops the delayed produces of a closed connection.
-    pub fn forget(&mut self, connection: ConnectionId) {
+    pub fn connection_closed(&mut self, connection: ConnectionId) {
         for id in self.produces.find(|produce| produce.to.connection == connection) {
             self.remove(id);
         }
@@ -225,7 +230,7 @@ impl DelayedProduces {
 
 /// Returns NOT_ENOUGH_REPLICAS_AFTER_APPEND if the ISR has fallen below `min.insync.replicas` since the
 /// append (REP-10).
-fn after_append(partition: &Partition) -> Option<ErrorCode> {
+fn min_isr_error(partition: &Partition) -> Option<ErrorCode> {
     let members = partition.leadership()?.isr.maximal().len();
     (members < partition.effective_min_isr()).then_some(ErrorCode::NotEnoughReplicasAfterAppend)
 }
@@ -245,14 +250,14 @@ mod tests {
 
     /// A produce of connection 1.
     fn produce(awaited: &[(PartitionKey, Offset)]) -> DelayedProduce {
-        let answers = vec![PartitionProduceResponse::default(); awaited.len()];
-        let topic = TopicProduceResponse::default().with_partition_responses(answers);
+        let responses = vec![PartitionProduceResponse::default(); awaited.len()];
+        let topic = TopicProduceResponse::default().with_partition_responses(responses);
         let awaited = awaited.iter().enumerate();
         DelayedProduce {
             to: reply_to(ApiKey::Produce, 12, Listener::Client),
-            response: Appended::Produce(ProduceResponse::default().with_responses(vec![topic])),
+            response: PendingResponse::Produce(ProduceResponse::default().with_responses(vec![topic])),
             awaited: awaited
-                .map(|(n, (key, required))| Awaited { key: *key, required: *required, at: (0, n) })
+                .map(|(n, (key, required))| PendingPartition { key: *key, required: *required, at: (0, n) })
                 .collect(),
             deadline: Instant(100),
         }
@@ -263,10 +268,10 @@ mod tests {
     }
 
     /// Returns the error codes of the responses that were sent.
-    fn answers(out: &Outbox) -> Vec<Vec<i16>> {
+    fn responses(out: &Outbox) -> Vec<Vec<i16>> {
         let of = |effect: &Outgoing| match effect {
-            Outgoing::Reply { response: Response::Produce(answer), .. } => {
-                answer.responses[0].partition_responses.iter().map(|data| data.error_code).collect()
+            Outgoing::Reply { response: Response::Produce(entry), .. } => {
+                entry.responses[0].partition_responses.iter().map(|data| data.error_code).collect()
             }
             other => panic!("{other:?}"),
         };
@@ -279,9 +284,9 @@ mod tests {
         purgatory.park(produce(&[(A, 5), (B, 3)]));
         purgatory.replicated(&A, 4, None, &mut out);
         purgatory.replicated(&B, 3, None, &mut out);
-        assert!(answers(&out).is_empty());
+        assert!(responses(&out).is_empty());
         purgatory.replicated(&A, 9, Some(ErrorCode::NotEnoughReplicasAfterAppend), &mut out);
-        assert_eq!(answers(&out), [[20, 0]]);
+        assert_eq!(responses(&out), [[20, 0]]);
         assert_eq!((waiting(&purgatory), purgatory.next_deadline()), (0, None));
     }
 
@@ -290,9 +295,9 @@ mod tests {
         let (mut purgatory, mut out) = (DelayedProduces::default(), Outbox::default());
         purgatory.park(produce(&[(A, 1), (A, 2)]));
         purgatory.replicated(&A, 1, None, &mut out);
-        assert!(answers(&out).is_empty());
+        assert!(responses(&out).is_empty());
         purgatory.replicated(&A, 2, None, &mut out);
-        assert_eq!(answers(&out), [[0, 0]]);
+        assert_eq!(responses(&out), [[0, 0]]);
     }
 
     #[test]
@@ -302,11 +307,11 @@ mod tests {
         purgatory.replicated(&B, 3, None, &mut out);
         purgatory.expire(Instant(99), &mut out);
         assert_eq!(waiting(&purgatory), 1);
-        assert!(answers(&out).is_empty());
+        assert!(responses(&out).is_empty());
         purgatory.expire(Instant(100), &mut out);
-        assert_eq!(answers(&out), [[7, 0]]);
+        assert_eq!(responses(&out), [[7, 0]]);
         purgatory.replicated(&A, 5, None, &mut out);
-        assert_eq!(out.list.len(), 1, "it is answered once");
+        assert_eq!(out.list.len(), 1, "the request gets one response");
     }
 
     #[test]
@@ -315,16 +320,16 @@ mod tests {
         purgatory.park(produce(&[(A, 5), (B, 3)]));
         purgatory.fail(&A, &LeaderHint::no_leader(), &mut out);
         purgatory.replicated(&B, 3, None, &mut out);
-        assert_eq!(answers(&out), [[6, 0]]);
+        assert_eq!(responses(&out), [[6, 0]]);
     }
 
     #[test]
     fn a_closed_connection_leaves_nothing_behind() {
         let (mut purgatory, mut out) = (DelayedProduces::default(), Outbox::default());
         purgatory.park(produce(&[(A, 5)]));
-        purgatory.forget(ConnectionId::incoming(2));
+        purgatory.connection_closed(ConnectionId::incoming(2));
         assert_eq!(waiting(&purgatory), 1);
-        purgatory.forget(ConnectionId::incoming(1));
+        purgatory.connection_closed(ConnectionId::incoming(1));
         purgatory.replicated(&A, 5, None, &mut out);
         assert_eq!((waiting(&purgatory), purgatory.next_deadline(), out.list.len()), (0, None, 0));
     }

@@ -5,7 +5,7 @@ use crate::io::ConnectionId;
 use crate::log::LogError;
 use crate::metadata::MetadataImage;
 use crate::replica::partition::Partition;
-use crate::replica::partitions::{Event, Partitions};
+use crate::replica::partitions::{PartitionEvent, Partitions};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outbox, ReplyTo};
 use crate::time::{Duration, Instant};
@@ -23,7 +23,7 @@ const NO_LOW_WATERMARK: Offset = -1;
 /// One partition of a delayed DeleteRecords. It completes when every live replica's log start offset reaches
 /// `required`.
 #[derive(Debug)]
-struct Awaited {
+struct PendingPartition {
     key: PartitionKey,
     required: Offset,
     /// The position of this partition in the response: indexes into the topic list and that topic's partition
@@ -36,7 +36,7 @@ struct Awaited {
 struct DelayedDelete {
     to: ReplyTo,
     response: DeleteRecordsResponse,
-    awaited: Vec<Awaited>,
+    awaited: Vec<PendingPartition>,
     deadline: Instant,
 }
 
@@ -65,24 +65,24 @@ impl DelayedDeletes {
         let (mut topics, mut awaited) = (Vec::with_capacity(request.topics.len()), Vec::new());
         for topic in request.topics {
             let id = scope.image.topic_id(topic.name.as_str());
-            let mut answers = Vec::with_capacity(topic.partitions.len());
-            for asked in topic.partitions {
-                let answer =
-                    DeleteRecordsPartitionResult::default().with_partition_index(asked.partition_index);
-                let moved = delete_below(partitions, id, asked.partition_index, asked.offset, scope);
-                answers.push(match moved {
+            let mut results = Vec::with_capacity(topic.partitions.len());
+            for requested in topic.partitions {
+                let result =
+                    DeleteRecordsPartitionResult::default().with_partition_index(requested.partition_index);
+                let moved = delete_below(partitions, id, requested.partition_index, requested.offset, scope);
+                results.push(match moved {
                     Ok((key, required)) => {
-                        awaited.push(Awaited { key, required, at: (topics.len(), answers.len()) });
-                        answer.with_low_watermark(required)
+                        awaited.push(PendingPartition { key, required, at: (topics.len(), results.len()) });
+                        result.with_low_watermark(required)
                     }
-                    Err(error) => answer.with_error_code(error.code()).with_low_watermark(NO_LOW_WATERMARK),
+                    Err(error) => result.with_error_code(error.code()).with_low_watermark(NO_LOW_WATERMARK),
                 });
             }
-            topics.push(DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(answers));
+            topics.push(DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(results));
         }
         let response = DeleteRecordsResponse::default().with_topics(topics);
         for awaited in &awaited {
-            partitions.note(awaited.key, Event::LogStart);
+            partitions.push_event(awaited.key, PartitionEvent::LogStart);
         }
         if awaited.is_empty() {
             scope.out.reply(to, response);
@@ -108,13 +108,13 @@ impl DelayedDeletes {
     }
 
     /// Drops the delayed requests of a closed connection.
-    pub fn forget(&mut self, connection: ConnectionId) {
+    pub fn connection_closed(&mut self, connection: ConnectionId) {
         self.waiting.retain(|delete| delete.to.connection != connection);
     }
 
     /// Re-evaluates the requests that wait on a partition, after a replica's log start offset advanced or
     /// this broker lost leadership.
-    pub fn settle(
+    pub fn try_complete(
         &mut self,
         partitions: &Partitions,
         key: &PartitionKey,
@@ -136,7 +136,7 @@ impl DelayedDeletes {
                 false
             });
         }
-        self.answer(out, |delete| delete.awaited.is_empty());
+        self.respond(out, |delete| delete.awaited.is_empty());
     }
 
     /// Responds to expired requests with REQUEST_TIMED_OUT.
@@ -146,10 +146,10 @@ impl DelayedDeletes {
                 set_result(&mut delete.response, awaited.at, Err(ErrorCode::RequestTimedOut));
             }
         }
-        self.answer(out, |delete| delete.deadline <= now);
+        self.respond(out, |delete| delete.deadline <= now);
     }
 
-    fn answer(&mut self, out: &mut Outbox, is_done: impl Fn(&DelayedDelete) -> bool) {
+    fn respond(&mut self, out: &mut Outbox, is_done: impl Fn(&DelayedDelete) -> bool) {
         let (done, waiting) =
             std::mem::take(&mut self.waiting).into_iter().partition(|delete| is_done(delete));
         self.waiting = waiting;
@@ -161,10 +161,10 @@ impl DelayedDeletes {
 }
 
 fn set_result(response: &mut DeleteRecordsResponse, at: (usize, usize), low: Result<Offset, ErrorCode>) {
-    let answer = response.topics.get_mut(at.0).and_then(|topic| topic.partitions.get_mut(at.1));
-    if let Some(answer) = answer {
-        answer.error_code = low.err().map_or(0, |error| error.code());
-        answer.low_watermark = low.unwrap_or(NO_LOW_WATERMARK);
+    let result = response.topics.get_mut(at.0).and_then(|topic| topic.partitions.get_mut(at.1));
+    if let Some(result) = result {
+        result.error_code = low.err().map_or(0, |error| error.code());
+        result.low_watermark = low.unwrap_or(NO_LOW_WATERMARK);
     }
 }
 
@@ -194,7 +194,10 @@ fn delete_below(
         Ok(()) => Ok((key, before)),
         Err(error) => {
             if let LogError::Disk(error) = &error {
-                scope.out.fail(log.log_dir(), format!("failed to move the start of {}: {error}", log.id()));
+                scope.out.fail_log_dir(
+                    log.log_dir(),
+                    format!("failed to move the start of {}: {error}", log.id()),
+                );
             }
             Err(error.code())
         }

@@ -7,11 +7,14 @@ use crate::config::BrokerConfig;
 use crate::defects::Defect;
 use crate::ids::{NodeId, TopicId};
 use crate::metadata::MetadataImage;
-use crate::replica::alter_partition::AlterPartitions;
-use crate::replica::closest::{closer_replica, may_refer};
+use crate::replica::alter_partition::AlterPartitionManager;
 use crate::replica::leader_hint::leader_hint;
-use crate::replica::partitions::{Event, Partitions};
-use crate::replica::read::{Budget, NO_BROKER_EPOCH, Read, Reader, read_one, readable_end, refusal, refused};
+use crate::replica::partitions::{PartitionEvent, Partitions};
+use crate::replica::read::{
+    FetchSender, NO_BROKER_EPOCH, ReadLimit, ReadResult, error_response, read_error_response, read_partition,
+    readable_end,
+};
+use crate::replica::replica_selector::{may_redirect, preferred_read_replica};
 use crate::replica::session::{FetchSession, INITIAL_EPOCH, NO_SESSION, SessionId};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::ReplyTo;
@@ -41,18 +44,18 @@ pub(super) struct FetchJob {
     /// The topic names, for request versions without topic ids.
     names: Vec<(TopicId, TopicName)>,
     /// The `client.id` of a consumer, if there are quotas.
-    pub metered: Option<String>,
+    pub quota_client_id: Option<String>,
 }
 
 impl FetchJob {
     /// Creates the processing state of a Fetch request, with no fetch session assigned yet. A consumer's
     /// fetch is capped at `fetch.max.bytes`.
-    pub fn new(to: ReplyTo, reader: Reader, request: &FetchRequest, config: &BrokerConfig) -> Self {
+    pub fn new(to: ReplyTo, reader: FetchSender, request: &FetchRequest, config: &BrokerConfig) -> Self {
         let knows_ids = to.api_version >= TOPIC_ID_VERSION;
         let by_name = request.topics.iter().filter(|_| !knows_ids);
         let max_bytes = match reader {
-            Reader::Follower { .. } => request.max_bytes,
-            Reader::Consumer { .. } => request.max_bytes.min(config.fetch_max_bytes),
+            FetchSender::Follower { .. } => request.max_bytes,
+            FetchSender::Consumer { .. } => request.max_bytes.min(config.fetch_max_bytes),
         };
         FetchJob {
             to,
@@ -61,46 +64,46 @@ impl FetchJob {
             min_bytes: usize::try_from(request.min_bytes).unwrap_or(0),
             max_bytes: usize::try_from(max_bytes).unwrap_or(0),
             names: by_name.map(|topic| (topic.topic_id, topic.topic.clone())).collect(),
-            metered: None,
+            quota_client_id: None,
         }
     }
 
-    /// Charges the fetch to this client's quota, and caps its size at `max_at_once` bytes.
-    pub fn meter(&mut self, client_id: &str, max_at_once: Option<usize>) {
-        self.metered = Some(client_id.to_string());
-        self.max_bytes = self.max_bytes.min(max_at_once.unwrap_or(usize::MAX));
+    /// Charges the fetch to this client's quota, and caps its size at `max_response_bytes` bytes.
+    pub fn apply_quota(&mut self, client_id: &str, max_response_bytes: Option<usize>) {
+        self.quota_client_id = Some(client_id.to_string());
+        self.max_bytes = self.max_bytes.min(max_response_bytes.unwrap_or(usize::MAX));
     }
 }
 
 /// The broker-wide state that a follower's fetch can affect: pending ISR changes and delayed DeleteRecords
 /// requests.
-pub(super) struct Progress<'a> {
+pub(super) struct FollowerProgress<'a> {
     /// The queue for proposals to add the follower to an ISR.
-    pub proposals: &'a mut AlterPartitions,
+    pub proposals: &'a mut AlterPartitionManager,
     /// Whether a DeleteRecords request is waiting for followers' log start offsets to advance.
     pub is_log_start_awaited: bool,
 }
 
 /// The result of one attempt to serve a Fetch request by reading the changed partitions of its fetch session.
 #[derive(Default)]
-pub(super) struct Pass {
+pub(super) struct ReadPass {
     /// The response under construction, which so far holds only the endpoints of other leaders.
     response: FetchResponse,
     /// The partitions to include in the response.
-    news: Vec<(PartitionKey, PartitionData)>,
+    partitions: Vec<(PartitionKey, PartitionData)>,
     bytes: usize,
     /// Whether to respond immediately, because of an error, a diverging epoch or a preferred read replica.
     is_urgent: bool,
 }
 
-impl Pass {
+impl ReadPass {
     /// Returns whether the fetch can complete, because it has enough bytes or something urgent to report.
     pub fn is_enough_for(&self, job: &FetchJob) -> bool {
         self.is_urgent || self.bytes >= job.min_bytes.min(job.max_bytes)
     }
 
     /// Adds UNKNOWN_TOPIC_OR_PARTITION errors for requested topics that do not exist.
-    pub fn refuse(&mut self, unknown_topics: Vec<FetchTopic>) {
+    pub fn add_unknown_topics(&mut self, unknown_topics: Vec<FetchTopic>) {
         self.is_urgent |= !unknown_topics.is_empty();
         self.response.responses = unknown_topics.into_iter().map(unknown_topic_response).collect();
     }
@@ -109,7 +112,7 @@ impl Pass {
     pub fn into_response(self, job: &FetchJob) -> (FetchResponse, usize) {
         let mut response = self.response;
         let unknown_topics = response.responses.len();
-        for (key, data) in self.news {
+        for (key, data) in self.partitions {
             if let Some(topic) = response.responses.last_mut().filter(|topic| topic.topic_id == key.0) {
                 topic.partitions.push(data);
                 continue;
@@ -127,23 +130,27 @@ impl Pass {
 
 /// Identifies the sender of a Fetch request as a follower or a consumer, as far as the request version
 /// allows.
-pub(super) fn reader_of(request: &FetchRequest, version: i16) -> Reader {
+pub(super) fn reader_of(request: &FetchRequest, version: i16) -> FetchSender {
     let (id, broker_epoch) = if version >= REPLICA_STATE_VERSION {
         (request.replica_state.replica_id.0, request.replica_state.replica_epoch)
     } else {
         (request.replica_id.0, NO_BROKER_EPOCH)
     };
     if id >= 0 {
-        return Reader::Follower { id: NodeId(id), broker_epoch };
+        return FetchSender::Follower { id: NodeId(id), broker_epoch };
     }
-    Reader::Consumer {
+    FetchSender::Consumer {
         is_read_committed: request.isolation_level == 1,
         may_read_follower: version >= READ_FROM_FOLLOWER_VERSION,
     }
 }
 
 /// Fills in the ids of topics requested by name. Removes and returns the topics that do not exist.
-pub(super) fn identify(request: &mut FetchRequest, version: i16, image: &MetadataImage) -> Vec<FetchTopic> {
+pub(super) fn resolve_topic_ids(
+    request: &mut FetchRequest,
+    version: i16,
+    image: &MetadataImage,
+) -> Vec<FetchTopic> {
     if version >= TOPIC_ID_VERSION {
         return Vec::new();
     }
@@ -163,25 +170,33 @@ pub(super) fn read_dirty_partitions(
     partitions: &mut Partitions,
     job: &FetchJob,
     session: &mut FetchSession,
-    mut progress: Option<Progress<'_>>,
+    mut progress: Option<FollowerProgress<'_>>,
     scope: &mut Scope<'_>,
-) -> Pass {
-    let mut pass = Pass::default();
+) -> ReadPass {
+    let mut pass = ReadPass::default();
     for key in session.dirty() {
-        let Some(asked) = session.asked(&key) else { continue };
+        let Some(requested) = session.requested(&key) else { continue };
         let budget =
-            Budget { max_bytes: job.max_bytes.saturating_sub(pass.bytes), at_least_one: pass.bytes == 0 };
-        let data = match read_one(partitions, &key, asked, session.reader, budget, scope.image, scope.disk) {
+            ReadLimit { max_bytes: job.max_bytes.saturating_sub(pass.bytes), at_least_one: pass.bytes == 0 };
+        let data = match read_partition(
+            partitions,
+            &key,
+            requested,
+            session.reader,
+            budget,
+            scope.image,
+            scope.disk,
+        ) {
             Ok(mut read) => {
-                if let Some(closer) = closer_replica(partitions, &key, session, scope.image) {
-                    read.data.preferred_read_replica = closer.0.into();
+                if let Some(preferred) = preferred_read_replica(partitions, &key, session, scope.image) {
+                    read.data.preferred_read_replica = preferred.0.into();
                     read.data.records = Some(Bytes::new());
                     pass.is_urgent = true;
                 }
                 pass.bytes += read.data.records.as_ref().map_or(0, Bytes::len);
                 pass.is_urgent |= read.is_diverging;
                 if let Some(progress) = &mut progress {
-                    note_progress(partitions, &key, session, &read, progress, scope);
+                    record_progress(partitions, &key, session, &read, progress, scope);
                 }
                 read.data
             }
@@ -190,8 +205,8 @@ pub(super) fn read_dirty_partitions(
                 // A request that names topics by name cannot receive UNKNOWN_TOPIC_ID.
                 let is_unknown = error == ErrorCode::UnknownTopicId && !job.names.is_empty();
                 let error = if is_unknown { ErrorCode::UnknownTopicOrPartition } else { error };
-                let mut data = refusal(partitions, &key, error);
-                leader_hint(partitions, &key, scope.image).tell_reader(
+                let mut data = read_error_response(partitions, &key, error);
+                leader_hint(partitions, &key, scope.image).add_to_fetch_response(
                     &mut data,
                     &mut pass.response,
                     &job.to,
@@ -200,7 +215,7 @@ pub(super) fn read_dirty_partitions(
             }
         };
         if session.must_respond(&key, &data) {
-            pass.news.push((key, data));
+            pass.partitions.push((key, data));
         }
     }
     pass
@@ -209,49 +224,50 @@ pub(super) fn read_dirty_partitions(
 /// Records a follower's fetch offset (REP-5), which may expand the ISR and advance the high watermark. As in
 /// Kafka, the response to this fetch still carries the previous high watermark. Marks the partition as quiet
 /// in the session if nothing remains to report or do.
-fn note_progress(
+fn record_progress(
     partitions: &mut Partitions,
     key: &PartitionKey,
     session: &mut FetchSession,
-    read: &Read,
-    progress: &mut Progress<'_>,
+    read: &ReadResult,
+    progress: &mut FollowerProgress<'_>,
     scope: &mut Scope<'_>,
 ) {
-    let may_be_referred =
-        partitions.get(key).is_some_and(|partition| may_refer(partitions, session, partition));
-    let (Some(asked), Some((partition, rules))) = (session.asked(key), partitions.with_rules(key)) else {
+    let may_be_redirected =
+        partitions.get(key).is_some_and(|partition| may_redirect(partitions, session, partition));
+    let (Some(requested), Some((partition, rules))) = (session.requested(key), partitions.with_rules(key))
+    else {
         return;
     };
     // A diverging follower's records beyond the divergence offset are not from this log, so its fetch offset
     // does not count.
     let counts = !read.is_diverging || rules.defects.has(Defect::FetchStateOnDivergence);
-    if let (Reader::Follower { id, broker_epoch }, true) = (session.reader, counts) {
-        let begins_higher = partition.follower_begins_at(id, asked.log_start_offset);
-        let (offset, end) = (asked.fetch_offset, read.leader_end);
-        let proposal = partition.follower_fetched(id, broker_epoch, offset, end, rules, scope);
+    if let (FetchSender::Follower { id, broker_epoch }, true) = (session.reader, counts) {
+        let log_start_changed = partition.update_follower_log_start(id, requested.log_start_offset);
+        let (offset, end) = (requested.fetch_offset, read.leader_end);
+        let proposal = partition.update_follower_fetch_state(id, broker_epoch, offset, end, rules, scope);
         if let Some(proposal) = proposal {
             progress.proposals.submit(*key, proposal);
         }
-        if begins_higher && progress.is_log_start_awaited {
-            partitions.note(*key, Event::LogStart);
+        if log_start_changed && progress.is_log_start_awaited {
+            partitions.push_event(*key, PartitionEvent::LogStart);
         }
         partitions.advance_high_watermark(key, scope);
     }
     let partition = &partitions[key];
-    let is_settled = match session.reader {
-        Reader::Follower { id, .. } => partition.is_settled_with(id, asked.fetch_offset),
-        reader @ Reader::Consumer { .. } => {
-            readable_end(partition, reader) == asked.fetch_offset && !may_be_referred
+    let is_up_to_date = match session.reader {
+        FetchSender::Follower { id, .. } => partition.is_follower_up_to_date(id, requested.fetch_offset),
+        reader @ FetchSender::Consumer { .. } => {
+            readable_end(partition, reader) == requested.fetch_offset && !may_be_redirected
         }
     };
     let is_current = read.data.high_watermark == partition.log.high_watermark();
-    if is_settled && is_current && !session.must_respond(key, &read.data) {
+    if is_up_to_date && is_current && !session.must_respond(key, &read.data) {
         session.mark_quiet(key, partition.leader_epoch());
     }
 }
 
 fn unknown_topic_response(topic: FetchTopic) -> FetchableTopicResponse {
-    let refusal = |asked| refused(asked, ErrorCode::UnknownTopicOrPartition);
-    let answers = topic.partitions.iter().map(|asked| refusal(asked.partition)).collect();
-    FetchableTopicResponse::default().with_topic(topic.topic).with_partitions(answers)
+    let refusal = |requested| error_response(requested, ErrorCode::UnknownTopicOrPartition);
+    let responses = topic.partitions.iter().map(|requested| refusal(requested.partition)).collect();
+    FetchableTopicResponse::default().with_topic(topic.topic).with_partitions(responses)
 }

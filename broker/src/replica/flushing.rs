@@ -3,7 +3,7 @@
 use crate::collections::VecMap;
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};
-use crate::log::{CLEANED_ENDS, LogDir, PartitionLog};
+use crate::log::{CLEANER_OFFSETS, LogDir, PartitionLog};
 use crate::replica::checkpoints::{Checkpoint, HIGH_WATERMARKS, RECOVERY_POINTS, write_marker};
 use crate::replica::partitions::Partitions;
 use crate::replica::{PartitionKey, Scope};
@@ -11,10 +11,10 @@ use crate::rpc::Outbox;
 
 /// The broker's in-flight log flushes and checkpoint writes.
 #[derive(Debug)]
-pub(super) struct Flushing {
+pub(super) struct FlushManager {
     high_watermarks: Checkpoint,
     recovery_points: Checkpoint,
-    cleaned_ends: Checkpoint,
+    cleaner_offsets: Checkpoint,
     /// In-flight syncs of checkpoints and of the clean shutdown marker.
     files: FileSyncs,
     /// The logs being flushed, each with the offset that must be durable before the recovery point checkpoint
@@ -23,27 +23,27 @@ pub(super) struct Flushing {
     /// A cache of which log requested which sync, rebuilt whenever an unknown sync completes.
     owners: VecMap<SyncToken, PartitionKey>,
     /// Whether the final flush of a shutdown has completed and the clean shutdown marker was written.
-    is_over: bool,
+    is_marker_written: bool,
 }
 
-impl Default for Flushing {
+impl Default for FlushManager {
     fn default() -> Self {
-        Flushing {
+        FlushManager {
             high_watermarks: Checkpoint::new(HIGH_WATERMARKS),
             recovery_points: Checkpoint::new(RECOVERY_POINTS),
-            cleaned_ends: Checkpoint::new(CLEANED_ENDS),
+            cleaner_offsets: Checkpoint::new(CLEANER_OFFSETS),
             files: FileSyncs::default(),
             ends: VecMap::new(),
             owners: VecMap::new(),
-            is_over: false,
+            is_marker_written: false,
         }
     }
 }
 
-impl Flushing {
+impl FlushManager {
     /// Handles a completed sync. Returns its partition if that log was waiting for a flush required by
     /// `flush.messages`.
-    pub fn synced(
+    pub fn on_synced(
         &mut self,
         partitions: &mut Partitions,
         token: SyncToken,
@@ -55,7 +55,7 @@ impl Flushing {
         if let Err(error) = result
             && let Some(log_dir) = of_file.or_else(|| Some(partitions.log_mut(&key?)?.log_dir()))
         {
-            scope.out.fail(log_dir, format!("failed to sync the log directory: {error}"));
+            scope.out.fail_log_dir(log_dir, format!("failed to sync the log directory: {error}"));
         }
         key.filter(|key| self.log_synced(partitions, *key, token, result, scope))
     }
@@ -64,8 +64,7 @@ impl Flushing {
     /// miss all logs are queried at once, which serves all syncs then in flight.
     fn owner_of(&mut self, partitions: &Partitions, token: SyncToken) -> Option<PartitionKey> {
         if !self.owners.contains_key(&token) {
-            let syncs =
-                partitions.logs().flat_map(|(key, log)| log.expected_syncs().map(|sync| (sync, *key)));
+            let syncs = partitions.logs().flat_map(|(key, log)| log.pending_syncs().map(|sync| (sync, *key)));
             self.owners = syncs.collect();
         }
         self.owners.remove(&token)
@@ -85,8 +84,11 @@ impl Flushing {
         let Some(log) = partitions.log_mut(&key) else { return false };
         let was_awaited = log.awaits_flush();
         log.on_synced(token, result, scope.out);
-        if let Err(error) = log.remove_dead_segments(scope.disk) {
-            scope.out.fail(log.log_dir(), format!("failed to remove old segments of {}: {error}", log.id()));
+        if let Err(error) = log.delete_obsolete_segments(scope.disk) {
+            scope.out.fail_log_dir(
+                log.log_dir(),
+                format!("failed to remove old segments of {}: {error}", log.id()),
+            );
         }
         let target = self.ends.get(&key).map(|end| (*end).min(log.log_end_offset()));
         // A clean shutdown also waits for changes that do not advance the recovery point: truncations and
@@ -96,7 +98,7 @@ impl Flushing {
         if is_done {
             self.ends.remove(&key);
             if self.ends.is_empty() {
-                self.flushed_all(partitions, scope.disk, scope.out);
+                self.on_all_flushed(partitions, scope.disk, scope.out);
             }
         }
         was_awaited
@@ -114,27 +116,27 @@ impl Flushing {
             }
         }
         if self.ends.is_empty() {
-            self.flushed_all(partitions, disk, out);
+            self.on_all_flushed(partitions, disk, out);
         }
     }
 
     /// Stops waiting for the syncs of a failed log directory.
-    pub fn forget_log_dir(&mut self, log_dir: LogDir, partitions: &mut Partitions, scope: &mut Scope<'_>) {
+    pub fn on_log_dir_failed(&mut self, log_dir: LogDir, partitions: &mut Partitions, scope: &mut Scope<'_>) {
         self.files.0.retain(|_, of| *of != log_dir);
         if !self.ends.is_empty() {
             self.flush_all(partitions, scope.disk, scope.out);
         }
     }
 
-    fn flushed_all(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
+    fn on_all_flushed(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.files.write(&mut self.recovery_points, |log| Some(log.recovery_point()), partitions, disk, out);
-        if partitions.is_stopping() && !self.is_over {
-            self.is_over = true;
+        if partitions.is_stopping() && !self.is_marker_written {
+            self.is_marker_written = true;
             self.write_high_watermarks(partitions, disk, out);
             for dir in partitions.log_dirs().online() {
                 self.files.note(
-                    dir.place,
-                    write_marker(dir.place, partitions.broker_epoch(), disk).map(Some),
+                    dir.log_dir,
+                    write_marker(dir.log_dir, partitions.broker_epoch(), disk).map(Some),
                     out,
                 );
             }
@@ -147,15 +149,15 @@ impl Flushing {
     }
 
     /// Writes the cleaner offset checkpoint if it has changed.
-    pub fn write_cleaned_ends(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
+    pub fn write_cleaner_offsets(&mut self, partitions: &Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         let end = |log: &PartitionLog| log.has_gaps().then(|| log.first_dirty_offset());
-        self.files.write(&mut self.cleaned_ends, end, partitions, disk, out);
+        self.files.write(&mut self.cleaner_offsets, end, partitions, disk, out);
     }
 
     /// Returns whether shutdown is complete, meaning that everything, including the clean shutdown marker, is
     /// durable.
     pub fn is_stopped(&self) -> bool {
-        self.is_over && self.files.0.is_empty()
+        self.is_marker_written && self.files.0.is_empty()
     }
 }
 
@@ -175,16 +177,16 @@ impl FileSyncs {
     ) {
         for dir in partitions.log_dirs().online() {
             let offsets = partitions
-                .logs_in(dir.place)
+                .logs_in(dir.log_dir)
                 .filter_map(|log| Some((log.id().partition.clone(), offset(log)?)));
-            self.note(dir.place, checkpoint.write(dir.place, offsets.collect(), disk), out);
+            self.note(dir.log_dir, checkpoint.write(dir.log_dir, offsets.collect(), disk), out);
         }
     }
 
     fn note(&mut self, log_dir: LogDir, written: Result<Option<SyncToken>, DiskError>, out: &mut Outbox) {
         match written {
             Ok(token) => self.0.extend(token.map(|token| (token, log_dir))),
-            Err(error) => out.fail(log_dir, format!("failed to write a checkpoint: {error}")),
+            Err(error) => out.fail_log_dir(log_dir, format!("failed to write a checkpoint: {error}")),
         }
     }
 }

@@ -14,11 +14,11 @@ use crate::transaction::TRANSACTION_STATE_TOPIC;
 pub(super) struct InternalTopics {
     /// Every topic id ever seen for an internal topic. Deleted ones are kept for their final notification.
     names: VecMap<TopicId, &'static str>,
-    news: VecSet<PartitionKey>,
+    changed: VecSet<PartitionKey>,
 }
 
 impl InternalTopics {
-    pub(super) fn learn(&mut self, image: &MetadataImage) {
+    pub(super) fn update_topic_ids(&mut self, image: &MetadataImage) {
         for name in [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC] {
             self.names.extend(image.topic_id(name).map(|id| (id, name)));
         }
@@ -29,19 +29,20 @@ impl InternalTopics {
     }
 
     /// Queues a notification for the partition if it belongs to an internal topic.
-    pub(super) fn note(&mut self, key: &PartitionKey) {
+    pub(super) fn mark_changed(&mut self, key: &PartitionKey) {
         if self.contains(&key.0) {
-            self.news.insert(*key);
+            self.changed.insert(*key);
         }
     }
 
     /// Returns the next partition that has changed since its last notification.
     pub(super) fn next_coordinator_update(&mut self, partitions: &Partitions) -> Option<CoordinatorUpdate> {
-        let key = self.news.pop_first()?;
+        let key = self.changed.pop_first()?;
         let topic = self.names.get(&key.0)?;
         let partition = partitions.get(&key).filter(|partition| partition.is_leader());
-        let lead = partition.map(|partition| (partition.leader_epoch(), partition.log.high_watermark()));
-        Some(CoordinatorUpdate { topic, partition: key.1, lead })
+        let leadership =
+            partition.map(|partition| (partition.leader_epoch(), partition.log.high_watermark()));
+        Some(CoordinatorUpdate { topic, partition: key.1, leadership })
     }
 }
 
@@ -53,5 +54,5 @@ pub struct CoordinatorUpdate {
     /// The partition's number.
     pub partition: i32,
     /// The leader epoch and high watermark, if this broker leads the partition.
-    pub lead: Option<(LeaderEpoch, Offset)>,
+    pub leadership: Option<(LeaderEpoch, Offset)>,
 }

@@ -56,24 +56,29 @@ impl LeaderHint<'_> {
 
     /// Adds the leader to the entry at `at` (topic index, partition index) of a Produce response. Does
     /// nothing unless the error is NOT_LEADER_OR_FOLLOWER and the request version supports hints.
-    pub(super) fn tell_producer(&self, response: &mut ProduceResponse, at: (usize, usize), to: &ReplyTo) {
+    pub(super) fn add_to_produce_response(
+        &self,
+        response: &mut ProduceResponse,
+        at: (usize, usize),
+        to: &ReplyTo,
+    ) {
         let partitions = response.responses.get_mut(at.0).map(|topic| &mut topic.partition_responses);
-        if let Some(answer) = partitions.and_then(|partitions| partitions.get_mut(at.1))
-            && self.mark_produced(answer, to)
+        if let Some(partition) = partitions.and_then(|partitions| partitions.get_mut(at.1))
+            && self.set_current_leader(partition, to)
         {
             self.add_produce_endpoint(&mut response.node_endpoints, to);
         }
     }
 
-    fn mark_produced(&self, answer: &mut PartitionProduceResponse, to: &ReplyTo) -> bool {
-        let is_told =
-            to.api_version >= PRODUCE_VERSION && answer.error_code == ErrorCode::NotLeaderOrFollower.code();
-        if is_told {
-            answer.current_leader = produce_response::LeaderIdAndEpoch::default()
+    fn set_current_leader(&self, partition: &mut PartitionProduceResponse, to: &ReplyTo) -> bool {
+        let needs_hint = to.api_version >= PRODUCE_VERSION
+            && partition.error_code == ErrorCode::NotLeaderOrFollower.code();
+        if needs_hint {
+            partition.current_leader = produce_response::LeaderIdAndEpoch::default()
                 .with_leader_id(self.leader.0.into())
                 .with_leader_epoch(self.leader_epoch);
         }
-        is_told
+        needs_hint
     }
 
     fn add_produce_endpoint(&self, endpoints: &mut Vec<produce_response::NodeEndpoint>, to: &ReplyTo) {
@@ -93,17 +98,17 @@ impl LeaderHint<'_> {
     /// Adds the leader to one partition of a Fetch response, and its endpoint to the response. Does nothing
     /// unless the error is NOT_LEADER_OR_FOLLOWER or FENCED_LEADER_EPOCH and the request version supports
     /// hints.
-    pub(super) fn tell_reader(
+    pub(super) fn add_to_fetch_response(
         &self,
         data: &mut fetch_response::PartitionData,
         response: &mut FetchResponse,
         to: &ReplyTo,
     ) {
-        let is_told = matches!(
+        let needs_hint = matches!(
             ErrorCode::try_from_code(data.error_code),
             Some(ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch)
         );
-        if to.api_version < FETCH_VERSION || !is_told {
+        if to.api_version < FETCH_VERSION || !needs_hint {
             return;
         }
         data.current_leader = fetch_response::LeaderIdAndEpoch::default()

@@ -7,23 +7,23 @@ use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId
 use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
 use crate::log::{LogDir, LogError};
 use crate::metadata::{MetadataDelta, MetadataImage};
-use crate::replica::alter_partition::AlterPartitions;
+use crate::replica::alter_partition::AlterPartitionManager;
 use crate::replica::apply::Reconciler;
-use crate::replica::cleaner::Cleaner;
+use crate::replica::cleaner::LogCleaner;
 use crate::replica::delayed_produce::DelayedProduces;
 use crate::replica::delete_records::DelayedDeletes;
-use crate::replica::fetch::Progress;
-use crate::replica::flushing::Flushing;
-use crate::replica::follower::Fetchers;
+use crate::replica::fetch::FollowerProgress;
+use crate::replica::flushing::FlushManager;
+use crate::replica::follower::ReplicaFetcherManager;
 use crate::replica::internal::{CoordinatorUpdate, InternalTopics};
 use crate::replica::leader_hint::leader_hint;
-use crate::replica::log_dirs::{self, Assignments, LogDirIds, Moves};
-use crate::replica::partition::{Partition, Settled};
-use crate::replica::partitions::{Event, Partitions};
-use crate::replica::produce::Writer;
-use crate::replica::read::Watch;
-use crate::replica::reads::Reads;
-use crate::replica::verification::{Guard, Verification, VerificationResults};
+use crate::replica::log_dirs::{self, AssignmentsManager, LogDirIds, LogDirMoves};
+use crate::replica::partition::{IsrOutcome, Partition};
+use crate::replica::partitions::{PartitionEvent, Partitions};
+use crate::replica::produce::AppendOrigin;
+use crate::replica::read::WatchedOffset;
+use crate::replica::reads::FetchManager;
+use crate::replica::verification::{Verification, VerificationGuard, VerificationResults};
 use crate::replica::{PartitionKey, Scope, markers, offsets, produce, verification};
 use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
 use crate::time::{Duration, Instant, TimerQueue, earliest};
@@ -57,7 +57,7 @@ enum Timer {
 }
 
 /// The partitions of one broker and the components that operate on them. It dispatches each input to a
-/// component, then notifies the others of the resulting changes (`settle`).
+/// component, then notifies the others of the resulting changes (`process_events`).
 ///
 /// *Invariant:* a follower partition is fetched from exactly one leader, and a leader partition from none
 /// (P-17).
@@ -66,17 +66,17 @@ pub struct ReplicaManager {
     partitions: Partitions,
     previous_broker_epoch: BrokerEpoch,
     is_caught_up: bool,
-    fetchers: Fetchers,
-    proposals: AlterPartitions,
-    reads: Reads,
+    fetchers: ReplicaFetcherManager,
+    proposals: AlterPartitionManager,
+    reads: FetchManager,
     produces: DelayedProduces,
     deletes: DelayedDeletes,
     internal: InternalTopics,
     timers: TimerQueue<Timer>,
-    flushing: Flushing,
-    cleaner: Cleaner,
-    moves: Moves,
-    assignments: Assignments,
+    flushing: FlushManager,
+    cleaner: LogCleaner,
+    moves: LogDirMoves,
+    assignments: AssignmentsManager,
 }
 
 impl ReplicaManager {
@@ -95,7 +95,7 @@ impl ReplicaManager {
     ) -> Result<ReplicaManager, LogError> {
         let mut partitions = Partitions::new(config);
         let clean_shutdown = partitions.open(seed, now, disk, out)?;
-        let moves = Moves::boot(&mut partitions, disk, out);
+        let moves = LogDirMoves::boot(&mut partitions, disk, out);
         let mut timers = TimerQueue::default();
         timers.schedule(Timer::IsrShrink, now + config.broker.replica_lag_time_max / 2);
         timers
@@ -110,17 +110,17 @@ impl ReplicaManager {
             partitions,
             previous_broker_epoch: clean_shutdown.unwrap_or(-1),
             is_caught_up: false,
-            fetchers: Fetchers::default(),
-            proposals: AlterPartitions::new(&config.defects),
-            reads: Reads::new(&config.broker, now),
+            fetchers: ReplicaFetcherManager::default(),
+            proposals: AlterPartitionManager::new(&config.defects),
+            reads: FetchManager::new(&config.broker, now),
             produces: DelayedProduces::default(),
             deletes: DelayedDeletes::default(),
             internal: InternalTopics::default(),
             timers,
-            flushing: Flushing::default(),
-            cleaner: Cleaner::default(),
+            flushing: FlushManager::default(),
+            cleaner: LogCleaner::default(),
             moves,
-            assignments: Assignments::default(),
+            assignments: AssignmentsManager::default(),
         })
     }
 
@@ -144,10 +144,10 @@ impl ReplicaManager {
         if self.partitions.is_stopping() {
             return;
         }
-        self.internal.learn(scope.image);
+        self.internal.update_topic_ids(scope.image);
         if self.is_caught_up {
             self.reconciler().apply_delta(delta, scope);
-            self.assignments.touch(&self.partitions, scope.now);
+            self.assignments.schedule_check(&self.partitions, scope.now);
             if delta.changed_cluster
                 || !delta.changed_configs.is_empty()
                 || !delta.changed_partitions.is_empty()
@@ -157,14 +157,14 @@ impl ReplicaManager {
             if !delta.changed_brokers.is_empty() {
                 // DeleteRecords does not wait for replicas on fenced or removed brokers.
                 for key in self.deletes.keys() {
-                    self.partitions.note(key, Event::LogStart);
+                    self.partitions.push_event(key, PartitionEvent::LogStart);
                 }
             }
         } else {
             self.catch_up(scope);
         }
         self.send_fetches(scope.now, scope.out);
-        self.settle(scope);
+        self.process_events(scope);
     }
 
     /// Handles a ListOffsets request.
@@ -191,10 +191,12 @@ impl ReplicaManager {
     /// The only top-level errors are FETCH_SESSION_ID_NOT_FOUND and INVALID_FETCH_SESSION_EPOCH. All others
     /// are per partition.
     pub fn fetch(&mut self, to: ReplyTo, client_id: &str, request: FetchRequest, scope: &mut Scope<'_>) {
-        let progress =
-            Progress { proposals: &mut self.proposals, is_log_start_awaited: !self.deletes.is_empty() };
+        let progress = FollowerProgress {
+            proposals: &mut self.proposals,
+            is_log_start_awaited: !self.deletes.is_empty(),
+        };
         match self.reads.fetch(&mut self.partitions, progress, to, client_id, request, scope) {
-            Ok(()) => self.settle(scope),
+            Ok(()) => self.process_events(scope),
             Err(error) => scope.out.reply(to, FetchResponse::default().with_error_code(error.code())),
         }
     }
@@ -214,9 +216,9 @@ impl ReplicaManager {
     ) {
         let delayed = produce::produce(&mut self.partitions, &self.internal, to, request, verified, scope);
         if let Some(delayed) = delayed {
-            self.produces.answer_or_park(&self.partitions, delayed, scope.out);
+            self.produces.complete_or_park(&self.partitions, delayed, scope.out);
         }
-        self.settle(scope);
+        self.process_events(scope);
     }
 
     /// Returns the partitions in which this Produce request would start a transaction, which the coordinator
@@ -242,7 +244,7 @@ impl ReplicaManager {
     }
 
     /// Returns the current verification guard of a producer in a partition's log.
-    pub fn guard(&self, key: &PartitionKey, producer_id: ProducerId) -> Guard {
+    pub fn guard(&self, key: &PartitionKey, producer_id: ProducerId) -> VerificationGuard {
         verification::guard(&self.partitions, key, producer_id)
     }
 
@@ -255,15 +257,15 @@ impl ReplicaManager {
         scope: &mut Scope<'_>,
     ) {
         let delayed = markers::write_txn_markers(&mut self.partitions, to, request, scope);
-        self.produces.answer_or_park(&self.partitions, delayed, scope.out);
-        self.settle(scope);
+        self.produces.complete_or_park(&self.partitions, delayed, scope.out);
+        self.process_events(scope);
     }
 
     /// Handles a DeleteRecords request: advances the log start offsets and responds once every live replica
     /// has followed.
     pub fn delete_records(&mut self, to: ReplyTo, request: DeleteRecordsRequest, scope: &mut Scope<'_>) {
         self.deletes.delete_records(&mut self.partitions, to, request, scope);
-        self.settle(scope);
+        self.process_events(scope);
     }
 
     /// Handles an AlterReplicaLogDirs request. Responds as soon as the moves have started.
@@ -296,8 +298,8 @@ impl ReplicaManager {
     pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, scope: &mut Scope<'_>) {
         if self.partitions.log_dirs().get(log_dir).is_online {
             self.reconciler().fail_log_dir(log_dir, reason, scope);
-            self.flushing.forget_log_dir(log_dir, &mut self.partitions, scope);
-            self.settle(scope);
+            self.flushing.on_log_dir_failed(log_dir, &mut self.partitions, scope);
+            self.process_events(scope);
         }
     }
 
@@ -318,9 +320,9 @@ impl ReplicaManager {
         batch: Bytes,
         scope: &mut Scope<'_>,
     ) -> Result<Offset, ErrorCode> {
-        let appended = produce::append(&mut self.partitions, key, batch, Writer::Coordinator, scope)
+        let appended = produce::append(&mut self.partitions, key, batch, AppendOrigin::Coordinator, scope)
             .map_err(|refusal| refusal.error);
-        self.settle(scope);
+        self.process_events(scope);
         appended.map(|info| info.last_offset + 1)
     }
 
@@ -356,15 +358,15 @@ impl ReplicaManager {
     }
 
     /// Sets how far the wall clock, which logs use for timestamps and retention, lags the monotonic clock.
-    pub fn set_date_behind(&mut self, behind: Duration) {
-        self.partitions.set_date_behind(behind);
+    pub fn set_wall_clock_lag(&mut self, lag: Duration) {
+        self.partitions.set_wall_clock_lag(lag);
     }
 
     /// Drops the delayed requests of a closed connection.
     pub fn connection_closed(&mut self, connection: ConnectionId) {
-        self.produces.forget(connection);
-        self.reads.forget(connection);
-        self.deletes.forget(connection);
+        self.produces.connection_closed(connection);
+        self.reads.connection_closed(connection);
+        self.deletes.connection_closed(connection);
     }
 
     /// Returns when [`ReplicaManager::handle_timer`] must next be called.
@@ -380,7 +382,7 @@ impl ReplicaManager {
         while let Some(timer) = self.timers.pop_due(scope.now) {
             match timer {
                 Timer::Fetcher(source) => self.send_fetch(source, scope.now, scope.out),
-                Timer::AlterPartition => {} // `settle` below sends the proposals
+                Timer::AlterPartition => {} // `process_events` below sends the proposals
                 Timer::IsrShrink => {
                     for (key, proposal) in self.partitions.shrink_isrs(scope) {
                         self.proposals.submit(key, proposal);
@@ -404,7 +406,7 @@ impl ReplicaManager {
                     }
                 }
                 Timer::Retention => {
-                    let logs = self.partitions.logs().filter(|(_, log)| !self.partitions.is_for_cleaner(log));
+                    let logs = self.partitions.logs().filter(|(_, log)| !self.partitions.is_cleanable(log));
                     let keys = logs.map(|(key, _)| *key).collect();
                     self.partitions.apply_retention(keys, scope);
                     self.timers
@@ -417,16 +419,16 @@ impl ReplicaManager {
             }
         }
         if self.cleaner.next_deadline().is_some_and(|at| at <= scope.now) {
-            self.cleaner.work(&mut self.partitions, &mut self.flushing, scope);
+            self.cleaner.run(&mut self.partitions, &mut self.flushing, scope);
         }
-        if self.moves.work(&mut self.partitions, scope) {
-            self.assignments.touch(&self.partitions, scope.now);
+        if self.moves.run(&mut self.partitions, scope) {
+            self.assignments.schedule_check(&self.partitions, scope.now);
         }
         self.assignments.send(&self.partitions, scope);
         self.deletes.expire(scope.now, scope.out);
         self.produces.expire(scope.now, scope.out);
         self.reads.expire(&mut self.partitions, scope);
-        self.settle(scope);
+        self.process_events(scope);
     }
 
     /// Handles the response to a Fetch, AlterPartition or AssignReplicasToDirs request that this broker sent.
@@ -440,35 +442,35 @@ impl ReplicaManager {
     ) {
         match caller {
             Caller::Fetcher => {
-                self.fetchers.answered(&mut self.partitions, id, from, result, scope);
+                self.fetchers.on_response(&mut self.partitions, id, from, result, scope);
                 self.send_fetch(from, scope.now, scope.out);
             }
-            Caller::AlterPartition => self.proposals_answered(id, result, scope),
-            Caller::DirAssignments => self.assignments.answered(scope.now),
+            Caller::AlterPartition => self.on_alter_partition_response(id, result, scope),
+            Caller::DirAssignments => self.assignments.on_response(scope.now),
             Caller::Raft
             | Caller::Lifecycle
             | Caller::Forward
             | Caller::TransactionMarkers
             | Caller::TransactionVerifications => {}
         }
-        self.settle(scope);
+        self.process_events(scope);
     }
 
     /// Handles a completed sync, ignoring those requested by other components. A failed sync takes its log
     /// directory offline.
     pub fn handle_synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
-        self.moves.synced(token, result, scope);
-        let awaited = self.flushing.synced(&mut self.partitions, token, result, scope);
+        self.moves.on_synced(token, result, scope);
+        let awaited = self.flushing.on_synced(&mut self.partitions, token, result, scope);
         if self.cleaner.is_busy() && result.is_ok() {
-            self.cleaner.work(&mut self.partitions, &mut self.flushing, scope);
-            self.settle(scope);
+            self.cleaner.run(&mut self.partitions, &mut self.flushing, scope);
+            self.process_events(scope);
         }
         let Some(key) = awaited.filter(|key| self.partitions.get(key).is_some()) else { return };
         // The flush required by `flush.messages` has completed: a leader may advance the high watermark and a
         // follower may fetch again.
-        self.fetchers.touch(&self.partitions, &key);
+        self.fetchers.mark_changed(&self.partitions, &key);
         if self.partitions.advance_high_watermark(&key, scope) {
-            self.settle(scope);
+            self.process_events(scope);
         }
         self.send_fetches(scope.now, scope.out);
     }
@@ -502,7 +504,7 @@ impl ReplicaManager {
         if is_recent && !self.is_caught_up && !self.partitions.is_stopping() {
             self.is_caught_up = true;
             self.reconciler().apply_image(scope);
-            self.assignments.touch(&self.partitions, scope.now);
+            self.assignments.schedule_check(&self.partitions, scope.now);
             self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
         }
     }
@@ -512,18 +514,18 @@ impl ReplicaManager {
         Reconciler { partitions, fetchers, proposals, reads, moves }
     }
 
-    fn proposals_answered(&mut self, id: u64, result: CallResult, scope: &mut Scope<'_>) {
-        for (key, number, answer) in self.proposals.answered(id, result, scope.now) {
-            let settled = match self.partitions.get_mut(&key) {
-                Some(partition) => partition.on_isr_response(number, answer, scope.out),
-                None => Settled::Ignored,
+    fn on_alter_partition_response(&mut self, id: u64, result: CallResult, scope: &mut Scope<'_>) {
+        for (key, number, response) in self.proposals.completed(id, result, scope.now) {
+            let outcome = match self.partitions.get_mut(&key) {
+                Some(partition) => partition.on_isr_response(number, response, scope.out),
+                None => IsrOutcome::Ignored,
             };
-            match settled {
-                Settled::Retry => self.proposals.pause(scope.now),
-                Settled::Ignored | Settled::RolledBack | Settled::StaysPending => {
+            match outcome {
+                IsrOutcome::Retry => self.proposals.back_off(scope.now),
+                IsrOutcome::Ignored | IsrOutcome::RolledBack | IsrOutcome::StaysPending => {
                     self.proposals.withdraw(&key, Some(number));
                 }
-                Settled::Committed => {
+                IsrOutcome::Committed => {
                     self.proposals.withdraw(&key, Some(number));
                     self.partitions.advance_high_watermark(&key, scope);
                     self.reads.touch(&mut self.partitions, &key);
@@ -534,27 +536,34 @@ impl ReplicaManager {
 
     /// Completes the delayed operations that recent partition events affect, then sends pending ISR
     /// proposals.
-    fn settle(&mut self, scope: &mut Scope<'_>) {
+    fn process_events(&mut self, scope: &mut Scope<'_>) {
         for (key, event) in self.partitions.take_events() {
-            self.internal.note(&key);
+            self.internal.mark_changed(&key);
             match event {
-                Event::Appended => self.reads.grown(&mut self.partitions, &key, Watch::LogEnd, scope),
-                Event::HighWatermark => {
-                    self.produces.settle(&self.partitions, &key, scope.out);
-                    self.reads.grown(&mut self.partitions, &key, Watch::HighWatermark, scope);
+                PartitionEvent::Appended => {
+                    self.reads.on_offset_advanced(&mut self.partitions, &key, WatchedOffset::LogEnd, scope)
                 }
-                Event::LogStart => {
-                    self.deletes.settle(&self.partitions, &key, scope.image, scope.out);
+                PartitionEvent::HighWatermark => {
+                    self.produces.try_complete(&self.partitions, &key, scope.out);
+                    self.reads.on_offset_advanced(
+                        &mut self.partitions,
+                        &key,
+                        WatchedOffset::HighWatermark,
+                        scope,
+                    );
+                }
+                PartitionEvent::LogStart => {
+                    self.deletes.try_complete(&self.partitions, &key, scope.image, scope.out);
                     self.reads.touch(&mut self.partitions, &key);
-                    self.fetchers.touch(&self.partitions, &key);
+                    self.fetchers.mark_changed(&self.partitions, &key);
                 }
-                Event::Changed => {
-                    self.deletes.settle(&self.partitions, &key, scope.image, scope.out);
+                PartitionEvent::Changed => {
+                    self.deletes.try_complete(&self.partitions, &key, scope.image, scope.out);
                     if !self.partitions.get(&key).is_some_and(Partition::is_leader) {
                         let leader = leader_hint(&self.partitions, &key, scope.image);
                         self.produces.fail(&key, &leader, scope.out);
                     }
-                    self.reads.changed(&mut self.partitions, &key, scope);
+                    self.reads.on_partition_changed(&mut self.partitions, &key, scope);
                 }
             }
         }
@@ -569,17 +578,17 @@ impl ReplicaManager {
     }
 
     fn send_fetch(&mut self, source: NodeId, now: Instant, out: &mut Outbox) {
-        if let Some(again) = self.fetchers.send(&self.partitions, source, now, out) {
-            self.timers.schedule(Timer::Fetcher(source), again);
+        if let Some(retry_at) = self.fetchers.send(&self.partitions, source, now, out) {
+            self.timers.schedule(Timer::Fetcher(source), retry_at);
         }
     }
 
     fn send_proposals(&mut self, now: Instant, out: &mut Outbox) {
         let timeout = self.partitions.config().request_timeout;
-        if let Some(again) =
+        if let Some(retry_at) =
             self.proposals.send(self.partitions.rules().me, self.partitions.broker_epoch(), timeout, now, out)
         {
-            self.timers.schedule(Timer::AlterPartition, again);
+            self.timers.schedule(Timer::AlterPartition, retry_at);
         }
     }
 }

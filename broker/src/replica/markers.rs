@@ -2,9 +2,9 @@
 
 use crate::log::Marker;
 use crate::replica::Scope;
-use crate::replica::delayed_produce::{Appended, Awaited, DelayedProduce};
+use crate::replica::delayed_produce::{DelayedProduce, PendingPartition, PendingResponse};
 use crate::replica::partitions::Partitions;
-use crate::replica::produce::{Writer, append};
+use crate::replica::produce::{AppendOrigin, append};
 use crate::rpc::ReplyTo;
 use crate::wire::ErrorCode;
 use crate::wire::messages::write_txn_markers_request::WritableTxnMarker;
@@ -28,14 +28,14 @@ pub(super) fn write_txn_markers(
         .map(|(at, marker)| write_marker(partitions, marker, at, &mut awaited, scope));
     let response = WriteTxnMarkersResponse::default().with_markers(results.collect());
     let deadline = scope.now + partitions.config().request_timeout;
-    DelayedProduce { to, response: Appended::Markers(response), awaited, deadline }
+    DelayedProduce { to, response: PendingResponse::Markers(response), awaited, deadline }
 }
 
 fn write_marker(
     partitions: &mut Partitions,
     marker: &WritableTxnMarker,
     at: usize,
-    awaited: &mut Vec<Awaited>,
+    awaited: &mut Vec<PendingPartition>,
     scope: &mut Scope<'_>,
 ) -> WritableTxnMarkerResult {
     let record = Marker { is_commit: marker.transaction_result, coordinator_epoch: marker.coordinator_epoch };
@@ -47,12 +47,12 @@ fn write_marker(
         for partition in &topic.partition_indexes {
             let batch = record.to_batch(marker.producer_id.0, marker.producer_epoch, scope.now);
             let appended = topic_id.and_then(|id| {
-                append(partitions, (id, *partition), batch, Writer::Coordinator, scope)
+                append(partitions, (id, *partition), batch, AppendOrigin::Coordinator, scope)
                     .map_err(|refusal| refusal.error)
             });
             let mut result = WritableTxnMarkerPartitionResult::default().with_partition_index(*partition);
             match appended {
-                Ok(info) => awaited.push(Awaited {
+                Ok(info) => awaited.push(PendingPartition {
                     key: (topic_id.unwrap_or_default(), *partition),
                     required: info.last_offset + 1,
                     at: (at, count),

@@ -27,14 +27,14 @@
 //! | [`Scope`] | the resources available to one call |
 //! | `Partitions` (`partitions.rs`) | all partitions, with their configs and events |
 //! | [`Partition`] (`partition.rs`) | role, epochs, ISR shrink and expansion, high watermark |
-//! | [`Isr`] (`isr.rs`), [`Remote`] (`remote.rs`) | ISR state, and each follower's progress |
+//! | [`Isr`] (`isr.rs`), [`FollowerState`] (`follower_state.rs`) | ISR state, and each follower's progress |
 //! | `Reconciler` (`apply.rs`) | applies metadata changes to roles, logs and fetchers |
 //! | `AlterPartitions` (`alter_partition.rs`) | sends ISR proposals to the controller |
 //! | `produce.rs`, `DelayedProduces` (`delayed_produce.rs`) | leader appends; waiting for replication |
 //! | `verification.rs`, `markers.rs` | transaction verification and markers (KIP-890, KIP-98) |
 //! | `Reads` (`reads.rs`), [`session`] | delayed fetches; incremental fetch sessions (KIP-227) |
 //! | `fetch.rs`, `read.rs` | a read pass over a fetch's partitions; reading one partition |
-//! | `closest.rs` | preferred read replica (KIP-392) |
+//! | `replica_selector.rs` | preferred read replica (KIP-392) |
 //! | `leader_hint.rs` | leader hints in error responses (KIP-951) |
 //! | `offsets.rs`, `DelayedDeletes` (`delete_records.rs`) | offset lookups; DeleteRecords |
 //! | `Fetchers` ([`follower`]) | replica fetchers: one in-flight fetch per leader |
@@ -53,12 +53,12 @@ mod alter_partition;
 mod apply;
 mod checkpoints;
 mod cleaner;
-mod closest;
 mod delayed_produce;
 mod delete_records;
 mod fetch;
 mod flushing;
 pub mod follower;
+mod follower_state;
 mod internal;
 mod isr;
 mod leader_hint;
@@ -72,17 +72,17 @@ mod produce;
 mod purgatory;
 mod read;
 mod reads;
-mod remote;
+mod replica_selector;
 pub mod session;
 mod verification;
 
 pub use checkpoints::CLEAN_SHUTDOWN;
+pub use follower_state::FollowerState;
 pub use isr::Isr;
 pub use log_dirs::LogDirIds;
 pub use manager::ReplicaManager;
-pub use partition::{IsrProposal, IsrResponse, Leadership, Partition, Role, Rules, Settled};
-pub use remote::Remote;
-pub use verification::{Guard, Verification, VerificationResults};
+pub use partition::{IsrOutcome, IsrProposal, IsrResponse, LeaderState, Partition, ReplicaSettings, Role};
+pub use verification::{Verification, VerificationGuard, VerificationResults};
 
 use crate::ids::TopicId;
 use crate::io::Disk;

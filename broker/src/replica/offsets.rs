@@ -49,8 +49,8 @@ const LEADER_EPOCH_VERSION: i16 = 4;
 const OFFSET_NOT_AVAILABLE_VERSION: i16 = 5;
 
 /// A lookup result: the timestamp (-1 unless a record was matched), the offset and its leader epoch.
-type Found = (i64, Offset, LeaderEpoch);
-const NOTHING: Found = (-1, -1, NO_EPOCH);
+type TimestampAndOffset = (i64, Offset, LeaderEpoch);
+const NOT_FOUND: TimestampAndOffset = (-1, -1, NO_EPOCH);
 
 /// Handles a ListOffsets request. All errors are per partition.
 pub(super) fn list_offsets(
@@ -64,45 +64,51 @@ pub(super) fn list_offsets(
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
         let id = scope.image.topic_id(topic.name.0.as_str());
-        let (mut named, mut answered) = (VecSet::new(), VecSet::new());
-        let twice: VecSet<i32> = topic
+        let (mut seen, mut handled) = (VecSet::new(), VecSet::new());
+        let duplicates: VecSet<i32> = topic
             .partitions
             .iter()
-            .map(|asked| asked.partition_index)
-            .filter(|index| !named.insert(*index))
+            .map(|requested| requested.partition_index)
+            .filter(|index| !seen.insert(*index))
             .collect();
-        let answers =
-            topic.partitions.iter().filter(|asked| answered.insert(asked.partition_index)).map(|asked| {
-                let partition = match asked.partition_index {
-                    index if twice.contains(&index) => Err(ErrorCode::InvalidRequest),
-                    _ if to.api_version < special::first_version(asked.timestamp) => {
+        let responses = topic
+            .partitions
+            .iter()
+            .filter(|requested| handled.insert(requested.partition_index))
+            .map(|requested| {
+                let partition = match requested.partition_index {
+                    index if duplicates.contains(&index) => Err(ErrorCode::InvalidRequest),
+                    _ if to.api_version < special::first_version(requested.timestamp) => {
                         Err(ErrorCode::UnsupportedVersion)
                     }
-                    index => led(partitions, id, index, asked.current_leader_epoch, scope.image),
+                    index => {
+                        leader_partition(partitions, id, index, requested.current_leader_epoch, scope.image)
+                    }
                 };
                 let found = partition.and_then(|found| {
                     find_offset(
                         found,
-                        asked,
+                        requested,
                         is_client,
                         is_read_committed,
                         &partitions.rules().defects,
                         scope.disk,
                     )
                 });
-                let answer =
-                    ListOffsetsPartitionResponse::default().with_partition_index(asked.partition_index);
+                let response =
+                    ListOffsetsPartitionResponse::default().with_partition_index(requested.partition_index);
                 match found {
                     Ok((timestamp, offset, epoch)) => {
                         let epoch = if to.api_version >= LEADER_EPOCH_VERSION { epoch } else { NO_EPOCH };
-                        answer.with_timestamp(timestamp).with_offset(offset).with_leader_epoch(epoch)
+                        response.with_timestamp(timestamp).with_offset(offset).with_leader_epoch(epoch)
                     }
-                    Err(error) => answer.with_error_code(for_version(error, to.api_version).code()),
+                    Err(error) => response.with_error_code(for_version(error, to.api_version).code()),
                 }
             });
-        let answers = answers.collect();
-        topics
-            .push(ListOffsetsTopicResponse::default().with_partitions(answers).with_name(topic.name.clone()));
+        let responses = responses.collect();
+        topics.push(
+            ListOffsetsTopicResponse::default().with_partitions(responses).with_name(topic.name.clone()),
+        );
     }
     scope.out.reply(to, ListOffsetsResponse::default().with_topics(topics));
 }
@@ -115,20 +121,20 @@ pub(super) fn offset_for_leader_epoch(
     image: &MetadataImage,
     out: &mut Outbox,
 ) {
-    let answer_one = |id: Option<TopicId>, asked: &OffsetForLeaderPartition| {
-        let answer = EpochEndOffset::default().with_partition(asked.partition);
-        match led(partitions, id, asked.partition, asked.current_leader_epoch, image) {
-            Err(error) => answer.with_error_code(error.code()),
-            Ok(partition) => match partition.log.end_offset_for_epoch(asked.leader_epoch) {
-                Some(end) => answer.with_leader_epoch(end.epoch).with_end_offset(end.end_offset),
-                None => answer,
+    let partition_response = |id: Option<TopicId>, requested: &OffsetForLeaderPartition| {
+        let response = EpochEndOffset::default().with_partition(requested.partition);
+        match leader_partition(partitions, id, requested.partition, requested.current_leader_epoch, image) {
+            Err(error) => response.with_error_code(error.code()),
+            Ok(partition) => match partition.log.end_offset_for_epoch(requested.leader_epoch) {
+                Some(end) => response.with_leader_epoch(end.epoch).with_end_offset(end.end_offset),
+                None => response,
             },
         }
     };
     let topics = request.topics.into_iter().map(|topic| {
         let id = image.topic_id(topic.topic.0.as_str());
-        let answers = topic.partitions.iter().map(|asked| answer_one(id, asked)).collect();
-        OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(answers)
+        let responses = topic.partitions.iter().map(|requested| partition_response(id, requested)).collect();
+        OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(responses)
     });
     let topics = topics.collect();
     out.reply(to, OffsetForLeaderEpochResponse::default().with_topics(topics));
@@ -136,7 +142,7 @@ pub(super) fn offset_for_leader_epoch(
 
 /// Returns the partition if this broker leads it in the request's current leader epoch, and otherwise the
 /// error code.
-fn led<'a>(
+fn leader_partition<'a>(
     partitions: &'a Partitions,
     id: Option<TopicId>,
     partition: i32,
@@ -154,12 +160,12 @@ fn led<'a>(
 /// Resolves one partition of a ListOffsets request against the leader's log.
 fn find_offset(
     partition: &Partition,
-    asked: &ListOffsetsPartition,
+    requested: &ListOffsetsPartition,
     is_client: bool,
     is_read_committed: bool,
     defects: &DefectSet,
     disk: &dyn Disk,
-) -> Result<Found, ErrorCode> {
+) -> Result<TimestampAndOffset, ErrorCode> {
     let log = &partition.log;
     let epoch_of = |offset| log.epoch_of(offset).unwrap_or(NO_EPOCH);
     let end = match (is_client, is_read_committed) {
@@ -172,20 +178,20 @@ fn find_offset(
     let epoch_start = partition.leadership().map_or(0, |leadership| leadership.epoch_start);
     let is_end_reliable =
         !is_client || log.high_watermark() >= epoch_start || defects.has(Defect::ListOffsetsBelowEpochStart);
-    let found = match asked.timestamp {
+    let found = match requested.timestamp {
         special::LATEST if is_end_reliable => return Ok((-1, end, partition.leader_epoch())),
         special::LATEST => return Err(ErrorCode::OffsetNotAvailable),
         special::EARLIEST | special::EARLIEST_LOCAL => {
             let start = log.log_start_offset();
             return Ok((-1, start, epoch_of(start)));
         }
-        special::LATEST_TIERED => return Ok(NOTHING),
+        special::LATEST_TIERED => return Ok(NOT_FOUND),
         special::MAX_TIMESTAMP => log.max_timestamp(disk),
         timestamp => log.offset_for_timestamp(timestamp, disk),
     };
     match found.map_err(|error| error.code())? {
         Some((timestamp, offset)) if offset < end => Ok((timestamp, offset, epoch_of(offset))),
-        _ if is_end_reliable => Ok(NOTHING),
+        _ if is_end_reliable => Ok(NOT_FOUND),
         _ => Err(ErrorCode::OffsetNotAvailable),
     }
 }

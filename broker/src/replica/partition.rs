@@ -7,8 +7,8 @@ use crate::io::Disk;
 use crate::log::{LogError, PartitionLog};
 use crate::metadata::{MetadataImage, PartitionRegistration};
 use crate::replica::Scope;
+use crate::replica::follower_state::FollowerState;
 use crate::replica::isr::Isr;
-use crate::replica::remote::Remote;
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
 use crate::trace::{LeaderView, Observation, TruncationReason};
@@ -16,7 +16,7 @@ use crate::wire::ErrorCode;
 
 /// The settings shared by all partitions of a broker.
 #[derive(Debug, Clone)]
-pub struct Rules {
+pub struct ReplicaSettings {
     /// This broker's id.
     pub me: NodeId,
     /// `replica.lag.time.max.ms`.
@@ -25,7 +25,7 @@ pub struct Rules {
     pub defects: DefectSet,
 }
 
-impl Rules {
+impl ReplicaSettings {
     /// Returns whether a new leader records its epoch's start offset at election, before any append. If not
     /// (R15), a log knows only the epochs of its records. A follower may then request an epoch that the
     /// leader does not know and truncate to its own high watermark, as before KAFKA-7415.
@@ -46,21 +46,21 @@ impl Rules {
 
 /// The state that only the leader of a partition has.
 #[derive(Debug, Clone)]
-pub struct Leadership {
+pub struct LeaderState {
     /// The leader epoch start offset (LESO): the log end offset at election. Records below it may be
     /// committed even if this leader's high watermark is lower.
     pub epoch_start: Offset,
     /// The ISR, with any pending change.
     pub isr: Isr,
     /// The state of the other replicas.
-    pub remotes: Vec<Remote>,
+    pub remotes: Vec<FollowerState>,
 }
 
 /// The role in the current leader epoch.
 #[derive(Debug, Clone)]
 pub enum Role {
     /// This broker is the leader.
-    Leader(Leadership),
+    Leader(LeaderState),
     /// This broker is a follower, or the partition has no leader.
     Follower,
 }
@@ -93,7 +93,7 @@ pub struct IsrResponse {
 
 /// The outcome of handling an [`IsrResponse`] (REP-9).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Settled {
+pub enum IsrOutcome {
     /// The response is stale or does not match the in-flight proposal.
     Ignored,
     /// The ISR is committed.
@@ -157,7 +157,7 @@ impl Partition {
     }
 
     /// Returns the leader-only state, or `None` on a follower.
-    pub fn leadership(&self) -> Option<&Leadership> {
+    pub fn leadership(&self) -> Option<&LeaderState> {
         match &self.role {
             Role::Leader(leadership) => Some(leadership),
             Role::Follower => None,
@@ -202,7 +202,7 @@ impl Partition {
     pub fn become_leader(
         &mut self,
         registration: &PartitionRegistration,
-        rules: &Rules,
+        rules: &ReplicaSettings,
         scope: &mut Scope<'_>,
     ) -> Result<(), LogError> {
         let is_new_epoch = registration.leader_epoch > self.leader_epoch;
@@ -212,7 +212,7 @@ impl Partition {
         if registration.partition_epoch == self.partition_epoch && !is_new_epoch {
             return Ok(());
         }
-        self.adopt(registration);
+        self.apply_registration(registration);
         let log_end = self.log.log_end_offset();
         let (mut remotes, mut epoch_start, was_leader) =
             match std::mem::replace(&mut self.role, Role::Follower) {
@@ -222,7 +222,7 @@ impl Partition {
         remotes.retain(|remote| registration.replicas.contains(&remote.id));
         for id in registration.replicas.iter().copied().filter(|id| *id != rules.me) {
             if !remotes.iter().any(|remote| remote.id == id) {
-                remotes.push(Remote::unknown(id));
+                remotes.push(FollowerState::unknown(id));
             }
         }
         if is_new_epoch {
@@ -240,9 +240,9 @@ impl Partition {
             }
         }
         let isr = Isr::committed_as(registration.isr.clone());
-        self.role = Role::Leader(Leadership { epoch_start, isr, remotes });
+        self.role = Role::Leader(LeaderState { epoch_start, isr, remotes });
         if is_new_epoch {
-            scope.out.fact(Observation::BecameLeader {
+            scope.out.emit(Observation::BecameLeader {
                 log: self.log.id().clone(),
                 leader_epoch: self.leader_epoch,
                 partition_epoch: self.partition_epoch,
@@ -260,7 +260,7 @@ impl Partition {
     pub fn become_follower(
         &mut self,
         registration: &PartitionRegistration,
-        rules: &Rules,
+        rules: &ReplicaSettings,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), LogError> {
@@ -268,12 +268,12 @@ impl Partition {
             return Ok(());
         }
         let is_new_epoch = registration.leader_epoch > self.leader_epoch;
-        self.adopt(registration);
+        self.apply_registration(registration);
         if !is_new_epoch {
             return Ok(());
         }
         self.role = Role::Follower;
-        out.fact(Observation::BecameFollower {
+        out.emit(Observation::BecameFollower {
             log: self.log.id().clone(),
             leader_epoch: self.leader_epoch,
             leader: self.leader,
@@ -286,11 +286,11 @@ impl Partition {
 
     /// Returns whether the registration is older than the state already known from an AlterPartition
     /// response.
-    fn is_outdated(&self, registration: &PartitionRegistration, rules: &Rules) -> bool {
+    fn is_outdated(&self, registration: &PartitionRegistration, rules: &ReplicaSettings) -> bool {
         registration.partition_epoch < self.partition_epoch && !rules.defects.has(Defect::OldControllerObeyed)
     }
 
-    fn adopt(&mut self, registration: &PartitionRegistration) {
+    fn apply_registration(&mut self, registration: &PartitionRegistration) {
         self.leader = registration.leader;
         self.leader_epoch = registration.leader_epoch;
         self.partition_epoch = registration.partition_epoch;
@@ -298,7 +298,7 @@ impl Partition {
     }
 
     /// Records a follower's log start offset (KIP-107). Returns whether it changed.
-    pub fn follower_begins_at(&mut self, follower: NodeId, start: Offset) -> bool {
+    pub fn update_follower_log_start(&mut self, follower: NodeId, start: Offset) -> bool {
         let Role::Leader(leadership) = &mut self.role else { return false };
         let remote = leadership.remotes.iter_mut().find(|remote| remote.id == follower);
         remote.is_some_and(|remote| remote.log_start.replace(start) != Some(start))
@@ -307,26 +307,26 @@ impl Partition {
     /// Records that a follower fetched at `offset` when the leader's log end offset was `leader_end` (REP-5,
     /// REP-8). Returns an ISR expansion to propose, if any. Call [`Partition::advance_high_watermark`]
     /// afterwards.
-    pub fn follower_fetched(
+    pub fn update_follower_fetch_state(
         &mut self,
         follower: NodeId,
         broker_epoch: BrokerEpoch,
         offset: Offset,
         leader_end: Offset,
-        rules: &Rules,
+        rules: &ReplicaSettings,
         scope: &mut Scope<'_>,
     ) -> Option<IsrProposal> {
         let high_watermark = self.log.high_watermark();
         let Role::Leader(leadership) = &mut self.role else { return None };
         let remote = leadership.remotes.iter_mut().find(|remote| remote.id == follower)?;
-        remote.fetched(offset, leader_end, broker_epoch, scope.now);
+        remote.record_fetch(offset, leader_end, broker_epoch, scope.now);
         if leadership.isr.pending().is_some() {
             return None;
         }
         // Only the fetching follower may join. Positions from an earlier epoch count only with defect R19.
         let isr = leadership.isr.committed();
         let mut outside = leadership.remotes.iter().filter(|remote| isr.binary_search(&remote.id).is_err());
-        let joining = outside.find(|remote| remote.id == follower || remote.is_remembered)?;
+        let joining = outside.find(|remote| remote.id == follower || remote.is_from_earlier_epoch)?;
         let (joining_id, offset) = (joining.id, joining.log_end?);
         // This leader's high watermark may be below the one at which records were acknowledged. Those records
         // were in the log when the epoch started, so the follower must reach that offset too (KAFKA-7128).
@@ -342,8 +342,9 @@ impl Partition {
 
     /// Returns whether a follower that fetches at `offset` needs no update: it is in the ISR, and both the
     /// log end offset and the high watermark equal `offset`.
-    pub fn is_settled_with(&self, follower: NodeId, offset: Offset) -> bool {
-        let is_member = |leadership: &Leadership| leadership.isr.committed().binary_search(&follower).is_ok();
+    pub fn is_follower_up_to_date(&self, follower: NodeId, offset: Offset) -> bool {
+        let is_member =
+            |leadership: &LeaderState| leadership.isr.committed().binary_search(&follower).is_ok();
         self.log.log_end_offset() == offset
             && self.log.high_watermark() == offset
             && self.leadership().is_some_and(is_member)
@@ -360,22 +361,26 @@ impl Partition {
     ) {
         let Role::Leader(leadership) = &mut self.role else { return };
         if let Some(remote) = leadership.remotes.iter_mut().find(|remote| remote.id == follower) {
-            remote.fetched(offset, offset, broker_epoch, at);
+            remote.record_fetch(offset, offset, broker_epoch, at);
         }
     }
 
     /// Returns an ISR shrink proposal that removes the lagging followers, if there are any (REP-7).
-    pub fn shrink(&mut self, rules: &Rules, scope: &mut Scope<'_>) -> Option<IsrProposal> {
+    pub fn maybe_shrink_isr(
+        &mut self,
+        rules: &ReplicaSettings,
+        scope: &mut Scope<'_>,
+    ) -> Option<IsrProposal> {
         let leader_end = self.log.log_end_offset();
         let Role::Leader(leadership) = &mut self.role else { return None };
-        let behind: Vec<NodeId> = leadership
+        let out_of_sync: Vec<NodeId> = leadership
             .remotes
             .iter()
             .filter(|remote| !remote.is_caught_up(leader_end, scope.now, rules.lag_time_max))
             .map(|remote| remote.id)
             .collect();
         let from = leadership.isr.committed().to_vec();
-        let to = leadership.isr.propose_shrink(&behind, self.proposals + 1)?;
+        let to = leadership.isr.propose_shrink(&out_of_sync, self.proposals + 1)?;
         Some(self.propose(from, to, rules, scope.image, scope.out))
     }
 
@@ -383,7 +388,7 @@ impl Partition {
         &mut self,
         from: Vec<NodeId>,
         to: Vec<NodeId>,
-        rules: &Rules,
+        rules: &ReplicaSettings,
         image: &MetadataImage,
         out: &mut Outbox,
     ) -> IsrProposal {
@@ -397,7 +402,7 @@ impl Partition {
         };
         let isr = to.iter().map(|id| (*id, epoch_of(*id))).collect();
         let log = self.log.id().clone();
-        out.fact(Observation::IsrProposed { log, leader_epoch: self.leader_epoch, from, to });
+        out.emit(Observation::IsrProposed { log, leader_epoch: self.leader_epoch, from, to });
         IsrProposal {
             number: self.proposals,
             leader_epoch: self.leader_epoch,
@@ -408,26 +413,26 @@ impl Partition {
 
     /// Handles the controller's response to proposal `number` (REP-9). Ignores a response that does not match
     /// the in-flight proposal (R23).
-    pub fn on_isr_response(&mut self, number: u64, answer: IsrResponse, out: &mut Outbox) -> Settled {
-        let Role::Leader(leadership) = &mut self.role else { return Settled::Ignored };
+    pub fn on_isr_response(&mut self, number: u64, response: IsrResponse, out: &mut Outbox) -> IsrOutcome {
+        let Role::Leader(leadership) = &mut self.role else { return IsrOutcome::Ignored };
         if leadership.isr.pending() != Some(number) {
-            return Settled::Ignored;
+            return IsrOutcome::Ignored;
         }
-        match answer.error {
-            None if answer.leader_epoch != self.leader_epoch
-                || answer.partition_epoch < self.partition_epoch =>
+        match response.error {
+            None if response.leader_epoch != self.leader_epoch
+                || response.partition_epoch < self.partition_epoch =>
             {
-                Settled::Ignored
+                IsrOutcome::Ignored
             }
             None => {
-                leadership.isr.commit(answer.isr);
-                self.partition_epoch = answer.partition_epoch;
+                leadership.isr.commit(response.isr);
+                self.partition_epoch = response.partition_epoch;
                 self.emit_committed_isr(out);
-                Settled::Committed
+                IsrOutcome::Committed
             }
             Some(ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted) => {
                 leadership.isr.roll_back();
-                Settled::RolledBack
+                IsrOutcome::RolledBack
             }
             Some(
                 ErrorCode::FencedLeaderEpoch
@@ -436,14 +441,14 @@ impl Partition {
                 | ErrorCode::UnknownTopicId
                 | ErrorCode::InvalidRequest
                 | ErrorCode::NewLeaderElected,
-            ) => Settled::StaysPending,
-            Some(_) => Settled::Retry,
+            ) => IsrOutcome::StaysPending,
+            Some(_) => IsrOutcome::Retry,
         }
     }
 
     fn emit_committed_isr(&self, out: &mut Outbox) {
         if let Some(leadership) = self.leadership() {
-            out.fact(Observation::IsrCommitted {
+            out.emit(Observation::IsrCommitted {
                 log: self.log.id().clone(),
                 leader_epoch: self.leader_epoch,
                 partition_epoch: self.partition_epoch,
@@ -455,7 +460,7 @@ impl Partition {
     /// Advances the leader's high watermark to the lowest log end offset among the replicas that it must wait
     /// for (REP-5). Does nothing while the ISR is smaller than `min.insync.replicas`. Returns whether it
     /// advanced.
-    pub fn advance_high_watermark(&mut self, rules: &Rules, scope: &mut Scope<'_>) -> bool {
+    pub fn advance_high_watermark(&mut self, rules: &ReplicaSettings, scope: &mut Scope<'_>) -> bool {
         let Role::Leader(leadership) = &self.role else { return false };
         let min_isr = self.effective_min_isr();
         let is_under_min_isr = leadership.isr.committed().len() < min_isr;
@@ -466,7 +471,9 @@ impl Partition {
         let mut to = self.log.acknowledgeable_end();
         for remote in &leadership.remotes {
             let end = remote.log_end.unwrap_or(-1);
-            if end < to && holds_back(remote, &leadership.isr, leader_end, scope.image, rules, scope.now) {
+            if end < to
+                && limits_high_watermark(remote, &leadership.isr, leader_end, scope.image, rules, scope.now)
+            {
                 to = end;
             }
         }
@@ -486,12 +493,12 @@ impl Partition {
 
 /// Returns whether the high watermark must wait for this replica: it is in the maximal ISR, or is caught up
 /// and eligible and thus about to be proposed (KAFKA-9750).
-fn holds_back(
-    remote: &Remote,
+fn limits_high_watermark(
+    remote: &FollowerState,
     isr: &Isr,
     leader_end: Offset,
     image: &MetadataImage,
-    rules: &Rules,
+    rules: &ReplicaSettings,
     now: Instant,
 ) -> bool {
     if rules.defects.has(Defect::NoMaximalIsr) {

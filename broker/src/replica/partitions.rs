@@ -14,7 +14,7 @@ use crate::log::{
 use crate::metadata::{LOST_DIR, MetadataImage, PartitionRegistration, TopicImage};
 use crate::replica::checkpoints::PreviousRun;
 use crate::replica::log_dirs::LogDirs;
-use crate::replica::partition::{IsrProposal, Partition, Rules};
+use crate::replica::partition::{IsrProposal, Partition, ReplicaSettings};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
@@ -23,7 +23,7 @@ use crate::wire::ErrorCode;
 
 /// A change to a partition that delayed operations may be waiting for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Event {
+pub(super) enum PartitionEvent {
     /// The leader's log grew.
     Appended,
     /// The high watermark moved.
@@ -35,7 +35,7 @@ pub(super) enum Event {
 }
 
 /// The partition state shared by all components of the replica manager. Code that changes a partition queues
-/// an [`Event`] and need not know which operations wait for it.
+/// an [`PartitionEvent`] and need not know which operations wait for it.
 #[derive(Debug)]
 pub(super) struct Partitions {
     hosted: VecMap<PartitionKey, Partition>,
@@ -46,14 +46,14 @@ pub(super) struct Partitions {
     offline: VecMap<PartitionKey, (LogId, Uuid)>,
     /// Log directories requested with AlterReplicaLogDirs for replicas that do not exist here yet.
     preferred: VecMap<PartitionKey, LogDir>,
-    events: Vec<(PartitionKey, Event)>,
+    events: Vec<(PartitionKey, PartitionEvent)>,
     config: BrokerConfig,
     /// The static config given at boot, which dynamic configs override.
     static_config: BrokerConfig,
-    rules: Rules,
+    rules: ReplicaSettings,
     broker_epoch: BrokerEpoch,
     is_stopping: bool,
-    date_behind: Duration,
+    wall_clock_lag: Duration,
 }
 
 impl Partitions {
@@ -68,14 +68,14 @@ impl Partitions {
             events: Vec::new(),
             config: config.broker.clone(),
             static_config: config.broker.clone(),
-            rules: Rules {
+            rules: ReplicaSettings {
                 me: config.node_id,
                 lag_time_max: config.broker.replica_lag_time_max,
                 defects: config.defects.clone(),
             },
             broker_epoch: -1,
             is_stopping: false,
-            date_behind: Duration::ZERO,
+            wall_clock_lag: Duration::ZERO,
         }
     }
 
@@ -96,14 +96,14 @@ impl Partitions {
             &self.config,
             &topic_config(&self.config, &BTreeMap::new()),
             &self.rules.defects,
-            self.date_behind,
+            self.wall_clock_lag,
         );
         let (logs, mut epochs) = (find_logs(disk), Vec::new());
         for log_dir in (0..self.log_dirs.all().len() as u32).map(LogDir) {
             let mut open = || {
                 // Remove the marker first, so that it does not survive a boot that fails on a full directory.
-                let left = PreviousRun::take(log_dir, disk)?;
-                self.log_dirs.identify(log_dir, seed, disk)?;
+                let previous = PreviousRun::take(log_dir, disk)?;
+                self.log_dirs.load_directory_id(log_dir, seed, disk)?;
                 for (id, location) in
                     logs.iter().filter(|(id, location)| location.log_dir == log_dir && !id.is_metadata())
                 {
@@ -111,18 +111,18 @@ impl Partitions {
                         *location,
                         id.clone(),
                         settings.clone(),
-                        left.hints(&id.partition),
+                        previous.hints(&id.partition),
                         now,
                         disk,
                         out,
                     )?;
                     self.found.insert((id.topic_id, id.partition.partition), log);
                 }
-                Ok(left.clean_shutdown)
+                Ok(previous.clean_shutdown)
             };
             epochs.push(match open() {
                 Err(LogError::Disk(error)) if log_dir != LogDir::FIRST => {
-                    out.fail(log_dir, format!("failed to open its logs: {error}"));
+                    out.fail_log_dir(log_dir, format!("failed to open its logs: {error}"));
                     None
                 }
                 result => result?,
@@ -150,7 +150,7 @@ impl Partitions {
         self.offline.extend(logs.iter().map(|log| (key(log), (log.clone(), dir.id))));
         let keys = logs.iter().map(key).collect();
         tracing::error!("log directory {} is offline: {reason}", dir.path);
-        out.fact(Observation::LogDirFailed { path: dir.path.clone(), reason, logs });
+        out.emit(Observation::LogDirFailed { path: dir.path.clone(), reason, logs });
         keys
     }
 
@@ -174,9 +174,9 @@ impl Partitions {
 
     /// Removes an offline replica from this broker. Its files are deleted at the next boot that can access
     /// them.
-    pub fn forget_offline(&mut self, key: &PartitionKey, out: &mut Outbox) {
+    pub fn remove_offline(&mut self, key: &PartitionKey, out: &mut Outbox) {
         if let Some((log, _)) = self.offline.remove(key) {
-            out.fact(Observation::LogDeleted { log });
+            out.emit(Observation::LogDeleted { log });
         }
     }
 
@@ -192,18 +192,18 @@ impl Partitions {
     }
 
     /// Sets the log directory to use if this replica is later assigned to the broker.
-    pub fn prefer(&mut self, key: PartitionKey, log_dir: LogDir) {
+    pub fn set_preferred_log_dir(&mut self, key: PartitionKey, log_dir: LogDir) {
         self.preferred.insert(key, log_dir);
     }
 
     fn choose_location(&mut self, key: &PartitionKey, scope: &Scope<'_>) -> LogLocation {
-        if !self.log_dirs.are_several() {
+        if !self.log_dirs.is_jbod() {
             return LogLocation::default();
         }
         let assigned =
             scope.image.partition(&key.0, key.1).map_or(LOST_DIR, |known| known.directory(self.rules.me));
-        let wanted = self.preferred.remove(key).map_or(assigned, |place| self.log_dirs.get(place).id);
-        let log_dir = self.log_dirs.choose(wanted, &self.config, |place| self.logs_in(place).count());
+        let wanted = self.preferred.remove(key).map_or(assigned, |dir| self.log_dirs.get(dir).id);
+        let log_dir = self.log_dirs.choose(wanted, &self.config, |dir| self.logs_in(dir).count());
         LogLocation { since: scope.now.as_micros(), log_dir }
     }
 
@@ -213,7 +213,7 @@ impl Partitions {
     }
 
     /// Returns the settings shared by all partitions.
-    pub fn rules(&self) -> &Rules {
+    pub fn rules(&self) -> &ReplicaSettings {
         &self.rules
     }
 
@@ -228,10 +228,10 @@ impl Partitions {
     }
 
     /// Sets, for all logs, how far the machine's wall clock has been set back.
-    pub fn set_date_behind(&mut self, date_behind: Duration) {
-        self.date_behind = date_behind;
+    pub fn set_wall_clock_lag(&mut self, wall_clock_lag: Duration) {
+        self.wall_clock_lag = wall_clock_lag;
         for (_, log) in self.logs_mut() {
-            log.update_settings(LogSettings { date_behind, ..log.settings().clone() });
+            log.update_settings(LogSettings { wall_clock_lag, ..log.settings().clone() });
         }
     }
 
@@ -256,7 +256,7 @@ impl Partitions {
     }
 
     /// Returns a hosted partition mutably, together with the shared settings.
-    pub fn with_rules(&mut self, key: &PartitionKey) -> Option<(&mut Partition, &Rules)> {
+    pub fn with_rules(&mut self, key: &PartitionKey) -> Option<(&mut Partition, &ReplicaSettings)> {
         Some((self.hosted.get_mut(key)?, &self.rules))
     }
 
@@ -281,12 +281,12 @@ impl Partitions {
     }
 
     /// Records a change to a partition, so that the delayed requests that wait on it are re-evaluated.
-    pub fn note(&mut self, key: PartitionKey, event: Event) {
+    pub fn push_event(&mut self, key: PartitionKey, event: PartitionEvent) {
         self.events.push((key, event));
     }
 
     /// Removes and returns the recorded partition changes, in order.
-    pub fn take_events(&mut self) -> Vec<(PartitionKey, Event)> {
+    pub fn take_events(&mut self) -> Vec<(PartitionKey, PartitionEvent)> {
         std::mem::take(&mut self.events)
     }
 
@@ -295,7 +295,7 @@ impl Partitions {
         let Some(partition) = self.hosted.get_mut(key) else { return false };
         let has_moved = partition.advance_high_watermark(&self.rules, scope);
         if has_moved {
-            self.note(*key, Event::HighWatermark);
+            self.push_event(*key, PartitionEvent::HighWatermark);
         }
         has_moved
     }
@@ -303,7 +303,9 @@ impl Partitions {
     /// Returns ISR shrink proposals for all leader partitions with lagging followers.
     pub fn shrink_isrs(&mut self, scope: &mut Scope<'_>) -> Vec<(PartitionKey, IsrProposal)> {
         let hosted = self.hosted.iter_mut();
-        hosted.filter_map(|(key, partition)| Some((*key, partition.shrink(&self.rules, scope)?))).collect()
+        hosted
+            .filter_map(|(key, partition)| Some((*key, partition.maybe_shrink_isr(&self.rules, scope)?)))
+            .collect()
     }
 
     /// Returns the stray logs: those found at boot that the metadata does not assign to this broker.
@@ -320,9 +322,9 @@ impl Partitions {
     /// with the same name.
     pub fn reuse_logs_by_name(&mut self, scope: &mut Scope<'_>) {
         for (key, log) in std::mem::take(&mut self.found) {
-            let namesake = scope.image.topic_id(&log.id().partition.topic).filter(|id| *id != key.0);
-            let namesake = namesake.filter(|id| scope.image.partition(id, key.1).is_some());
-            let adopted = match namesake {
+            let recreated_id = scope.image.topic_id(&log.id().partition.topic).filter(|id| *id != key.0);
+            let recreated_id = recreated_id.filter(|id| scope.image.partition(id, key.1).is_some());
+            let adopted = match recreated_id {
                 Some(id) => {
                     log.with_reassigned_topic_id(id, scope.disk, scope.out).map(|log| ((id, key.1), log))
                 }
@@ -339,9 +341,9 @@ impl Partitions {
 
     /// Creates this broker's replica of a partition, using the log found at boot or a new one. If the log
     /// cannot be created, its log directory fails and the replica is offline.
-    pub fn host(&mut self, key: PartitionKey, topic: &TopicImage, scope: &mut Scope<'_>) {
+    pub fn create_partition(&mut self, key: PartitionKey, topic: &TopicImage, scope: &mut Scope<'_>) {
         let config = topic_config(&self.config, scope.image.topic_config(&topic.name));
-        let settings = log_settings(&self.config, &config, &self.rules.defects, self.date_behind);
+        let settings = log_settings(&self.config, &config, &self.rules.defects, self.wall_clock_lag);
         let log = match self.found.remove(&key) {
             Some(mut log) => {
                 log.update_settings(settings);
@@ -363,7 +365,7 @@ impl Partitions {
                     Ok(log) => log,
                     Err(error) => {
                         self.offline.insert(key, (id, self.log_dirs.get(location.log_dir).id));
-                        return scope.out.fail(
+                        return scope.out.fail_log_dir(
                             location.log_dir,
                             format!("failed to open {}-{}: {error}", topic.name, key.1),
                         );
@@ -375,7 +377,7 @@ impl Partitions {
     }
 
     /// Returns whether the log cleaner is responsible for this log.
-    pub fn is_for_cleaner(&self, log: &PartitionLog) -> bool {
+    pub fn is_cleanable(&self, log: &PartitionLog) -> bool {
         self.config.cleaner_enable && log.settings().cleanup_policy.compacts
     }
 
@@ -385,13 +387,13 @@ impl Partitions {
             let Some(partition) = self.hosted.get_mut(key) else { continue };
             let before = partition.log.log_start_offset();
             if let Err(error) = partition.log.apply_retention(scope.now, scope.disk, scope.out) {
-                scope.out.fail(
+                scope.out.fail_log_dir(
                     partition.log.log_dir(),
                     format!("failed to apply retention to {}: {error}", partition.log.id()),
                 );
             }
             if partition.log.log_start_offset() != before {
-                self.events.push((*key, Event::LogStart));
+                self.events.push((*key, PartitionEvent::LogStart));
             }
         }
     }
@@ -409,7 +411,7 @@ impl Partitions {
     /// dynamic configs (KIP-226). Returns whether it changed.
     pub fn configure_broker(&mut self, image: &MetadataImage) -> bool {
         let layers = [image.broker_config(None), image.broker_config(Some(self.rules.me))];
-        let before = std::mem::replace(&mut self.config, self.static_config.overlaid(layers));
+        let before = std::mem::replace(&mut self.config, self.static_config.with_overrides(layers));
         self.config != before
     }
 
@@ -422,7 +424,7 @@ impl Partitions {
                 &self.config,
                 &config,
                 &self.rules.defects,
-                self.date_behind,
+                self.wall_clock_lag,
             ));
         }
         self.of_topic(topic.id)
@@ -440,8 +442,9 @@ impl Index<&PartitionKey> for Partitions {
 /// Returns a topic's effective config. Invalid values should never reach the metadata. If one does, the
 /// broker defaults apply.
 fn topic_config(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> TopicConfig {
-    TopicConfig::over(broker, own).unwrap_or_else(|_| {
-        TopicConfig::over(broker, &BTreeMap::new()).expect("an empty set of overrides cannot fail to parse")
+    TopicConfig::resolve(broker, own).unwrap_or_else(|_| {
+        TopicConfig::resolve(broker, &BTreeMap::new())
+            .expect("an empty set of overrides cannot fail to parse")
     })
 }
 
@@ -450,10 +453,10 @@ fn log_settings(
     broker: &BrokerConfig,
     topic: &TopicConfig,
     defects: &DefectSet,
-    date_behind: Duration,
+    wall_clock_lag: Duration,
 ) -> LogSettings {
     LogSettings {
-        date_behind,
+        wall_clock_lag,
         segment_bytes: topic.segment_bytes,
         max_message_bytes: topic.max_message_bytes,
         flush_messages: topic.flush_messages,

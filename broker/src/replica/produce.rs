@@ -3,12 +3,12 @@
 use bytes::Bytes;
 
 use crate::ids::{NO_EPOCH, Offset, TopicId};
-use crate::log::{AppendError, AppendInfo, BatchHeader, RecordFlaw, ZSTD};
+use crate::log::{AppendError, AppendInfo, BatchHeader, RecordValidationError, ZSTD};
 use crate::metadata::MetadataImage;
-use crate::replica::delayed_produce::{Appended, Awaited, DelayedProduce};
+use crate::replica::delayed_produce::{DelayedProduce, PendingPartition, PendingResponse};
 use crate::replica::internal::InternalTopics;
 use crate::replica::leader_hint::leader_hint;
-use crate::replica::partitions::{Event, Partitions};
+use crate::replica::partitions::{PartitionEvent, Partitions};
 use crate::replica::verification::{VerificationResults, check_verification};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outgoing, ReplyTo};
@@ -22,18 +22,18 @@ use crate::wire::{ErrorCode, StrBytes};
 
 /// The origin of a write to a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Writer {
+pub(super) enum AppendOrigin {
     /// A client with its `acks`.
     Client { acks: i16 },
     /// A coordinator, which always uses acks=all.
     Coordinator,
 }
 
-impl Writer {
+impl AppendOrigin {
     fn acks(self) -> i16 {
         match self {
-            Writer::Client { acks } => acks,
-            Writer::Coordinator => -1,
+            AppendOrigin::Client { acks } => acks,
+            AppendOrigin::Coordinator => -1,
         }
     }
 }
@@ -44,54 +44,56 @@ const TOPIC_ID_VERSION: i16 = 13;
 const ZSTD_VERSION: i16 = 7;
 
 /// The reason why an append was rejected.
-pub(super) struct Refusal {
+pub(super) struct AppendFailure {
     pub error: ErrorCode,
     /// The log's error, if the log rejected the append.
-    by_log: Option<AppendError>,
+    log_error: Option<AppendError>,
 }
 
-impl From<ErrorCode> for Refusal {
-    fn from(error: ErrorCode) -> Refusal {
-        Refusal { error, by_log: None }
+impl From<ErrorCode> for AppendFailure {
+    fn from(error: ErrorCode) -> AppendFailure {
+        AppendFailure { error, log_error: None }
     }
 }
 
-impl Refusal {
+impl AppendFailure {
     fn rejection(&self, acks: i16, bytes: usize) -> Option<ProduceRejection> {
-        match (self.error, &self.by_log) {
+        match (self.error, &self.log_error) {
             (ErrorCode::NotLeaderOrFollower, _) => Some(ProduceRejection::NotLeader),
             (ErrorCode::NotEnoughReplicas, _) => Some(ProduceRejection::NotEnoughReplicas { acks }),
             (ErrorCode::MessageTooLarge, _) => Some(ProduceRejection::TooLarge { bytes }),
-            (_, Some(AppendError::Records(flaws))) => flaws.iter().find_map(|(_, flaw)| match *flaw {
-                RecordFlaw::Timestamp { timestamp, .. } => {
-                    Some(ProduceRejection::InvalidTimestamp { timestamp })
-                }
-                RecordFlaw::NoKey => None,
-            }),
+            (_, Some(AppendError::Records(invalid_records))) => {
+                invalid_records.iter().find_map(|(_, invalid)| match *invalid {
+                    RecordValidationError::Timestamp { timestamp, .. } => {
+                        Some(ProduceRejection::InvalidTimestamp { timestamp })
+                    }
+                    RecordValidationError::NoKey => None,
+                })
+            }
             _ => None,
         }
     }
 
     /// Writes the error into the partition response, with the invalid records (KIP-467) and, where deleted
     /// records may explain an unknown producer, the log start offset (KIP-360).
-    fn tell(&self, answer: &mut PartitionProduceResponse, log_start: Offset) {
-        answer.error_code = self.error.code();
-        let text = |words: String| Some(StrBytes::from_string(words));
-        match &self.by_log {
-            Some(error @ AppendError::Records(flaws)) => {
-                let told = |(index, flaw): &(i32, RecordFlaw)| {
+    fn write_to(&self, entry: &mut PartitionProduceResponse, log_start: Offset) {
+        entry.error_code = self.error.code();
+        let text = |message: String| Some(StrBytes::from_string(message));
+        match &self.log_error {
+            Some(error @ AppendError::Records(invalid_records)) => {
+                let record_error = |(index, invalid): &(i32, RecordValidationError)| {
                     BatchIndexAndErrorMessage::default()
                         .with_batch_index(*index)
-                        .with_batch_index_error_message(text(flaw.to_string()))
+                        .with_batch_index_error_message(text(invalid.to_string()))
                 };
-                answer.record_errors = flaws.iter().map(told).collect();
-                answer.error_message = text(error.to_string());
+                entry.record_errors = invalid_records.iter().map(record_error).collect();
+                entry.error_message = text(error.to_string());
             }
             Some(AppendError::OutOfOrderSequence { .. } | AppendError::InvalidProducerEpoch { .. }) => {}
             _ if self.error == ErrorCode::NotEnoughReplicas => {}
             _ => return,
         }
-        answer.log_start_offset = log_start;
+        entry.log_start_offset = log_start;
     }
 }
 
@@ -127,14 +129,14 @@ pub(super) fn produce(
     let mut has_failed = false;
     for topic in request.topic_data {
         let topic_id = produced_topic(internal, to.api_version, &topic.name, topic.topic_id, scope.image);
-        let mut answers = Vec::with_capacity(topic.partition_data.len());
+        let mut entries = Vec::with_capacity(topic.partition_data.len());
         for data in topic.partition_data {
-            let (at, number) = ((response.responses.len(), answers.len()), data.index);
-            let mut answer = PartitionProduceResponse::default()
+            let (at, number) = ((response.responses.len(), entries.len()), data.index);
+            let mut entry = PartitionProduceResponse::default()
                 .with_index(data.index)
                 .with_base_offset(-1)
                 .with_log_append_time_ms(-1);
-            let appended = topic_id.map_err(Refusal::from).and_then(|id| {
+            let appended = topic_id.map_err(AppendFailure::from).and_then(|id| {
                 let (key, records) = ((id, number), data.records.unwrap_or_default());
                 if partitions.get(&key).is_none() {
                     scope.image.partition(&id, number).ok_or(ErrorCode::UnknownTopicOrPartition)?;
@@ -145,38 +147,38 @@ pub(super) fn produce(
             });
             match appended {
                 Ok((key, info)) => {
-                    answer.base_offset = info.base_offset;
-                    answer.log_append_time_ms = info.log_append_time;
-                    answer.log_start_offset = partitions[&key].log.log_start_offset();
-                    awaited.push(Awaited { key, required: info.last_offset + 1, at });
+                    entry.base_offset = info.base_offset;
+                    entry.log_append_time_ms = info.log_append_time;
+                    entry.log_start_offset = partitions[&key].log.log_start_offset();
+                    awaited.push(PendingPartition { key, required: info.last_offset + 1, at });
                 }
-                Err(refusal) => {
+                Err(failure) => {
                     let partition = topic_id.ok().and_then(|id| partitions.get(&(id, number)));
-                    refusal.tell(&mut answer, partition.map_or(-1, |one| one.log.log_start_offset()));
+                    failure.write_to(&mut entry, partition.map_or(-1, |one| one.log.log_start_offset()));
                     has_failed = true;
-                    if let (ErrorCode::NotLeaderOrFollower, Ok(id)) = (refusal.error, topic_id) {
+                    if let (ErrorCode::NotLeaderOrFollower, Ok(id)) = (failure.error, topic_id) {
                         misdirected.push(((id, number), at));
                     }
                 }
             }
-            answers.push(answer);
+            entries.push(entry);
         }
         response.responses.push(
             TopicProduceResponse::default()
                 .with_name(topic.name)
                 .with_topic_id(topic.topic_id)
-                .with_partition_responses(answers),
+                .with_partition_responses(entries),
         );
     }
     for (key, at) in misdirected {
-        leader_hint(partitions, &key, scope.image).tell_producer(&mut response, at, &to);
+        leader_hint(partitions, &key, scope.image).add_to_produce_response(&mut response, at, &to);
     }
     match acks {
         0 if has_failed => scope.out.list.push(Outgoing::Disconnect { to }),
         0 => scope.out.list.push(Outgoing::NoReply { to }),
         -1 if !awaited.is_empty() => {
             let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-            let (response, deadline) = (Appended::Produce(response), scope.now + timeout);
+            let (response, deadline) = (PendingResponse::Produce(response), scope.now + timeout);
             return Some(DelayedProduce { to, response, awaited, deadline });
         }
         _ => scope.out.reply(to, response),
@@ -208,11 +210,11 @@ fn append_for_client(
     records: Bytes,
     acks: i16,
     scope: &mut Scope<'_>,
-) -> Result<AppendInfo, Refusal> {
+) -> Result<AppendInfo, AppendFailure> {
     let bytes = records.len();
-    append(partitions, key, records, Writer::Client { acks }, scope).inspect_err(|refusal| {
-        if let Some((partition, rejection)) = partitions.get(&key).zip(refusal.rejection(acks, bytes)) {
-            scope.out.fact(Observation::ProduceRejected { log: partition.log.id().clone(), rejection });
+    append(partitions, key, records, AppendOrigin::Client { acks }, scope).inspect_err(|failure| {
+        if let Some((partition, rejection)) = partitions.get(&key).zip(failure.rejection(acks, bytes)) {
+            scope.out.emit(Observation::ProduceRejected { log: partition.log.id().clone(), rejection });
         }
     })
 }
@@ -222,9 +224,9 @@ pub(super) fn append(
     partitions: &mut Partitions,
     key: PartitionKey,
     records: Bytes,
-    writer: Writer,
+    writer: AppendOrigin,
     scope: &mut Scope<'_>,
-) -> Result<AppendInfo, Refusal> {
+) -> Result<AppendInfo, AppendFailure> {
     let (acks, is_stopping) = (writer.acks(), partitions.is_stopping());
     if !(-1..=1).contains(&acks) {
         return Err(ErrorCode::InvalidRequiredAcks.into());
@@ -246,10 +248,10 @@ pub(super) fn append(
     let epoch = partition.leader_epoch();
     crate::invariant!(epoch != NO_EPOCH, "{}: the leader has no leader epoch", partition.log.id());
     let appended = match writer {
-        Writer::Client { .. } => {
+        AppendOrigin::Client { .. } => {
             partition.log.append_as_leader(records, epoch, scope.now, scope.disk, scope.out)
         }
-        Writer::Coordinator => {
+        AppendOrigin::Coordinator => {
             partition.log.append_as_coordinator(records, epoch, scope.now, scope.disk, scope.out)
         }
     };
@@ -257,16 +259,16 @@ pub(super) fn append(
         Ok(info) => info,
         Err(error) => {
             if let AppendError::Disk(error) = &error {
-                scope.out.fail(
+                scope.out.fail_log_dir(
                     partition.log.log_dir(),
                     format!("failed to append to {}: {error}", partition.log.id()),
                 );
             }
-            return Err(Refusal { error: error.code(), by_log: Some(error) });
+            return Err(AppendFailure { error: error.code(), log_error: Some(error) });
         }
     };
-    partition.log.flush_if_wanted(scope.disk);
-    partitions.note(key, Event::Appended);
+    partition.log.maybe_flush(scope.disk);
+    partitions.push_event(key, PartitionEvent::Appended);
     partitions.advance_high_watermark(&key, scope);
     Ok(info)
 }

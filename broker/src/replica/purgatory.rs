@@ -40,8 +40,8 @@ impl<T> Purgatory<T> {
     }
 
     /// Returns the ids of the requests that match the predicate, in arrival order.
-    pub fn find(&self, is_so: impl Fn(&T) -> bool) -> Vec<OperationId> {
-        self.waiting.iter().filter(|(_, (request, _))| is_so(request)).map(|(id, _)| *id).collect()
+    pub fn find(&self, predicate: impl Fn(&T) -> bool) -> Vec<OperationId> {
+        self.waiting.iter().filter(|(_, (request, _))| predicate(request)).map(|(id, _)| *id).collect()
     }
 
     /// Removes and returns a delayed request.

@@ -19,7 +19,7 @@ pub const NO_BROKER_EPOCH: BrokerEpoch = -1;
 
 /// The sender of a Fetch request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reader {
+pub enum FetchSender {
     /// A follower, which reads up to the log end offset and whose progress the leader tracks.
     Follower {
         /// The follower's broker id.
@@ -36,22 +36,22 @@ pub enum Reader {
     },
 }
 
-impl Reader {
+impl FetchSender {
     /// Returns whether the sender is a follower.
     pub fn is_follower(self) -> bool {
-        matches!(self, Reader::Follower { .. })
+        matches!(self, FetchSender::Follower { .. })
     }
 
     /// Returns which offset a delayed fetch waits on: the log end offset for a follower, the high watermark
     /// for a consumer.
-    pub fn watch(self) -> Watch {
-        if self.is_follower() { Watch::LogEnd } else { Watch::HighWatermark }
+    pub fn watch(self) -> WatchedOffset {
+        if self.is_follower() { WatchedOffset::LogEnd } else { WatchedOffset::HighWatermark }
     }
 
     /// Returns whether the sender is a follower with a stale broker epoch (KIP-903). A request without a
     /// broker epoch is never stale.
     pub fn is_outdated(self, image: &MetadataImage) -> bool {
-        let Reader::Follower { id, broker_epoch } = self else { return false };
+        let FetchSender::Follower { id, broker_epoch } = self else { return false };
         broker_epoch != NO_BROKER_EPOCH
             && image.broker(id).is_some_and(|broker| broker_epoch < broker.broker_epoch)
     }
@@ -59,7 +59,7 @@ impl Reader {
 
 /// The offset that a delayed fetch waits on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Watch {
+pub enum WatchedOffset {
     /// A follower waits for the log end.
     LogEnd,
     /// A consumer waits for the high watermark.
@@ -67,7 +67,7 @@ pub enum Watch {
 }
 
 /// The result of reading one partition, with the leader's log end offset for tracking follower progress.
-pub(super) struct Read {
+pub(super) struct ReadResult {
     pub data: PartitionData,
     pub leader_end: Offset,
     pub is_diverging: bool,
@@ -75,21 +75,21 @@ pub(super) struct Read {
 
 /// The size limit of a read. With `at_least_one`, the first batch may exceed it.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Budget {
+pub(super) struct ReadLimit {
     pub max_bytes: usize,
     pub at_least_one: bool,
 }
 
 /// Reads one partition for a follower or consumer.
-pub(super) fn read_one(
+pub(super) fn read_partition(
     partitions: &Partitions,
     key: &PartitionKey,
-    asked: &FetchPartition,
-    reader: Reader,
-    budget: Budget,
+    requested: &FetchPartition,
+    reader: FetchSender,
+    budget: ReadLimit,
     image: &MetadataImage,
     disk: &dyn Disk,
-) -> Result<Read, ErrorCode> {
+) -> Result<ReadResult, ErrorCode> {
     image.topic(&key.0).ok_or(ErrorCode::UnknownTopicId)?;
     let Some(partition) = partitions.get(key) else {
         return Err(match image.partition(&key.0, key.1) {
@@ -97,29 +97,29 @@ pub(super) fn read_one(
             None => ErrorCode::UnknownTopicOrPartition,
         });
     };
-    check_reader(partition, asked, reader, image)?;
+    check_reader(partition, requested, reader, image)?;
     let log = &partition.log;
-    let (offset, leader_end) = (asked.fetch_offset, log.log_end_offset());
+    let (offset, leader_end) = (requested.fetch_offset, log.log_end_offset());
     let mut data = PartitionData::default()
-        .with_partition_index(asked.partition)
+        .with_partition_index(requested.partition)
         .with_high_watermark(log.high_watermark())
         .with_last_stable_offset(log.last_stable_offset())
         .with_log_start_offset(log.log_start_offset())
         .with_preferred_read_replica((-1).into())
         .with_records(Some(Bytes::new()));
-    if !matches!(reader, Reader::Consumer { is_read_committed: true, .. }) {
+    if !matches!(reader, FetchSender::Consumer { is_read_committed: true, .. }) {
         data.aborted_transactions = None;
     }
-    if let Some(diverging) = divergence(partition, asked, &partitions.rules().defects)? {
+    if let Some(diverging) = diverging_epoch(partition, requested, &partitions.rules().defects)? {
         data.diverging_epoch = diverging;
-        return Ok(Read { data, leader_end, is_diverging: true });
+        return Ok(ReadResult { data, leader_end, is_diverging: true });
     }
     if offset < log.log_start_offset() || offset > leader_end {
         return Err(ErrorCode::OffsetOutOfRange);
     }
     let until = readable_end(partition, reader);
     if offset < until {
-        let max_bytes = budget.max_bytes.min(usize::try_from(asked.partition_max_bytes).unwrap_or(0));
+        let max_bytes = budget.max_bytes.min(usize::try_from(requested.partition_max_bytes).unwrap_or(0));
         let records = log
             .read(offset, until, max_bytes, budget.at_least_one, disk)
             .map_err(|error: LogError| error.code())?;
@@ -131,15 +131,19 @@ pub(super) fn read_one(
         }
         data.records = Some(records);
     }
-    Ok(Read { data, leader_end, is_diverging: false })
+    Ok(ReadResult { data, leader_end, is_diverging: false })
 }
 
 /// Builds the response for a partition that cannot be read.
 ///
 /// Differs from Kafka: OFFSET_OUT_OF_RANGE includes the log start offset, so that a follower needs no
 /// ListOffsets request to find it.
-pub(super) fn refusal(partitions: &Partitions, key: &PartitionKey, error: ErrorCode) -> PartitionData {
-    let mut data = refused(key.1, error);
+pub(super) fn read_error_response(
+    partitions: &Partitions,
+    key: &PartitionKey,
+    error: ErrorCode,
+) -> PartitionData {
+    let mut data = error_response(key.1, error);
     let partition = partitions.get(key);
     if let (ErrorCode::OffsetOutOfRange, Some(partition)) = (error, partition) {
         data.log_start_offset = partition.log.log_start_offset();
@@ -163,7 +167,7 @@ fn aborted_in(log: &PartitionLog, offset: Offset, records: &Bytes) -> Vec<Aborte
 }
 
 /// Builds a partition response that contains only an error.
-pub(super) fn refused(number: i32, error: ErrorCode) -> PartitionData {
+pub(super) fn error_response(number: i32, error: ErrorCode) -> PartitionData {
     PartitionData::default()
         .with_partition_index(number)
         .with_error_code(error.code())
@@ -178,18 +182,18 @@ pub(super) fn refused(number: i32, error: ErrorCode) -> PartitionData {
 /// Checks that the sender may fetch from this replica in its leader epoch (REP-3).
 fn check_reader(
     partition: &Partition,
-    asked: &FetchPartition,
-    reader: Reader,
+    requested: &FetchPartition,
+    reader: FetchSender,
     image: &MetadataImage,
 ) -> Result<(), ErrorCode> {
-    partition.check_epoch(asked.current_leader_epoch)?;
+    partition.check_epoch(requested.current_leader_epoch)?;
     match reader {
-        Reader::Consumer { may_read_follower, .. } => {
+        FetchSender::Consumer { may_read_follower, .. } => {
             if !partition.is_leader() && !may_read_follower {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
         }
-        Reader::Follower { id, .. } => {
+        FetchSender::Follower { id, .. } => {
             if !partition.is_leader() {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
@@ -205,40 +209,41 @@ fn check_reader(
 }
 
 /// The exclusive end of what the reader may see (REP-11).
-pub(super) fn readable_end(partition: &Partition, reader: Reader) -> Offset {
+pub(super) fn readable_end(partition: &Partition, reader: FetchSender) -> Offset {
     match reader {
-        Reader::Follower { .. } => partition.log.log_end_offset(),
-        Reader::Consumer { is_read_committed: true, .. } => partition.log.last_stable_offset(),
-        Reader::Consumer { is_read_committed: false, .. } => partition.log.high_watermark(),
+        FetchSender::Follower { .. } => partition.log.log_end_offset(),
+        FetchSender::Consumer { is_read_committed: true, .. } => partition.log.last_stable_offset(),
+        FetchSender::Consumer { is_read_committed: false, .. } => partition.log.high_watermark(),
     }
 }
 
 /// Detects log divergence (REP-4, KIP-595). If the fetcher's log diverges, returns the end offset of its last
 /// fetched epoch in this log. If this log never had that epoch, returns the largest epoch below it and its
 /// end offset (KIP-279).
-fn divergence(
+fn diverging_epoch(
     partition: &Partition,
-    asked: &FetchPartition,
+    requested: &FetchPartition,
     defects: &DefectSet,
 ) -> Result<Option<EpochEndOffset>, ErrorCode> {
-    if asked.last_fetched_epoch == NO_EPOCH {
+    if requested.last_fetched_epoch == NO_EPOCH {
         return Ok(None);
     }
     let found = if defects.has(Defect::OffsetOnlyDivergence) {
-        EpochEnd { epoch: asked.last_fetched_epoch, end_offset: partition.log.log_end_offset() }
+        EpochEnd { epoch: requested.last_fetched_epoch, end_offset: partition.log.log_end_offset() }
     } else {
-        let found = partition.log.end_offset_for_epoch(asked.last_fetched_epoch);
+        let found = partition.log.end_offset_for_epoch(requested.last_fetched_epoch);
         found.ok_or(ErrorCode::OffsetOutOfRange)?
     };
     let found = if defects.has(Defect::NextEpochLookup) {
-        EpochEnd { epoch: asked.last_fetched_epoch, ..found }
+        EpochEnd { epoch: requested.last_fetched_epoch, ..found }
     } else {
         found
     };
-    if asked.fetch_offset < partition.log.log_start_offset() {
+    if requested.fetch_offset < partition.log.log_start_offset() {
         return Err(ErrorCode::OffsetOutOfRange);
     }
-    let is_diverging = found.epoch < asked.last_fetched_epoch || found.end_offset < asked.fetch_offset;
+    let is_diverging =
+        found.epoch < requested.last_fetched_epoch || found.end_offset < requested.fetch_offset;
     Ok(is_diverging
         .then(|| EpochEndOffset::default().with_epoch(found.epoch).with_end_offset(found.end_offset)))
 }

@@ -9,11 +9,15 @@ use crate::ids::{LogId, TopicPartition};
 use crate::io::ConnectionId;
 use crate::metadata::{MetadataImage, QuotaKey};
 use crate::quota::ClientQuotaManager;
-use crate::replica::fetch::{FetchJob, Pass, Progress, identify, read_dirty_partitions, reader_of};
+use crate::replica::fetch::{
+    FetchJob, FollowerProgress, ReadPass, read_dirty_partitions, reader_of, resolve_topic_ids,
+};
 use crate::replica::partitions::Partitions;
 use crate::replica::purgatory::{OperationId, Purgatory};
-use crate::replica::read::{Reader, Watch, readable_end};
-use crate::replica::session::{FetchSession, NO_SESSION, SessionId, Sessions, is_reported_epoch, next_epoch};
+use crate::replica::read::{FetchSender, WatchedOffset, readable_end};
+use crate::replica::session::{
+    FetchSession, FetchSessionCache, NO_SESSION, SessionId, is_reported_epoch, next_epoch,
+};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outbox, ReplyTo};
 use crate::time::{Duration, Instant};
@@ -23,18 +27,18 @@ use crate::wire::{self, ErrorCode};
 
 /// The fetch sessions, delayed fetches and consumer quotas of a broker.
 #[derive(Debug)]
-pub(super) struct Reads {
-    sessions: Sessions,
+pub(super) struct FetchManager {
+    sessions: FetchSessionCache,
     /// The delayed fetches. Each is referenced by its session.
     delayed: Purgatory<FetchJob>,
     consumer_quota: ClientQuotaManager,
 }
 
-impl Reads {
+impl FetchManager {
     /// Creates the state with no sessions or delayed fetches.
     pub fn new(config: &BrokerConfig, now: Instant) -> Self {
-        Reads {
-            sessions: Sessions::new(now),
+        FetchManager {
+            sessions: FetchSessionCache::new(now),
             delayed: Purgatory::default(),
             consumer_quota: ClientQuotaManager::new(QuotaKey::ConsumerByteRate, config),
         }
@@ -48,25 +52,28 @@ impl Reads {
     pub fn fetch(
         &mut self,
         partitions: &mut Partitions,
-        progress: Progress<'_>,
+        progress: FollowerProgress<'_>,
         to: ReplyTo,
         client_id: &str,
         mut request: FetchRequest,
         scope: &mut Scope<'_>,
     ) -> Result<(), ErrorCode> {
-        let unknown_topics = identify(&mut request, to.api_version, scope.image);
+        let unknown_topics = resolve_topic_ids(&mut request, to.api_version, scope.image);
         let reader = reader_of(&request, to.api_version);
         let mut job = FetchJob::new(to, reader, &request, partitions.config());
         if !reader.is_follower() && !scope.image.client_quotas.is_empty() {
-            job.meter(client_id, self.consumer_quota.max_at_once(client_id, &scope.image.client_quotas));
+            job.apply_quota(
+                client_id,
+                self.consumer_quota.max_response_bytes(client_id, &scope.image.client_quotas),
+            );
         }
         let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
         let mut session = self.session_of(partitions, reader, request, scope)?;
         job.session = session.id;
         let mut pass = read_dirty_partitions(partitions, &job, &mut session, Some(progress), scope);
-        pass.refuse(unknown_topics);
+        pass.add_unknown_topics(unknown_topics);
         if pass.is_enough_for(&job) || max_wait.is_zero() || session.is_empty() {
-            self.answer_fetch(partitions, job, session, pass, scope);
+            self.complete_fetch(partitions, job, session, pass, scope);
         } else {
             session.waiting = Some(self.delayed.park(job, scope.now + max_wait));
             self.sessions.put(session);
@@ -81,24 +88,29 @@ impl Reads {
     }
 
     /// Completes the delayed fetches that wait on `watch` for this partition and now have enough data.
-    pub fn grown(
+    pub fn on_offset_advanced(
         &mut self,
         partitions: &mut Partitions,
         key: &PartitionKey,
-        watch: Watch,
+        watch: WatchedOffset,
         scope: &mut Scope<'_>,
     ) {
         for id in self.wake_readers(partitions, key, Some(watch)) {
             if self.has_more(partitions, id, key) {
-                self.answer_if(partitions, id, Pass::is_enough_for, scope);
+                self.complete_if(partitions, id, ReadPass::is_enough_for, scope);
             }
         }
     }
 
     /// Completes every delayed fetch on a partition whose role or epoch has changed, or that was removed.
-    pub fn changed(&mut self, partitions: &mut Partitions, key: &PartitionKey, scope: &mut Scope<'_>) {
+    pub fn on_partition_changed(
+        &mut self,
+        partitions: &mut Partitions,
+        key: &PartitionKey,
+        scope: &mut Scope<'_>,
+    ) {
         for id in self.wake_readers(partitions, key, None) {
-            self.answer_if(partitions, id, |_, _| true, scope);
+            self.complete_if(partitions, id, |_, _| true, scope);
         }
     }
 
@@ -110,17 +122,17 @@ impl Reads {
     /// Completes the expired fetches with whatever data is available.
     pub fn expire(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) {
         for id in self.delayed.due(scope.now) {
-            self.answer_if(partitions, id, |_, _| true, scope);
+            self.complete_if(partitions, id, |_, _| true, scope);
         }
     }
 
     /// Drops the delayed fetches of a closed connection. Their cached sessions remain.
-    pub fn forget(&mut self, connection: ConnectionId) {
+    pub fn connection_closed(&mut self, connection: ConnectionId) {
         for id in self.delayed.find(|job| job.to.connection == connection) {
             let session = self.delayed.take(id).and_then(|job| self.sessions.take(job.session));
             let Some(mut session) = session else { continue };
             session.waiting = None;
-            if session.is_kept { self.sessions.put(session) } else { self.sessions.end(session) }
+            if session.is_cached { self.sessions.put(session) } else { self.sessions.end(session) }
         }
     }
 
@@ -130,7 +142,7 @@ impl Reads {
         &mut self,
         partitions: &mut Partitions,
         key: &PartitionKey,
-        watch: Option<Watch>,
+        watch: Option<WatchedOffset>,
     ) -> Vec<OperationId> {
         let mut waiting = Vec::new();
         for id in self.sessions.readers(key).to_vec() {
@@ -148,15 +160,17 @@ impl Reads {
         let Some(session) = self.delayed.get(id).and_then(|job| self.sessions.get(job.session)) else {
             return false;
         };
-        let (Some(asked), Some(partition)) = (session.asked(key), partitions.get(key)) else { return false };
-        readable_end(partition, session.reader) > asked.fetch_offset
+        let (Some(requested), Some(partition)) = (session.requested(key), partitions.get(key)) else {
+            return false;
+        };
+        readable_end(partition, session.reader) > requested.fetch_offset
     }
 
-    fn answer_if(
+    fn complete_if(
         &mut self,
         partitions: &mut Partitions,
         id: OperationId,
-        is_due: impl Fn(&Pass, &FetchJob) -> bool,
+        is_due: impl Fn(&ReadPass, &FetchJob) -> bool,
         scope: &mut Scope<'_>,
     ) {
         let Some(job) = self.delayed.get(id) else { return };
@@ -169,18 +183,18 @@ impl Reads {
             && let Some(job) = self.delayed.take(id)
         {
             session.waiting = None;
-            self.answer_fetch(partitions, job, session, pass, scope);
+            self.complete_fetch(partitions, job, session, pass, scope);
         } else {
             self.sessions.put(session);
         }
     }
 
-    fn answer_fetch(
+    fn complete_fetch(
         &mut self,
         partitions: &mut Partitions,
         job: FetchJob,
         mut session: FetchSession,
-        pass: Pass,
+        pass: ReadPass,
         scope: &mut Scope<'_>,
     ) {
         let (mut response, unknown_topics) = pass.into_response(&job);
@@ -188,7 +202,7 @@ impl Reads {
         if throttled.is_zero() {
             for topic in &response.responses[unknown_topics..] {
                 for data in &topic.partitions {
-                    session.tell(&(topic.topic_id, data.partition_index), data);
+                    session.record_response(&(topic.topic_id, data.partition_index), data);
                 }
             }
         } else {
@@ -208,12 +222,12 @@ impl Reads {
         defects: &DefectSet,
         scope: &mut Scope<'_>,
     ) -> Duration {
-        let Some(client_id) = &job.metered else { return Duration::ZERO };
+        let Some(client_id) = &job.quota_client_id else { return Duration::ZERO };
         let bytes = wire::size_of(response, job.to.api_version);
         let charged = if defects.has(Defect::FetchQuotaInBits) { bytes * 8 } else { bytes };
         let quotas = &scope.image.client_quotas;
         let throttle_time = self.consumer_quota.record_if_sent(client_id, charged, quotas, scope.now);
-        scope.out.fact(self.consumer_quota.observation(client_id, bytes, throttle_time));
+        scope.out.emit(self.consumer_quota.observation(client_id, bytes, throttle_time));
         throttle_time
     }
 
@@ -222,7 +236,7 @@ impl Reads {
     fn session_of(
         &mut self,
         partitions: &mut Partitions,
-        reader: Reader,
+        reader: FetchSender,
         request: FetchRequest,
         scope: &mut Scope<'_>,
     ) -> Result<FetchSession, ErrorCode> {
@@ -237,7 +251,7 @@ impl Reads {
             session.epoch = next_epoch(epoch);
             session
         } else {
-            let former = self.sessions.get(id).filter(|session| session.is_kept).map(|session| session.id);
+            let former = self.sessions.get(id).filter(|session| session.is_cached).map(|session| session.id);
             if let Some(mut former) = former.and_then(|id| self.sessions.take(id)) {
                 self.drop_waiting(&mut former, scope.out);
                 self.end_session(partitions, former);
@@ -247,26 +261,26 @@ impl Reads {
         for topic in request.forgotten_topics_data {
             for key in topic.partitions.into_iter().map(|number| (topic.topic_id, number)) {
                 mark_dirty(partitions, &mut session, &key);
-                self.sessions.forget(&mut session, &key);
+                self.sessions.remove_partition(&mut session, &key);
             }
         }
         for topic in request.topics {
-            for asked in topic.partitions {
-                let key = (topic.topic_id, asked.partition);
+            for requested in topic.partitions {
+                let key = (topic.topic_id, requested.partition);
                 mark_dirty(partitions, &mut session, &key);
-                self.sessions.ask(&mut session, key, asked);
+                self.sessions.update_partition(&mut session, key, requested);
             }
         }
         session.rack = request.rack_id;
         session.used_at = scope.now;
         if is_reported_epoch(epoch) {
-            state(&session, epoch, scope.image, scope.out);
+            emit_session(&session, epoch, scope.image, scope.out);
         }
         Ok(session)
     }
 
     fn take_session(&mut self, id: SessionId, epoch: i32) -> Result<FetchSession, ErrorCode> {
-        match self.sessions.get(id).filter(|session| session.is_kept) {
+        match self.sessions.get(id).filter(|session| session.is_cached) {
             None => Err(ErrorCode::FetchSessionIdNotFound),
             Some(session) if session.epoch != epoch => Err(ErrorCode::InvalidFetchSessionEpoch),
             Some(_) => self.sessions.take(id).ok_or(ErrorCode::FetchSessionIdNotFound),
@@ -297,17 +311,17 @@ impl Reads {
             self.end_session(partitions, session);
             return NO_SESSION;
         }
-        if wants_session && !session.is_kept {
+        if wants_session && !session.is_cached {
             let slots = usize::try_from(partitions.config().fetch_session_cache_slots).unwrap_or(0);
             if let Ok(evicted) = self.sessions.try_evict(&session, slots, now) {
                 if let Some(evicted) = evicted.and_then(|id| self.sessions.take(id)) {
                     self.end_session(partitions, evicted);
                 }
-                self.sessions.keep(&mut session);
+                self.sessions.cache(&mut session);
             }
         }
         let id = session.response_id();
-        if session.is_kept {
+        if session.is_cached {
             self.sessions.put(session)
         } else {
             self.end_session(partitions, session)
@@ -331,13 +345,13 @@ impl Reads {
 /// Makes the fetch session read a partition again. If it was being skipped as unchanged and the leader epoch
 /// is unchanged, records that the follower was caught up as of the session's last fetch.
 fn mark_dirty(partitions: &mut Partitions, session: &mut FetchSession, key: &PartitionKey) {
-    let (Some(epoch), Reader::Follower { id, broker_epoch }) = (session.mark_dirty(key), session.reader)
+    let (Some(epoch), FetchSender::Follower { id, broker_epoch }) = (session.mark_dirty(key), session.reader)
     else {
         return;
     };
     let partition = partitions.get_mut(key).filter(|partition| partition.leader_epoch() == epoch);
-    if let (Some(partition), Some(asked)) = (partition, session.asked(key)) {
-        partition.follower_was_caught_up(id, broker_epoch, asked.fetch_offset, session.used_at);
+    if let (Some(partition), Some(requested)) = (partition, session.requested(key)) {
+        partition.follower_was_caught_up(id, broker_epoch, requested.fetch_offset, session.used_at);
     }
 }
 
@@ -348,18 +362,18 @@ fn mark_all_dirty(partitions: &mut Partitions, session: &mut FetchSession) {
 }
 
 /// Emits an event with the leader's view of the partitions in a follower's fetch session (P-18).
-fn state(session: &FetchSession, session_epoch: i32, image: &MetadataImage, out: &mut Outbox) {
-    let Reader::Follower { id: peer, .. } = session.reader else { return };
-    let partitions = session.partitions().map(|((topic_id, number), asked)| {
+fn emit_session(session: &FetchSession, session_epoch: i32, image: &MetadataImage, out: &mut Outbox) {
+    let FetchSender::Follower { id: peer, .. } = session.reader else { return };
+    let partitions = session.partitions().map(|((topic_id, number), requested)| {
         let name = image.topic(topic_id).map_or_else(|| "?".into(), |topic| topic.name.clone());
         let log = LogId { partition: TopicPartition::new(name, *number), topic_id: *topic_id };
         FetchSessionPartition {
             log,
-            fetch_offset: asked.fetch_offset,
-            leader_epoch: asked.current_leader_epoch,
+            fetch_offset: requested.fetch_offset,
+            leader_epoch: requested.current_leader_epoch,
         }
     });
-    out.fact(Observation::FetchSessionPartitions {
+    out.emit(Observation::FetchSessionPartitions {
         peer,
         session_id: session.id,
         session_epoch,

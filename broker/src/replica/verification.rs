@@ -20,7 +20,7 @@ use crate::wire::messages::ProduceRequest;
 /// The verification guard: the offset of the producer's last marker when verification started. If another
 /// marker has been appended since, the verified transaction has already ended (KAFKA-14884).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Guard(Option<Offset>);
+pub struct VerificationGuard(Option<Offset>);
 
 /// A partition in which a producer is about to open a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,11 +32,11 @@ pub struct Verification {
     /// The producer id and epoch.
     pub producer: (ProducerId, ProducerEpoch),
     /// The guard that must still match when the batch is appended.
-    pub guard: Guard,
+    pub guard: VerificationGuard,
 }
 
 /// The coordinator's result for each [`Verification`].
-pub type VerificationResults = VecMap<PartitionKey, Result<Guard, ErrorCode>>;
+pub type VerificationResults = VecMap<PartitionKey, Result<VerificationGuard, ErrorCode>>;
 
 /// Returns the verifications that a Produce request needs before it can be appended.
 pub(super) fn verifications(
@@ -79,9 +79,13 @@ pub(super) fn verification_of(
 }
 
 /// Returns the current guard: the offset of the producer's last marker in the partition.
-pub(super) fn guard(partitions: &Partitions, key: &PartitionKey, producer_id: ProducerId) -> Guard {
+pub(super) fn guard(
+    partitions: &Partitions,
+    key: &PartitionKey,
+    producer_id: ProducerId,
+) -> VerificationGuard {
     let log = partitions.get(key).map(|partition| &partition.log);
-    Guard(log.and_then(|log| log.transactions().last_marker(producer_id)))
+    VerificationGuard(log.and_then(|log| log.transactions().last_marker(producer_id)))
 }
 
 /// Checks that the records need no verification or have passed it. Fails with the coordinator's error, or

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use regex::Regex;
 
 use super::metadata::TransactionMetadata;
-use super::service::{Scope, TransactionCoordinator};
+use super::service::{CoordinatorContext, TransactionCoordinator};
 use super::state::TransactionState;
 use crate::wire::messages::describe_transactions_response::{TopicData, TransactionState as Described};
 use crate::wire::messages::list_transactions_response::TransactionState as Listed;
@@ -23,14 +23,18 @@ impl TransactionCoordinator {
     /// Handles ListTransactions: returns the transactional ids that this broker coordinates, filtered by
     /// producer id, state, transaction duration (KIP-994) and id pattern (KIP-1152). An invalid pattern gives
     /// INVALID_REGULAR_EXPRESSION.
-    pub fn list(&self, request: &ListTransactionsRequest, scope: &Scope<'_>) -> ListTransactionsResponse {
+    pub fn list(
+        &self,
+        request: &ListTransactionsRequest,
+        context: &CoordinatorContext<'_>,
+    ) -> ListTransactionsResponse {
         let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
         let Ok(pattern) = pattern.map(|pattern| Regex::new(&format!("^(?:{pattern})$"))).transpose() else {
             let error = ErrorCode::InvalidRegularExpression.code();
             return ListTransactionsResponse::default().with_error_code(error);
         };
         let unknown = request.state_filters.iter().filter(|name| !TransactionState::is_name(name));
-        let oldest_ms = scope.now.as_unix_ms() - request.duration_filter.max(0);
+        let oldest_ms = context.now.as_unix_ms() - request.duration_filter.max(0);
         let is_wanted = |id: &str, value: &TransactionMetadata| {
             let (ids, states) = (&request.producer_id_filters, &request.state_filters);
             (ids.is_empty() || ids.iter().any(|id| *id == value.producer.id))
@@ -55,24 +59,24 @@ impl TransactionCoordinator {
     pub fn describe(
         &self,
         request: &DescribeTransactionsRequest,
-        scope: &Scope<'_>,
+        context: &CoordinatorContext<'_>,
     ) -> DescribeTransactionsResponse {
         let described = request.transactional_ids.iter().map(|id| {
-            let answer = Described::default().with_transactional_id(id.clone());
-            let found = self.coordinator_partition(id, scope.image).and_then(|coordinator_partition| {
+            let response = Described::default().with_transactional_id(id.clone());
+            let found = self.coordinator_partition(id, context.image).and_then(|coordinator_partition| {
                 let transactions = &self.runtime.shard(coordinator_partition)?.committed.transactions;
                 transactions.get(id.as_str()).ok_or(ErrorCode::TransactionalIdNotFound)
             });
             match found {
-                Err(error) => answer.with_error_code(error.code()),
-                Ok(value) => describe(answer, value),
+                Err(error) => response.with_error_code(error.code()),
+                Ok(value) => describe(response, value),
             }
         });
         DescribeTransactionsResponse::default().with_transaction_states(described.collect())
     }
 }
 
-fn describe(answer: Described, value: &Arc<TransactionMetadata>) -> Described {
+fn describe(response: Described, value: &Arc<TransactionMetadata>) -> Described {
     let mut topics: Vec<TopicData> = Vec::new();
     for partition in &value.partitions {
         match topics.last_mut().filter(|last| **last.topic == *partition.topic) {
@@ -84,7 +88,7 @@ fn describe(answer: Described, value: &Arc<TransactionMetadata>) -> Described {
             ),
         }
     }
-    answer
+    response
         .with_producer_id(value.producer.id.into())
         .with_producer_epoch(value.producer.epoch)
         .with_transaction_state(text(value.state.name()))

@@ -20,7 +20,7 @@ use crate::wire::messages::{TopicName, WriteTxnMarkersRequest};
 use crate::wire::{ErrorCode, NO_ERROR, Response, StrBytes};
 
 /// The backoff after a failed WriteTxnMarkers request or a failed append.
-const RETRY: Duration = Duration::from_millis(50);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// A transaction in `PrepareCommit` or `PrepareAbort` whose markers are being written.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ struct PreparedTransaction {
     is_commit: bool,
     /// The partitions that have not acknowledged the marker, each with the broker to which a request is in
     /// flight, if any.
-    left: VecMap<TopicPartition, Option<NodeId>>,
+    unacknowledged: VecMap<TopicPartition, Option<NodeId>>,
     /// The earliest time to retry writing the `Complete*` record after a failed append.
     retry_at: Instant,
 }
@@ -41,23 +41,23 @@ struct PreparedTransaction {
 #[derive(Debug)]
 enum Channel {
     /// A request with the markers of these transactions is in flight.
-    Busy { call: u64, told: Vec<Arc<str>> },
+    InFlight { call: u64, transactional_ids: Vec<Arc<str>> },
     /// The channel is backing off after a failure.
-    Paused { until: Instant },
+    BackingOff { until: Instant },
 }
 
 /// All transaction markers that this coordinator still has to write.
 #[derive(Debug)]
-pub(super) struct Markers {
+pub(super) struct MarkerChannelManager {
     request_timeout: Duration,
-    decided: VecMap<Arc<str>, PreparedTransaction>,
+    prepared: VecMap<Arc<str>, PreparedTransaction>,
     channels: VecMap<NodeId, Channel>,
     last_call: u64,
     /// Whether a transaction was prepared or a WriteTxnMarkers request completed since markers were last
     /// sent.
-    has_news: bool,
+    is_dirty: bool,
     /// The metadata log offset that was applied when markers were last sent.
-    seen: Offset,
+    metadata_offset: Offset,
 }
 
 fn registration<'a>(
@@ -67,100 +67,116 @@ fn registration<'a>(
     image.topic_by_name(&partition.topic)?.partitions.get(&partition.partition)
 }
 
-impl Markers {
+impl MarkerChannelManager {
     /// Creates the state with no pending markers.
     pub(super) fn new(request_timeout: Duration) -> Self {
-        let (decided, channels) = (VecMap::new(), VecMap::new());
-        Markers { request_timeout, decided, channels, last_call: 0, has_news: false, seen: 0 }
+        let (prepared, channels) = (VecMap::new(), VecMap::new());
+        MarkerChannelManager {
+            request_timeout,
+            prepared,
+            channels,
+            last_call: 0,
+            is_dirty: false,
+            metadata_offset: 0,
+        }
     }
 
     /// Queues the markers of a transaction whose `Prepare*` record is committed.
-    pub(super) fn decided(
+    pub(super) fn prepared(
         &mut self,
         coordinator_partition: i32,
         id: Arc<str>,
         transaction: &TransactionMetadata,
         coordinator_epoch: LeaderEpoch,
     ) {
-        let decided = PreparedTransaction {
+        let prepared = PreparedTransaction {
             coordinator_partition,
             coordinator_epoch,
             producer: transaction.producer,
             is_commit: transaction.state == TransactionState::PrepareCommit,
-            left: transaction.partitions.iter().map(|partition| (partition.clone(), None)).collect(),
+            unacknowledged: transaction
+                .partitions
+                .iter()
+                .map(|partition| (partition.clone(), None))
+                .collect(),
             retry_at: Instant::ZERO,
         };
-        self.decided.insert(id, decided);
-        self.has_news = true;
+        self.prepared.insert(id, prepared);
+        self.is_dirty = true;
     }
 
     /// Drops the pending markers of a `__transaction_state` partition that this broker no longer leads.
-    pub(super) fn resigned(&mut self, coordinator_partition: i32) {
-        self.decided.retain(|_, decided| decided.coordinator_partition != coordinator_partition);
+    pub(super) fn on_resignation(&mut self, coordinator_partition: i32) {
+        self.prepared.retain(|_, prepared| prepared.coordinator_partition != coordinator_partition);
     }
 
     /// Returns whether there may be markers to send or transactions to complete now.
     pub(super) fn is_due(&self, image: &MetadataImage, now: Instant) -> bool {
-        !self.decided.is_empty()
-            && (self.has_news
-                || self.seen != image.applied_offset
+        !self.prepared.is_empty()
+            && (self.is_dirty
+                || self.metadata_offset != image.applied_offset
                 || self.next_deadline().is_some_and(|at| at <= now))
     }
 
     /// Returns the time at which the next backoff ends.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let channels = self.channels.values().filter_map(|channel| match channel {
-            Channel::Busy { .. } => None,
-            Channel::Paused { until } => Some(*until),
+            Channel::InFlight { .. } => None,
+            Channel::BackingOff { until } => Some(*until),
         });
-        let retries = self.decided.values().map(|decided| decided.retry_at).filter(|at| *at > Instant::ZERO);
-        channels.chain(retries).min().filter(|_| !self.decided.is_empty())
+        let retries =
+            self.prepared.values().map(|prepared| prepared.retry_at).filter(|at| *at > Instant::ZERO);
+        channels.chain(retries).min().filter(|_| !self.prepared.is_empty())
     }
 
     /// Returns the transactions whose partitions have all acknowledged the marker or been deleted, each with
     /// its `__transaction_state` partition.
     pub(super) fn acknowledged(&mut self, image: &MetadataImage, now: Instant) -> Vec<(i32, Arc<str>)> {
-        for decided in self.decided.values_mut() {
-            decided.left.retain(|partition, _| registration(image, partition).is_some());
+        for prepared in self.prepared.values_mut() {
+            prepared.unacknowledged.retain(|partition, _| registration(image, partition).is_some());
         }
-        let done =
-            self.decided.iter().filter(|(_, decided)| decided.left.is_empty() && decided.retry_at <= now);
-        done.map(|(id, decided)| (decided.coordinator_partition, id.clone())).collect()
+        let done = self
+            .prepared
+            .iter()
+            .filter(|(_, prepared)| prepared.unacknowledged.is_empty() && prepared.retry_at <= now);
+        done.map(|(id, prepared)| (prepared.coordinator_partition, id.clone())).collect()
     }
 
     /// Finishes a transaction whose `Complete*` record was appended, or schedules a retry if `is_written` is
     /// false.
     pub(super) fn completed(&mut self, id: &str, is_written: bool, now: Instant) {
         if is_written {
-            self.decided.remove(id);
-        } else if let Some(decided) = self.decided.get_mut(id) {
-            decided.retry_at = now + RETRY;
+            self.prepared.remove(id);
+        } else if let Some(prepared) = self.prepared.get_mut(id) {
+            prepared.retry_at = now + RETRY_BACKOFF;
         }
     }
 
     /// Sends the pending markers to each partition leader that has no request in flight and is not in
     /// backoff.
     pub(super) fn send(&mut self, image: &MetadataImage, now: Instant, out: &mut Outbox) {
-        (self.has_news, self.seen) = (false, image.applied_offset);
-        self.channels.retain(|_, channel| !matches!(channel, Channel::Paused { until } if *until <= now));
+        (self.is_dirty, self.metadata_offset) = (false, image.applied_offset);
+        self.channels.retain(|_, channel| !matches!(channel, Channel::BackingOff { until } if *until <= now));
         let mut requests: VecMap<NodeId, Vec<(Arc<str>, WritableTxnMarker)>> = VecMap::new();
-        for (id, decided) in &mut self.decided {
-            let mut shares: VecMap<NodeId, VecSet<TopicPartition>> = VecMap::new();
-            for (partition, asked) in decided.left.iter_mut().filter(|(_, asked)| asked.is_none()) {
+        for (id, prepared) in &mut self.prepared {
+            let mut by_leader: VecMap<NodeId, VecSet<TopicPartition>> = VecMap::new();
+            for (partition, in_flight_to) in
+                prepared.unacknowledged.iter_mut().filter(|(_, in_flight_to)| in_flight_to.is_none())
+            {
                 let leader = registration(image, partition).and_then(|registration| registration.leader);
                 if let Some(leader) = leader.filter(|leader| !self.channels.contains_key(leader)) {
-                    *asked = Some(leader);
-                    shares.entry(leader).or_default().insert(partition.clone());
+                    *in_flight_to = Some(leader);
+                    by_leader.entry(leader).or_default().insert(partition.clone());
                 }
             }
-            for (leader, share) in shares {
-                requests.entry(leader).or_default().push((id.clone(), decided.marker(&share)));
+            for (leader, partitions) in by_leader {
+                requests.entry(leader).or_default().push((id.clone(), prepared.marker(&partitions)));
             }
         }
         for (to, markers) in requests {
-            let (told, markers) = markers.into_iter().unzip();
+            let (transactional_ids, markers) = markers.into_iter().unzip();
             self.last_call += 1;
-            self.channels.insert(to, Channel::Busy { call: self.last_call, told });
+            self.channels.insert(to, Channel::InFlight { call: self.last_call, transactional_ids });
             out.call(Call {
                 caller: Caller::TransactionMarkers,
                 id: self.last_call,
@@ -174,26 +190,28 @@ impl Markers {
 
     /// Handles the response to a WriteTxnMarkers request, or its failure.
     pub(super) fn handle_result(&mut self, call: u64, from: NodeId, result: CallResult, now: Instant) {
-        let Some(Channel::Busy { call: last, told }) = self.channels.get_mut(&from) else { return };
+        let Some(Channel::InFlight { call: last, transactional_ids }) = self.channels.get_mut(&from) else {
+            return;
+        };
         if *last != call {
             return;
         }
-        let told = std::mem::take(told);
+        let transactional_ids = std::mem::take(transactional_ids);
         self.channels.remove(&from);
-        self.has_news = true;
-        let answers = match result {
+        self.is_dirty = true;
+        let responses = match result {
             Ok(Response::WriteTxnMarkers(response)) => response.markers,
             _ => Vec::new(),
         };
-        for id in told {
-            let Some(decided) = self.decided.get_mut(&id) else { continue };
-            match decided.heard(from, &answers) {
+        for id in transactional_ids {
+            let Some(prepared) = self.prepared.get_mut(&id) else { continue };
+            match prepared.apply_response(from, &responses) {
                 MarkerResult::Written => {}
                 MarkerResult::NotWritten => {
-                    self.channels.insert(from, Channel::Paused { until: now + RETRY });
+                    self.channels.insert(from, Channel::BackingOff { until: now + RETRY_BACKOFF });
                 }
                 MarkerResult::Fenced => {
-                    self.decided.remove(&id);
+                    self.prepared.remove(&id);
                 }
             }
         }
@@ -232,30 +250,30 @@ impl PreparedTransaction {
     }
 
     /// Applies a broker's response to the partitions whose markers were sent to it.
-    fn heard(&mut self, from: NodeId, answers: &[WritableTxnMarkerResult]) -> MarkerResult {
-        let own = answers.iter().filter(|answer| answer.producer_id == self.producer.id);
+    fn apply_response(&mut self, from: NodeId, responses: &[WritableTxnMarkerResult]) -> MarkerResult {
+        let own = responses.iter().filter(|response| response.producer_id == self.producer.id);
         let errors: VecMap<(&str, i32), i16> = own
-            .flat_map(|answer| &answer.topics)
+            .flat_map(|response| &response.topics)
             .flat_map(|topic| topic.partitions.iter().map(move |result| (&**topic.name, result)))
             .map(|(topic, result)| ((topic, result.partition_index), result.error_code))
             .collect();
-        let mut heard = MarkerResult::Written;
+        let mut outcome = MarkerResult::Written;
         let fenced = [ErrorCode::TransactionCoordinatorFenced, ErrorCode::InvalidProducerEpoch];
-        self.left.retain(|TopicPartition { topic, partition }, asked| {
-            if *asked != Some(from) {
+        self.unacknowledged.retain(|TopicPartition { topic, partition }, in_flight_to| {
+            if *in_flight_to != Some(from) {
                 return true;
             }
-            *asked = None;
+            *in_flight_to = None;
             match errors.get(&(&**topic, *partition)) {
                 Some(&NO_ERROR) => return false,
                 Some(code) if fenced.iter().any(|error| error.code() == *code) => {
-                    heard = MarkerResult::Fenced
+                    outcome = MarkerResult::Fenced
                 }
-                _ if matches!(heard, MarkerResult::Fenced) => {}
-                _ => heard = MarkerResult::NotWritten,
+                _ if matches!(outcome, MarkerResult::Fenced) => {}
+                _ => outcome = MarkerResult::NotWritten,
             }
             true
         });
-        heard
+        outcome
     }
 }

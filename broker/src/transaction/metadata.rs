@@ -67,7 +67,7 @@ impl TransactionMetadata {
     }
 
     /// Returns a copy in another state. The caller must have checked that the transition is legal.
-    pub(super) fn to(&self, state: TransactionState, now_ms: i64) -> Self {
+    pub(super) fn transition_to(&self, state: TransactionState, now_ms: i64) -> Self {
         invariant!(
             state.may_follow(self.state),
             "illegal transaction state transition from {:?} to {state:?}",
@@ -78,14 +78,14 @@ impl TransactionMetadata {
 
     /// Returns the metadata after an InitProducerId. `expected` is the producer's current id and epoch if it
     /// re-initialises after an error (KIP-360). If a transaction is open, the result is
-    /// [`TransactionMetadata::fenced`] and the producer must retry. `new_id` is called if the epoch is
+    /// [`TransactionMetadata::prepare_fence`] and the producer must retry. `new_id` is called if the epoch is
     /// exhausted.
     ///
     /// # Errors
     ///
     /// PRODUCER_FENCED, CONCURRENT_TRANSACTIONS while the last transaction is completing, or the error of
     /// `new_id`.
-    pub fn init(
+    pub fn prepare_init(
         &self,
         expected: Option<ProducerIdAndEpoch>,
         timeout_ms: i32,
@@ -98,7 +98,7 @@ impl TransactionMetadata {
         match self.state {
             PrepareCommit | PrepareAbort | Dead => return Err(ErrorCode::ConcurrentTransactions),
             // The expected epoch is not checked here, as in Kafka.
-            Ongoing => return Ok(self.fenced(now_ms)),
+            Ongoing => return Ok(self.prepare_fence(now_ms)),
             Empty | CompleteCommit | CompleteAbort => {}
         }
         let (producer, previous) = match expected {
@@ -109,7 +109,7 @@ impl TransactionMetadata {
             Some(_) => return Err(ErrorCode::ProducerFenced),
         };
         let (partitions, start_ms) = (VecSet::new(), NEVER_MS);
-        let empty = self.to(Empty, now_ms);
+        let empty = self.transition_to(Empty, now_ms);
         Ok(TransactionMetadata { producer, previous, timeout_ms, partitions, start_ms, ..empty })
     }
 
@@ -126,10 +126,10 @@ impl TransactionMetadata {
 
     /// Returns the metadata that aborts the open transaction with a bumped epoch. No producer is ever given
     /// that epoch, so the transaction's producer is fenced (KAFKA-6119).
-    pub fn fenced(&self, now_ms: i64) -> Self {
+    pub fn prepare_fence(&self, now_ms: i64) -> Self {
         let ProducerIdAndEpoch { id, epoch } = self.producer;
         let producer = ProducerIdAndEpoch { id, epoch: epoch.saturating_add(1) };
-        TransactionMetadata { producer, previous: NO_PRODUCER, ..self.to(PrepareAbort, now_ms) }
+        TransactionMetadata { producer, previous: NO_PRODUCER, ..self.transition_to(PrepareAbort, now_ms) }
     }
 
     /// Checks that `producer` is the current producer id and epoch.
@@ -166,7 +166,7 @@ impl TransactionMetadata {
             Empty | CompleteCommit | CompleteAbort => now_ms,
         };
         let partitions = self.partitions.union(partitions).cloned().collect();
-        Ok(Some(TransactionMetadata { partitions, start_ms, ..self.to(Ongoing, now_ms) }))
+        Ok(Some(TransactionMetadata { partitions, start_ms, ..self.transition_to(Ongoing, now_ms) }))
     }
 
     /// Returns the metadata after an EndTxn: `PrepareCommit` or `PrepareAbort`, which fixes the outcome.
@@ -176,7 +176,7 @@ impl TransactionMetadata {
     ///
     /// INVALID_PRODUCER_ID_MAPPING; PRODUCER_FENCED; CONCURRENT_TRANSACTIONS while the same outcome is being
     /// completed; INVALID_TXN_STATE if there is no transaction or it has the opposite outcome.
-    pub fn ended(
+    pub fn prepare_end(
         &self,
         producer: ProducerIdAndEpoch,
         is_commit: bool,
@@ -184,8 +184,8 @@ impl TransactionMetadata {
     ) -> Result<Option<Self>, ErrorCode> {
         self.check(producer)?;
         match (self.state, is_commit) {
-            (Ongoing, true) => Ok(Some(self.to(PrepareCommit, now_ms))),
-            (Ongoing, false) => Ok(Some(self.to(PrepareAbort, now_ms))),
+            (Ongoing, true) => Ok(Some(self.transition_to(PrepareCommit, now_ms))),
+            (Ongoing, false) => Ok(Some(self.transition_to(PrepareAbort, now_ms))),
             (CompleteCommit, true) | (CompleteAbort, false) => Ok(None),
             (PrepareCommit, true) | (PrepareAbort, false) => Err(ErrorCode::ConcurrentTransactions),
             _ => Err(ErrorCode::InvalidTxnState),
@@ -193,15 +193,15 @@ impl TransactionMetadata {
     }
 
     /// Returns the metadata in `CompleteCommit` or `CompleteAbort`, for when every partition has its marker.
-    pub fn completed(&self, now_ms: i64) -> Self {
+    pub fn prepare_complete(&self, now_ms: i64) -> Self {
         let state = if self.state == PrepareCommit { CompleteCommit } else { CompleteAbort };
         let producer = self.next_id.map_or(self.producer, |id| ProducerIdAndEpoch { id, epoch: 0 });
         let (partitions, next_id) = (VecSet::new(), None);
-        TransactionMetadata { producer, partitions, next_id, ..self.to(state, now_ms) }
+        TransactionMetadata { producer, partitions, next_id, ..self.transition_to(state, now_ms) }
     }
 
     /// Returns whether the transaction has been open for longer than its timeout.
-    pub fn is_overdue(&self, now_ms: i64) -> bool {
+    pub fn is_timed_out(&self, now_ms: i64) -> bool {
         self.state == Ongoing && self.start_ms.saturating_add(self.timeout_ms.into()) < now_ms
     }
 

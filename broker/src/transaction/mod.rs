@@ -16,8 +16,8 @@
 //! |---|---|
 //! | [`TransactionCoordinator`] (`service.rs`) | entry point: elections, completion of committed changes, timers |
 //! | `requests.rs` | InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn |
-//! | `bumping.rs` | EndTxn at `transaction.version` 2, which bumps the producer epoch (KIP-890) |
-//! | `leaders.rs` | transaction verification requests from partition leaders (KIP-890) |
+//! | `epoch_bump.rs` | EndTxn at `transaction.version` 2, which bumps the producer epoch (KIP-890) |
+//! | `verification.rs` | transaction verification requests from partition leaders (KIP-890) |
 //! | `admin.rs` | ListTransactions, DescribeTransactions |
 //! | [`TransactionMetadata`] (`metadata.rs`) | the state of one transactional id, and its transitions |
 //! | [`TransactionState`] (`state.rs`) | the legal state transitions (TXN-1) |
@@ -34,8 +34,7 @@
 //! was exhausted by the transaction being completed.
 
 mod admin;
-mod bumping;
-mod leaders;
+mod epoch_bump;
 mod markers;
 mod metadata;
 mod record;
@@ -44,8 +43,9 @@ mod service;
 mod state;
 #[cfg(test)]
 mod tests;
+mod verification;
 
 pub use metadata::{ProducerIdAndEpoch, TransactionMetadata};
 pub use record::{TransactionRecord, TransactionShard};
-pub use service::{Scope, TRANSACTION_STATE_TOPIC, TransactionCoordinator};
+pub use service::{CoordinatorContext, TRANSACTION_STATE_TOPIC, TransactionCoordinator};
 pub use state::TransactionState;

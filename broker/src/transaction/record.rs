@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::metadata::{NO_PRODUCER, ProducerIdAndEpoch, TransactionMetadata};
 use super::state::TransactionState;
 use crate::collections::VecMap;
-use crate::coordinator::{Shard, Unreadable};
+use crate::coordinator::{Shard, ShardLoadError};
 use crate::ids::{ProducerEpoch, ProducerId, TopicPartition};
 use crate::records::{self, coded, coordinator_records, record};
 
@@ -66,7 +66,7 @@ impl Shard for TransactionShard {
         records::encode(&Stored::Transaction { id: record.id.clone(), value })
     }
 
-    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionRecord>, Unreadable> {
+    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionRecord>, ShardLoadError> {
         let record = records::decode(key, value)?;
         Ok(record.map(|Stored::Transaction { id, value }| TransactionRecord {
             id,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::metadata::{ProducerIdAndEpoch, TransactionMetadata};
-use super::service::{Client, Scope, TransactionCoordinator};
+use super::service::{CoordinatorContext, PendingResponse, TransactionCoordinator};
 use super::state::TransactionState;
 use crate::collections::VecSet;
 use crate::group::{OFFSETS_TOPIC, partition_of};
@@ -24,14 +24,14 @@ const LEADERS_VERSION: i16 = 4;
 const BUMPING_VERSION: i16 = 5;
 
 /// Returns whether the request's version supports the PRODUCER_FENCED error (KIP-588).
-fn knows_fencing(to: ReplyTo) -> bool {
+fn supports_producer_fenced(to: ReplyTo) -> bool {
     to.api_version >= if to.api_key == ApiKey::InitProducerId { 4 } else { 2 }
 }
 
 /// Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for request versions that do not support it.
-fn refusal(to: ReplyTo, error: ErrorCode) -> ErrorCode {
+fn error_for_version(to: ReplyTo, error: ErrorCode) -> ErrorCode {
     match error {
-        ErrorCode::ProducerFenced if !knows_fencing(to) => ErrorCode::InvalidProducerEpoch,
+        ErrorCode::ProducerFenced if !supports_producer_fenced(to) => ErrorCode::InvalidProducerEpoch,
         other => other,
     }
 }
@@ -62,11 +62,17 @@ pub(super) fn add_partitions_failed(response: Response, error: ErrorCode) -> Res
 impl TransactionCoordinator {
     /// Handles InitProducerId for a transactional id, fencing any earlier producer (TXN-3). The response may
     /// carry INVALID_REQUEST, INVALID_TRANSACTION_TIMEOUT, COORDINATOR_LOAD_IN_PROGRESS while no new producer
-    /// id is available, or an error from [`TransactionMetadata::init`].
-    pub fn init_producer_id(&mut self, to: ReplyTo, request: &InitProducerIdRequest, scope: &mut Scope<'_>) {
-        let client = Client { to, done: InitProducerIdResponse::default().into(), failed: init_failed };
-        match self.initialized(request, scope) {
-            Err(error) => self.refuse(client, error, scope),
+    /// id is available, or an error from [`TransactionMetadata::prepare_init`].
+    pub fn init_producer_id(
+        &mut self,
+        to: ReplyTo,
+        request: &InitProducerIdRequest,
+        context: &mut CoordinatorContext<'_>,
+    ) {
+        let client =
+            PendingResponse { to, response: InitProducerIdResponse::default().into(), on_error: init_failed };
+        match self.prepare_init(request, context) {
+            Err(error) => self.reject(client, error, context),
             Ok((coordinator_partition, id, value)) => {
                 let done = match value.state {
                     TransactionState::Empty => InitProducerIdResponse::default()
@@ -74,17 +80,23 @@ impl TransactionCoordinator {
                         .with_producer_epoch(value.producer.epoch)
                         .into(),
                     // An open transaction must be aborted first, so the client has to retry.
-                    _ => init_failed(client.done, ErrorCode::ConcurrentTransactions),
+                    _ => init_failed(client.response, ErrorCode::ConcurrentTransactions),
                 };
-                self.write(coordinator_partition, id, Some(value), Some(Client { done, ..client }), scope);
+                self.write(
+                    coordinator_partition,
+                    id,
+                    Some(value),
+                    Some(PendingResponse { response: done, ..client }),
+                    context,
+                );
             }
         }
     }
 
-    fn initialized(
+    fn prepare_init(
         &self,
         request: &InitProducerIdRequest,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
     ) -> Result<(i32, Arc<str>, TransactionMetadata), ErrorCode> {
         let id: Arc<str> = Arc::from(request.transactional_id.as_deref().map_or("", |id| id.as_str()));
         let expected = match (request.producer_id.0, request.producer_epoch) {
@@ -96,11 +108,11 @@ impl TransactionCoordinator {
         if !(1..=self.config.transaction_max_timeout_ms).contains(&timeout_ms) && !id.is_empty() {
             return Err(ErrorCode::InvalidTransactionTimeout);
         }
-        let (coordinator_partition, known) = self.find(&id, scope.image)?;
-        let now_ms = scope.now.as_unix_ms();
-        let mut new_id = || (scope.new_producer_id)().ok_or(ErrorCode::CoordinatorLoadInProgress);
+        let (coordinator_partition, known) = self.find(&id, context.image)?;
+        let now_ms = context.now.as_unix_ms();
+        let mut new_id = || (context.new_producer_id)().ok_or(ErrorCode::CoordinatorLoadInProgress);
         let value = match known {
-            Some(known) => known.init(expected, timeout_ms, now_ms, new_id)?,
+            Some(known) => known.prepare_init(expected, timeout_ms, now_ms, new_id)?,
             None => TransactionMetadata::new(new_id()?, timeout_ms, now_ms),
         };
         Ok((coordinator_partition, id, value))
@@ -113,17 +125,17 @@ impl TransactionCoordinator {
         &mut self,
         to: ReplyTo,
         request: &AddPartitionsToTxnRequest,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
     ) {
         if to.api_version >= LEADERS_VERSION {
-            return self.add_for_leader(to, request, scope);
+            return self.add_for_leader(to, request, context);
         }
         let mut partitions = VecSet::new();
         let mut is_known = true;
         let mut results = Vec::new();
         for topic in &request.v3_and_below_topics {
             let (name, image): (Arc<str>, _) =
-                (Arc::from(topic.name.as_str()), scope.image.topic_by_name(&topic.name));
+                (Arc::from(topic.name.as_str()), context.image.topic_by_name(&topic.name));
             let result = |&partition: &i32| {
                 partitions.insert(TopicPartition::new(name.clone(), partition));
                 let exists = image.is_some_and(|topic| topic.partitions.contains_key(&partition));
@@ -146,49 +158,57 @@ impl TransactionCoordinator {
         }
         let mut response = AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(results);
         if !is_known {
-            return scope.out.reply(to, response);
+            return context.out.reply(to, response);
         }
         let results = response.results_by_topic_v3_and_below.iter_mut();
         results
             .flat_map(|topic| &mut topic.results_by_partition)
             .for_each(|result| result.partition_error_code = NO_ERROR);
-        let client = Client { to, done: response.into(), failed: add_partitions_failed };
+        let client = PendingResponse { to, response: response.into(), on_error: add_partitions_failed };
         let producer = ProducerIdAndEpoch {
             id: request.v3_and_below_producer_id.0,
             epoch: request.v3_and_below_producer_epoch,
         };
-        self.change(&request.v3_and_below_transactional_id, client, scope, |value, now_ms| {
+        self.change(&request.v3_and_below_transactional_id, client, context, |value, now_ms| {
             value.with_partitions(producer, &partitions, now_ms)
         });
     }
 
     /// Handles AddOffsetsToTxn, which adds the group's `__consumer_offsets` partition to the transaction.
     /// Errors come from [`TransactionMetadata::with_partitions`].
-    pub fn add_offsets(&mut self, to: ReplyTo, request: &AddOffsetsToTxnRequest, scope: &mut Scope<'_>) {
-        let client =
-            Client { to, done: AddOffsetsToTxnResponse::default().into(), failed: add_offsets_failed };
+    pub fn add_offsets(
+        &mut self,
+        to: ReplyTo,
+        request: &AddOffsetsToTxnRequest,
+        context: &mut CoordinatorContext<'_>,
+    ) {
+        let client = PendingResponse {
+            to,
+            response: AddOffsetsToTxnResponse::default().into(),
+            on_error: add_offsets_failed,
+        };
         // The offsets topic does not exist yet. A FindCoordinator request for a group creates it.
-        let Some(topic) = scope.image.topic_by_name(OFFSETS_TOPIC) else {
-            return self.refuse(client, ErrorCode::CoordinatorNotAvailable, scope);
+        let Some(topic) = context.image.topic_by_name(OFFSETS_TOPIC) else {
+            return self.reject(client, ErrorCode::CoordinatorNotAvailable, context);
         };
         let coordinator_partition = partition_of(&request.group_id, topic.partitions.len() as i32);
         let partitions = VecSet::from_iter([TopicPartition::new(OFFSETS_TOPIC, coordinator_partition)]);
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
-        self.change(&request.transactional_id, client, scope, |value, now_ms| {
+        self.change(&request.transactional_id, client, context, |value, now_ms| {
             value.with_partitions(producer, &partitions, now_ms)
         });
     }
 
     /// Handles EndTxn. The response is sent once the `Prepare*` record is committed, and the markers are
-    /// written afterwards (TXN-5). Errors come from [`TransactionMetadata::ended`].
-    pub fn end(&mut self, to: ReplyTo, request: &EndTxnRequest, scope: &mut Scope<'_>) {
+    /// written afterwards (TXN-5). Errors come from [`TransactionMetadata::prepare_end`].
+    pub fn end(&mut self, to: ReplyTo, request: &EndTxnRequest, context: &mut CoordinatorContext<'_>) {
         if to.api_version >= BUMPING_VERSION {
-            return self.end_and_bump(to, request, scope);
+            return self.end_and_bump(to, request, context);
         }
-        let client = Client { to, done: EndTxnResponse::default().into(), failed: end_failed };
+        let client = PendingResponse { to, response: EndTxnResponse::default().into(), on_error: end_failed };
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
-        self.change(&request.transactional_id, client, scope, |value, now_ms| {
-            value.ended(producer, request.committed, now_ms)
+        self.change(&request.transactional_id, client, context, |value, now_ms| {
+            value.prepare_end(producer, request.committed, now_ms)
         });
     }
 
@@ -198,25 +218,30 @@ impl TransactionCoordinator {
     pub(super) fn change(
         &mut self,
         id: &str,
-        client: Client,
-        scope: &mut Scope<'_>,
+        client: PendingResponse,
+        context: &mut CoordinatorContext<'_>,
         change: impl FnOnce(&TransactionMetadata, i64) -> Result<Option<TransactionMetadata>, ErrorCode>,
     ) {
-        let changed = self.find(id, scope.image).and_then(|(coordinator_partition, known)| {
+        let changed = self.find(id, context.image).and_then(|(coordinator_partition, known)| {
             let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
-            Ok((coordinator_partition, change(&known, scope.now.as_unix_ms())?))
+            Ok((coordinator_partition, change(&known, context.now.as_unix_ms())?))
         });
         match changed {
-            Err(error) => self.refuse(client, error, scope),
-            Ok((_, None)) => scope.out.reply(client.to, client.done),
+            Err(error) => self.reject(client, error, context),
+            Ok((_, None)) => context.out.reply(client.to, client.response),
             Ok((coordinator_partition, value)) => {
-                self.write(coordinator_partition, Arc::from(id), value, Some(client), scope);
+                self.write(coordinator_partition, Arc::from(id), value, Some(client), context);
             }
         }
     }
 
-    pub(super) fn refuse(&self, client: Client, error: ErrorCode, scope: &mut Scope<'_>) {
-        let Client { to, done, failed } = client;
-        scope.out.reply(to, failed(done, refusal(to, error)));
+    pub(super) fn reject(
+        &self,
+        client: PendingResponse,
+        error: ErrorCode,
+        context: &mut CoordinatorContext<'_>,
+    ) {
+        let PendingResponse { to, response: done, on_error: failed } = client;
+        context.out.reply(to, failed(done, error_for_version(to, error)));
     }
 }

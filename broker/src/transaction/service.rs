@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use super::markers::Markers;
+use super::markers::MarkerChannelManager;
 use super::metadata::TransactionMetadata;
 use super::record::{TransactionRecord, TransactionShard};
 use super::state::TransactionState;
 use crate::config::{BrokerConfig, NodeConfig};
-use crate::coordinator::{CoordinatorLog, Runtime};
+use crate::coordinator::{CoordinatorLog, CoordinatorRuntime};
 use crate::group::partition_of;
 use crate::ids::{LeaderEpoch, NodeId, Offset, ProducerId};
 use crate::metadata::MetadataImage;
@@ -20,7 +20,7 @@ use crate::wire::{ErrorCode, Response};
 pub const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
 /// The context of one call into the transaction coordinator.
-pub struct Scope<'a> {
+pub struct CoordinatorContext<'a> {
     /// The logs of [`TRANSACTION_STATE_TOPIC`].
     pub log: &'a mut dyn CoordinatorLog,
     /// Allocates an unused producer id (IDM-5), or returns `None` while none is available.
@@ -33,13 +33,13 @@ pub struct Scope<'a> {
     pub out: &'a mut Outbox,
 }
 
-/// A client request that waits for its change to be committed. The response is `done` on success; on failure
-/// `failed` turns it into an error response.
+/// A client request that waits for its change to be committed. The response is `response` on success; on failure
+/// `on_error` turns it into an error response.
 #[derive(Debug)]
-pub(super) struct Client {
+pub(super) struct PendingResponse {
     pub(super) to: ReplyTo,
-    pub(super) done: Response,
-    pub(super) failed: fn(Response, ErrorCode) -> Response,
+    pub(super) response: Response,
+    pub(super) on_error: fn(Response, ErrorCode) -> Response,
 }
 
 /// An operation to complete once its records are committed.
@@ -48,15 +48,15 @@ pub(super) enum PendingOperation {
     /// A state change of a transaction, which may need markers once it is committed.
     Changed { coordinator_partition: i32, record: TransactionRecord },
     /// A client request that waits for its response.
-    Client(Client),
+    PendingResponse(PendingResponse),
 }
 
 /// Coordinates every transactional id whose partition of [`TRANSACTION_STATE_TOPIC`] this broker leads.
 #[derive(Debug)]
 pub struct TransactionCoordinator {
     pub(super) config: BrokerConfig,
-    pub(super) runtime: Runtime<TransactionShard, PendingOperation>,
-    markers: Markers,
+    pub(super) runtime: CoordinatorRuntime<TransactionShard, PendingOperation>,
+    markers: MarkerChannelManager,
     abort_due: Instant,
     expiration_due: Instant,
 }
@@ -80,38 +80,38 @@ impl TransactionCoordinator {
     pub fn new(config: &NodeConfig, now: Instant) -> Self {
         TransactionCoordinator {
             config: config.broker.clone(),
-            runtime: Runtime::new(TransactionShard::default(), &config.defects),
-            markers: Markers::new(config.broker.request_timeout),
+            runtime: CoordinatorRuntime::new(TransactionShard::default(), &config.defects),
+            markers: MarkerChannelManager::new(config.broker.request_timeout),
             abort_due: now + config.broker.transaction_abort_interval,
             expiration_due: now + config.broker.transactional_id_expiration_interval,
         }
     }
 
-    /// Loads, updates or unloads a partition of [`TRANSACTION_STATE_TOPIC`]. `lead` holds the leader epoch
+    /// Loads, updates or unloads a partition of [`TRANSACTION_STATE_TOPIC`]. `leadership` holds the leader epoch
     /// and high watermark if this broker leads the partition, and is `None` otherwise. Call this whenever
     /// either value changes.
-    pub fn follow(
+    pub fn update_leadership(
         &mut self,
         coordinator_partition: i32,
-        lead: Option<(LeaderEpoch, Offset)>,
-        scope: &mut Scope<'_>,
+        leadership: Option<(LeaderEpoch, Offset)>,
+        context: &mut CoordinatorContext<'_>,
     ) {
-        let Some((epoch, high_watermark)) = lead else {
-            self.markers.resigned(coordinator_partition);
-            let waiting = self.runtime.resigned(coordinator_partition);
-            return self.finish(waiting, Err(ErrorCode::NotCoordinator), scope);
+        let Some((epoch, high_watermark)) = leadership else {
+            self.markers.on_resignation(coordinator_partition);
+            let waiting = self.runtime.on_resignation(coordinator_partition);
+            return self.finish(waiting, Err(ErrorCode::NotCoordinator), context);
         };
         if self.runtime.shard(coordinator_partition).is_ok_and(|shard| shard.epoch == epoch) {
-            let waiting = self.runtime.committed(coordinator_partition, high_watermark);
-            return self.finish(waiting, Ok(()), scope);
+            let waiting = self.runtime.on_high_watermark(coordinator_partition, high_watermark);
+            return self.finish(waiting, Ok(()), context);
         }
-        self.markers.resigned(coordinator_partition);
-        match self.runtime.elected(coordinator_partition, epoch, scope.log) {
+        self.markers.on_resignation(coordinator_partition);
+        match self.runtime.on_election(coordinator_partition, epoch, context.log) {
             Ok(waiting) => {
-                self.finish(waiting, Err(ErrorCode::NotCoordinator), scope);
-                self.find_all(coordinator_partition, scope);
-                let waiting = self.runtime.committed(coordinator_partition, high_watermark);
-                self.finish(waiting, Ok(()), scope);
+                self.finish(waiting, Err(ErrorCode::NotCoordinator), context);
+                self.resume_transactions(coordinator_partition, context);
+                let waiting = self.runtime.on_high_watermark(coordinator_partition, high_watermark);
+                self.finish(waiting, Ok(()), context);
             }
             // As in Kafka the transactional ids of this partition then have no coordinator.
             Err(error) => {
@@ -122,7 +122,7 @@ impl TransactionCoordinator {
 
     /// Resumes every transaction that an earlier coordinator persisted, as soon as its record is committed
     /// (TXN-8).
-    fn find_all(&mut self, coordinator_partition: i32, scope: &mut Scope<'_>) {
+    fn resume_transactions(&mut self, coordinator_partition: i32, context: &mut CoordinatorContext<'_>) {
         let Ok(shard) = self.runtime.shard(coordinator_partition) else { return };
         for (id, value) in shard.written.transactions.clone() {
             let record = TransactionRecord { id, value: Some(value) };
@@ -130,7 +130,7 @@ impl TransactionCoordinator {
                 coordinator_partition,
                 PendingOperation::Changed { coordinator_partition, record },
                 Duration::MAX,
-                scope,
+                context,
             );
         }
     }
@@ -178,52 +178,52 @@ impl TransactionCoordinator {
         coordinator_partition: i32,
         id: Arc<str>,
         value: Option<TransactionMetadata>,
-        client: Option<Client>,
-        scope: &mut Scope<'_>,
+        client: Option<PendingResponse>,
+        context: &mut CoordinatorContext<'_>,
     ) -> bool {
         let timeout = value.as_ref().map_or(0, |value| value.timeout_ms.max(0) as u64);
         let record = TransactionRecord { id, value: value.map(Arc::new) };
-        let (records, who) =
+        let (records, operation) =
             (vec![record.clone()], PendingOperation::Changed { coordinator_partition, record });
         let written = self.runtime.write(
             coordinator_partition,
             records,
-            who,
+            operation,
             Duration::MAX,
-            scope.log,
-            scope.now,
-            scope.out,
+            context.log,
+            context.now,
+            context.out,
         );
         let is_written = written.is_ok();
-        match (client.map(PendingOperation::Client), written) {
+        match (client.map(PendingOperation::PendingResponse), written) {
             (None, _) => {}
-            (Some(client), Err((error, _))) => self.finish(vec![client], Err(error), scope),
+            (Some(client), Err((error, _))) => self.finish(vec![client], Err(error), context),
             (Some(client), Ok(())) => {
-                self.wait(coordinator_partition, client, Duration::from_millis(timeout), scope)
+                self.wait(coordinator_partition, client, Duration::from_millis(timeout), context)
             }
         }
         is_written
     }
 
-    /// Completes the operation `who` once all records written so far are committed.
+    /// Completes the operation `operation` once all records written so far are committed.
     fn wait(
         &mut self,
         coordinator_partition: i32,
-        who: PendingOperation,
+        operation: PendingOperation,
         timeout: Duration,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
     ) {
         let waits = self.runtime.write(
             coordinator_partition,
             Vec::new(),
-            who,
+            operation,
             timeout,
-            scope.log,
-            scope.now,
-            scope.out,
+            context.log,
+            context.now,
+            context.out,
         );
-        if let Err((error, who)) = waits {
-            self.finish(vec![who], Err(error), scope);
+        if let Err((error, operation)) = waits {
+            self.finish(vec![operation], Err(error), context);
         }
     }
 
@@ -231,16 +231,18 @@ impl TransactionCoordinator {
         &mut self,
         waiting: Vec<PendingOperation>,
         result: Result<(), ErrorCode>,
-        scope: &mut Scope<'_>,
+        context: &mut CoordinatorContext<'_>,
     ) {
-        for who in waiting {
-            match (who, result) {
-                (PendingOperation::Client(client), Ok(())) => scope.out.reply(client.to, client.done),
-                (PendingOperation::Client(client), Err(error)) => {
-                    scope.out.reply(client.to, (client.failed)(client.done, client_error(error)));
+        for operation in waiting {
+            match (operation, result) {
+                (PendingOperation::PendingResponse(client), Ok(())) => {
+                    context.out.reply(client.to, client.response)
+                }
+                (PendingOperation::PendingResponse(client), Err(error)) => {
+                    context.out.reply(client.to, (client.on_error)(client.response, client_error(error)));
                 }
                 (PendingOperation::Changed { coordinator_partition, record }, Ok(())) => {
-                    self.committed(coordinator_partition, record, scope)
+                    self.committed(coordinator_partition, record, context)
                 }
                 (PendingOperation::Changed { .. }, Err(_)) => {}
             }
@@ -249,14 +251,19 @@ impl TransactionCoordinator {
 
     /// Handles a committed state change: emits its event and, for a prepared transaction, queues the markers
     /// (TXN-5, TXN-8).
-    fn committed(&mut self, coordinator_partition: i32, record: TransactionRecord, scope: &mut Scope<'_>) {
+    fn committed(
+        &mut self,
+        coordinator_partition: i32,
+        record: TransactionRecord,
+        context: &mut CoordinatorContext<'_>,
+    ) {
         let Ok(shard) = self.runtime.shard(coordinator_partition) else { return };
         let (coordinator_epoch, TransactionRecord { id, value }) = (shard.epoch, record);
-        if let Some(decided) = value.as_ref().filter(|value| value.state.is_prepared()) {
-            self.markers.decided(coordinator_partition, id.clone(), decided, coordinator_epoch);
+        if let Some(prepared) = value.as_ref().filter(|value| value.state.is_prepared()) {
+            self.markers.prepared(coordinator_partition, id.clone(), prepared, coordinator_epoch);
         }
         let value = value.as_deref();
-        scope.out.fact(Observation::TransactionChanged {
+        context.out.emit(Observation::TransactionChanged {
             transactional_id: id,
             producer_id: value.map_or(-1, |value| value.producer.id),
             producer_epoch: value.map_or(-1, |value| value.producer.epoch),
@@ -273,23 +280,23 @@ impl TransactionCoordinator {
     }
 
     /// Completes the transactions whose markers are all acknowledged, and sends the outstanding markers.
-    pub fn write_markers(&mut self, scope: &mut Scope<'_>) {
-        let now_ms = scope.now.as_unix_ms();
-        for (coordinator_partition, id) in self.markers.acknowledged(scope.image, scope.now) {
+    pub fn write_markers(&mut self, context: &mut CoordinatorContext<'_>) {
+        let now_ms = context.now.as_unix_ms();
+        for (coordinator_partition, id) in self.markers.acknowledged(context.image, context.now) {
             if let Ok(shard) = self.runtime.shard(coordinator_partition)
-                && let Some(decided) = shard.written.transactions.get(&id)
+                && let Some(prepared) = shard.written.transactions.get(&id)
             {
                 let is_written = self.write(
                     coordinator_partition,
                     id.clone(),
-                    Some(decided.completed(now_ms)),
+                    Some(prepared.prepare_complete(now_ms)),
                     None,
-                    scope,
+                    context,
                 );
-                self.markers.completed(&id, is_written, scope.now);
+                self.markers.completed(&id, is_written, context.now);
             }
         }
-        self.markers.send(scope.image, scope.now, scope.out);
+        self.markers.send(context.image, context.now, context.out);
     }
 
     /// Handles the response to a WriteTxnMarkers request, or its failure.
@@ -306,30 +313,31 @@ impl TransactionCoordinator {
 
     /// Times out overdue writes, aborts timed-out transactions and expires unused transactional ids. Marker
     /// backoffs are handled through [`TransactionCoordinator::has_markers`].
-    pub fn handle_timer(&mut self, scope: &mut Scope<'_>) {
-        let late = self.runtime.expire(scope.now);
-        self.finish(late, Err(ErrorCode::RequestTimedOut), scope);
+    pub fn handle_timer(&mut self, context: &mut CoordinatorContext<'_>) {
+        let expired = self.runtime.expire(context.now);
+        self.finish(expired, Err(ErrorCode::RequestTimedOut), context);
         // If an append fails, the next scan finds the transaction again.
-        let now_ms = scope.now.as_unix_ms();
-        if self.abort_due <= scope.now {
-            self.abort_due = scope.now + self.config.transaction_abort_interval;
-            for (coordinator_partition, id, value) in self.settled(|value| value.is_overdue(now_ms)) {
-                scope.out.fact(Observation::TransactionTimedOut { transactional_id: id.clone() });
-                self.write(coordinator_partition, id, Some(value.fenced(now_ms)), None, scope);
+        let now_ms = context.now.as_unix_ms();
+        if self.abort_due <= context.now {
+            self.abort_due = context.now + self.config.transaction_abort_interval;
+            for (coordinator_partition, id, value) in self.find_committed(|value| value.is_timed_out(now_ms))
+            {
+                context.out.emit(Observation::TransactionTimedOut { transactional_id: id.clone() });
+                self.write(coordinator_partition, id, Some(value.prepare_fence(now_ms)), None, context);
             }
         }
-        if self.expiration_due <= scope.now {
-            self.expiration_due = scope.now + self.config.transactional_id_expiration_interval;
+        if self.expiration_due <= context.now {
+            self.expiration_due = context.now + self.config.transactional_id_expiration_interval;
             let oldest_ms = now_ms - self.config.transactional_id_expiration.as_millis() as i64;
-            for (coordinator_partition, id, _) in self.settled(|value| value.is_expired(oldest_ms)) {
-                self.write(coordinator_partition, id, None, None, scope);
+            for (coordinator_partition, id, _) in self.find_committed(|value| value.is_expired(oldest_ms)) {
+                self.write(coordinator_partition, id, None, None, context);
             }
         }
     }
 
     /// Returns the transactions that match `is_wanted` and have no pending change, each with its
     /// `__transaction_state` partition.
-    fn settled(
+    fn find_committed(
         &self,
         is_wanted: impl Fn(&TransactionMetadata) -> bool,
     ) -> Vec<(i32, Arc<str>, Arc<TransactionMetadata>)> {

@@ -31,7 +31,7 @@ impl TransactionState {
     }
 
     /// Returns the state with this code, if there is one.
-    pub fn of_code(code: i8) -> Option<TransactionState> {
+    pub fn from_code(code: i8) -> Option<TransactionState> {
         STATES.iter().find(|state| state.2 == code).map(|state| state.0)
     }
 
@@ -68,9 +68,9 @@ mod tests {
     fn names_and_numbers_are_those_of_the_state() {
         for (state, name, code) in STATES {
             assert_eq!((state.name(), state.code()), (name, code));
-            assert_eq!(TransactionState::of_code(code), Some(state));
+            assert_eq!(TransactionState::from_code(code), Some(state));
         }
         assert!(TransactionState::is_name("PrepareEpochFence") && !TransactionState::is_name("empty"));
-        assert_eq!(TransactionState::of_code(7), None);
+        assert_eq!(TransactionState::from_code(7), None);
     }
 }

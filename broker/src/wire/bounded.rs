@@ -11,9 +11,9 @@
 //!
 //! | pass | treatment of a number that is too large for a count |
 //! |---|---|
-//! | `Doubt` | a varint is rejected, since only lengths are varints; a plain integer is replaced by an invalid length |
+//! | `Strict` | a varint is rejected, since only lengths are varints; a plain integer is replaced by an invalid length |
 //! | `Search` | it is replaced by the length of an empty string; if that string is then read, it was a string length and is accepted from then on |
-//! | `Trust` | it is unchanged: in a plain layout, `Doubt` has shown that it is not a count |
+//! | `Trust` | it is unchanged: in a plain layout, `Strict` has shown that it is not a count |
 //!
 //! Differs from Kafka: an array of more than 16,384 elements needs at least 16 bytes per element, and a tag
 //! is at most 16,384.
@@ -44,7 +44,7 @@ pub(super) enum Layout {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Pass {
-    Doubt,
+    Strict,
     Search,
     Trust,
 }
@@ -60,17 +60,17 @@ pub(super) fn decode_bounded<M, E>(
     decode: impl Fn(&mut BoundedBytes) -> Result<M, E>,
 ) -> Result<(M, usize), E> {
     let (rest, strings, hidden) = (Bytes::new(), VecSet::new(), None);
-    let mut body = BoundedBytes { rest, layout, pass: Pass::Doubt, strings, hidden };
+    let mut body = BoundedBytes { rest, layout, pass: Pass::Strict, strings, hidden };
     let mut run = |pass| {
         (body.rest, body.pass) = (bytes.clone(), pass);
         decode(&mut body).map(|message| (message, body.rest.len()))
     };
-    let mut message = run(Pass::Doubt);
+    let mut message = run(Pass::Strict);
     if message.is_err() && bytes.len() > ALWAYS_ACCEPTED_COUNT {
         // This pass misreads everything after a false count. That is harmless, because the next pass stops
         // there.
         let _ = run(Pass::Search);
-        message = run(Pass::Doubt);
+        message = run(Pass::Strict);
     }
     match layout {
         Layout::Flexible => message,
@@ -101,7 +101,7 @@ impl BoundedBytes {
 
     /// Returns whether the number at this position is too large for a count and not known to be a string
     /// length.
-    fn is_doubtful(&self, number: usize) -> bool {
+    fn is_implausible(&self, number: usize) -> bool {
         number > self.count_max() && !self.strings.contains(&self.rest.len())
     }
 
@@ -117,7 +117,7 @@ impl BoundedBytes {
         None
     }
 
-    fn lie(&self) -> TryGetError {
+    fn invalid_length(&self) -> TryGetError {
         TryGetError { requested: usize::MAX, available: self.rest.len() }
     }
 }
@@ -142,10 +142,10 @@ impl Buf for BoundedBytes {
         self.hidden = None;
         let is_longer = self.rest.first().is_some_and(|byte| *byte >= 0x80);
         if self.layout == Layout::Flexible && is_longer {
-            let (number, bytes) = self.varint().ok_or_else(|| self.lie())?;
-            if self.is_doubtful(number) {
-                if self.pass == Pass::Doubt {
-                    return Err(self.lie());
+            let (number, bytes) = self.varint().ok_or_else(|| self.invalid_length())?;
+            if self.is_implausible(number) {
+                if self.pass == Pass::Strict {
+                    return Err(self.invalid_length());
                 }
                 // Compact lengths are larger by one.
                 self.hidden = Some((self.rest.len(), number - 1));
@@ -162,14 +162,14 @@ impl Buf for BoundedBytes {
         let number = self.rest.first_chunk().map(|bytes| i32::from_be_bytes(*bytes));
         let number = number.ok_or(TryGetError { requested: 4, available: at })?;
         let length = usize::try_from(number).unwrap_or(0);
-        let is_doubtful = self.layout == Layout::Plain && self.is_doubtful(length);
+        let is_implausible = self.layout == Layout::Plain && self.is_implausible(length);
         self.rest.advance(4);
         Ok(match self.pass {
-            Pass::Search if is_doubtful => {
+            Pass::Search if is_implausible => {
                 self.hidden = Some((at, length));
                 0
             }
-            Pass::Doubt if is_doubtful => NO_LENGTH,
+            Pass::Strict if is_implausible => NO_LENGTH,
             _ => number,
         })
     }

@@ -76,7 +76,7 @@ pub fn decode_request(frame: Bytes) -> Result<(RequestHead, Request), WireError>
     let key = i16::from_be_bytes([body[0], body[1]]);
     let version = i16::from_be_bytes([body[2], body[3]]);
     let correlation_id = i32::from_be_bytes([body[4], body[5], body[6], body[7]]);
-    let api_key = ApiKey::of_code(key).ok_or(WireError::UnknownApi(key))?;
+    let api_key = ApiKey::from_code(key).ok_or(WireError::UnknownApi(key))?;
     let (min, max) = versions(api_key);
     if version < min || version > max {
         return Err(WireError::UnsupportedVersion { api_key, version, correlation_id });
@@ -232,14 +232,14 @@ mod tests {
     #[test]
     fn no_prefix_of_a_frame_panics() {
         let frame = encode_request(&MetadataRequest::default().into(), 9, 1, &client()).unwrap();
-        for cut in 0..frame.len() {
-            assert!(decode_request(frame.slice(..cut)).is_err(), "cut at {cut}");
-            let mut bytes = frame[..cut].to_vec();
-            if cut >= 4 {
-                let length = (cut - 4) as u32;
+        for prefix_len in 0..frame.len() {
+            assert!(decode_request(frame.slice(..prefix_len)).is_err(), "cut at {prefix_len}");
+            let mut bytes = frame[..prefix_len].to_vec();
+            if prefix_len >= 4 {
+                let length = (prefix_len - 4) as u32;
                 bytes[..4].copy_from_slice(&length.to_be_bytes());
             }
-            assert!(decode_request(bytes.into()).is_err(), "relabelled cut at {cut}");
+            assert!(decode_request(bytes.into()).is_err(), "relabelled cut at {prefix_len}");
         }
     }
 

@@ -79,7 +79,7 @@ macro_rules! apis {
 
         impl ApiKey {
             /// Returns the API with this key, if it is supported.
-            pub fn of_code(code: i16) -> Option<ApiKey> {
+            pub fn from_code(code: i16) -> Option<ApiKey> {
                 match code { $(<$request as HasApiKey>::KEY => Some(ApiKey::$name),)+ _ => None }
             }
 

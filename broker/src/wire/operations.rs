@@ -14,7 +14,7 @@ pub enum Operations {
 impl Operations {
     /// Returns the `authorized_operations` bit field, with one bit per `AclOperation`, or `i32::MIN` if the
     /// request did not ask for it. Source: `AclEntry.supportedOperations`.
-    pub fn authorized(self, is_asked: bool) -> i32 {
+    pub fn authorized(self, is_requested: bool) -> i32 {
         let [
             read,
             write,
@@ -27,12 +27,12 @@ impl Operations {
             alter_configs,
             idempotent_write,
         ] = std::array::from_fn(|index| 1 << (3 + index));
-        let of_all = describe | describe_configs | alter_configs;
+        let common = describe | describe_configs | alter_configs;
         match self {
-            _ if !is_asked => i32::MIN,
-            Operations::Cluster => of_all | create | alter | cluster_action | idempotent_write,
-            Operations::Topic => of_all | read | write | create | delete | alter,
-            Operations::Group => of_all | read | delete,
+            _ if !is_requested => i32::MIN,
+            Operations::Cluster => common | create | alter | cluster_action | idempotent_write,
+            Operations::Topic => common | read | write | create | delete | alter,
+            Operations::Group => common | read | delete,
         }
     }
 }

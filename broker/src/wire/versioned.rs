@@ -45,14 +45,14 @@ mod tests {
 
     #[test]
     fn a_message_round_trips_and_a_newer_version_is_read_as_the_newest_known() {
-        let told = Subscription::default().with_topics(vec![StrBytes::from_static_str("orders")]);
-        let bytes = encode_versioned(1, &told).unwrap();
-        assert_eq!(decode_versioned::<Subscription>(bytes).unwrap(), told);
-        let newest = encode_versioned(Subscription::VERSIONS.max, &told).unwrap();
+        let subscription = Subscription::default().with_topics(vec![StrBytes::from_static_str("orders")]);
+        let bytes = encode_versioned(1, &subscription).unwrap();
+        assert_eq!(decode_versioned::<Subscription>(bytes).unwrap(), subscription);
+        let newest = encode_versioned(Subscription::VERSIONS.max, &subscription).unwrap();
         let mut newer = BytesMut::from(&newest[..]);
         newer[..2].copy_from_slice(&99_i16.to_be_bytes());
         newer.put_u8(7);
-        assert_eq!(decode_versioned::<Subscription>(newer.freeze()).unwrap(), told);
+        assert_eq!(decode_versioned::<Subscription>(newer.freeze()).unwrap(), subscription);
     }
 
     #[test]

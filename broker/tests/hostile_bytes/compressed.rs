@@ -17,11 +17,11 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::cases;
-use crate::changes::{change, changed};
+use crate::mutations::{mutated, mutation};
 
 /// The memory limit. A batch is decompressed up to 64 MiB, the buffer doubles as it grows, and zstd also
 /// needs a window.
-const MOST_BYTES: u64 = 300 << 20;
+const MAX_BYTES: u64 = 300 << 20;
 const GZIP: u8 = 1;
 
 fn gzip(body: &[u8]) -> Vec<u8> {
@@ -77,37 +77,37 @@ fn batch(codec: u8, body: &[u8]) -> Bytes {
 }
 
 /// Appends the batch to a log and looks up a timestamp in its middle. Returns the result and the memory used.
-fn asked(batch: Bytes) -> (Option<(i64, Offset)>, u64) {
+fn look_up_timestamp(batch: Bytes) -> (Option<(i64, Offset)>, u64) {
     let (mut disk, mut out, now) = (MemoryDisk::new(), Outbox::default(), Instant(1_000_000));
     let id = LogId { partition: TopicPartition::new("orders", 0), topic_id: Uuid::from_u128(7) };
     let hints = RecoveryHints::default();
     let mut log =
         PartitionLog::open(id, LogSettings::default(), hints, now, &mut disk, &mut out).expect("a new log");
-    let mut told = None;
+    let mut reported = None;
     let taken = allocation_counter::measure(|| {
         // A follower copies, without decompressing, even a batch that a leader would reject.
         let appended = log.append_as_leader(batch.clone(), 0, now, &mut disk, &mut out);
         appended.or_else(|_| log.append_as_follower(batch, now, &mut disk, &mut out)).expect("a good header");
-        told = log.offset_for_timestamp(10, &disk).expect("a disk that works")
+        reported = log.offset_for_timestamp(10, &disk).expect("a disk that works")
     });
-    (told, taken.bytes_max)
+    (reported, taken.bytes_max)
 }
 
 proptest! {
     #![proptest_config(cases(1_000))]
 
     #[test]
-    fn corrupt_compressed_bodies_are_handled_in_bounded_memory(codec in 1u8..=4, changes in vec(change(), 0..4)) {
+    fn corrupt_compressed_bodies_are_handled_in_bounded_memory(codec in 1u8..=4, changes in vec(mutation(), 0..4)) {
         let good = compressed(codec, &plain()[HEADER_BYTES..]);
-        let bytes = changed(&good, &changes);
-        let (told, taken) = asked(batch(codec, &bytes));
-        prop_assert!(taken <= MOST_BYTES, "codec {codec} took {taken} bytes");
-        match told {
+        let bytes = mutated(&good, &changes);
+        let (reported, taken) = look_up_timestamp(batch(codec, &bytes));
+        prop_assert!(taken <= MAX_BYTES, "codec {codec} took {taken} bytes");
+        match reported {
             Some((_, offset)) => prop_assert!((0..20).contains(&offset), "{offset}"),
             None => prop_assert!(latest(codec, &bytes).is_some_and(|latest| latest < 10)),
         }
         if bytes == good {
-            prop_assert_eq!(told, Some((10, 10)));
+            prop_assert_eq!(reported, Some((10, 10)));
         }
     }
 }
@@ -129,7 +129,7 @@ fn a_record_with_millions_of_headers_costs_no_more_than_its_bytes() {
     // Attributes, timestamp delta, offset delta, an empty key and an empty value; then empty headers.
     let record = [&[0; 5][..], &varint(HEADERS), &vec![0; 2 * HEADERS as usize]].concat();
     let body = gzip(&[&varint(record.len() as u32), &record[..]].concat());
-    let (told, taken) = asked(batch(GZIP, &body));
-    assert!(taken <= MOST_BYTES, "{} bytes took {taken}", body.len());
-    assert!(told.is_some());
+    let (reported, taken) = look_up_timestamp(batch(GZIP, &body));
+    assert!(taken <= MAX_BYTES, "{} bytes took {taken}", body.len());
+    assert!(reported.is_some());
 }

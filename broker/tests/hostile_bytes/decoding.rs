@@ -8,8 +8,8 @@ use bytes::{Bytes, BytesMut};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::changes::{change, changed};
-use crate::frames::{self, Frame, framed, relabelled};
+use crate::frames::{self, Frame, framed, with_actual_length};
+use crate::mutations::{mutated, mutation};
 use crate::{assert_bounded_memory, cases};
 
 fn good_frames() -> &'static [Frame] {
@@ -53,11 +53,11 @@ proptest! {
     #[test]
     fn mutated_frames_decode_or_fail_cleanly(
         frame in prop::sample::select(good_frames()),
-        changes in vec(change(), 1..4),
+        changes in vec(mutation(), 1..4),
         is_relabelled in prop::bool::weighted(0.9),
     ) {
-        let bytes = changed(&frame.bytes, &changes);
-        let bytes = if is_relabelled { relabelled(bytes) } else { bytes.freeze() };
+        let bytes = mutated(&frame.bytes, &changes);
+        let bytes = if is_relabelled { with_actual_length(bytes) } else { bytes.freeze() };
         assert_bounded_memory(&bytes, |bytes| decode(&frame, bytes));
     }
 
@@ -68,7 +68,7 @@ proptest! {
         bytes in vec(any::<u8>(), 0..200),
     ) {
         let bytes = Bytes::from(bytes);
-        let labelled = relabelled(BytesMut::from(&[&[0; 4], &bytes[..]].concat()[..]));
+        let labelled = with_actual_length(BytesMut::from(&[&[0; 4], &bytes[..]].concat()[..]));
         assert_bounded_memory(&bytes, |bytes| _ = wire::decode_request(bytes));
         assert_bounded_memory(&labelled, |bytes| _ = wire::decode_request(bytes));
         assert_bounded_memory(&labelled, |bytes| _ = wire::decode_response(api_key, version, bytes));

@@ -18,10 +18,10 @@ pub struct Frame {
 /// The maximum number of attempts per message.
 const ATTEMPTS: usize = 1_000_000;
 /// How many decodable frames are collected per message. The longest is kept.
-const UNDERSTOOD: usize = 4;
+const DECODABLE_FRAMES: usize = 4;
 
 /// Typical fragments of messages: counts and lengths in both encodings, names, ids and numbers.
-const WORDS: [&[u8]; 12] = [
+const FRAGMENTS: [&[u8]; 12] = [
     &[0],
     &[0],
     &[1],
@@ -44,23 +44,23 @@ pub fn all() -> Vec<Frame> {
         let (min, max) = wire::versions(api_key);
         for (version, is_request) in (min..=max).flat_map(|version| [(version, true), (version, false)]) {
             let found = (0..ATTEMPTS).filter_map(|_| {
-                let words = (0..60).map(|_| WORDS[rng.random_range(0..WORDS.len())]);
-                let body = words.collect::<Vec<_>>().concat();
-                understood(Frame {
+                let args = (0..60).map(|_| FRAGMENTS[rng.random_range(0..FRAGMENTS.len())]);
+                let body = args.collect::<Vec<_>>().concat();
+                decodable(Frame {
                     api_key,
                     version,
                     is_request,
                     bytes: framed(api_key, version, is_request, &body),
                 })
             });
-            frames.extend(found.take(UNDERSTOOD).max_by_key(|frame| frame.bytes.len()));
+            frames.extend(found.take(DECODABLE_FRAMES).max_by_key(|frame| frame.bytes.len()));
         }
     }
     frames
 }
 
 /// Returns the frame without trailing bytes, if it decodes to a message.
-fn understood(frame: Frame) -> Option<Frame> {
+fn decodable(frame: Frame) -> Option<Frame> {
     let Frame { api_key, version, is_request, bytes } = frame;
     let bytes = if is_request {
         let (head, request) = wire::decode_request(bytes).ok()?;
@@ -90,11 +90,11 @@ pub fn framed(api_key: ApiKey, version: i16, is_request: bool, body: &[u8]) -> B
         bytes.put_u8(0); // no tagged fields
     }
     bytes.put_slice(body);
-    relabelled(bytes)
+    with_actual_length(bytes)
 }
 
 /// Sets the frame's length prefix to its actual length.
-pub fn relabelled(mut frame: BytesMut) -> Bytes {
+pub fn with_actual_length(mut frame: BytesMut) -> Bytes {
     if let Some(length) = frame.len().checked_sub(4) {
         frame[..4].copy_from_slice(&(length as u32).to_be_bytes());
     }

@@ -3,7 +3,7 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | `changes.rs` | mutations of valid bytes |
+//! | `mutations.rs` | mutations of valid bytes |
 //! | `frames.rs` | valid frames of every API in every version |
 //! | `decoding.rs` | frames, and the consumer protocol messages between group members |
 //! | `records.rs` | record batches |
@@ -14,10 +14,10 @@
 //!
 //! *Invariant:* memory is measured by this test's counting allocator, not estimated.
 
-mod changes;
 mod compressed;
 mod decoding;
 mod frames;
+mod mutations;
 mod records;
 mod recovery;
 
@@ -35,12 +35,12 @@ const BYTES_PER_BYTE: u64 = 100;
 /// Returns a deterministic proptest config. `PROPTEST_CASES` raises the number of cases, as `.ci/nightly`
 /// does.
 fn cases(fewest: u32) -> ProptestConfig {
-    let asked = ProptestConfig::default();
+    let requested = ProptestConfig::default();
     ProptestConfig {
-        cases: asked.cases.max(fewest),
+        cases: requested.cases.max(fewest),
         rng_seed: RngSeed::Fixed(5),
         failure_persistence: None,
-        ..asked
+        ..requested
     }
 }
 

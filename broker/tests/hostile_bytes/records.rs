@@ -5,7 +5,7 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::changes::{change, changed};
+use crate::mutations::{mutated, mutation};
 use crate::{assert_bounded_memory, cases};
 
 const AT_CRC: usize = 17;
@@ -31,9 +31,9 @@ proptest! {
     #![proptest_config(cases(3_000))]
 
     #[test]
-    fn mutated_batches_are_handled_and_detected_by_the_checksum(changes in vec(change(), 1..4), is_sealed: bool) {
+    fn mutated_batches_are_handled_and_detected_by_the_checksum(changes in vec(mutation(), 1..4), is_sealed: bool) {
         let good = batch();
-        let mut bytes = changed(&good, &changes);
+        let mut bytes = mutated(&good, &changes);
         if is_sealed && bytes.len() > AT_ATTRIBUTES {
             let crc = crc32c::crc32c(&bytes[AT_ATTRIBUTES..]);
             bytes[AT_CRC..AT_ATTRIBUTES].copy_from_slice(&crc.to_be_bytes());

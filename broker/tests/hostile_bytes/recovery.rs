@@ -14,7 +14,7 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 use crate::cases;
-use crate::changes::{Change, change, changed};
+use crate::mutations::{Mutation, mutated, mutation};
 use crate::records::read_batches;
 
 const NOW: Instant = Instant(1_000_000);
@@ -26,7 +26,7 @@ const AT_MAGIC: usize = 16;
 /// A corruption of the files in a log's directory.
 #[derive(Debug, Clone)]
 enum Damage {
-    Changed(Index, Vec<Change>),
+    Changed(Index, Vec<Mutation>),
     Garbage(Index, Vec<u8>),
     Swapped(Index, Index),
     Missing(Index),
@@ -35,7 +35,7 @@ enum Damage {
 fn damage() -> impl Strategy<Value = Damage> {
     let file = any::<Index>;
     prop_oneof![
-        4 => (file(), vec(change(), 1..3)).prop_map(|(file, changes)| Damage::Changed(file, changes)),
+        4 => (file(), vec(mutation(), 1..3)).prop_map(|(file, changes)| Damage::Changed(file, changes)),
         2 => (file(), vec(any::<u8>(), 1..100)).prop_map(|(file, bytes)| Damage::Garbage(file, bytes)),
         1 => (file(), file()).prop_map(|(one, other)| Damage::Swapped(one, other)),
         1 => file().prop_map(Damage::Missing),
@@ -44,17 +44,21 @@ fn damage() -> impl Strategy<Value = Damage> {
 
 /// The operations performed on a log before it is corrupted.
 #[derive(Debug, Clone)]
-struct Life {
+struct Workload {
     batches: usize,
     /// The truncation point after half of the batches, as a percentage of the log.
-    cut: Option<i64>,
+    truncate_at: Option<i64>,
     /// The final log start offset, as a percentage of the log.
     start: Option<i64>,
 }
 
-fn life() -> impl Strategy<Value = Life> {
+fn workload() -> impl Strategy<Value = Workload> {
     let percent = || proptest::option::of(0..100i64);
-    (1..16usize, percent(), percent()).prop_map(|(batches, cut, start)| Life { batches, cut, start })
+    (1..16usize, percent(), percent()).prop_map(|(batches, truncate_at, start)| Workload {
+        batches,
+        truncate_at,
+        start,
+    })
 }
 
 fn open(disk: &mut MemoryDisk, hints: RecoveryHints) -> Result<PartitionLog, LogError> {
@@ -72,14 +76,14 @@ fn append(log: &mut PartitionLog, disk: &mut MemoryDisk, epoch: LeaderEpoch, val
     log.append_as_leader(builder.build(), epoch, NOW, disk, &mut Outbox::default()).expect("a good batch")
 }
 
-impl Life {
+impl Workload {
     /// Performs the operations and returns the resulting disk.
-    fn live(&self) -> MemoryDisk {
+    fn run_workload(&self) -> MemoryDisk {
         let (mut disk, mut out) = (MemoryDisk::new(), Outbox::default());
         let mut log = open(&mut disk, RecoveryHints::default()).expect("a new log");
         let at = |log: &PartitionLog, percent: i64| log.log_end_offset() * percent / 100;
         for n in 0..self.batches {
-            if let Some(percent) = self.cut.filter(|_| n == self.batches / 2) {
+            if let Some(percent) = self.truncate_at.filter(|_| n == self.batches / 2) {
                 let to = at(&log, percent);
                 log.truncate_to(to, TruncationReason::DivergingEpoch, &mut disk, &mut out).expect("a cut");
             }
@@ -101,7 +105,7 @@ fn files(disk: &MemoryDisk) -> Vec<(String, Bytes)> {
     paths.filter_map(read).collect()
 }
 
-fn inflict(damage: &Damage, disk: &mut MemoryDisk) {
+fn corrupt(damage: &Damage, disk: &mut MemoryDisk) {
     let files = files(disk);
     let Some(most) = files.len().checked_sub(1) else { return };
     let pick = |file: &Index| &files[file.index(most + 1)];
@@ -109,7 +113,7 @@ fn inflict(damage: &Damage, disk: &mut MemoryDisk) {
     match damage {
         Damage::Changed(file, changes) => {
             let (path, content) = pick(file);
-            write(path, changed(content, changes).freeze());
+            write(path, mutated(content, changes).freeze());
         }
         Damage::Garbage(file, bytes) => {
             let (path, content) = pick(file);
@@ -156,14 +160,14 @@ proptest! {
 
     #[test]
     fn recovery_keeps_what_was_written_up_to_the_first_damage(
-        life in life(),
+        workload in workload(),
         damages in vec(damage(), 1..4),
         recovery_point: i64,
         high_watermark: i64,
     ) {
-        let mut disk = life.live();
+        let mut disk = workload.run_workload();
         let before = files(&disk);
-        damages.iter().for_each(|damage| inflict(damage, &mut disk));
+        damages.iter().for_each(|damage| corrupt(damage, &mut disk));
         let is_intact = |name: &str| {
             let path = format!("{DIR}/{name}");
             let content = before.iter().find(|(found, _)| *found == path).map(|(_, content)| content);
@@ -199,9 +203,9 @@ proptest! {
     /// After a clean shutdown the files are trusted. Corrupt data may be served, but must not crash the
     /// broker.
     #[test]
-    fn corruption_after_a_clean_shutdown_does_not_crash(life in life(), damages in vec(damage(), 1..4)) {
-        let mut disk = life.live();
-        damages.iter().for_each(|damage| inflict(damage, &mut disk));
+    fn corruption_after_a_clean_shutdown_does_not_crash(workload in workload(), damages in vec(damage(), 1..4)) {
+        let mut disk = workload.run_workload();
+        damages.iter().for_each(|damage| corrupt(damage, &mut disk));
         let hints = RecoveryHints { clean_shutdown: true, ..RecoveryHints::default() };
         let Ok(log) = open(&mut disk, hints) else { return Ok(()) };
         for timestamp in [0, NOW.as_unix_ms(), i64::MAX] {

@@ -7,12 +7,12 @@
 
 use std::collections::BTreeMap;
 
-use broker::disk::{MemoryDisk, Remains};
+use broker::disk::{MemoryDisk, UnsyncedData};
 use broker::ids::*;
 use broker::log::*;
 use broker::rpc::{Outbox, Outgoing};
 use broker::time::{Duration, Instant};
-use broker::trace::{BatchFact, Observation, TruncationReason};
+use broker::trace::{BatchSummary, Observation, TruncationReason};
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 use rand::SeedableRng;
@@ -30,7 +30,7 @@ enum Op {
     EndTransaction { producer: u8, is_commit: bool },
     Follow { batches: Vec<(u8, u8, bool)> },
     Truncate { percent: u8 },
-    StartAnew { ahead: u8 },
+    Reset { ahead: u8 },
     HighWatermark { percent: u8 },
     Flush,
     CompleteSyncs { count: u8 },
@@ -52,7 +52,7 @@ fn op() -> impl Strategy<Value = Op> {
         4 => proptest::collection::vec((small, 0u8..200, any::<bool>()), 1..5)
             .prop_map(|batches| Op::Follow { batches }),
         3 => (0u8..110).prop_map(|percent| Op::Truncate { percent }),
-        1 => (0u8..40).prop_map(|ahead| Op::StartAnew { ahead }),
+        1 => (0u8..40).prop_map(|ahead| Op::Reset { ahead }),
         2 => (0u8..120).prop_map(|percent| Op::HighWatermark { percent }),
         4 => Just(Op::Flush),
         4 => (1u8..6).prop_map(|count| Op::CompleteSyncs { count }),
@@ -68,7 +68,7 @@ type Producers = BTreeMap<ProducerId, (ProducerEpoch, Vec<(i32, Offset, Offset)>
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Model {
     start: Offset,
-    batches: Vec<BatchFact>,
+    batches: Vec<BatchSummary>,
 }
 
 impl Model {
@@ -189,7 +189,7 @@ impl World {
     /// Adds the appended batches to the model.
     fn expect_appended(&mut self, stamped: &[Bytes]) {
         for bytes in stamped {
-            self.model.batches.push(BatchHeader::parse(bytes).unwrap().fact());
+            self.model.batches.push(BatchHeader::parse(bytes).unwrap().summary());
         }
     }
 
@@ -241,7 +241,7 @@ impl World {
                 self.log.truncate_to(to, reason, &mut self.disk, &mut out).unwrap();
                 self.model.batches.retain(|batch| batch.last_offset < to);
             }
-            Op::StartAnew { ahead } => {
+            Op::Reset { ahead } => {
                 let start = self.model.end() / 2 + i64::from(*ahead);
                 self.log.truncate_fully_and_start_at(start, &mut self.disk, &mut out).unwrap();
                 self.model = Model { start, batches: vec![] };
@@ -310,14 +310,14 @@ impl World {
         match power {
             None => self.disk.process_crash(),
             Some(seed) => {
-                self.disk.power_loss(Remains::Drawn(&mut ChaCha8Rng::seed_from_u64(seed)));
+                self.disk.power_loss(UnsyncedData::Random(&mut ChaCha8Rng::seed_from_u64(seed)));
             }
         }
         let mut out = Outbox::default();
         let now = NOW + Duration::from_millis(self.versions.len() as u64);
         self.log = PartitionLog::open(log_id(), settings(), hints, now, &mut self.disk, &mut out).unwrap();
         let survived =
-            Model { start: self.log.log_start_offset(), batches: self.log.batch_facts().collect() };
+            Model { start: self.log.log_start_offset(), batches: self.log.batch_summaries().collect() };
         check_opened(&out, &survived);
         if power.is_none() {
             assert_eq!(survived, self.model, "a process crash must lose nothing");
@@ -339,8 +339,8 @@ impl World {
 
     /// Checks D-3 and P-8, and that the bytes read back are the model's batches.
     fn check(&self) {
-        let facts: Vec<BatchFact> = self.log.batch_facts().collect();
-        assert_eq!(facts, self.model.batches);
+        let events: Vec<BatchSummary> = self.log.batch_summaries().collect();
+        assert_eq!(events, self.model.batches);
         let (start, end, hw) =
             (self.log.log_start_offset(), self.log.log_end_offset(), self.log.high_watermark());
         assert_eq!((start, end), (self.model.start, self.model.end()));
@@ -368,10 +368,10 @@ impl World {
                 assert_eq!(batch.records().count() as i32, batch.header.record_count);
                 from = batch.header.next_offset();
                 transactions.read(&batch);
-                read.push(batch.header.fact());
+                read.push(batch.header.summary());
             }
         }
-        assert_eq!(read, facts);
+        assert_eq!(read, events);
         self.check_transactions(&transactions);
     }
 
@@ -387,16 +387,17 @@ impl World {
         let aborted = naive.ended.iter().filter(|(.., is_commit)| !is_commit);
         let mut aborted: Vec<_> = aborted.map(|(first, marker, _)| (*first, *marker)).collect();
         aborted.sort_unstable();
-        let told = self.log.transactions().aborted(0, Offset::MAX);
-        let told: Vec<_> = told.iter().map(|told| (told.first_offset, told.last_offset)).collect();
-        assert_eq!(told, aborted);
+        let reported = self.log.transactions().aborted(0, Offset::MAX);
+        let reported: Vec<_> =
+            reported.iter().map(|reported| (reported.first_offset, reported.last_offset)).collect();
+        assert_eq!(reported, aborted);
     }
 }
 
 fn check_opened(out: &Outbox, survived: &Model) {
     let opened = out.list.iter().find_map(|outgoing| match outgoing {
-        Outgoing::Fact(Observation::LogOpened { batches, .. }) => Some(batches.clone()),
-        Outgoing::Fact(Observation::LogCreated { .. }) => Some(vec![]),
+        Outgoing::Event(Observation::LogOpened { batches, .. }) => Some(batches.clone()),
+        Outgoing::Event(Observation::LogCreated { .. }) => Some(vec![]),
         _ => None,
     });
     assert_eq!(opened.as_ref(), Some(&survived.batches));

@@ -7,7 +7,7 @@
 //! | `cluster/` | clusters of whole nodes |
 //! | `conformance/` | every API in every version, and robustness against any frame |
 //! | `controller/` | scripted controller tests, and random walks |
-//! | `replica_stories.rs`, run by `replica_world/` | scripted tests of one broker's partitions |
+//! | `replica_scripts.rs`, run by `replica_world/` | scripted tests of one broker's partitions |
 //! | `replica_model.rs`, run by `replica_cluster/` | randomized replication among three brokers |
 //! | `raft_model/` | randomized tests of the metadata quorum |
 //! | `storage/` | compaction, retention and timestamps, compared with Kafka 4.4.0 (`tests/storage/`) |
@@ -25,6 +25,6 @@ mod raft_model;
 mod record_bytes;
 mod replica_cluster;
 mod replica_model;
-mod replica_stories;
+mod replica_scripts;
 mod replica_world;
 mod storage;

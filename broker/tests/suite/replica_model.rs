@@ -21,10 +21,10 @@ fn heals(seed: u64) -> Result<(), String> {
     let acknowledged = model.acknowledged.len();
     for round in 0..2_000 {
         for id in (1..=3).map(NodeId) {
-            model.learn(id);
+            model.apply_metadata(id);
             model.unfence(id);
         }
-        while !model.calls.flights.is_empty() {
+        while !model.calls.messages.is_empty() {
             model.deliver();
         }
         if round % 200 == 100
@@ -32,7 +32,7 @@ fn heals(seed: u64) -> Result<(), String> {
         {
             model.produce(leader);
         }
-        model.pass_time();
+        model.advance_time();
         model.check()?;
     }
     let state = model.registration().expect("the partition exists");

@@ -66,8 +66,8 @@ fn survives(guarantees: &[Guarantee], has_details: bool) -> Vec<String> {
             (!kept.is_empty()).then(|| (listed(&kept), subject(&own[0])))
         });
     let line = |(modes, subjects): (String, Vec<String>)| {
-        let verb = if subjects.len() == 1 { "survives" } else { "survive" };
-        format!("{} {verb}: {modes}", named(&subjects, has_details))
+        let action = if subjects.len() == 1 { "survives" } else { "survive" };
+        format!("{} {action}: {modes}", named(&subjects, has_details))
     };
     grouped(rows).into_iter().map(line).collect()
 }

@@ -50,7 +50,7 @@ impl Section {
         [Section::Broker, Section::Controller, Section::Topic, Section::Producer, Section::Consumer];
 
     /// Returns the section's name as written in files and messages.
-    pub fn word(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Section::Broker => "broker",
             Section::Controller => "controller",
@@ -105,7 +105,7 @@ pub enum Effect {
 /// The nodes that use a server config. Kafka accepts every name in every `server.properties`, and silently
 /// ignores those that do not apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reader {
+pub enum ConfigRole {
     /// Only brokers use the config.
     Brokers,
     /// Only controllers use the config.
@@ -115,7 +115,7 @@ pub enum Reader {
 }
 
 /// The name prefixes of configs that only brokers use.
-const OF_BROKERS: &[&str] = &[
+const BROKER_ONLY_PREFIXES: &[&str] = &[
     "broker.heartbeat.",
     "fetch.",
     "group.",
@@ -139,10 +139,12 @@ impl Configs {
     /// consumer and a producer.
     pub fn new(known: impl IntoIterator<Item = (Section, ConfigSpec)>) -> Configs {
         let mut all: BTreeMap<Section, BTreeMap<&str, ConfigSpec>> = BTreeMap::new();
-        let (documented, acted_upon): (Vec<_>, Vec<_>) =
+        let (documented, modelled): (Vec<_>, Vec<_>) =
             known.into_iter().partition(|(_, config)| config.effect == Effect::NoEffect);
         // Later entries are more specific and override earlier ones.
-        for (section, config) in documented.into_iter().chain(own::OWN.iter().copied()).chain(acted_upon) {
+        for (section, config) in
+            documented.into_iter().chain(own::LANGUAGE_CONFIGS.iter().copied()).chain(modelled)
+        {
             all.entry(section).or_default().insert(config.name, config);
         }
         let of = |section| all.get(&section).cloned().unwrap_or_default();
@@ -176,13 +178,13 @@ impl Configs {
     }
 
     /// Returns which nodes use a server config.
-    pub fn reader(&self, name: &str) -> Reader {
+    pub fn role(&self, name: &str) -> ConfigRole {
         if self.find(Section::Controller, name).is_some_and(|config| config.is_for_controllers) {
-            Reader::Controllers
-        } else if OF_BROKERS.iter().any(|beginning| name.starts_with(beginning)) {
-            Reader::Brokers
+            ConfigRole::Controllers
+        } else if BROKER_ONLY_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
+            ConfigRole::Brokers
         } else {
-            Reader::Both
+            ConfigRole::Both
         }
     }
 
@@ -196,7 +198,7 @@ impl Configs {
         }
         let elsewhere = Section::ALL.into_iter().find(|other| self.find(*other, name).is_some());
         if let Some(other) = elsewhere {
-            let kind = if matches!(other, Section::Broker) { "broker" } else { other.word() };
+            let kind = if matches!(other, Section::Broker) { "broker" } else { other.name() };
             return format!("`{name}` is a {kind} config: move it to the config of the {kind}");
         }
         let names = |section: Section| self.of(section).iter().map(|config| config.name);
@@ -205,7 +207,7 @@ impl Configs {
         }
         for other in Section::ALL {
             if let Some(near) = nearest(name, names(other)) {
-                return format!("did you mean `{near}`? that is a {} config", other.word());
+                return format!("did you mean `{near}`? that is a {} config", other.name());
             }
         }
         "only names from Kafka's documentation are accepted here; `kafkasim list configs` prints them"

@@ -4,8 +4,8 @@
 use super::Section::{self, Broker, Consumer, Producer, Stream, Topic, Transform};
 use super::{ConfigKind, ConfigSpec, Effect};
 
-const NATURAL: ConfigKind = ConfigKind::Int { min: 0, max: i32::MAX as i64 };
-const NATURAL_LONG: ConfigKind = ConfigKind::Int { min: 0, max: i64::MAX };
+const NON_NEGATIVE_INT: ConfigKind = ConfigKind::Int { min: 0, max: i32::MAX as i64 };
+const NON_NEGATIVE_LONG: ConfigKind = ConfigKind::Int { min: 0, max: i64::MAX };
 
 const STORED_CODECS: ConfigKind =
     ConfigKind::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]);
@@ -52,7 +52,7 @@ const fn no_effect(
     )
 }
 
-pub(super) const OWN: &[(Section, ConfigSpec)] = &[
+pub(super) const LANGUAGE_CONFIGS: &[(Section, ConfigSpec)] = &[
     layout(Broker, "advertised.listeners", "[network]"),
     layout(Broker, "broker.id", "[cluster] brokers"),
     layout(Broker, "broker.rack", "[cluster] racks"),
@@ -68,7 +68,7 @@ pub(super) const OWN: &[(Section, ConfigSpec)] = &[
         Broker,
         "controlled.shutdown.max.retries",
         "3",
-        NATURAL,
+        NON_NEGATIVE_INT,
         "count",
         "Attempts at a controlled shutdown.",
     ),
@@ -76,7 +76,7 @@ pub(super) const OWN: &[(Section, ConfigSpec)] = &[
         Broker,
         "controlled.shutdown.retry.backoff.ms",
         "5000",
-        NATURAL_LONG,
+        NON_NEGATIVE_LONG,
         "ms",
         "Pause between two attempts.",
     ),
@@ -95,7 +95,7 @@ pub(super) const OWN: &[(Section, ConfigSpec)] = &[
         Broker,
         "leader.imbalance.per.broker.percentage",
         "10",
-        NATURAL,
+        NON_NEGATIVE_INT,
         "percent",
         "Removed with ZooKeeper: leadership always returns to the preferred replica.",
     ),

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::action::LINKS;
 use super::hardware::DISK_MODES;
-use super::verb::LINKS;
 use super::{CrashMode, DiskMode, Distribution, Links, Message, Micros, Milli, Ppm, Span, Target, Value};
 use crate::table::table;
 use crate::walk::Walk;
@@ -28,7 +28,7 @@ table! {
         /// Probability that a fault waits for one of `points` and fires at that event.
         at_points: Ppm = probability() as Probability, "0", Ppm(0);
         /// The injection points, with weights, as listed by `kafkasim list points`.
-        /// Empty by default: the simulator supplies the points ([`Swarm::waiting_for`]).
+        /// Empty by default: the simulator supplies the points ([`Swarm::with_points`]).
         points: Weighted<String> = weights(Walk::point_name) as PointWeights, "the points at which a node's role changes", Vec::new();
     }
 }
@@ -36,7 +36,7 @@ table! {
 impl Swarm {
     /// Returns the default limits of random faults, with equal weights for the node events in `points` that a
     /// fault may wait for.
-    pub fn waiting_for(points: &[&str]) -> Self {
+    pub fn with_points(points: &[&str]) -> Self {
         let points = points.iter().map(|point| ((*point).to_owned(), 1)).collect();
         Swarm { points, ..Swarm::default() }
     }

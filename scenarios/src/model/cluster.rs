@@ -21,7 +21,7 @@ table! {
         /// Number of brokers.
         brokers: Value<u32> = int_draw(1, NODES_MAX) as IntDraw, "3", Value::Fixed(3);
         /// Number of controllers.
-        /// They are voters. `None` means [`controllers_by_default`] of the sampled number of brokers.
+        /// They are voters. `None` means [`default_controller_count`] of the sampled number of brokers.
         controllers: Option<Value<u32>> = int_draw(1, NODES_MAX) as IntDraw, "min(3, brokers)";
         /// Whether controllers share the processes of the first brokers.
         mode: Value<Mode> = draw(|walk, node| walk.one_of(node, MODES)) as WordDraw(MODES),
@@ -41,7 +41,7 @@ table! {
 }
 
 /// Returns the default number of controllers: `min(3, brokers)`.
-pub fn controllers_by_default(brokers: u32) -> u32 {
+pub fn default_controller_count(brokers: u32) -> u32 {
     brokers.min(3)
 }
 

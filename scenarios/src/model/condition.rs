@@ -151,7 +151,7 @@ impl NodeState {
     ];
 
     /// Returns the state's name as written in a file.
-    pub fn word(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             NodeState::Running => "running",
             NodeState::Fenced => "fenced",
@@ -163,12 +163,12 @@ impl NodeState {
 
 impl Condition {
     /// Calls `visit` for every cluster value that the condition reads, such as `isr_size(orders/0)`.
-    pub fn measures(&self, visit: &mut dyn FnMut(&Measure)) {
+    pub fn visit_measures(&self, visit: &mut dyn FnMut(&Measure)) {
         match self {
             Condition::And(parts) | Condition::Or(parts) => {
-                parts.iter().for_each(|part| part.measures(visit))
+                parts.iter().for_each(|part| part.visit_measures(visit))
             }
-            Condition::Not(inner) => inner.measures(visit),
+            Condition::Not(inner) => inner.visit_measures(visit),
             Condition::Compare { left, right, .. } => {
                 for side in [left, right] {
                     if let Operand::Measure(measure) = side {
@@ -181,10 +181,12 @@ impl Condition {
     }
 
     /// Calls `visit` for every event in the condition.
-    pub fn events(&self, visit: &mut dyn FnMut(&Point)) {
+    pub fn visit_events(&self, visit: &mut dyn FnMut(&Point)) {
         match self {
-            Condition::And(parts) | Condition::Or(parts) => parts.iter().for_each(|part| part.events(visit)),
-            Condition::Not(inner) => inner.events(visit),
+            Condition::And(parts) | Condition::Or(parts) => {
+                parts.iter().for_each(|part| part.visit_events(visit))
+            }
+            Condition::Not(inner) => inner.visit_events(visit),
             Condition::Event(point) => visit(point),
             Condition::Compare { .. } | Condition::Drained | Condition::AllIsrFull => {}
         }
@@ -240,7 +242,7 @@ impl fmt::Display for Operand {
             }
             Operand::None => write!(f, "none"),
             Operand::Duration(time) => write!(f, "{time}"),
-            Operand::State(state) => write!(f, "{}", state.word()),
+            Operand::State(state) => write!(f, "{}", state.name()),
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Scripted faults, each with exactly one trigger and one action. `verb.rs` defines the actions.
+//! Scripted faults, each with exactly one trigger and one action. `action.rs` defines the actions.
 
 use serde::{Deserialize, Serialize};
 
-use super::{Condition, Micros, PartitionRef, Span, Target, Value, Verb};
+use super::{Condition, FaultAction, Micros, PartitionRef, Span, Target, Value};
 use crate::table::table;
 
 /// A scripted fault: `[[fault]]`.
@@ -16,7 +16,7 @@ pub struct Fault {
     /// The trigger that fires the fault.
     pub trigger: Trigger,
     /// The fault's action.
-    pub verb: Verb,
+    pub action: FaultAction,
     /// `for`: the time after which the fault is undone: a crashed node restarts, a paused one resumes, a
     /// partitioned or slowed link heals. By default it lasts until `heal`, `restart` or the settle phase.
     pub duration: Option<Value<Micros>>,
@@ -25,15 +25,15 @@ pub struct Fault {
     /// The span of the trigger's key and value.
     pub trigger_span: Span,
     /// The span of the action's key and value.
-    pub verb_span: Span,
+    pub action_span: Span,
 }
 
 impl Fault {
     /// Creates a fault that has no phase and no source text. Its id is empty and is not printed; set one
     /// before adding the fault to a [`Scenario`](super::Scenario).
-    pub fn new(trigger: Trigger, verb: Verb, duration: Option<Micros>) -> Fault {
+    pub fn new(trigger: Trigger, action: FaultAction, duration: Option<Micros>) -> Fault {
         let (id, duration, span) = (String::new(), duration.map(Value::Fixed), Span::default());
-        Fault { id, phase: None, trigger, verb, duration, span, trigger_span: span, verb_span: span }
+        Fault { id, phase: None, trigger, action, duration, span, trigger_span: span, action_span: span }
     }
 }
 

@@ -8,12 +8,12 @@ pub(super) const LIBRARIES: &[&str] = &["java", "librdkafka"];
 
 /// The configs that the coordinator controls under the consumer protocol. Clients reject them with
 /// `group.protocol=consumer`. Source: KIP-848.
-pub const OF_CLASSIC_MEMBERS: [&str; 3] =
+pub const CLASSIC_CONSUMER_CONFIGS: [&str; 3] =
     ["heartbeat.interval.ms", "partition.assignment.strategy", "session.timeout.ms"];
 
 /// The configs of client-side task assignment in a stream application. They do not apply with
 /// `group.protocol=streams` (KIP-1071).
-pub const OF_CLASSIC_INSTANCES: [&str; 4] = [
+pub const CLASSIC_STREAMS_CONFIGS: [&str; 4] = [
     "acceptable.recovery.lag",
     "max.warmup.replicas",
     "num.standby.replicas",
@@ -48,15 +48,15 @@ impl ClientLibrary {
             ("max.in.flight.requests.per.connection", if is_idempotent { "5" } else { "1000000" }),
             ("metadata.recovery.strategy", "none"),
         ];
-        self.over(&defaults, given)
+        self.with_defaults(&defaults, given)
     }
 
     /// Returns the given configs of a group member over this library's defaults.
     pub fn member_config(self, given: &ConfigMap) -> ConfigMap {
-        self.over(&[("isolation.level", "read_committed")], given)
+        self.with_defaults(&[("isolation.level", "read_committed")], given)
     }
 
-    fn over(self, defaults: &[(&str, &str)], given: &ConfigMap) -> ConfigMap {
+    fn with_defaults(self, defaults: &[(&str, &str)], given: &ConfigMap) -> ConfigMap {
         let defaults = defaults
             .iter()
             .filter(|_| !self.is_java())

@@ -27,7 +27,7 @@ impl fmt::Display for Message {
 
 table! {
     /// Holds matching messages, and those behind them on the connection, then delivers them in order.
-    /// The type is the filter of [`super::Verb::Hold`] and [`super::Verb::Drop`]. Senders and receivers are
+    /// The type is the filter of [`super::FaultAction::Hold`] and [`super::FaultAction::Drop`]. Senders and receivers are
     /// those of the message itself: a response comes from the node that received the request.
     HOLD "hold" => struct MessageFilter {
         /// The kind of message, such as "AlterPartition response" or "Fetch request".

@@ -13,7 +13,7 @@
 //! | `target.rs` | the targets of a fault: `leader(orders/0)`, `brokers - $victim` |
 //! | `condition.rs` | conditions that a fault or phase waits for: `isr_size(orders/0) == 2` |
 //! | `fault.rs` | scripted faults: one trigger and one action |
-//! | `verb.rs` | fault actions |
+//! | `action.rs` | fault actions |
 //! | `library.rs` | [`ClientLibrary`]: Java or librdkafka, and the defaults of each |
 //! | `hardware.rs` | disk and clock faults |
 //! | `message.rs` | the messages that a fault applies to: `AlterPartition response` |
@@ -22,6 +22,7 @@
 //! | `phase.rs` | phases of a run |
 //! | `goal.rs` | check levels, the expected verdict, variants, sweeps |
 
+mod action;
 mod chaos;
 mod client;
 mod cluster;
@@ -36,8 +37,10 @@ mod phase;
 mod stream;
 mod target;
 mod value;
-mod verb;
 
+pub use action::{
+    CrashMode, Direction, FaultAction, Halves, Heal, LinkScope, Links, PartitionShape, RollingMode,
+};
 pub use chaos::{
     Chaos, ChaosClock, ChaosCrash, ChaosDisk, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause,
     ChaosShape, ClockMode, LinkEffect, MaxDown, Swarm, Weighted,
@@ -45,7 +48,7 @@ pub use chaos::{
 pub use client::{Consumer, Group, Keys, Processing, Producer, Rate, SizeRange, Timestamps, Transform};
 pub use cluster::{
     BrokerOverride, Cluster, ConfigMap, Disk, MachineProfile, Mode, Network, NetworkLink, Topic,
-    controllers_by_default,
+    default_controller_count,
 };
 pub use condition::{Compare, Condition, Measure, NodeState, Operand};
 pub use fault::{Fault, Point, Trigger};
@@ -54,17 +57,17 @@ pub use goal::{
     Variant,
 };
 pub use hardware::{ClockFault, DiskFault, DiskMode};
-pub use library::{ClientLibrary, OF_CLASSIC_INSTANCES, OF_CLASSIC_MEMBERS};
+pub use library::{CLASSIC_CONSUMER_CONFIGS, CLASSIC_STREAMS_CONFIGS, ClientLibrary};
 pub use message::{Message, MessageFilter};
-pub use operation::{Configured, ElectionKind, Operation, Replicas};
+pub use operation::{AlterTarget, ElectionKind, Operation, Replicas};
 pub use phase::{Phase, PhaseEnd, PhaseKind};
 pub use stream::{Field, Stream};
 pub use target::{PartitionIndex, PartitionRef, Target};
 pub use value::{Distribution, Micros, Milli, Ppm, Span, Value};
-pub use verb::{CrashMode, Direction, Halves, Heal, LinkScope, Links, PartitionShape, RollingMode, Verb};
 
 /// The table declarations and keyword lists that the schema and other tables' readers use.
 pub(crate) mod tables {
+    pub(crate) use super::action::{ACTIONS, DIRECTIONS, LINK, LINKS, PARTITION};
     pub(crate) use super::chaos::{CHAOS, SHAPES, SWARM};
     pub(crate) use super::client::{CONSUMER, GROUP, PRODUCER, TRANSFORM};
     pub(crate) use super::cluster::{BROKER, Broker, CLUSTER, CONTROLLER, DISK, NETWORK, NODES_MAX};
@@ -72,7 +75,6 @@ pub(crate) mod tables {
     pub(crate) use super::goal::{EXPECT, LEVELS, SWEEP, UNFIRED, VARIANT};
     pub(crate) use super::operation::{ADD_PARTITIONS, DELETE_RECORDS, MOVE_LOG, REFUSED, UPDATE_FEATURE};
     pub(crate) use super::stream::{STREAM, is_exactly_once};
-    pub(crate) use super::verb::{DIRECTIONS, LINK, LINKS, PARTITION, VERBS};
 }
 
 use std::collections::BTreeMap;

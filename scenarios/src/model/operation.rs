@@ -20,7 +20,7 @@ pub enum Operation {
     /// `reassign = { partition, replicas }`: AlterPartitionReassignments (KIP-455), until it is complete.
     Reassign { partition: PartitionRef, replicas: Replicas },
     /// `alter = { topic | broker | brokers, config }`: IncrementalAlterConfigs (KIP-339).
-    Alter { whose: Configured, config: ConfigMap },
+    Alter { whose: AlterTarget, config: ConfigMap },
     /// `admin = { delete_topic = "orders" }`.
     DeleteTopic { topic: String },
     /// `admin = { recreate_topic = "orders" }`: deletes the topic and re-creates it as the file declares it.
@@ -152,7 +152,7 @@ pub enum Replicas {
 /// The resource whose configs are altered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Configured {
+pub enum AlterTarget {
     /// A topic.
     Topic(String),
     /// One broker.
@@ -163,7 +163,7 @@ pub enum Configured {
 
 impl Operation {
     /// Returns the key that names the operation's fault type in a file.
-    pub fn word(&self) -> &'static str {
+    pub fn keyword(&self) -> &'static str {
         match self {
             Operation::Elect { .. } => "elect",
             Operation::MoveLeader { .. } => "move_leader",
@@ -196,7 +196,7 @@ impl Operation {
     }
 
     /// Returns the topic, if this operation is an unclean leader election.
-    pub fn forced_topic(&self) -> Option<&str> {
+    pub fn unclean_election_topic(&self) -> Option<&str> {
         match self {
             Operation::Elect { partition, kind: ElectionKind::Unclean } => Some(&partition.topic),
             _ => None,
@@ -204,7 +204,7 @@ impl Operation {
     }
 
     /// Returns the topic, if this operation adds partitions.
-    pub fn grown_topic(&self) -> Option<&str> {
+    pub fn expanded_topic(&self) -> Option<&str> {
         match self {
             Operation::AddPartitions { topic, .. } => Some(topic),
             _ => None,

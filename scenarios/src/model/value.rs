@@ -119,7 +119,7 @@ impl<T> Value<T> {
 
     /// Returns every value written in the file: the fixed value, the ends of a range, or the entries of a
     /// list. They include the smallest and largest possible samples.
-    pub fn named(&self) -> Vec<&T> {
+    pub fn literals(&self) -> Vec<&T> {
         match self {
             Value::Fixed(value) => vec![value],
             Value::Uniform { min, max } | Value::LogUniform { min, max } => vec![min, max],
@@ -132,12 +132,12 @@ impl<T> Value<T> {
 impl<T: Ord + Copy> Value<T> {
     /// Returns the smallest value that can be sampled.
     pub fn min(&self) -> Option<T> {
-        self.named().into_iter().copied().min()
+        self.literals().into_iter().copied().min()
     }
 
     /// Returns the largest value that can be sampled.
     pub fn max(&self) -> Option<T> {
-        self.named().into_iter().copied().max()
+        self.literals().into_iter().copied().max()
     }
 }
 

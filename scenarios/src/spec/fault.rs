@@ -1,7 +1,7 @@
 //! Phases and scripted faults.
 
-use super::{KeySpec, Kind, TableSpec, joined, optional, required};
-use crate::model::tables::{ON, VERBS};
+use super::{KeySpec, Kind, TableSpec, concat_keys, optional, required};
+use crate::model::tables::{ACTIONS, ON};
 
 /// The keys of `[[phase]]`.
 pub(crate) static PHASE: TableSpec = TableSpec {
@@ -30,7 +30,7 @@ pub(crate) static PHASE: TableSpec = TableSpec {
 pub(crate) static FAULT: TableSpec = TableSpec {
     name: "[[fault]]",
     about: "A scripted fault: exactly one trigger and exactly one action.",
-    keys: &joined::<{ FAULT_KEYS.len() + VERBS.len() }>(FAULT_KEYS, VERBS),
+    keys: &concat_keys::<{ FAULT_KEYS.len() + ACTIONS.len() }>(FAULT_KEYS, ACTIONS),
 };
 
 /// The keys of `[[fault]]` other than its action: id, phase, triggers and duration.

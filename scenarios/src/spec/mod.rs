@@ -21,7 +21,7 @@ pub(crate) use operation::{ADMIN, ALTER, QUOTA};
 pub(crate) use topic::TOPIC;
 
 use crate::catalogue::Section;
-use crate::model::Verb;
+use crate::model::FaultAction;
 use crate::model::tables::{
     BROKER, CHAOS, CLUSTER, CONSUMER, CONTROLLER, DISK, EXPECT, GROUP, NETWORK, PRODUCER, STREAM, SWARM,
     SWEEP, TRANSFORM, VARIANT,
@@ -39,7 +39,7 @@ pub(crate) struct TableSpec {
 }
 
 /// A function that reads a fault's action.
-pub(crate) type ReadVerb = fn(&mut Walk<'_>, &Node) -> Option<Verb>;
+pub(crate) type ReadAction = fn(&mut Walk<'_>, &Node) -> Option<FaultAction>;
 
 /// The specification of one key.
 #[derive(Debug, Clone, Copy)]
@@ -49,7 +49,7 @@ pub(crate) struct KeySpec {
     pub need: Need,
     pub doc: &'static str,
     /// The reader of the action, if the key is a fault type of `[[fault]]`.
-    pub verb: Option<ReadVerb>,
+    pub action: Option<ReadAction>,
 }
 
 /// Whether a key must, may or cannot be given.
@@ -137,7 +137,7 @@ pub(crate) enum Kind {
 }
 
 pub(crate) const fn required(name: &'static str, kind: Kind, doc: &'static str) -> KeySpec {
-    KeySpec { name, kind, need: Need::Required, doc, verb: None }
+    KeySpec { name, kind, need: Need::Required, doc, action: None }
 }
 
 pub(crate) const fn optional(
@@ -146,22 +146,22 @@ pub(crate) const fn optional(
     default: &'static str,
     doc: &'static str,
 ) -> KeySpec {
-    KeySpec { name, kind, need: Need::Optional(default), doc, verb: None }
+    KeySpec { name, kind, need: Need::Optional(default), doc, action: None }
 }
 
 /// Declares a key that is known but not implemented.
 pub(crate) const fn not_yet(name: &'static str) -> KeySpec {
     let doc = "Known but not modelled yet, so it is rejected.";
-    KeySpec { name, kind: Kind::Anything, need: Need::NotYet, doc, verb: None }
+    KeySpec { name, kind: Kind::Anything, need: Need::NotYet, doc, action: None }
 }
 
 /// Declares a fault type of `[[fault]]`.
-pub(crate) const fn verb(name: &'static str, kind: Kind, doc: &'static str, read: ReadVerb) -> KeySpec {
-    KeySpec { verb: Some(read), ..optional(name, kind, "none", doc) }
+pub(crate) const fn action(name: &'static str, kind: Kind, doc: &'static str, read: ReadAction) -> KeySpec {
+    KeySpec { action: Some(read), ..optional(name, kind, "none", doc) }
 }
 
 /// Concatenates two lists into an array of `N` keys.
-const fn joined<const N: usize>(first: &[KeySpec], second: &[KeySpec]) -> [KeySpec; N] {
+const fn concat_keys<const N: usize>(first: &[KeySpec], second: &[KeySpec]) -> [KeySpec; N] {
     let mut all = [first[0]; N];
     let mut at = 0;
     while at < N {

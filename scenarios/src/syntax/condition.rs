@@ -31,22 +31,22 @@ const MEASURES: &[&str] = &[
 
 /// Parses a complete condition.
 pub(crate) fn condition(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
-    let condition = any(scanner)?;
+    let condition = disjunction(scanner)?;
     scanner.end()?;
     Ok(condition)
 }
 
-fn any(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
+fn disjunction(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
     scanner.descend()?;
-    let mut parts = vec![all(scanner)?];
+    let mut parts = vec![conjunction(scanner)?];
     while scanner.take("||") {
-        parts.push(all(scanner)?);
+        parts.push(conjunction(scanner)?);
     }
     scanner.ascend();
     Ok(if parts.len() == 1 { parts.remove(0) } else { Condition::Or(parts) })
 }
 
-fn all(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
+fn conjunction(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
     let mut parts = vec![unary(scanner)?];
     while scanner.take("&&") {
         parts.push(unary(scanner)?);
@@ -63,7 +63,7 @@ fn unary(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
         return Ok(Condition::Not(Box::new(inner)));
     }
     if scanner.take("(") {
-        let inner = any(scanner)?;
+        let inner = disjunction(scanner)?;
         scanner.expect(")")?;
         return Ok(inner);
     }
@@ -90,7 +90,7 @@ fn comparison(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
         Side::Operand(operand) => operand,
     };
     if [&left, &right].contains(&&Operand::Measure(Measure::Voters)) {
-        mean_controllers(&mut scanner.references[named..]);
+        reinterpret_as_controllers(&mut scanner.references[named..]);
     }
     let range = scanner.since(start);
     let (left_type, right_type) = (type_of(&left), type_of(&right));
@@ -111,7 +111,7 @@ fn comparison(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
 }
 
 /// Reinterprets broker ids as controller ids, for a set that is compared with `voters()`.
-fn mean_controllers(references: &mut [(Reference, std::ops::Range<usize>)]) {
+fn reinterpret_as_controllers(references: &mut [(Reference, std::ops::Range<usize>)]) {
     for (reference, _) in references {
         if let Reference::Broker(id) = reference {
             *reference = Reference::Controller(*id);
@@ -138,7 +138,7 @@ fn set(scanner: &mut Scanner<'_>) -> Parsed<Operand> {
     let mut ids = Vec::new();
     while !scanner.take("]") {
         let (id, range) = scanner.number("the number of a node")?;
-        scanner.refer(Reference::Broker(id), range);
+        scanner.add_reference(Reference::Broker(id), range);
         ids.push(id);
         if !scanner.take(",") {
             scanner.expect("]")?;
@@ -202,12 +202,12 @@ fn word(scanner: &mut Scanner<'_>) -> Parsed<Side> {
         "state" => Measure::State(target::expression(scanner)?),
         "acked" => {
             let (topic, range) = scanner.name("a topic")?;
-            scanner.refer(Reference::Topic(topic.to_owned()), range);
+            scanner.add_reference(Reference::Topic(topic.to_owned()), range);
             Measure::Acked(topic.to_owned())
         }
         word @ ("acked_since" | "caught") => {
             let (fault, range) = scanner.name("the id of a fault")?;
-            scanner.refer(Reference::Fault(fault.to_owned()), range);
+            scanner.add_reference(Reference::Fault(fault.to_owned()), range);
             let fault = fault.to_owned();
             if word == "caught" { Measure::Caught(fault) } else { Measure::AckedSince(fault) }
         }

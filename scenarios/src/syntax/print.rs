@@ -27,14 +27,14 @@ pub(crate) fn print(root: &Node, is_wanted: &dyn Fn(&str) -> bool) -> String {
 
 /// Prints a table with a header. Nested config and chaos tables get their own headers.
 fn section(text: &mut String, name: &str, table: &Table) {
-    let is_own = |node: &Node| name == "chaos" && node.as_table().is_some();
+    let has_header = |node: &Node| name == "chaos" && node.as_table().is_some();
     if name.ends_with(".config") {
         let _ = write!(text, "\n[{name}]\n");
         configs("", table).iter().for_each(|own| _ = writeln!(text, "{own}"));
         return;
     }
     let (own, inline): (Vec<_>, Vec<_>) =
-        table.entries.iter().partition(|entry| entry.key == "config" || is_own(&entry.node));
+        table.entries.iter().partition(|entry| entry.key == "config" || has_header(&entry.node));
     if !inline.is_empty() || own.is_empty() {
         let _ = write!(text, "\n[{name}]\n");
     }
@@ -63,8 +63,8 @@ fn configs(prefix: &str, table: &Table) -> Vec<String> {
     let mut lines = Vec::new();
     for entry in &table.entries {
         // In TOML, a key with a value cannot also be a prefix of a dotted key.
-        let is_way = |one: &str, to: &str| to.strip_prefix(one).is_some_and(|rest| rest.starts_with('.'));
-        let clashes = table.entries.iter().any(|other| is_way(&other.key, &entry.key));
+        let is_prefix = |one: &str, to: &str| to.strip_prefix(one).is_some_and(|rest| rest.starts_with('.'));
+        let clashes = table.entries.iter().any(|other| is_prefix(&other.key, &entry.key));
         let words: Vec<String> =
             if clashes { vec![key(&entry.key)] } else { entry.key.split('.').map(key).collect() };
         let name = format!("{prefix}{}", words.join("."));
@@ -82,7 +82,7 @@ pub(crate) fn value(node: &Node, is_config: bool) -> String {
         Val::Str(text) => string(text),
         Val::Int(number) => number.to_string(),
         Val::Decimal(number) => number.clone(),
-        Val::Bool(is_so) => is_so.to_string(),
+        Val::Bool(flag) => flag.to_string(),
         // No key accepts a date, so such a file was already rejected.
         Val::Date => "\"\"".to_owned(),
         Val::Array(items) => {

@@ -90,19 +90,19 @@ impl<'a> Scanner<'a> {
 
     /// Consumes a keyword: letters, digits and underscores.
     pub fn word(&mut self) -> &'a str {
-        self.run(|c| c.is_ascii_alphanumeric() || c == '_')
+        self.take_while(|c| c.is_ascii_alphanumeric() || c == '_')
     }
 
     /// Consumes a user-chosen name of a topic, client, rack or fault. It may contain dots and dashes.
     pub fn name(&mut self, what: &str) -> Parsed<(&'a str, Range<usize>)> {
         let start = self.position();
-        let name = self.run(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.'));
+        let name = self.take_while(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.'));
         if name.is_empty() { Err(self.unexpected(what)) } else { Ok((name, self.since(start))) }
     }
 
     pub fn number(&mut self, what: &str) -> Parsed<(u32, Range<usize>)> {
         let start = self.position();
-        let digits = self.run(|c| c.is_ascii_digit());
+        let digits = self.take_while(|c| c.is_ascii_digit());
         if digits.is_empty() {
             return Err(self.unexpected(what));
         }
@@ -129,11 +129,11 @@ impl<'a> Scanner<'a> {
         };
         let partition = PartitionRef { topic: topic.to_owned(), partition };
         let range = self.since(start);
-        self.refer(Reference::Partition(partition.clone()), range);
+        self.add_reference(Reference::Partition(partition.clone()), range);
         Ok(partition)
     }
 
-    pub fn refer(&mut self, reference: Reference, range: Range<usize>) {
+    pub fn add_reference(&mut self, reference: Reference, range: Range<usize>) {
         self.references.push((reference, range));
     }
 
@@ -197,7 +197,7 @@ impl<'a> Scanner<'a> {
         self.at += self.rest().len() - self.rest().trim_start().len();
     }
 
-    fn run(&mut self, accept: impl Fn(char) -> bool) -> &'a str {
+    fn take_while(&mut self, accept: impl Fn(char) -> bool) -> &'a str {
         self.skip_space();
         let rest = self.rest();
         let length = rest.find(|c| !accept(c)).unwrap_or(rest.len());

@@ -70,7 +70,7 @@ fn atom(scanner: &mut Scanner<'_>) -> Parsed<Target> {
             return Err(scanner.unexpected("a name that a fault bound with `as`"));
         }
         let range = scanner.since(start);
-        scanner.refer(Reference::Binding(name.clone()), range);
+        scanner.add_reference(Reference::Binding(name.clone()), range);
         return Ok(Target::Bound(name));
     }
     let word = scanner.word();
@@ -101,22 +101,22 @@ fn call(scanner: &mut Scanner<'_>, word: &str) -> Parsed<Target> {
     Ok(match word {
         "broker" => {
             let (id, range) = scanner.number("a broker id")?;
-            scanner.refer(Reference::Broker(id), range);
+            scanner.add_reference(Reference::Broker(id), range);
             Target::Broker(id)
         }
         "controller" => {
             let (id, range) = scanner.number("a controller id")?;
-            scanner.refer(Reference::Controller(id), range);
+            scanner.add_reference(Reference::Controller(id), range);
             Target::Controller(id)
         }
         "client" => {
             let (name, range) = scanner.name("a client name such as `p-0`")?;
-            scanner.refer(Reference::Client(name.to_owned()), range);
+            scanner.add_reference(Reference::Client(name.to_owned()), range);
             Target::Client(name.to_owned())
         }
         "rack" => {
             let (name, range) = scanner.name("a rack name")?;
-            scanner.refer(Reference::Rack(name.to_owned()), range);
+            scanner.add_reference(Reference::Rack(name.to_owned()), range);
             Target::Rack(name.to_owned())
         }
         "leader" => Target::Leader(scanner.partition()?),
@@ -132,7 +132,7 @@ fn call(scanner: &mut Scanner<'_>, word: &str) -> Parsed<Target> {
         "random" => random(scanner)?,
         "members" => {
             let (id, range) = scanner.name("a group id")?;
-            scanner.refer(Reference::Group(id.to_owned()), range);
+            scanner.add_reference(Reference::Group(id.to_owned()), range);
             Target::Members(id.to_owned())
         }
         _ => {
@@ -141,11 +141,11 @@ fn call(scanner: &mut Scanner<'_>, word: &str) -> Parsed<Target> {
             let (id, range) = scanner.name("a group or transactional id")?;
             match kind {
                 "group" => {
-                    scanner.refer(Reference::Group(id.to_owned()), range);
+                    scanner.add_reference(Reference::Group(id.to_owned()), range);
                     Target::Coordinator(id.to_owned())
                 }
                 "txn" => {
-                    scanner.refer(Reference::TransactionalId(id.to_owned()), range);
+                    scanner.add_reference(Reference::TransactionalId(id.to_owned()), range);
                     Target::TransactionCoordinator(id.to_owned())
                 }
                 _ => {

@@ -3,7 +3,7 @@
 use super::{Fields, Walk};
 use crate::catalogue::Section;
 use crate::diagnostic::Diagnostic;
-use crate::model::{ClientLibrary, ConfigMap, Keys, OF_CLASSIC_MEMBERS, SizeRange, Value};
+use crate::model::{CLASSIC_CONSUMER_CONFIGS, ClientLibrary, ConfigMap, Keys, SizeRange, Value};
 use crate::syntax::tree::{Node, Val};
 
 /// The largest record value in bytes that a scenario may specify. Kafka's own limits are set by configs.
@@ -61,7 +61,7 @@ impl Walk<'_> {
         if config.get("enable.auto.commit").is_some_and(|on| on == "true") {
             let message = "a consumer without a group cannot commit offsets";
             let help = "Kafka refuses to start this consumer: leave it out, or make it a [[group]]";
-            self.refuse(node, "enable.auto.commit", message, help.to_owned());
+            self.report_conflict(node, "enable.auto.commit", message, help.to_owned());
         }
         Some(config)
     }
@@ -84,16 +84,16 @@ impl Walk<'_> {
             text.and_then(|text| text.parse().ok()).unwrap_or(0)
         };
         let idempotence = config.get("enable.idempotence").map(String::as_str);
-        let is_asked_for = idempotence == Some("true");
-        let least = number("linger.ms").saturating_add(number("request.timeout.ms"));
+        let is_explicit = idempotence == Some("true");
+        let min_delivery_timeout = number("linger.ms").saturating_add(number("request.timeout.ms"));
         let rules = [
             (
                 "acks",
-                is_asked_for && config.get("acks").is_some_and(|acks| acks != "all"),
+                is_explicit && config.get("acks").is_some_and(|acks| acks != "all"),
                 "an idempotent producer needs `acks = \"all\"`",
                 "",
             ),
-            ("retries", is_asked_for && number("retries") == 0, "an idempotent producer needs retries", ""),
+            ("retries", is_explicit && number("retries") == 0, "an idempotent producer needs retries", ""),
             (
                 "max.in.flight.requests.per.connection",
                 idempotence != Some("false") && number("max.in.flight.requests.per.connection") > 5,
@@ -102,14 +102,20 @@ impl Walk<'_> {
             ),
             (
                 "delivery.timeout.ms",
-                config.contains_key("delivery.timeout.ms") && number("delivery.timeout.ms") < least,
+                config.contains_key("delivery.timeout.ms")
+                    && number("delivery.timeout.ms") < min_delivery_timeout,
                 "`delivery.timeout.ms` must be at least `linger.ms` + `request.timeout.ms`",
                 ": lower `request.timeout.ms` too",
             ),
         ];
         for (name, is_broken, message, remedy) in rules {
             if is_broken {
-                self.refuse(node, name, message, format!("Kafka refuses to start this producer{remedy}"));
+                self.report_conflict(
+                    node,
+                    name,
+                    message,
+                    format!("Kafka refuses to start this producer{remedy}"),
+                );
             }
         }
     }
@@ -129,9 +135,9 @@ impl Walk<'_> {
             let name = set.into_iter().find(|name| config.contains_key(*name)).unwrap_or(set[0]);
             let message = "`heartbeat.interval.ms` must be lower than `session.timeout.ms`";
             let help = "Kafka refuses to start this consumer: a third of the session timeout is usual";
-            self.refuse(node, name, message, help.to_owned());
+            self.report_conflict(node, name, message, help.to_owned());
         }
-        for name in OF_CLASSIC_MEMBERS
+        for name in CLASSIC_CONSUMER_CONFIGS
             .into_iter()
             .filter(|name| !is_classic && classic_members == 0 && config.contains_key(*name))
         {
@@ -139,18 +145,18 @@ impl Walk<'_> {
             let help = format!(
                 "Kafka refuses to start this consumer: use the broker configs `group.{protocol}.*` instead"
             );
-            self.refuse(node, name, &message, help);
+            self.report_conflict(node, name, &message, help);
         }
         if is_classic && config.contains_key("group.remote.assignor") {
             let message = "`group.remote.assignor` cannot be used with the classic protocol";
             let help = "Kafka refuses to start this consumer: set `group.protocol = \"consumer\"`";
-            self.refuse(node, "group.remote.assignor", message, help.to_owned());
+            self.report_conflict(node, "group.remote.assignor", message, help.to_owned());
         }
     }
 
     /// Reports that the config `name` conflicts with other configs.
-    pub(super) fn refuse(&mut self, node: &Node, name: &str, message: &str, help: String) {
-        let span = self.config_place(Some(node), name).unwrap_or(node.span);
+    pub(super) fn report_conflict(&mut self, node: &Node, name: &str, message: &str, help: String) {
+        let span = self.config_span(Some(node), name).unwrap_or(node.span);
         self.report(Diagnostic::error("scn::config_conflict", message).at(span, "").help(help));
     }
 
@@ -300,11 +306,11 @@ impl Walk<'_> {
         ];
         for (name, needed, message) in rules {
             if config.get(name).is_some_and(|value| value != needed) {
-                self.refuse(node, name, message, format!("leave `{name}` out"));
+                self.report_conflict(node, name, message, format!("leave `{name}` out"));
             }
         }
         if config.get("retries").is_some_and(|retries| retries == "0") {
-            self.refuse(
+            self.report_conflict(
                 node,
                 "retries",
                 "a transactional producer needs retries",

@@ -79,7 +79,7 @@ impl Walk<'_> {
 
     /// Reports a broker session timeout that is not longer than the heartbeat interval. Kafka starts such a
     /// cluster, but its brokers keep being fenced.
-    pub(super) fn heartbeats_fit(&mut self, scenario: &Scenario, root: &Table) {
+    pub(super) fn check_heartbeat_interval(&mut self, scenario: &Scenario, root: &Table) {
         const INTERVAL: &str = "broker.heartbeat.interval.ms";
         const SESSION: &str = "broker.session.timeout.ms";
         let (interval, session) = (self.node_ms(scenario, INTERVAL), self.node_ms(scenario, SESSION));
@@ -89,7 +89,7 @@ impl Walk<'_> {
         let place = [SESSION, INTERVAL].into_iter().find_map(|name| {
             ["controller", "broker"].into_iter().find_map(|table| {
                 let config = value_of(root, table)?.as_table()?.get("config")?;
-                self.config_place(Some(&config.node), name)
+                self.config_span(Some(&config.node), name)
             })
         });
         let Some(span) = place else { return };

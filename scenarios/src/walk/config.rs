@@ -10,10 +10,12 @@ use crate::syntax::tree::{Node, Table, Val};
 /// Returns a hint with the valid range if Kafka 4.4 rejects this value, which the simulator accepts. Source:
 /// KIP-1030, `KafkaConfig.validateValues`.
 fn refused_by_brokers(name: &str, value: &str) -> Option<&'static str> {
-    const LEAST_SEGMENT: i64 = 1 << 20;
+    const MIN_SEGMENT_BYTES: i64 = 1 << 20;
     let number: i64 = value.parse().ok()?;
     match name {
-        "segment.bytes" | "log.segment.bytes" if number < LEAST_SEGMENT => Some("Kafka's minimum is 1048576"),
+        "segment.bytes" | "log.segment.bytes" if number < MIN_SEGMENT_BYTES => {
+            Some("Kafka's minimum is 1048576")
+        }
         "log.retention.ms" if number == 0 => Some("Kafka's minimum is 1, and -1 keeps records forever"),
         _ => None,
     }
@@ -53,8 +55,8 @@ impl Walk<'_> {
         }
         let accepted = flat.iter().filter(|(name, ..)| configs.contains_key(name));
         let accepted: Vec<(&str, Span)> = accepted.map(|(name, span, _)| (name.as_str(), *span)).collect();
-        self.say_without_effect(section, &accepted, Effect::Served, "an effect in `kafkasim serve` only");
-        self.say_without_effect(section, &accepted, Effect::NoEffect, "no effect yet");
+        self.warn_no_effect(section, &accepted, Effect::Served, "an effect in `kafkasim serve` only");
+        self.warn_no_effect(section, &accepted, Effect::NoEffect, "no effect yet");
         for (name, span) in accepted {
             if name == "remote.storage.enable" && configs[name] == "true" {
                 let message = "tiered storage is not simulated: all records stay on the disks of brokers";
@@ -75,8 +77,8 @@ impl Walk<'_> {
         if let Some(Err(why)) = self.language.config_rule.map(|rule| rule.0(section, &configs)) {
             let why = why.to_string();
             let named = configs.keys().filter(|name| why.contains(*name)).max_by_key(|name| name.len());
-            let place = named.and_then(|name| self.config_place(Some(node), name)).unwrap_or(node.span);
-            let message = format!("brokers refuse these {} configs", section.word());
+            let place = named.and_then(|name| self.config_span(Some(node), name)).unwrap_or(node.span);
+            let message = format!("brokers refuse these {} configs", section.name());
             self.report(Diagnostic::error("scn::bad_config_value", message).at(place, "").help(why));
         }
         Some(configs)
@@ -84,19 +86,14 @@ impl Walk<'_> {
 
     /// Emits a single warning for all configs in a table that have no effect, since a pasted
     /// `server.properties` has dozens.
-    fn say_without_effect(
-        &mut self,
-        section: Section,
-        accepted: &[(&str, Span)],
-        effect: Effect,
-        what: &str,
-    ) {
-        let has_it = |name: &str| {
+    fn warn_no_effect(&mut self, section: Section, accepted: &[(&str, Span)], effect: Effect, what: &str) {
+        let has_effect = |name: &str| {
             self.language.configs.find(section, name).is_some_and(|config| config.effect == effect)
         };
-        let idle: Vec<(&str, Span)> = accepted.iter().copied().filter(|(name, _)| has_it(name)).collect();
-        self.unmodelled_configs.extend(idle.iter().map(|(name, _)| format!("{}: {name}", section.word())));
-        let [(first, span), others @ ..] = idle.as_slice() else { return };
+        let ignored: Vec<(&str, Span)> =
+            accepted.iter().copied().filter(|(name, _)| has_effect(name)).collect();
+        self.unmodelled_configs.extend(ignored.iter().map(|(name, _)| format!("{}: {name}", section.name())));
+        let [(first, span), others @ ..] = ignored.as_slice() else { return };
         let message = match others {
             [] => format!("`{first}` is accepted and has {what}"),
             [(second, _)] => format!("`{first}` and `{second}` are accepted and have {what}"),
@@ -106,7 +103,7 @@ impl Walk<'_> {
     }
 
     /// Returns the source span at which a config table sets `name`.
-    pub(super) fn config_place(&self, config: Option<&Node>, name: &str) -> Option<Span> {
+    pub(super) fn config_span(&self, config: Option<&Node>, name: &str) -> Option<Span> {
         let mut flat = Vec::new();
         self.flatten(config?.as_table()?, "", &mut flat);
         flat.into_iter().find(|(other, ..)| other == name).map(|(_, span, _)| span)
@@ -143,7 +140,7 @@ impl Walk<'_> {
 
     fn config_value(&mut self, section: Section, name: &str, span: Span, node: &Node) -> Option<String> {
         let Some(spec) = self.language.configs.find(section, name) else {
-            let message = format!("unknown {} config `{name}`", section.word());
+            let message = format!("unknown {} config `{name}`", section.name());
             let finding = Diagnostic::error("scn::unknown_config", message).at(span, "");
             self.report(finding.help(self.language.configs.help_for_unknown(section, name)));
             return None;

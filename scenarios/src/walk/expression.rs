@@ -9,7 +9,7 @@ use crate::syntax::tree::{Node, Val};
 use crate::syntax::{condition, target};
 
 /// Returns the target expression to suggest for a machine name as used in reports, such as `broker-1`.
-fn by_name(text: &str) -> Option<String> {
+fn suggest_target(text: &str) -> Option<String> {
     let (kind, number) = text.trim().rsplit_once('-')?;
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     let is_name = !kind.is_empty() && kind.chars().all(is_plain) && number.parse::<u32>().is_ok();
@@ -21,7 +21,7 @@ fn by_name(text: &str) -> Option<String> {
 
 impl Walk<'_> {
     pub(crate) fn target(&mut self, node: &Node) -> Option<Target> {
-        if let Some(target) = node.as_str().and_then(by_name) {
+        if let Some(target) = node.as_str().and_then(suggest_target) {
             let message = "a target must be an expression, not a machine name";
             let finding = Diagnostic::error("scn::unknown_target", message).at(node.span, "");
             self.report(finding.help(format!("write `{target}`")));

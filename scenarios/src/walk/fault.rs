@@ -3,15 +3,15 @@
 use super::{Fields, Walk};
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::ON;
-use crate::model::{ClockFault, DiskMode, Fault, Heal, Micros, Milli, Span, Trigger, Value, Verb};
-use crate::names::verbs;
+use crate::model::{ClockFault, DiskMode, Fault, FaultAction, Heal, Micros, Milli, Span, Trigger, Value};
+use crate::names::actions;
 use crate::spec::{self, Need};
 use crate::syntax::tree::{Entry, Node, Table as Tree, Val};
 use crate::table::Table;
 
 /// Returns whether `key` is a fault action, including those that are not modelled yet.
-fn is_verb(key: &str) -> bool {
-    spec::FAULT.key(key).is_some_and(|key| key.verb.is_some() || key.need == Need::NotYet)
+fn is_action(key: &str) -> bool {
+    spec::FAULT.key(key).is_some_and(|key| key.action.is_some() || key.need == Need::NotYet)
 }
 
 impl Walk<'_> {
@@ -24,30 +24,30 @@ impl Walk<'_> {
         let phase = fields.node("phase").and_then(|node| self.text(node));
         let duration = fields.node("for").and_then(|node| self.draw(node, Walk::duration));
         let trigger = self.trigger(&fields);
-        let verb = self.verb(&fields);
-        if let (Some((verb, _)), Some(entry)) = (&verb, fields.get("for"))
+        let action = self.action(&fields);
+        if let (Some((action, _)), Some(entry)) = (&action, fields.get("for"))
             && matches!(
-                verb,
-                Verb::Restart { .. }
-                    | Verb::RollingRestart { .. }
-                    | Verb::Heal { .. }
-                    | Verb::Operate { .. }
-                    | Verb::Clock(ClockFault { drift: None, freeze: false, .. })
+                action,
+                FaultAction::Restart { .. }
+                    | FaultAction::RollingRestart { .. }
+                    | FaultAction::Heal { .. }
+                    | FaultAction::Operate { .. }
+                    | FaultAction::Clock(ClockFault { drift: None, freeze: false, .. })
             )
         {
-            let message = match verb {
-                Verb::RollingRestart { .. } => {
+            let message = match action {
+                FaultAction::RollingRestart { .. } => {
                     "a rolling restart ends with its last node, so it takes no `for`".to_owned()
                 }
-                Verb::Clock(_) => "a clock jump is permanent, so it takes no `for`".to_owned(),
-                verb => format!("`{}` is instantaneous, so it takes no `for`", verb.word()),
+                FaultAction::Clock(_) => "a clock jump is permanent, so it takes no `for`".to_owned(),
+                action => format!("`{}` is instantaneous, so it takes no `for`", action.keyword()),
             };
             self.report(Diagnostic::error("scn::needless_for", message).at(entry.key_span, ""));
         }
         let span = fields.whole();
         fields.close();
-        let ((trigger, trigger_span), (verb, verb_span)) = trigger.zip(verb)?;
-        Some(Fault { id: id?, phase, trigger, verb, duration, span, trigger_span, verb_span })
+        let ((trigger, trigger_span), (action, action_span)) = trigger.zip(action)?;
+        Some(Fault { id: id?, phase, trigger, action, duration, span, trigger_span, action_span })
     }
 
     fn trigger(&mut self, fields: &Fields<'_>) -> Option<(Trigger, Span)> {
@@ -107,7 +107,7 @@ impl Walk<'_> {
             Trigger::At { at: self.draw(&entry.node, Walk::duration)? }
         } else if let Some(entry) = every {
             let every = self.draw(&entry.node, Walk::duration)?;
-            if every.named().contains(&&Micros(0)) {
+            if every.literals().contains(&&Micros(0)) {
                 self.bad_value(entry.node.span, "a period must be greater than 0");
                 return None;
             }
@@ -155,21 +155,21 @@ impl Walk<'_> {
         }
     }
 
-    fn verb(&mut self, fields: &Fields<'_>) -> Option<(Verb, Span)> {
+    fn action(&mut self, fields: &Fields<'_>) -> Option<(FaultAction, Span)> {
         // Mark every action key as read, whichever one is given.
-        verbs().for_each(|(verb, _)| _ = fields.get(verb));
-        let given: Vec<&Entry> = fields.table.entries.iter().filter(|entry| is_verb(&entry.key)).collect();
+        actions().for_each(|(action, _)| _ = fields.get(action));
+        let given: Vec<&Entry> = fields.table.entries.iter().filter(|entry| is_action(&entry.key)).collect();
         let Some(entry) = given.first() else {
             if fields.has_unknown_key() {
                 return None;
             }
-            let finding = Diagnostic::error("scn::no_verb", "this fault has no action").at(fields.span, "");
-            let known: Vec<&str> = verbs().map(|(verb, _)| verb).collect();
+            let finding = Diagnostic::error("scn::no_action", "this fault has no action").at(fields.span, "");
+            let known: Vec<&str> = actions().map(|(action, _)| action).collect();
             self.report(finding.help(format!("add one of: {}", known.join(", "))));
             return None;
         };
         if given.len() > 1 {
-            let mut finding = Diagnostic::error("scn::two_verbs", "a fault must have exactly one action");
+            let mut finding = Diagnostic::error("scn::two_actions", "a fault must have exactly one action");
             for entry in &given {
                 finding = finding.at(entry.key_span, format!("`{}`", entry.key));
             }
@@ -178,14 +178,18 @@ impl Walk<'_> {
         let span = Span::new(entry.key_span.start, entry.node.span.end.max(entry.key_span.end));
         let node = &entry.node;
         // An action that is not modelled yet has no reader. It was reported when the table was opened.
-        let read = spec::FAULT.key(&entry.key)?.verb?;
-        let verb = read(self, node)?;
-        assert_eq!(verb.word(), entry.key, "a fault action's name must equal its key");
-        Some((verb, span))
+        let read = spec::FAULT.key(&entry.key)?.action?;
+        let action = read(self, node)?;
+        assert_eq!(action.keyword(), entry.key, "a fault action's name must equal its key");
+        Some((action, span))
     }
 
     /// Reads a fault action's table. `"TARGET"` is short for `{ target = "TARGET" }`.
-    pub(crate) fn target_or_table(&mut self, node: &Node, table: &'static Table<Verb>) -> Option<Verb> {
+    pub(crate) fn target_or_table(
+        &mut self,
+        node: &Node,
+        table: &'static Table<FaultAction>,
+    ) -> Option<FaultAction> {
         if let Val::Table(_) = node.value {
             return self.table(node, table);
         }

@@ -151,7 +151,7 @@ impl Walk<'_> {
             _ => print::value(value, false),
         };
         let mut matrix = Vec::new();
-        crate::overrides::flat_set(node, "", &mut |path, _, list| {
+        crate::overrides::visit_overrides(node, "", &mut |path, _, list| {
             let Some(values) = self.list(list, "a path of `matrix` has a list of values") else { return };
             let values: Vec<String> = values.iter().map(as_set).collect();
             if values.is_empty() || values.iter().collect::<BTreeSet<_>>().len() < values.len() {
@@ -169,7 +169,7 @@ impl Walk<'_> {
     pub(crate) fn new_values(&mut self, node: &Node) -> Option<BTreeMap<String, serde_json::Value>> {
         let mut set = BTreeMap::new();
         match node.as_table() {
-            Some(_) => crate::overrides::flat_set(node, "", &mut |path, _, value| {
+            Some(_) => crate::overrides::visit_overrides(node, "", &mut |path, _, value| {
                 set.insert(path.to_owned(), value.to_json());
             }),
             None => self.wrong_type(node, "`set` is a table of paths and values"),

@@ -4,11 +4,11 @@
 use super::chaos::{allows_none_down, may_lose_power};
 use super::names::value_of;
 use super::{Walk, fault::longest};
-use crate::catalogue::{Reader, Section};
+use crate::catalogue::{ConfigRole, Section};
 use crate::diagnostic::Diagnostic;
 use crate::model::{
-    Compare, Condition, Consumer, CrashMode, DiskFault, DiskMode, ExpectedVerdict, Fault, Links, Measure,
-    Micros, Mode, Operation, RollingMode, Scenario, Target, Topic, Trigger, Verb,
+    Compare, Condition, Consumer, CrashMode, DiskFault, DiskMode, ExpectedVerdict, Fault, FaultAction, Links,
+    Measure, Micros, Mode, Operation, RollingMode, Scenario, Target, Topic, Trigger,
 };
 use crate::syntax::tree::{Node, Table};
 
@@ -70,12 +70,12 @@ impl Walk<'_> {
     /// Returns a config's value on the nodes that use it. The other role's table also applies if one process
     /// may have both roles.
     fn node_config<'s>(&self, scenario: &'s Scenario, name: &str) -> Option<&'s str> {
-        let (own, other) = match self.language.configs.reader(name) {
-            Reader::Controllers => (&scenario.controller_config, &scenario.broker_config),
-            Reader::Brokers | Reader::Both => (&scenario.broker_config, &scenario.controller_config),
+        let (own, other) = match self.language.configs.role(name) {
+            ConfigRole::Controllers => (&scenario.controller_config, &scenario.broker_config),
+            ConfigRole::Brokers | ConfigRole::Both => (&scenario.broker_config, &scenario.controller_config),
         };
-        let may_share = scenario.cluster.mode.named().iter().any(|mode| **mode != Mode::Isolated);
-        own.get(name).or_else(|| other.get(name).filter(|_| may_share)).map(String::as_str)
+        let may_be_combined = scenario.cluster.mode.literals().iter().any(|mode| **mode != Mode::Isolated);
+        own.get(name).or_else(|| other.get(name).filter(|_| may_be_combined)).map(String::as_str)
     }
 
     /// Returns a millisecond config's value on the nodes that use it, or else its default.
@@ -87,10 +87,12 @@ impl Walk<'_> {
 
 fn crash_shorter_than_session(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
     let session = walk.node_ms(scenario, "broker.session.timeout.ms");
-    let is_crash = matches!(&fault.verb, Verb::Crash { target, .. } if !has_no_broker_session(target));
+    let is_crash =
+        matches!(&fault.action, FaultAction::Crash { target, .. } if !has_no_broker_session(target));
     if is_crash && fault.duration.is_some() && longest(&fault.duration) < session {
         let message = format!("this crash is shorter than broker.session.timeout.ms ({session})");
-        let finding = Diagnostic::warning("scn::crash_shorter_than_session", message).at(fault.verb_span, "");
+        let finding =
+            Diagnostic::warning("scn::crash_shorter_than_session", message).at(fault.action_span, "");
         walk.report(
             finding.help("the controller may not detect the crash, so a leader failover is not guaranteed"),
         );
@@ -149,11 +151,12 @@ fn waits_for_shrink(scenario: &Scenario, condition: &Condition) -> bool {
 }
 
 fn partition_shorter_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
-    let Verb::Partition { links: Links::Replication, .. } = &fault.verb else { return };
+    let FaultAction::Partition { links: Links::Replication, .. } = &fault.action else { return };
     let lag = walk.node_ms(scenario, "replica.lag.time.max.ms");
     if fault.duration.is_some() && longest(&fault.duration) < lag {
         let message = format!("this network partition is shorter than replica.lag.time.max.ms ({lag})");
-        let finding = Diagnostic::warning("scn::partition_shorter_than_lag", message).at(fault.verb_span, "");
+        let finding =
+            Diagnostic::warning("scn::partition_shorter_than_lag", message).at(fault.action_span, "");
         walk.report(finding.help("it is too short to remove a follower from the ISR"));
     }
 }
@@ -171,7 +174,8 @@ fn fault_after_time_limit(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Faul
 /// simulated clients do not.
 fn recreated_by_clients(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
     const SETTING: &str = "auto.create.topics.enable";
-    let Verb::Operate { operation: Operation::DeleteTopic { topic }, refused: None } = &fault.verb else {
+    let FaultAction::Operate { operation: Operation::DeleteTopic { topic }, refused: None } = &fault.action
+    else {
         return;
     };
     let has_writer = scenario.producers.iter().any(|producer| producer.topic == *topic)
@@ -180,7 +184,7 @@ fn recreated_by_clients(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault)
         let message = format!(
             "with {SETTING}=true, a real producer would immediately re-create `{topic}` with the broker defaults"
         );
-        let finding = Diagnostic::warning("scn::recreated_by_clients", message).at(fault.verb_span, "");
+        let finding = Diagnostic::warning("scn::recreated_by_clients", message).at(fault.action_span, "");
         walk.report(finding.help("in the simulation the topic stays deleted"));
     }
 }
@@ -189,16 +193,16 @@ const MIN_ISR: &str = "min.insync.replicas";
 
 /// Returns whether `min.insync.replicas` in the brokers' static config is ignored. With eligible leader
 /// replicas enabled, the cluster has its own value, initialised from the controller's config (KIP-966).
-fn has_own_min_isr(scenario: &Scenario) -> bool {
+fn has_cluster_min_isr(scenario: &Scenario) -> bool {
     let level = scenario.cluster.features.get("eligible.leader.replicas.version");
-    let may_stand_alone = scenario.cluster.mode.named().iter().any(|mode| **mode == Mode::Isolated);
-    may_stand_alone && level.is_none_or(|level| *level > 0)
+    let may_be_isolated = scenario.cluster.mode.literals().iter().any(|mode| **mode == Mode::Isolated);
+    may_be_isolated && level.is_none_or(|level| *level > 0)
 }
 
 fn min_isr_in_brokers_files(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     let config = value_of(root, "broker").and_then(|node| node.as_table()?.get("config"));
-    let place = walk.config_place(config.map(|entry| &entry.node), MIN_ISR);
-    let Some(span) = place.filter(|_| has_own_min_isr(scenario)) else { return };
+    let place = walk.config_span(config.map(|entry| &entry.node), MIN_ISR);
+    let Some(span) = place.filter(|_| has_cluster_min_isr(scenario)) else { return };
     let message =
         "with isolated controllers, `min.insync.replicas` in the brokers' static config has no effect";
     let finding = Diagnostic::warning("scn::min_isr_in_brokers_files", message).at(span, "");
@@ -210,7 +214,7 @@ fn min_isr_in_brokers_files(walk: &mut Walk<'_>, scenario: &Scenario, root: &Tab
 fn fetch_longer_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     let [wait, lag] = ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"];
     let config = value_of(root, "broker").and_then(|node| node.as_table()?.get("config"));
-    let place = |name| walk.config_place(config.map(|entry| &entry.node), name);
+    let place = |name| walk.config_span(config.map(|entry| &entry.node), name);
     let (wait_ms, lag_ms) = (walk.node_ms(scenario, wait), walk.node_ms(scenario, lag));
     let Some(span) = place(wait).or_else(|| place(lag)).filter(|_| wait_ms > lag_ms) else { return };
     let message = format!("Kafka brokers reject a {wait} ({wait_ms}) greater than {lag} ({lag_ms})");
@@ -219,7 +223,7 @@ fn fetch_longer_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
 }
 
 fn min_isr(walk: &mut Walk<'_>, scenario: &Scenario, topic: &Topic) {
-    let of_brokers = scenario.broker_config.get(MIN_ISR).filter(|_| !has_own_min_isr(scenario));
+    let of_brokers = scenario.broker_config.get(MIN_ISR).filter(|_| !has_cluster_min_isr(scenario));
     let set = topic.config.get(MIN_ISR).or(scenario.controller_config.get(MIN_ISR)).or(of_brokers);
     let min_isr: u32 = set.and_then(|text| text.parse().ok()).unwrap_or(1);
     let span = walk.first_line(topic.span);
@@ -260,11 +264,11 @@ fn internal_topic_rf_above_brokers(walk: &mut Walk<'_>, scenario: &Scenario, roo
 /// Warns about configs set for a role that does not use them. If controllers may share a process with
 /// brokers, both tables apply to both roles.
 fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
-    if scenario.cluster.mode.named().iter().any(|mode| **mode != Mode::Isolated) {
+    if scenario.cluster.mode.literals().iter().any(|mode| **mode != Mode::Isolated) {
         return;
     }
-    for (table, other, stranger) in
-        [("broker", "controller", Reader::Controllers), ("controller", "broker", Reader::Brokers)]
+    for (table, other, other_role) in
+        [("broker", "controller", ConfigRole::Controllers), ("controller", "broker", ConfigRole::Brokers)]
     {
         let config = value_of(root, table).and_then(|node| node.as_table()?.get("config")?.node.as_table());
         let mut entries = Vec::new();
@@ -272,7 +276,7 @@ fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
             walk.flatten(config, "", &mut entries);
         }
         for (name, span, _) in
-            entries.into_iter().filter(|(name, _, _)| walk.language.configs.reader(name) == stranger)
+            entries.into_iter().filter(|(name, _, _)| walk.language.configs.role(name) == other_role)
         {
             let message = format!("`{name}` has no effect on a {table}: only {other}s use it");
             let finding = Diagnostic::warning("scn::config_without_reader", message).at(span, "");
@@ -290,12 +294,12 @@ fn control_differs_by_more_than_fix(walk: &mut Walk<'_>, scenario: &Scenario) {
         return;
     }
     for fault in &scenario.faults {
-        if let Verb::Crash { mode: CrashMode::Power | CrashMode::Wipe, .. }
-        | Verb::RollingRestart { mode: RollingMode::Power, .. } = fault.verb
+        if let FaultAction::Crash { mode: CrashMode::Power | CrashMode::Wipe, .. }
+        | FaultAction::RollingRestart { mode: RollingMode::Power, .. } = fault.action
         {
             let message = "a power loss can lose acknowledged records on its own";
-            let finding =
-                Diagnostic::warning("scn::control_differs_by_more_than_fix", message).at(fault.verb_span, "");
+            let finding = Diagnostic::warning("scn::control_differs_by_more_than_fix", message)
+                .at(fault.action_span, "");
             walk.report(
                 finding.help("the control variant may fail for another reason: use mode = \"process\""),
             );
@@ -324,9 +328,9 @@ fn reach_unreachable(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
 
 /// Checks that the log directory that a fault names exists on some broker.
 fn unknown_log_dir(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
-    let (dir, is_wipe) = match &fault.verb {
-        Verb::Disk(DiskFault { dir: Some(dir), mode, .. }) => (dir, *mode == DiskMode::Wipe),
-        Verb::Operate { operation: Operation::MoveLog { dir, .. }, refused: None } => (dir, false),
+    let (dir, is_wipe) = match &fault.action {
+        FaultAction::Disk(DiskFault { dir: Some(dir), mode, .. }) => (dir, *mode == DiskMode::Wipe),
+        FaultAction::Operate { operation: Operation::MoveLog { dir, .. }, refused: None } => (dir, false),
         _ => return,
     };
     let configs = scenario.broker_overrides.iter().map(|some| &some.config).chain([&scenario.broker_config]);
@@ -343,57 +347,62 @@ fn unknown_log_dir(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
             ),
             Some(_) => return,
         };
-    walk.report(Diagnostic::error("scn::bad_log_dir", message).at(fault.verb_span, "").help(help));
+    walk.report(Diagnostic::error("scn::bad_log_dir", message).at(fault.action_span, "").help(help));
 }
 
 fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
-    let scripted = |test: &dyn Fn(&Verb) -> bool| scenario.faults.iter().any(|fault| test(&fault.verb));
+    let scripted =
+        |test: &dyn Fn(&FaultAction) -> bool| scenario.faults.iter().any(|fault| test(&fault.action));
     let chaos = &scenario.chaos;
     let may_crash = chaos.crash.is_some() && !allows_none_down(&scenario.swarm.max_down);
-    let is_damage = |verb: &Verb| matches!(verb, Verb::Disk(disk) if disk.mode.is_damage());
+    let is_damage = |action: &FaultAction| matches!(action, FaultAction::Disk(disk) if disk.mode.is_damage());
     match goal {
         "crashes" | "power_losses" | "wipes" if chaos.disk.is_some() || scripted(&is_damage) => true,
         "crashes" => {
-            let crashes = |verb: &Verb| match verb {
-                Verb::RollingRestart { mode, .. } => *mode != RollingMode::Shutdown,
-                verb => matches!(verb, Verb::Crash { .. }),
+            let crashes = |action: &FaultAction| match action {
+                FaultAction::RollingRestart { mode, .. } => *mode != RollingMode::Shutdown,
+                action => matches!(action, FaultAction::Crash { .. }),
             };
             may_crash || chaos.wipe.is_some() || scripted(&crashes)
         }
         "wipes" => {
             chaos.wipe.is_some()
-                || scripted(&|verb| matches!(verb, Verb::Crash { mode: CrashMode::Wipe, .. }))
+                || scripted(&|action| matches!(action, FaultAction::Crash { mode: CrashMode::Wipe, .. }))
         }
         "shutdowns" => {
             chaos.shutdown.is_some()
-                || scripted(&|verb| {
+                || scripted(&|action| {
                     matches!(
-                        verb,
-                        Verb::Shutdown { .. } | Verb::RollingRestart { mode: RollingMode::Shutdown, .. }
+                        action,
+                        FaultAction::Shutdown { .. }
+                            | FaultAction::RollingRestart { mode: RollingMode::Shutdown, .. }
                     )
                 })
         }
         "power_losses" => {
             chaos.crash.as_ref().is_some_and(may_lose_power)
-                || scripted(&|verb| {
+                || scripted(&|action| {
                     matches!(
-                        verb,
-                        Verb::Crash { mode: CrashMode::Power, .. }
-                            | Verb::RollingRestart { mode: RollingMode::Power, .. }
+                        action,
+                        FaultAction::Crash { mode: CrashMode::Power, .. }
+                            | FaultAction::RollingRestart { mode: RollingMode::Power, .. }
                     )
                 })
         }
-        "pauses" => chaos.pause.is_some() || scripted(&|verb| matches!(verb, Verb::Pause { .. })),
+        "pauses" => chaos.pause.is_some() || scripted(&|action| matches!(action, FaultAction::Pause { .. })),
         "network_partitions" => {
-            chaos.partition.is_some() || scripted(&|verb| matches!(verb, Verb::Partition { .. }))
+            chaos.partition.is_some() || scripted(&|action| matches!(action, FaultAction::Partition { .. }))
         }
         "held_messages" => {
             chaos.hold.is_some()
                 || chaos.metadata_lag.is_some()
-                || scripted(&|verb| matches!(verb, Verb::Hold { .. } | Verb::MetadataLag { .. }))
+                || scripted(&|action| {
+                    matches!(action, FaultAction::Hold { .. } | FaultAction::MetadataLag { .. })
+                })
         }
         "dropped_messages" => {
-            chaos.fence.is_some() || scripted(&|verb| matches!(verb, Verb::Drop { .. } | Verb::Fence { .. }))
+            chaos.fence.is_some()
+                || scripted(&|action| matches!(action, FaultAction::Drop { .. } | FaultAction::Fence { .. }))
         }
         "acked_records" => !scenario.producers.is_empty(),
         "consumed_records" => {
@@ -415,12 +424,12 @@ fn is_reachable(walk: &Walk<'_>, scenario: &Scenario, goal: &str) -> bool {
             let is_on = |config: &crate::model::ConfigMap| config.get(name).is_some_and(|on| on == "true");
             let allowed = walk.node_config(scenario, name) == Some("true")
                 || scenario.topics.iter().any(|topic| is_on(&topic.config));
-            let asked = |verb: &Verb| match verb {
-                Verb::Operate { operation: Operation::Alter { config, .. }, .. } => is_on(config),
-                Verb::Operate { operation, .. } => operation.forced_topic().is_some(),
+            let requests_unclean = |action: &FaultAction| match action {
+                FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } => is_on(config),
+                FaultAction::Operate { operation, .. } => operation.unclean_election_topic().is_some(),
                 _ => false,
             };
-            (allowed || scripted(&asked)) && scenario.has_faults()
+            (allowed || scripted(&requests_unclean)) && scenario.has_faults()
         }
         _ => scenario.has_faults(),
     }

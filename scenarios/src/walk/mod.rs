@@ -72,7 +72,7 @@ pub(crate) struct Walk<'a> {
     pub unmodelled_configs: BTreeSet<String>,
     references: Vec<(Reference, Span)>,
     /// Whether some `sql` has errors, so that the set of topics is unknown.
-    has_unread_sql: bool,
+    has_invalid_sql: bool,
 }
 
 impl<'a> Walk<'a> {
@@ -83,7 +83,7 @@ impl<'a> Walk<'a> {
             findings: Vec::new(),
             unmodelled_configs: BTreeSet::new(),
             references: Vec::new(),
-            has_unread_sql: false,
+            has_invalid_sql: false,
         }
     }
 
@@ -108,7 +108,7 @@ impl<'a> Walk<'a> {
                 self.report(Diagnostic::error("scn::missing_key", message).at(span, "").help(key.doc));
             }
         }
-        Fields { spec, table, span, asked: RefCell::new(BTreeSet::new()) }
+        Fields { spec, table, span, read_keys: RefCell::new(BTreeSet::new()) }
     }
 
     /// Opens a value like [`Walk::open`], and reports an error if it is not a table.
@@ -161,7 +161,8 @@ impl<'a> Walk<'a> {
         let finding =
             Diagnostic::error("scn::unknown_key", format!("{} has no key `{}`", spec.name, entry.key))
                 .at(entry.key_span, "");
-        let help = match (self.place_of_config(spec, entry), nearest(&entry.key, known.iter().copied())) {
+        let help = match (self.misplaced_config_hint(spec, entry), nearest(&entry.key, known.iter().copied()))
+        {
             (Some(place), _) => place,
             (None, Some(name)) => format!("did you mean `{name}`?"),
             (None, None) => format!("valid keys: {}", spec.modelled().collect::<Vec<_>>().join(", ")),
@@ -171,7 +172,7 @@ impl<'a> Walk<'a> {
 
     /// Returns a hint on where to put a Kafka config that was written as a key of this table. TOML parses its
     /// dots as nested tables.
-    fn place_of_config(&self, spec: &'static TableSpec, entry: &Entry) -> Option<String> {
+    fn misplaced_config_hint(&self, spec: &'static TableSpec, entry: &Entry) -> Option<String> {
         let mut flat = Vec::new();
         match &entry.node.value {
             Val::Table(table) => self.flatten(table, &format!("{}.", entry.key), &mut flat),
@@ -187,7 +188,7 @@ impl<'a> Walk<'a> {
         let section = [Section::Broker, Section::Topic, Section::Producer, Section::Consumer];
         let section = section.into_iter().find(|section| is_of(*section))?;
         let table = if section == Section::Broker { "[broker.config]" } else { "its `config`" };
-        Some(format!("`{name}` is a Kafka {} config: write it in {table}", section.word()))
+        Some(format!("`{name}` is a Kafka {} config: write it in {table}", section.name()))
     }
 
     fn not_modelled_yet(&mut self, what: &str, span: Span) {
@@ -247,13 +248,13 @@ pub(crate) struct Fields<'t> {
     table: &'t Tree,
     /// The span to underline when a key is missing.
     span: Span,
-    asked: RefCell<BTreeSet<&'static str>>,
+    read_keys: RefCell<BTreeSet<&'static str>>,
 }
 
 impl<'t> Fields<'t> {
     /// Returns a key's entry, if the file has the key and it is modelled.
     fn get(&self, key: &'static str) -> Option<&'t Entry> {
-        self.asked.borrow_mut().insert(key);
+        self.read_keys.borrow_mut().insert(key);
         assert!(self.spec.key(key).is_some(), "{} has no key {key} in its spec", self.spec.name);
         if self.spec.key(key).is_some_and(|spec| spec.need == Need::NotYet) {
             return None;
@@ -280,8 +281,8 @@ impl<'t> Fields<'t> {
 
     /// Finishes reading the table. Panics if a modelled key was never requested.
     fn close(self) {
-        let asked = self.asked.borrow();
-        let ignored: Vec<&str> = self.spec.modelled().filter(|key| !asked.contains(key)).collect();
+        let read_keys = self.read_keys.borrow();
+        let ignored: Vec<&str> = self.spec.modelled().filter(|key| !read_keys.contains(key)).collect();
         assert!(ignored.is_empty(), "{} accepts and ignores {ignored:?}", self.spec.name);
     }
 }

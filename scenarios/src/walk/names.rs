@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Walk;
 use crate::diagnostic::Diagnostic;
-use crate::model::{Operation, PartitionIndex, Scenario, Span, Trigger, Value, Verb};
+use crate::model::{FaultAction, Operation, PartitionIndex, Scenario, Span, Trigger, Value};
 use crate::syntax::scanner::Reference;
 use crate::syntax::tree::{Node, Table};
 
@@ -89,23 +89,23 @@ const OFFSETS_TOPIC: &str = "__consumer_offsets";
 const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
 fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
-    let most = |count: &Value<u32>| count.max().unwrap_or(0);
+    let upper_bound = |count: &Value<u32>| count.max().unwrap_or(0);
     let cluster = &scenario.cluster;
-    let controllers = cluster.controllers.as_ref().map_or(most(&cluster.brokers).min(3), most);
-    let controllers = controllers + most(&cluster.observers);
-    let brokers = most(&cluster.brokers) + most(&cluster.standby);
-    let made = scenario.stream_topics.keys().filter(|name| scenario.topic(name).is_none());
+    let controllers = cluster.controllers.as_ref().map_or(upper_bound(&cluster.brokers).min(3), upper_bound);
+    let controllers = controllers + upper_bound(&cluster.observers);
+    let brokers = upper_bound(&cluster.brokers) + upper_bound(&cluster.standby);
+    let created = scenario.stream_topics.keys().filter(|name| scenario.topic(name).is_none());
     let topics: Vec<&str> =
-        scenario.topics.iter().map(|topic| &topic.name).chain(made).map(String::as_str).collect();
+        scenario.topics.iter().map(|topic| &topic.name).chain(created).map(String::as_str).collect();
     let partitions = |name: &str| {
         scenario
             .topic(name)
-            .map(|topic| most(&topic.partitions))
+            .map(|topic| upper_bound(&topic.partitions))
             .or(scenario.stream_topics.get(name).copied())
     };
     let faults: Vec<&str> = scenario.faults.iter().map(|fault| fault.id.as_str()).collect();
     let racks: Vec<&str> = scenario.cluster.racks.keys().map(String::as_str).collect();
-    let bindings: Vec<&str> = scenario.faults.iter().filter_map(|fault| fault.verb.binds()).collect();
+    let bindings: Vec<&str> = scenario.faults.iter().filter_map(|fault| fault.action.binding()).collect();
     let clients = client_names(scenario);
     let mut seen = Vec::new();
     for (reference, span) in std::mem::take(&mut walk.references) {
@@ -114,7 +114,7 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             continue;
         }
         match &reference {
-            Reference::Topic(_) | Reference::Partition(_) if walk.has_unread_sql => {}
+            Reference::Topic(_) | Reference::Partition(_) if walk.has_invalid_sql => {}
             Reference::Topic(topic) if !topics.contains(&topic.as_str()) => {
                 walk.unknown_word("scn::unknown_topic", "topic", topic, &topics, span);
             }
@@ -183,8 +183,10 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
 
 /// Returns the largest partition count that any fault sets for a topic.
 fn partitions_added(scenario: &Scenario, name: &str) -> u32 {
-    let counts = scenario.faults.iter().filter_map(|fault| match &fault.verb {
-        Verb::Operate { operation: Operation::AddPartitions { topic, count }, .. } if topic == name => {
+    let counts = scenario.faults.iter().filter_map(|fault| match &fault.action {
+        FaultAction::Operate { operation: Operation::AddPartitions { topic, count }, .. }
+            if topic == name =>
+        {
             Some(*count)
         }
         _ => None,
@@ -194,14 +196,20 @@ fn partitions_added(scenario: &Scenario, name: &str) -> u32 {
 
 /// Returns the name of each client table with its maximum number of clients.
 fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
-    let most = |count: &Value<u32>| count.max().unwrap_or(0);
-    let producers = scenario.producers.iter().map(|producer| (producer.name.as_str(), most(&producer.count)));
+    let upper_bound = |count: &Value<u32>| count.max().unwrap_or(0);
+    let producers =
+        scenario.producers.iter().map(|producer| (producer.name.as_str(), upper_bound(&producer.count)));
     producers
-        .chain(scenario.consumers.iter().map(|consumer| (consumer.name.as_str(), most(&consumer.count))))
-        .chain(scenario.groups.iter().map(|group| (group.id.as_str(), most(&group.members))))
-        .chain(scenario.streams.iter().map(|stream| (stream.name.as_str(), most(&stream.instances))))
         .chain(
-            scenario.transforms.iter().map(|transform| (transform.name.as_str(), most(&transform.members))),
+            scenario.consumers.iter().map(|consumer| (consumer.name.as_str(), upper_bound(&consumer.count))),
+        )
+        .chain(scenario.groups.iter().map(|group| (group.id.as_str(), upper_bound(&group.members))))
+        .chain(scenario.streams.iter().map(|stream| (stream.name.as_str(), upper_bound(&stream.instances))))
+        .chain(
+            scenario
+                .transforms
+                .iter()
+                .map(|transform| (transform.name.as_str(), upper_bound(&transform.members))),
         )
         .collect()
 }
@@ -284,7 +292,7 @@ fn sizes(walk: &mut Walk<'_>, scenario: &Scenario) {
             walk.report(Diagnostic::error("scn::too_many_replicas", message).at(span, ""));
         }
     }
-    let is_combined = scenario.cluster.mode.named().contains(&&crate::model::Mode::Combined);
+    let is_combined = scenario.cluster.mode.literals().contains(&&crate::model::Mode::Combined);
     let controllers = scenario.cluster.controllers.as_ref().and_then(Value::min).unwrap_or(0);
     if is_combined && scenario.cluster.mode.fixed().is_some() && controllers > brokers {
         let message = format!(

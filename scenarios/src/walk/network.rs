@@ -3,13 +3,13 @@
 use super::Walk;
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{DIRECTIONS, LINK, LINKS, PARTITION};
-use crate::model::{Halves, LinkScope, Links, PartitionShape, Ppm, Target, Verb};
+use crate::model::{FaultAction, Halves, LinkScope, Links, PartitionShape, Ppm, Target};
 use crate::spec::TableSpec;
 use crate::syntax::scalar;
 use crate::syntax::tree::{Node, Val};
 
 impl Walk<'_> {
-    pub(crate) fn partition_verb(&mut self, node: &Node) -> Option<Verb> {
+    pub(crate) fn partition_action(&mut self, node: &Node) -> Option<FaultAction> {
         let fields = self.open_node(&PARTITION, node)?;
         let isolate = fields.node("isolate").map(|node| self.target(node));
         let from = fields.node("from").map(|node| self.target(node));
@@ -20,8 +20,8 @@ impl Walk<'_> {
         let groups = fields.node("groups").map(|node| self.groups(node));
         let bridge = fields.node("bridge").map(|node| self.target(node));
         let ring = fields.node("ring").map(|node| self.target(node));
-        let is_round = groups.is_some() || bridge.is_some() || ring.is_some();
-        if let (true, Some(entry)) = (is_round, fields.get("one_way")) {
+        let is_symmetric = groups.is_some() || bridge.is_some() || ring.is_some();
+        if let (true, Some(entry)) = (is_symmetric, fields.get("one_way")) {
             let message = "`one_way` requires `isolate` or `halves`";
             self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
         }
@@ -57,7 +57,7 @@ impl Walk<'_> {
             }
         };
         fields.close();
-        Some(Verb::Partition { shape: shape?, one_way, links, bind })
+        Some(FaultAction::Partition { shape: shape?, one_way, links, bind })
     }
 
     fn halves(&mut self, node: &Node) -> Option<Halves> {
@@ -75,7 +75,7 @@ impl Walk<'_> {
         self.one_of(node, LINKS)
     }
 
-    pub(crate) fn link(&mut self, node: &Node) -> Option<Verb> {
+    pub(crate) fn link(&mut self, node: &Node) -> Option<FaultAction> {
         let fields = self.open_node(&LINK, node)?;
         let between = fields.node("between").map(|node| self.two_targets(node));
         let target = fields.node("target").map(|node| self.target(node));
@@ -100,7 +100,7 @@ impl Walk<'_> {
             self.report(finding.help("give `delay`, `loss` or `bandwidth`"));
         }
         fields.close();
-        Some(Verb::Link { scope: scope?, delay, loss, bandwidth })
+        Some(FaultAction::Link { scope: scope?, delay, loss, bandwidth })
     }
 
     /// Reads the scope of a connection fault: `"TARGET"`, or a table with `between`.

@@ -6,19 +6,19 @@ use super::{Fields, Walk};
 use crate::catalogue::Section;
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{ADD_PARTITIONS, DELETE_RECORDS, MOVE_LOG, REFUSED, UPDATE_FEATURE};
-use crate::model::{ConfigMap, Configured, Operation, Replicas, Verb};
+use crate::model::{AlterTarget, ConfigMap, FaultAction, Operation, Replicas};
 use crate::spec;
 use crate::syntax::tree::{Node, Val};
 use crate::table::Table;
 
 impl Walk<'_> {
     /// Reads an admin operation, and the error with which the cluster is expected to reject it, if any.
-    pub(crate) fn operate(&mut self, node: &Node, table: &'static Table<Operation>) -> Option<Verb> {
+    pub(crate) fn operate(&mut self, node: &Node, table: &'static Table<Operation>) -> Option<FaultAction> {
         let fields = self.open_node(&table.spec, node)?;
         let operation = (table.read)(self, &fields);
-        let refused = self.refusal(&fields);
+        let refused = self.expected_error(&fields);
         fields.close();
-        Some(Verb::Operate { operation: operation?, refused })
+        Some(FaultAction::Operate { operation: operation?, refused })
     }
 
     pub(crate) fn replicas(&mut self, node: &Node) -> Option<Replicas> {
@@ -38,28 +38,28 @@ impl Walk<'_> {
         Some(Replicas::Listed(ids))
     }
 
-    pub(crate) fn alter(&mut self, node: &Node) -> Option<Verb> {
+    pub(crate) fn alter(&mut self, node: &Node) -> Option<FaultAction> {
         let fields = self.open_node(&spec::ALTER, node)?;
-        let topic = fields.node("topic").and_then(|node| self.any_topic(node)).map(Configured::Topic);
+        let topic = fields.node("topic").and_then(|node| self.any_topic(node)).map(AlterTarget::Topic);
         let broker = fields.node("broker").and_then(|node| {
             let id = self.small_int(node, 0, u32::MAX)?;
             self.refer_broker(id, node);
-            Some(Configured::Broker(id))
+            Some(AlterTarget::Broker(id))
         });
         let brokers = fields.node("brokers").and_then(|node| {
             let is_all = self.boolean(node)?;
-            is_all.then_some(Configured::Brokers)
+            is_all.then_some(AlterTarget::Brokers)
         });
-        let given: Vec<Configured> = [topic, broker, brokers].into_iter().flatten().collect();
-        let whose = <[Configured; 1]>::try_from(given).ok().map(|[whose]| whose);
-        if whose.is_none() {
+        let given: Vec<AlterTarget> = [topic, broker, brokers].into_iter().flatten().collect();
+        let resource = <[AlterTarget; 1]>::try_from(given).ok().map(|[resource]| resource);
+        if resource.is_none() {
             let message = "`alter` must apply to exactly one of: a topic, one broker, all brokers";
             let finding = Diagnostic::error("scn::bad_alter", message).at(fields.span, "");
             self.report(finding.help("give `topic = \"...\"`, `broker = N`, or `brokers = true`"));
         }
         let section =
-            if matches!(whose, Some(Configured::Topic(_))) { Section::Topic } else { Section::Broker };
-        let config: ConfigMap = match &whose {
+            if matches!(resource, Some(AlterTarget::Topic(_))) { Section::Topic } else { Section::Broker };
+        let config: ConfigMap = match &resource {
             Some(_) => self.config_of(&fields, section),
             // The valid config names depend on the resource, which is unknown here.
             None => {
@@ -67,21 +67,21 @@ impl Walk<'_> {
                 ConfigMap::new()
             }
         };
-        if let (Some(_), Some(node), true) = (&whose, fields.node("config"), config.is_empty())
+        if let (Some(_), Some(node), true) = (&resource, fields.node("config"), config.is_empty())
             && node.as_table().is_some_and(|table| table.entries.is_empty())
         {
             self.bad_value(node.span, "`alter` must set at least one config");
         }
-        let refused = self.refusal(&fields);
+        let refused = self.expected_error(&fields);
         if section == Section::Broker && refused.is_none() {
-            self.may_be_altered(&config, fields.node("config"));
+            self.warn_read_only(&config, fields.node("config"));
         }
         fields.close();
-        Some(Verb::Operate { operation: Operation::Alter { whose: whose?, config }, refused })
+        Some(FaultAction::Operate { operation: Operation::Alter { whose: resource?, config }, refused })
     }
 
     /// Warns about read-only broker configs, which the cluster refuses to alter at run time.
-    fn may_be_altered(&mut self, config: &ConfigMap, place: Option<&Node>) {
+    fn warn_read_only(&mut self, config: &ConfigMap, place: Option<&Node>) {
         let is_read_only = |name: &&String| {
             let known = self.language.configs.find(Section::Broker, name);
             known.is_some_and(|config| config.is_read_only)
@@ -90,12 +90,12 @@ impl Walk<'_> {
         let message = format!(
             "`{name}` is read-only and cannot be altered while brokers run: set it in `[broker.config]`"
         );
-        if let Some(span) = self.config_place(place, name) {
+        if let Some(span) = self.config_span(place, name) {
             self.report(Diagnostic::warning("scn::read_only_config", message).at(span, ""));
         }
     }
 
-    pub(crate) fn admin(&mut self, node: &Node) -> Option<Verb> {
+    pub(crate) fn admin(&mut self, node: &Node) -> Option<FaultAction> {
         let fields = self.open_node(&spec::ADMIN, node)?;
         let tasks: Vec<&str> = spec::ADMIN.modelled().filter(|key| *key != REFUSED.name).collect();
         let given: Vec<&str> = tasks.iter().copied().filter(|key| fields.table.get(key).is_some()).collect();
@@ -121,10 +121,10 @@ impl Walk<'_> {
             target(self, "add_voter").map(|target| Operation::AddVoter { target }),
             target(self, "remove_voter").map(|target| Operation::RemoveVoter { target }),
         ];
-        let refused = self.refusal(&fields);
+        let refused = self.expected_error(&fields);
         fields.close();
         let operation = found.into_iter().flatten().next()?;
-        Some(Verb::Operate { operation, refused })
+        Some(FaultAction::Operate { operation, refused })
     }
 
     /// Reads the name of a topic in the file, without restricting its characters.
@@ -185,7 +185,7 @@ impl Walk<'_> {
     }
 
     /// Reads `refused`: the error with which the cluster is expected to reject the operation.
-    fn refusal(&mut self, fields: &Fields<'_>) -> Option<String> {
+    fn expected_error(&mut self, fields: &Fields<'_>) -> Option<String> {
         let node = fields.node("refused")?;
         let text = self.text(node)?;
         let is_code = !text.is_empty() && text.bytes().all(|b| b.is_ascii_uppercase() || b == b'_');

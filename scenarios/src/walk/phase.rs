@@ -3,16 +3,18 @@
 
 use super::{Walk, fault::longest};
 use crate::diagnostic::Diagnostic;
-use crate::model::{Condition, Fault, Heal, Micros, Phase, PhaseEnd, PhaseKind, Scenario, Trigger, Verb};
+use crate::model::{
+    Condition, Fault, FaultAction, Heal, Micros, Phase, PhaseEnd, PhaseKind, Scenario, Trigger,
+};
 use crate::spec;
 use crate::syntax::tree::Node;
 
 /// The default timeout of the `start` and `settle` phases.
-const BOUND: Micros = Micros::from_secs(60);
+const DEFAULT_TIMEOUT: Micros = Micros::from_secs(60);
 /// How long the default run phase continues after the last scripted fault has completed.
-const QUIET: Micros = Micros::from_secs(30);
+const QUIET_PERIOD: Micros = Micros::from_secs(30);
 /// The time allowed for a rolling restart.
-const ROLLING: Micros = Micros::from_secs(300);
+const ROLLING_RESTART_TIME: Micros = Micros::from_secs(300);
 
 impl Walk<'_> {
     pub(super) fn phase(&mut self, node: &Node) -> Option<Phase> {
@@ -79,26 +81,26 @@ impl Walk<'_> {
         let phase =
             |name: &str, kind, end, heal| Phase { name: name.to_owned(), kind, end, heal, span: None };
         if !phases.iter().any(|phase| phase.kind == PhaseKind::Start) {
-            let end = PhaseEnd::Until { condition: Condition::AllIsrFull, within: Some(BOUND) };
+            let end = PhaseEnd::Until { condition: Condition::AllIsrFull, within: Some(DEFAULT_TIMEOUT) };
             phases.insert(0, phase("start", PhaseKind::Start, end, None));
         }
         if !phases.iter().any(|phase| phase.kind == PhaseKind::Run) {
-            let at_most = last_fault_end(faults).saturating_add(QUIET);
+            let at_most = last_fault_end(faults).saturating_add(QUIET_PERIOD);
             phases.insert(
                 1,
-                phase("run", PhaseKind::Run, PhaseEnd::AfterFaults { quiet: QUIET, at_most }, None),
+                phase("run", PhaseKind::Run, PhaseEnd::AfterFaults { quiet: QUIET_PERIOD, at_most }, None),
             );
         }
         if !phases.iter().any(|phase| phase.kind == PhaseKind::Settle) {
             let condition = Condition::And(vec![Condition::Drained, Condition::AllIsrFull]);
-            let end = PhaseEnd::Until { condition, within: Some(BOUND) };
+            let end = PhaseEnd::Until { condition, within: Some(DEFAULT_TIMEOUT) };
             phases.push(phase("settle", PhaseKind::Settle, end, Some(Heal::All)));
         }
         phases
     }
 
     /// Reports a fixed-length phase that cannot end within the time limit.
-    pub(super) fn phases_fit(&mut self, scenario: &Scenario) {
+    pub(super) fn check_time_limit(&mut self, scenario: &Scenario) {
         let mut end = Micros(0);
         for phase in &scenario.phases {
             let (PhaseEnd::For { length }, Some(span)) = (&phase.end, phase.span) else { continue };
@@ -142,8 +144,8 @@ fn last_fault_end(faults: &[Fault]) -> Micros {
             };
             // A rolling restart waits for the cluster after each node. The phase ends early if it finishes
             // sooner.
-            let rolls = match &fault.verb {
-                Verb::RollingRestart { .. } => ROLLING,
+            let rolls = match &fault.action {
+                FaultAction::RollingRestart { .. } => ROLLING_RESTART_TIME,
                 _ => Micros(0),
             };
             ends[index] = fired.saturating_add(longest(&fault.duration)).saturating_add(rolls);

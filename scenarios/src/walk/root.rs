@@ -49,7 +49,7 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
     let phases = each(walk, "phase", &spec::PHASE).iter().filter_map(|node| walk.phase(node)).collect();
     let mut swarm = walk.table_or_defaults(fields.node("swarm"), &SWARM);
     if swarm.points.is_empty() {
-        swarm.points = Swarm::waiting_for(walk.language.turning_points).points;
+        swarm.points = Swarm::with_points(walk.language.transition_points).points;
     }
     let scenario = Scenario {
         name: name.unwrap_or_default(),
@@ -87,8 +87,8 @@ pub(crate) fn walk(walk: &mut Walk<'_>, mut root: Node, variant: Option<String>)
         variant,
     };
     names::check(walk, &scenario, table);
-    walk.phases_fit(&scenario);
-    walk.heartbeats_fit(&scenario, table);
+    walk.check_time_limit(&scenario);
+    walk.check_heartbeat_interval(&scenario, table);
     lint::check(walk, &scenario, table);
     lint::allow(walk, fields.node("allow"));
     fields.close();

@@ -6,7 +6,7 @@ use super::Walk;
 use crate::catalogue::Section;
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{STREAM, is_exactly_once};
-use crate::model::{ConfigMap, Field, OF_CLASSIC_INSTANCES, Span, Stream, Topic};
+use crate::model::{CLASSIC_STREAMS_CONFIGS, ConfigMap, Field, Span, Stream, Topic};
 use crate::syntax::tree::{Node, Val};
 
 impl Walk<'_> {
@@ -29,7 +29,7 @@ impl Walk<'_> {
                     let sql =
                         node.as_table().and_then(|table| table.get("sql")).map_or(node, |entry| &entry.node);
                     findings.into_iter().for_each(|finding| self.report_inside(finding, sql));
-                    self.has_unread_sql = true;
+                    self.has_invalid_sql = true;
                 }
             }
             streams.push(stream);
@@ -55,11 +55,11 @@ impl Walk<'_> {
         self.producer_rules(&config, node);
         self.member_rules(&config, node, 0);
         if config.get("group.protocol").is_some_and(|protocol| protocol == "streams") {
-            for name in OF_CLASSIC_INSTANCES.into_iter().filter(|name| config.contains_key(*name)) {
+            for name in CLASSIC_STREAMS_CONFIGS.into_iter().filter(|name| config.contains_key(*name)) {
                 let message = format!("`{name}` has no effect with `group.protocol = \"streams\"`");
                 let help = "the coordinator assigns the tasks: there are no warm-up tasks, and standbys are set by \
                             `group.streams.num.standby.replicas` in `[broker.config]`";
-                self.refuse(node, name, &message, help.to_owned());
+                self.report_conflict(node, name, &message, help.to_owned());
             }
         }
         let mut fixed = vec![("partition.assignment.strategy", ""), ("partitioner.ignore.keys", "false")];
@@ -71,7 +71,7 @@ impl Walk<'_> {
             };
             if number("transaction.timeout.ms", 10_000) < number("commit.interval.ms", 100) {
                 let message = "`transaction.timeout.ms` is less than `commit.interval.ms`";
-                self.refuse(
+                self.report_conflict(
                     node,
                     "processing.guarantee",
                     message,
@@ -84,7 +84,7 @@ impl Walk<'_> {
         for (name, _) in
             fixed.iter().filter(|(name, own)| config.get(*name).is_some_and(|value| value != own))
         {
-            self.refuse(
+            self.report_conflict(
                 node,
                 name,
                 "a stream application sets this config itself",

@@ -35,38 +35,38 @@ pub(super) enum Source {
     /// Elle's additional name for a cycle, reported only in Jepsen-compatible mode.
     Elle,
     /// An anomaly that kafkasim defines and Jepsen does not.
-    Ours,
+    Kafkasim,
 }
 
 anomalies! {
     LostWrite "lost-write" Jepsen [lost] "a record was written, but is no longer in its partition";
     AbortedRead "G1a" Jepsen [] "a record was read although its send failed";
-    TornTransaction "torn-transaction" Ours [lost] "some records of a transaction were read, but others were not";
-    ValueCorruption "value-corruption" Ours [] "a value that was never sent was read at the offset of a written value";
-    PhantomRead "phantom-read" Ours [] "a value was read that was never sent to this partition";
-    MisroutedRead "misrouted-read" Ours [] "a value was read that was sent to another partition";
+    TornTransaction "torn-transaction" Kafkasim [lost] "some records of a transaction were read, but others were not";
+    ValueCorruption "value-corruption" Kafkasim [] "a value that was never sent was read at the offset of a written value";
+    PhantomRead "phantom-read" Kafkasim [] "a value was read that was never sent to this partition";
+    MisroutedRead "misrouted-read" Kafkasim [] "a value was read that was sent to another partition";
     InconsistentOffsets "inconsistent-offsets" Jepsen [lost] "different values were seen at the same offset";
     Duplicate "duplicate" Jepsen [duplicated] "the same value was seen at several offsets";
     PrecommittedRead "precommitted-read" Jepsen [] "a transaction read its own record before it was committed";
-    AckedBelowLogStart "acked-below-log-start" Ours [lost] "a record was acknowledged at an offset below the log start offset";
+    AckedBelowLogStart "acked-below-log-start" Kafkasim [lost] "a record was acknowledged at an offset below the log start offset";
     IntNonmonotonicSend "int-nonmonotonic-send" Jepsen [reordered, duplicated, lost] "the sends of one operation are out of order in the log";
     NonmonotonicSend "nonmonotonic-send" Jepsen [lost, reordered, duplicated] "the sends of one client are out of order in the log";
-    NonrealtimeAppend "nonrealtime-append" Ours [lost] "a record has a lower offset than one that was acknowledged before it was sent";
+    NonrealtimeAppend "nonrealtime-append" Kafkasim [lost] "a record has a lower offset than one that was acknowledged before it was sent";
     IntPollSkip "int-poll-skip" Jepsen [lost, duplicated] "a consumer skipped records within one operation";
     IntNonmonotonicPoll "int-nonmonotonic-poll" Jepsen [duplicated] "a consumer went back to an earlier offset within one operation";
     PollSkip "poll-skip" Jepsen [lost, duplicated] "a consumer skipped records between two operations";
     NonmonotonicPoll "nonmonotonic-poll" Jepsen [duplicated] "a consumer went back to an earlier offset between two operations";
-    PositionNotRestored "position-not-restored-after-abort" Ours [] "a consumer did not re-read the records that it had read in a failed operation";
-    CommitBeyondRead "offset-commit-beyond-read" Ours [lost] "a group committed an offset beyond what it had read";
-    CommitRegression "offset-commit-regression" Ours [] "a committed offset decreased within one generation";
-    GroupDoubleDelivery "group-double-delivery" Ours [lost] "two members of a group received the same record";
+    PositionNotRestored "position-not-restored-after-abort" Kafkasim [] "a consumer did not re-read the records that it had read in a failed operation";
+    CommitBeyondRead "offset-commit-beyond-read" Kafkasim [lost] "a group committed an offset beyond what it had read";
+    CommitRegression "offset-commit-regression" Kafkasim [] "a committed offset decreased within one generation";
+    GroupDoubleDelivery "group-double-delivery" Kafkasim [lost] "two members of a group received the same record";
     G1c "G1c" Jepsen [] "operations form a cycle in which each depends on another's writes";
     G1cRealtime "G1c-realtime" Jepsen [] "a read depends on a send that began after it";
     G0 "G0" Jepsen [] "the records of transactions are interleaved";
     G0Realtime "G0-realtime" Jepsen [] "the order of records in the log contradicts the real-time order of their operations";
     Unseen "unseen" Jepsen [lost] "a record was acknowledged but never read: it is lost, or no consumer read that far";
     IntSendSkip "int-send-skip" Jepsen [] "records of other operations lie between those of one operation";
-    StaleRead "stale-read" Ours [] "a poll was empty although a record was acknowledged before";
+    StaleRead "stale-read" Kafkasim [] "a poll was empty although a record was acknowledged before";
     EmptyGraph "empty-transaction-graph" Jepsen [] "no operation depends on another one";
     Pl1Cycle "PL-1-cycle-exists" Elle [] "Elle's additional name for G0";
     Pl2Cycle "PL-2-cycle-exists" Elle [] "Elle's additional name for G1c";

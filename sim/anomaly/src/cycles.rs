@@ -11,42 +11,45 @@ use super::Anomaly;
 use super::findings::{Findings, Step, Witness, tolerated_if};
 use super::graph::Dependency::{self, Realtime, Wr, Ww};
 use super::graph::Graph;
-use super::model::Sighting;
-use super::order::{Access, Order};
+use super::model::Observation;
+use super::order::{Access, VersionOrder};
 
 /// The number of operations in a component from which the shortest cycle is searched.
-const STARTS: usize = 16;
+const MAX_SEARCH_STARTS: usize = 16;
 
 /// A cycle of operations, each with the dependency that orders the next one after it.
 type Cycle = Vec<(usize, Dependency)>;
 
-pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
+pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let (ops, options) = (&order.history.ops, &order.history.options);
     let graph = dependencies(order);
     if (0..ops.len()).all(|op| graph.edges(op).next().is_none()) {
         let severity = if options.is_jepsen_compatible { Severity::Error } else { Severity::Vacuous };
-        found.add(Anomaly::EmptyGraph, severity, None, || (Vec::new(), json!({})));
+        findings.add(Anomaly::EmptyGraph, severity, None, || (Vec::new(), json!({})));
     }
-    let has_future_reads = !options.is_jepsen_compatible && future_reads(order, found);
+    let has_future_reads = !options.is_jepsen_compatible && future_reads(order, findings);
     let is_early = options.reads_uncommitted && !options.is_jepsen_compatible;
-    let of_reads = tolerated_if(options.has_ww_deps || is_early);
+    let read_severity = tolerated_if(options.has_ww_deps || is_early);
     for component in graph.components() {
-        let mut look = |kinds: &[Dependency], names: [Anomaly; 2], severity| {
+        let mut report_cycle = |kinds: &[Dependency], names: [Anomaly; 2], severity| {
             let Some(cycle) = cycle(&graph, &component, kinds, ops.len()) else { return false };
-            let is_told = has_future_reads && names[0] == Anomaly::G1cRealtime && cycle.len() == 2;
-            for name in names.into_iter().filter(|_| !is_told) {
-                found.add(name, severity, None, || witness(order, &cycle));
+            let is_reported = has_future_reads && names[0] == Anomaly::G1cRealtime && cycle.len() == 2;
+            for name in names.into_iter().filter(|_| !is_reported) {
+                findings.add(name, severity, None, || witness(order, &cycle));
             }
             true
         };
-        if look(&[Ww], [Anomaly::G0, Anomaly::Pl1Cycle], Severity::Tolerated) {
+        if report_cycle(&[Ww], [Anomaly::G0, Anomaly::Pl1Cycle], Severity::Tolerated) {
             continue;
         }
-        let by_reads = look(&[Ww, Wr], [Anomaly::G1c, Anomaly::Pl2Cycle], of_reads);
-        let by_time =
-            look(&[Ww, Realtime], [Anomaly::G0Realtime, Anomaly::StrongPl1Cycle], Severity::Tolerated);
+        let by_reads = report_cycle(&[Ww, Wr], [Anomaly::G1c, Anomaly::Pl2Cycle], read_severity);
+        let by_time = report_cycle(
+            &[Ww, Realtime],
+            [Anomaly::G0Realtime, Anomaly::StrongPl1Cycle],
+            Severity::Tolerated,
+        );
         if !by_reads && !by_time {
-            look(&[Ww, Wr, Realtime], [Anomaly::G1cRealtime, Anomaly::StrongPl2Cycle], of_reads);
+            report_cycle(&[Ww, Wr, Realtime], [Anomaly::G1cRealtime, Anomaly::StrongPl2Cycle], read_severity);
         }
     }
 }
@@ -54,7 +57,7 @@ pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
 /// Reports reads that completed before their record was sent, and returns whether there are any.
 ///
 /// Differs from Jepsen: such a read is an error regardless of the options.
-fn future_reads(order: &Order<'_>, found: &mut Findings<'_>) -> bool {
+fn future_reads(order: &VersionOrder<'_>, findings: &mut Findings<'_>) -> bool {
     let history = order.history;
     // For each record, the event at which it was first sent.
     let mut sent_at = vec![None; history.records.len()];
@@ -64,9 +67,9 @@ fn future_reads(order: &Order<'_>, found: &mut Findings<'_>) -> bool {
     let mut is_found = false;
     for (number, op) in history.ops.iter().enumerate() {
         let later =
-            |seen: Sighting| Some((seen.key, sent_at[seen.record].filter(|at| op.last_event() < *at)?));
+            |seen: Observation| Some((seen.key, sent_at[seen.record].filter(|at| op.last_event() < *at)?));
         if let Some((key, at)) = history.seen(&op.reads).find_map(later) {
-            found.error(Anomaly::G1cRealtime, key, || {
+            findings.error(Anomaly::G1cRealtime, key, || {
                 witness(order, &[(history.events[at].op, Wr), (number, Realtime)])
             });
             is_found = true;
@@ -75,12 +78,12 @@ fn future_reads(order: &Order<'_>, found: &mut Findings<'_>) -> bool {
     is_found
 }
 
-fn dependencies(order: &Order<'_>) -> Graph {
+fn dependencies(order: &VersionOrder<'_>) -> Graph {
     let history = order.history;
     let ops = &history.ops;
     let writers: Vec<Option<usize>> = order.record_infos.iter().map(|info| Some(info.writer?.op)).collect();
     let mut completion_times: Vec<usize> =
-        ops.iter().filter(|op| op.is_ok() && op.moves_records()).map(|op| op.last_event()).collect();
+        ops.iter().filter(|op| op.is_ok() && op.sends_or_polls()).map(|op| op.last_event()).collect();
     completion_times.sort_unstable();
     let mut graph = Graph::with_capacity(ops.iter().map(|op| op.reads.len() + op.sends.len() + 3).sum());
     for (number, op) in ops.iter().enumerate() {
@@ -90,17 +93,17 @@ fn dependencies(order: &Order<'_>) -> Graph {
         before
             .chain(read)
             .filter(|(other, _)| *other != number)
-            .for_each(|(other, why)| graph.link(other, why));
+            .for_each(|(other, dependency)| graph.add_edge(other, dependency));
         let past = completion_times.partition_point(|at| Some(*at) < op.invoked);
-        if past > 0 && op.moves_records() && op.completed.is_some() {
-            graph.link(ops.len() + past - 1, Realtime);
+        if past > 0 && op.sends_or_polls() && op.completed.is_some() {
+            graph.add_edge(ops.len() + past - 1, Realtime);
         }
         graph.close_node();
     }
     for (number, at) in completion_times.iter().enumerate() {
-        graph.link(history.events[*at].op, Realtime);
+        graph.add_edge(history.events[*at].op, Realtime);
         if number > 0 {
-            graph.link(ops.len() + number - 1, Realtime);
+            graph.add_edge(ops.len() + number - 1, Realtime);
         }
         graph.close_node();
     }
@@ -108,7 +111,7 @@ fn dependencies(order: &Order<'_>) -> Graph {
 }
 
 /// Returns the send of the record that precedes this one in the log.
-fn previous_writer(order: &Order<'_>, seen: Sighting) -> Option<Access> {
+fn previous_writer(order: &VersionOrder<'_>, seen: Observation) -> Option<Access> {
     let slot = &order.logs[seen.key][order.index[seen.record]?.checked_sub(1)?];
     order.record_infos[slot.claims[0].seen.record].writer
 }
@@ -116,26 +119,30 @@ fn previous_writer(order: &Order<'_>, seen: Sighting) -> Option<Access> {
 /// Returns a short cycle with edges of these kinds, if the component has one. Nodes numbered `ops` and above
 /// are completion times.
 fn cycle(graph: &Graph, component: &[usize], kinds: &[Dependency], ops: usize) -> Option<Cycle> {
-    let part = graph.part(component, kinds);
+    let part = graph.subgraph(component, kinds);
     let smallest = part.components().into_iter().min_by_key(Vec::len)?;
     let is_op = |node: usize| component[node] < ops;
-    let starts = smallest.into_iter().filter(|node| is_op(*node)).take(STARTS);
+    let starts = smallest.into_iter().filter(|node| is_op(*node)).take(MAX_SEARCH_STARTS);
     let of_ops = |cycle: Cycle| -> Cycle {
-        cycle.into_iter().filter(|(node, _)| is_op(*node)).map(|(node, why)| (component[node], why)).collect()
+        cycle
+            .into_iter()
+            .filter(|(node, _)| is_op(*node))
+            .map(|(node, dependency)| (component[node], dependency))
+            .collect()
     };
     starts.filter_map(|start| part.shortest_cycle(start, is_op)).map(of_ops).min_by_key(Vec::len)
 }
 
-fn witness(order: &Order<'_>, cycle: &[(usize, Dependency)]) -> Witness {
+fn witness(order: &VersionOrder<'_>, cycle: &[(usize, Dependency)]) -> Witness {
     let history = order.history;
-    let steps = cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|(&(number, why), &(next, _))| {
+    let steps = cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|(&(number, dependency), &(next, _))| {
         let next = &history.ops[next];
         let line = history.events[next.last_event()].line;
         let is_own = |writer: &Access| writer.op == number;
         let sent = |writer: Option<Access>| {
             writer.map_or("a record".to_owned(), |writer| history.describe(writer.seen))
         };
-        let (name, words) = match why {
+        let (name, description) = match dependency {
             Ww => {
                 let writer =
                     history.seen(&next.sends).filter_map(|seen| previous_writer(order, seen)).find(is_own);
@@ -150,7 +157,7 @@ fn witness(order: &Order<'_>, cycle: &[(usize, Dependency)]) -> Witness {
             }
             Realtime => ("realtime", format!("completed before the operation of line {line} began")),
         };
-        (Step::Words(number, words), name)
+        (Step::Described(number, description), name)
     });
     let (steps, names): (_, Vec<&str>) = steps.unzip();
     (steps, json!({"steps": names}))

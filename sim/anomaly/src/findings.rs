@@ -11,7 +11,7 @@ use super::order::Access;
 
 /// The maximum number of findings per anomaly and severity that are reported with the operations that
 /// demonstrate them. All are counted.
-const WITNESSED: u64 = 1_000;
+const MAX_WITNESSES: u64 = 1_000;
 
 /// One operation in the evidence that is reported for an anomaly.
 #[derive(Debug, Clone)]
@@ -19,15 +19,15 @@ pub enum Step {
     /// An operation sent or read a record.
     Access(Access),
     /// An operation, with a description of what it did.
-    Words(usize, String),
+    Described(usize, String),
 }
 
 /// A minimal set of operations that demonstrates an anomaly, and its details as JSON.
 pub type Witness = (Vec<Step>, Value);
 
 /// Builds the evidence for an anomaly from the sends and reads that demonstrate it.
-pub fn witness(told: impl IntoIterator<Item = Access>, detail: Value) -> Witness {
-    (told.into_iter().map(Step::Access).collect(), detail)
+pub fn witness(accesses: impl IntoIterator<Item = Access>, detail: Value) -> Witness {
+    (accesses.into_iter().map(Step::Access).collect(), detail)
 }
 
 /// Returns `Tolerated` if the condition holds, and `Error` otherwise.
@@ -47,12 +47,12 @@ pub struct Findings<'a> {
     list: Vec<HistoryAnomaly>,
     /// The record outcomes (`lost`, `duplicated`, `reordered`) that the findings so far indicate for each
     /// partition.
-    shown: BTreeSet<(usize, &'static str)>,
+    outcomes: BTreeSet<(usize, &'static str)>,
 }
 
 impl<'a> Findings<'a> {
     pub fn new(history: &'a History) -> Self {
-        Findings { history, counts: BTreeMap::new(), list: Vec::new(), shown: BTreeSet::new() }
+        Findings { history, counts: BTreeMap::new(), list: Vec::new(), outcomes: BTreeSet::new() }
     }
 
     /// Records a finding with severity `Error`.
@@ -70,18 +70,18 @@ impl<'a> Findings<'a> {
         witness: impl FnOnce() -> Witness,
     ) {
         let history = self.history;
-        let left_out = if history.options.is_jepsen_compatible { Source::Ours } else { Source::Elle };
+        let excluded = if history.options.is_jepsen_compatible { Source::Kafkasim } else { Source::Elle };
         // Jepsen has no anomaly for a value that was never sent, but reporting the history as valid would be
         // wrong.
-        if anomaly.source() == left_out && anomaly != Anomaly::PhantomRead {
+        if anomaly.source() == excluded && anomaly != Anomaly::PhantomRead {
             return;
         }
         let causes = anomaly.causes().iter().filter_map(|cause| Some((key?, *cause)));
-        if !is_of_a_reader(anomaly) {
-            self.shown.extend(causes.clone());
+        if !is_consumer_anomaly(anomaly) {
+            self.outcomes.extend(causes.clone());
         }
         let setting = causes
-            .filter(|one| self.shown.contains(one))
+            .filter(|one| self.outcomes.contains(one))
             .find_map(|(key, cause)| history.keys[key].permits.get(cause));
         let key = key.map(|key| &history.keys[key]);
         let severity = match severity {
@@ -93,7 +93,7 @@ impl<'a> Findings<'a> {
         };
         let count = self.counts.entry((severity, anomaly)).or_default();
         *count += 1;
-        if *count > WITNESSED {
+        if *count > MAX_WITNESSES {
             return;
         }
         let (steps, detail) = witness();
@@ -119,7 +119,7 @@ impl<'a> Findings<'a> {
             Step::Access(Access { op, seen, is_read }) => {
                 (op, format!("{} {}", if is_read { "read" } else { "sent" }, history.describe(seen)))
             }
-            Step::Words(op, words) => (op, words),
+            Step::Described(op, description) => (op, description),
         };
         let op = &history.ops[op];
         let event = history.events[op.last_event()];
@@ -147,7 +147,7 @@ impl<'a> Findings<'a> {
 
 /// Returns whether the anomaly is attributed to the consumer, unless the key is known to have lost or
 /// duplicated records.
-fn is_of_a_reader(anomaly: Anomaly) -> bool {
+fn is_consumer_anomaly(anomaly: Anomaly) -> bool {
     use Anomaly::*;
     matches!(anomaly, PollSkip | IntPollSkip | NonmonotonicPoll | IntNonmonotonicPoll)
 }

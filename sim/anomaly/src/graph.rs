@@ -32,8 +32,8 @@ impl Graph {
         Graph { ends: Vec::new(), edges: Vec::with_capacity(edges) }
     }
 
-    pub fn link(&mut self, to: usize, why: Dependency) {
-        self.edges.push(Edge(to as u32, why));
+    pub fn add_edge(&mut self, to: usize, dependency: Dependency) {
+        self.edges.push(Edge(to as u32, dependency));
     }
 
     pub fn close_node(&mut self) {
@@ -46,17 +46,17 @@ impl Graph {
     }
 
     /// Returns the subgraph of the sorted `nodes`, renumbered from 0, with only the edges of these kinds.
-    pub fn part(&self, nodes: &[usize], kinds: &[Dependency]) -> Graph {
-        let mut part = Graph::default();
+    pub fn subgraph(&self, nodes: &[usize], kinds: &[Dependency]) -> Graph {
+        let mut subgraph = Graph::default();
         for node in nodes {
-            for (to, why) in self.edges(*node).filter(|(_, why)| kinds.contains(why)) {
+            for (to, dependency) in self.edges(*node).filter(|(_, dependency)| kinds.contains(dependency)) {
                 if let Ok(to) = nodes.binary_search(&to) {
-                    part.link(to, why);
+                    subgraph.add_edge(to, dependency);
                 }
             }
-            part.close_node();
+            subgraph.close_node();
         }
-        part
+        subgraph
     }
 
     /// Returns the strongly connected components of more than one node, each sorted (Tarjan 1972).
@@ -73,7 +73,7 @@ impl Graph {
                     low[node] = stack.len();
                     path.push((node, stack.len(), self.edges(node).peekable()));
                 }
-                let Some((node, place, edges)) = path.last_mut() else { break };
+                let Some((node, position, edges)) = path.last_mut() else { break };
                 while let Some((to, _)) = edges.next_if(|(to, _)| low[*to] != 0) {
                     low[*node] = low[*node].min(low[to]);
                 }
@@ -81,12 +81,12 @@ impl Graph {
                 if next.is_some() {
                     continue;
                 }
-                if low[*node] == *place {
-                    let component = &mut stack[*place - 1..];
+                if low[*node] == *position {
+                    let component = &mut stack[*position - 1..];
                     component.iter().for_each(|member| low[*member] = DONE);
                     component.sort_unstable();
                     components.extend((component.len() > 1).then(|| component.to_vec()));
-                    stack.truncate(*place - 1);
+                    stack.truncate(*position - 1);
                 }
                 path.pop();
             }
@@ -101,21 +101,21 @@ impl Graph {
         start: usize,
         counts: impl Fn(usize) -> bool,
     ) -> Option<Vec<(usize, Dependency)>> {
-        let mut came = vec![None; self.ends.len()];
+        let mut parents = vec![None; self.ends.len()];
         let mut queue = VecDeque::from([start]);
-        while came[start].is_none() {
+        while parents[start].is_none() {
             let node = queue.pop_front()?;
-            for (to, why) in self.edges(node) {
-                if came[to].is_none() {
-                    came[to] = Some((node, why));
+            for (to, dependency) in self.edges(node) {
+                if parents[to].is_none() {
+                    parents[to] = Some((node, dependency));
                     if counts(to) { queue.push_back(to) } else { queue.push_front(to) }
                 }
             }
         }
         let (mut cycle, mut node) = (Vec::new(), start);
         while cycle.is_empty() || node != start {
-            let (from, why) = came[node]?;
-            cycle.push((node, why));
+            let (from, dependency) = parents[node]?;
+            cycle.push((node, dependency));
             node = from;
         }
         Some(cycle)

@@ -10,26 +10,26 @@ use serde_json::json;
 
 use super::Anomaly;
 use super::findings::{Findings, Step};
-use super::model::{Function, Name, Op, Sighting};
-use super::order::{Access, Order};
+use super::model::{Function, Name, Observation, Op};
+use super::order::{Access, VersionOrder};
 
 /// An offset, and the operation that reported it.
-type Mark = (Offset, usize);
+type OffsetAtOp = (Offset, usize);
 
 /// One group's progress on one key (partition).
 #[derive(Default)]
 struct Progress {
     /// The offset commits, in completion order.
-    commits: Vec<Mark>,
+    commits: Vec<OffsetAtOp>,
     /// The highest position that any member reached.
-    reached: Option<Mark>,
+    reached: Option<OffsetAtOp>,
     /// For each process, its last seek and the group's highest position at that time.
-    seeks: AHashMap<Name, Mark>,
+    seeks: AHashMap<Name, OffsetAtOp>,
     /// For each observed pair of record and offset, the first operation that received it.
     delivered: AHashMap<u32, usize>,
 }
 
-pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
+pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let history = order.history;
     let has_markers = history.ops.iter().any(|op| history.is_transaction(op));
     let mut groups: AHashMap<Name, Option<Name>> = AHashMap::new();
@@ -44,10 +44,10 @@ pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
             _ => {}
         }
         let Some(&group) = groups.get(&op.process) else { continue };
-        let key_of = |sighting: &u32| history.sightings[*sighting as usize].key;
+        let key_of = |observation: &u32| history.observations[*observation as usize].key;
         for reads in op.reads.chunk_by(|a, b| key_of(a) == key_of(b)) {
             let progress = all.entry((group, key_of(&reads[0]))).or_default();
-            reads.iter().for_each(|sighting| progress.deliver(order, number, *sighting, found));
+            reads.iter().for_each(|observation| progress.deliver(order, number, *observation, findings));
         }
         for &(key, offset) in op.offsets.iter().filter(|_| op.is_ok()) {
             let progress = all.entry((group, key)).or_default();
@@ -55,33 +55,39 @@ pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
                 progress.seeks.insert(op.process, (progress.reached.map_or(0, |reached| reached.0), number));
                 progress.reached = progress.reached.max(Some((offset, number)));
             } else {
-                progress.check_regression(order, key, (offset, number), found);
-                progress.check_commit_beyond_read(order, key, (offset, number), has_markers, found);
+                progress.check_regression(order, key, (offset, number), findings);
+                progress.check_commit_beyond_read(order, key, (offset, number), has_markers, findings);
                 progress.commits.push((offset, number));
             }
         }
     }
 }
 
-fn step(order: &Order<'_>, verb: &str, key: usize, (offset, op): Mark) -> Step {
-    Step::Words(op, format!("{verb} {}@{offset}", order.history.keys[key].name))
+fn step(order: &VersionOrder<'_>, action: &str, key: usize, (offset, op): OffsetAtOp) -> Step {
+    Step::Described(op, format!("{action} {}@{offset}", order.history.keys[key].name))
 }
 
 impl Progress {
-    fn deliver(&mut self, order: &Order<'_>, number: usize, sighting: u32, found: &mut Findings<'_>) {
+    fn deliver(
+        &mut self,
+        order: &VersionOrder<'_>,
+        number: usize,
+        observation: u32,
+        findings: &mut Findings<'_>,
+    ) {
         let history = order.history;
-        let (op, seen) = (&history.ops[number], history.sightings[sighting as usize]);
+        let (op, seen) = (&history.ops[number], history.observations[observation as usize]);
         self.reached = self.reached.max(order.offset(seen).map(|offset| (offset.saturating_add(1), number)));
         if !op.is_ok() {
             return;
         }
-        let first = *self.delivered.entry(sighting).or_insert(number);
+        let first = *self.delivered.entry(observation).or_insert(number);
         if history.ops[first].process == op.process {
             return;
         }
         let commit = self.ignored_commit(&history.ops, op, seen);
         let severity = if commit.is_some() { Severity::Error } else { Severity::Info };
-        found.add(Anomaly::GroupDoubleDelivery, severity, Some(seen.key), || {
+        findings.add(Anomaly::GroupDoubleDelivery, severity, Some(seen.key), || {
             let read = |op| Some(Step::Access(Access::read(op, seen)));
             let steps =
                 [read(first), commit.map(|commit| step(order, "committed", seen.key, commit)), read(number)];
@@ -94,7 +100,7 @@ impl Progress {
 
     /// Returns the commit beyond this record that its consumer must have known of: the last one before it
     /// took its position. Returns `None` if the consumer was from an older generation.
-    fn ignored_commit(&self, ops: &[Op], reader: &Op, seen: Sighting) -> Option<Mark> {
+    fn ignored_commit(&self, ops: &[Op], reader: &Op, seen: Observation) -> Option<OffsetAtOp> {
         let since = self.seeks.get(&reader.process).map_or(reader, |(_, seek)| &ops[*seek]);
         let known = self
             .commits
@@ -104,7 +110,13 @@ impl Progress {
         (seen.offset? < offset && !is_zombie).then_some((offset, commit))
     }
 
-    fn check_regression(&self, order: &Order<'_>, key: usize, commit: Mark, found: &mut Findings<'_>) {
+    fn check_regression(
+        &self,
+        order: &VersionOrder<'_>,
+        key: usize,
+        commit: OffsetAtOp,
+        findings: &mut Findings<'_>,
+    ) {
         let Some(&before) = self.commits.last().filter(|before| commit.0 < before.0) else { return };
         let ops = &order.history.ops;
         let (earlier, later) = (&ops[before.1], &ops[commit.1]);
@@ -112,9 +124,9 @@ impl Progress {
         let is_same_generation = earlier.generation == later.generation
             && (later.generation.is_some() || earlier.process == later.process);
         // A member that has seeked since the group reached that offset rewinds on purpose.
-        let is_meant = self.seeks.get(&later.process).is_some_and(|(reached, _)| commit.0 < *reached);
-        if is_later && is_same_generation && !is_meant {
-            found.error(Anomaly::CommitRegression, key, || {
+        let is_intentional = self.seeks.get(&later.process).is_some_and(|(reached, _)| commit.0 < *reached);
+        if is_later && is_same_generation && !is_intentional {
+            findings.error(Anomaly::CommitRegression, key, || {
                 (
                     [before, commit].map(|one| step(order, "committed", key, one)).into(),
                     json!({"offsets": [before.0, commit.0]}),
@@ -127,20 +139,20 @@ impl Progress {
     /// a position may pass without a read.
     fn check_commit_beyond_read(
         &self,
-        order: &Order<'_>,
+        order: &VersionOrder<'_>,
         key: usize,
-        commit: Mark,
+        commit: OffsetAtOp,
         has_markers: bool,
-        found: &mut Findings<'_>,
+        findings: &mut Findings<'_>,
     ) {
         let Some(reached) = self.reached.filter(|reached| reached.0 < commit.0) else { return };
         let log = &order.logs[key];
         let passed = log[log.partition_point(|slot| slot.offset < reached.0)..]
             .iter()
             .take_while(|slot| slot.offset < commit.0);
-        let missed = passed.map(|slot| slot.claims[0]).find(|claim| order.is_owed(claim.seen));
-        if missed.is_some() || !(has_markers || order.history.keys[key].may_lack(Some(reached.0))) {
-            found.error(Anomaly::CommitBeyondRead, key, || {
+        let missed = passed.map(|slot| slot.claims[0]).find(|claim| order.is_required(claim.seen));
+        if missed.is_some() || !(has_markers || order.history.keys[key].may_be_deleted(Some(reached.0))) {
+            findings.error(Anomaly::CommitBeyondRead, key, || {
                 let steps = [
                     step(order, "only reached position", key, reached),
                     step(order, "committed", key, commit),

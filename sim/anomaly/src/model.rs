@@ -18,15 +18,15 @@ pub struct History {
     pub(super) events: Vec<Event>,
     pub(super) keys: Vec<Key>,
     pub(super) records: Vec<Record>,
-    pub(super) sightings: Vec<Sighting>,
+    pub(super) observations: Vec<Observation>,
     pub(super) texts: Vec<String>,
     pub(super) faults: u64,
     /// Whether the recorder reports each partition's final log end offset in [`Key::log_end`].
     pub(super) reports_log_ends: bool,
     /// Whether the history file is incomplete: its header announces a final `end` line, which is missing.
-    pub(super) is_cut_off: bool,
+    pub(super) is_truncated: bool,
     /// Problems reported by the recorder that make the result inconclusive.
-    pub(super) unsure: Vec<String>,
+    pub(super) inconclusive_reasons: Vec<String>,
 }
 
 /// The options that define which guarantees a history is checked against.
@@ -71,7 +71,7 @@ pub(super) struct Key {
 
 impl Key {
     /// Returns whether compaction or retention may have deleted the record at this offset.
-    pub fn may_lack(&self, offset: Option<Offset>) -> bool {
+    pub fn may_be_deleted(&self, offset: Option<Offset>) -> bool {
         self.is_compacted || self.log_starts.last().is_some_and(|(_, start)| offset.unwrap_or(0) < *start)
     }
 }
@@ -85,7 +85,7 @@ pub(super) struct Record {
 
 /// A distinct observation of a record at an offset, shared by all operations that saw it there.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Sighting {
+pub(super) struct Observation {
     pub key: usize,
     pub record: usize,
     pub offset: Option<Offset>,
@@ -131,7 +131,7 @@ pub(super) struct Op {
     pub completed: Option<usize>,
     /// Whether the process may start other operations before this one completes.
     pub is_pipelined: bool,
-    /// The records sent, as indices into [`History::sightings`]. They are 32-bit because there are millions.
+    /// The records sent, as indices into [`History::observations`]. They are 32-bit because there are millions.
     pub sends: Vec<u32>,
     pub reads: Vec<u32>,
     /// The sorted partitions that are assigned or subscribed to. For other operations, the partitions
@@ -150,7 +150,7 @@ impl Op {
     }
 
     /// Returns whether the operation sends or polls records.
-    pub fn moves_records(&self) -> bool {
+    pub fn sends_or_polls(&self) -> bool {
         matches!(self.function, Function::Send | Function::Poll | Function::Txn)
     }
 
@@ -174,8 +174,8 @@ impl Op {
 }
 
 impl History {
-    pub(super) fn seen<'a>(&'a self, list: &'a [u32]) -> impl Iterator<Item = Sighting> + 'a {
-        list.iter().map(|number| self.sightings[*number as usize])
+    pub(super) fn seen<'a>(&'a self, list: &'a [u32]) -> impl Iterator<Item = Observation> + 'a {
+        list.iter().map(|number| self.observations[*number as usize])
     }
 
     pub(super) fn is_transaction(&self, op: &Op) -> bool {
@@ -184,7 +184,7 @@ impl History {
 
     /// Returns whether consumers may see this operation's records whatever its outcome, as with a transaction
     /// under `read_uncommitted`.
-    pub(super) fn is_read_early(&self, op: &Op) -> bool {
+    pub(super) fn is_visible_uncommitted(&self, op: &Op) -> bool {
         self.options.reads_uncommitted && !self.options.is_jepsen_compatible && self.is_transaction(op)
     }
 
@@ -204,7 +204,7 @@ impl History {
     }
 
     /// Formats an observed record's value, partition and offset, like `7 at orders/0@12`.
-    pub(super) fn describe(&self, seen: Sighting) -> String {
+    pub(super) fn describe(&self, seen: Observation) -> String {
         let (value, key) = (self.text(self.records[seen.record].value), &self.keys[seen.key].name);
         seen.offset.map_or_else(|| format!("{value} in {key}"), |offset| format!("{value} at {key}@{offset}"))
     }

@@ -7,22 +7,22 @@
 
 use broker::ids::Offset;
 
-use super::model::{History, Op, Outcome, Sighting};
+use super::model::{History, Observation, Op, Outcome};
 
 /// A send or read of a record by one operation.
 #[derive(Debug, Clone, Copy)]
 pub struct Access {
     pub op: usize,
-    pub seen: Sighting,
+    pub seen: Observation,
     pub is_read: bool,
 }
 
 impl Access {
-    pub fn read(op: usize, seen: Sighting) -> Access {
+    pub fn read(op: usize, seen: Observation) -> Access {
         Access { op, seen, is_read: true }
     }
 
-    pub fn sent(op: usize, seen: Sighting) -> Access {
+    pub fn sent(op: usize, seen: Observation) -> Access {
         Access { op, seen, is_read: false }
     }
 }
@@ -35,7 +35,7 @@ pub struct Slot {
     /// disagree, and ordering checks then use the first.
     pub claims: Vec<Access>,
     /// The number of lower observed offsets in this partition whose record every consumer must receive.
-    pub owed_before: usize,
+    pub required_before: usize,
 }
 
 /// What the history shows about one record.
@@ -47,11 +47,11 @@ pub struct RecordInfo {
     pub reader: Option<Access>,
     /// Each position in the reconstructed log at which the record was observed, ascending, with the record's
     /// index among those observed at that offset.
-    pub places: Vec<(usize, usize)>,
+    pub positions: Vec<(usize, usize)>,
 }
 
 /// The partition logs reconstructed from a history.
-pub struct Order<'a> {
+pub struct VersionOrder<'a> {
     pub history: &'a History,
     /// The observed offsets of each partition, in ascending order.
     pub logs: Vec<Vec<Slot>>,
@@ -67,10 +67,10 @@ pub struct Order<'a> {
     pub is_committed: Vec<bool>,
 }
 
-impl<'a> Order<'a> {
+impl<'a> VersionOrder<'a> {
     pub fn of(history: &'a History) -> Self {
         let records = history.records.len();
-        let mut order = Order {
+        let mut order = VersionOrder {
             history,
             logs: history.keys.iter().map(|_| Vec::new()).collect(),
             record_infos: vec![RecordInfo::default(); records],
@@ -91,7 +91,7 @@ impl<'a> Order<'a> {
 
     /// Returns the offset that was reported with this send or read, or else the offset at which other
     /// operations saw the record.
-    pub fn offset(&self, seen: Sighting) -> Option<Offset> {
+    pub fn offset(&self, seen: Observation) -> Option<Offset> {
         seen.offset.or_else(|| Some(self.logs[seen.key][self.index[seen.record]?].offset))
     }
 
@@ -118,20 +118,20 @@ impl<'a> Order<'a> {
 
     fn must_have_committed(&self, op: &Op) -> bool {
         let is_proved = || self.history.seen(&op.sends).any(|seen| self.is_read[seen.record]);
-        op.is_ok() || (op.outcome == Outcome::Info && !self.history.is_read_early(op) && is_proved())
+        op.is_ok() || (op.outcome == Outcome::Info && !self.history.is_visible_uncommitted(op) && is_proved())
     }
 
     /// Returns each distinct pair of record and offset from a read or a committed send, ordered by partition
     /// and offset.
     fn claims(&self) -> Vec<Access> {
         let history = self.history;
-        let (mut claims, mut is_claimed) = (Vec::new(), vec![false; history.sightings.len()]);
+        let (mut claims, mut is_claimed) = (Vec::new(), vec![false; history.observations.len()]);
         for (op, one) in history.ops.iter().enumerate() {
             let sends = if self.is_committed[op] { &one.sends[..] } else { &[] };
             for (list, is_read) in [(sends, false), (&one.reads[..], true)] {
                 for number in list.iter().map(|number| *number as usize) {
                     if !std::mem::replace(&mut is_claimed[number], true) {
-                        claims.push(Access { op, seen: history.sightings[number], is_read });
+                        claims.push(Access { op, seen: history.observations[number], is_read });
                     }
                 }
             }
@@ -141,28 +141,29 @@ impl<'a> Order<'a> {
     }
 
     fn build_logs(&mut self) {
-        let mut owed = vec![0; self.logs.len()];
+        let mut required = vec![0; self.logs.len()];
         for claims in
             self.claims().chunk_by(|a, b| (a.seen.key, a.seen.offset) == (b.seen.key, b.seen.offset))
         {
-            let Sighting { key, record, offset: Some(offset) } = claims[0].seen else { continue };
+            let Observation { key, record, offset: Some(offset) } = claims[0].seen else { continue };
             let index = self.logs[key].len();
             self.index[record] = Some(index);
-            for (place, claim) in claims.iter().enumerate() {
-                self.record_infos[claim.seen.record].places.push((index, place));
+            for (position, claim) in claims.iter().enumerate() {
+                self.record_infos[claim.seen.record].positions.push((index, position));
             }
-            self.logs[key].push(Slot { offset, claims: claims.to_vec(), owed_before: owed[key] });
-            owed[key] += usize::from(self.is_owed(claims[0].seen));
+            self.logs[key].push(Slot { offset, claims: claims.to_vec(), required_before: required[key] });
+            required[key] += usize::from(self.is_required(claims[0].seen));
         }
     }
 
     /// Returns whether every consumer that passes this offset must receive the record. That is not so if it
     /// may have been deleted, or is only visible under `read_uncommitted`.
-    pub fn is_owed(&self, seen: Sighting) -> bool {
+    pub fn is_required(&self, seen: Observation) -> bool {
         let history = self.history;
-        let is_open =
-            |writer: Access| !self.is_committed[writer.op] && history.is_read_early(&history.ops[writer.op]);
-        !history.keys[seen.key].may_lack(seen.offset)
+        let is_open = |writer: Access| {
+            !self.is_committed[writer.op] && history.is_visible_uncommitted(&history.ops[writer.op])
+        };
+        !history.keys[seen.key].may_be_deleted(seen.offset)
             && !self.record_infos[seen.record].writer.is_some_and(is_open)
     }
 }

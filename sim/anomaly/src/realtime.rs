@@ -9,11 +9,11 @@ use serde_json::json;
 use super::Anomaly;
 use super::findings::{Findings, Step, witness};
 use super::model::{Function, Name, Op};
-use super::order::{Access, Order};
+use super::order::{Access, VersionOrder};
 
 /// The state established by the operations completed before an event.
-struct Past<'a> {
-    order: &'a Order<'a>,
+struct CompletedState<'a> {
+    order: &'a VersionOrder<'a>,
     /// For each partition, the acknowledged record with the highest offset.
     highest: Vec<Option<(Offset, Access)>>,
     /// For each client process, the partitions that it is assigned or subscribed to.
@@ -22,9 +22,9 @@ struct Past<'a> {
     positions: AHashMap<(Name, usize), Offset>,
 }
 
-pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
+pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let history = order.history;
-    let mut past = Past {
+    let mut state = CompletedState {
         order,
         highest: vec![None; history.keys.len()],
         assigned: AHashMap::new(),
@@ -33,15 +33,15 @@ pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
     for (at, event) in history.events.iter().enumerate() {
         let op = &history.ops[event.op];
         if op.is_ok() && op.invoked == Some(at) {
-            past.check_sends(event.op, at, found);
-            past.check_empty_poll(event.op, found);
+            state.check_sends(event.op, at, findings);
+            state.check_empty_poll(event.op, findings);
         } else if op.is_ok() {
-            past.add(event.op, op);
+            state.add(event.op, op);
         }
     }
 }
 
-impl<'a> Past<'a> {
+impl<'a> CompletedState<'a> {
     fn add(&mut self, number: usize, op: &'a Op) {
         let (order, history) = (self.order, self.order.history);
         for seen in history.seen(&op.sends) {
@@ -52,7 +52,7 @@ impl<'a> Past<'a> {
                 *highest = Some((offset, Access::sent(number, seen)));
             }
         }
-        let seen = |number: &u32| history.sightings[*number as usize];
+        let seen = |number: &u32| history.observations[*number as usize];
         for last in op.reads.chunk_by(|a, b| seen(a).key == seen(b).key).filter_map(<[u32]>::last).map(seen) {
             self.positions
                 .insert((op.process, last.key), order.offset(last).unwrap_or(Offset::MAX).saturating_add(1));
@@ -64,12 +64,12 @@ impl<'a> Past<'a> {
         }
     }
 
-    fn check_sends(&self, number: usize, at: usize, found: &mut Findings<'_>) {
+    fn check_sends(&self, number: usize, at: usize, findings: &mut Findings<'_>) {
         let history = self.order.history;
         for seen in history.seen(&history.ops[number].sends) {
             let Some(offset) = self.order.offset(seen) else { continue };
             if let Some((top, earlier)) = self.highest[seen.key].filter(|(top, _)| offset < *top) {
-                found.error(Anomaly::NonrealtimeAppend, seen.key, || {
+                findings.error(Anomaly::NonrealtimeAppend, seen.key, || {
                     let values = [earlier.seen, seen].map(|seen| history.value(seen.record));
                     witness(
                         [earlier, Access::sent(number, seen)],
@@ -80,10 +80,13 @@ impl<'a> Past<'a> {
             let starts = &history.keys[seen.key].log_starts;
             let start = starts[..starts.partition_point(|(since, _)| *since <= at)].last();
             if let Some((_, start)) = start.filter(|(_, start)| offset < *start) {
-                found.error(Anomaly::AckedBelowLogStart, seen.key, || {
-                    let words =
+                findings.error(Anomaly::AckedBelowLogStart, seen.key, || {
+                    let description =
                         format!("sent {} when the log start offset was {start}", history.describe(seen));
-                    (vec![Step::Words(number, words)], json!({"log-start": start, "offset": offset}))
+                    (
+                        vec![Step::Described(number, description)],
+                        json!({"log-start": start, "offset": offset}),
+                    )
                 });
             }
         }
@@ -91,7 +94,7 @@ impl<'a> Past<'a> {
 
     /// Reports an empty poll although an acknowledged record was unread. This is not an error: a poll may
     /// return before its fetch completes, and the high watermark may lag.
-    fn check_empty_poll(&self, number: usize, found: &mut Findings<'_>) {
+    fn check_empty_poll(&self, number: usize, findings: &mut Findings<'_>) {
         let op = &self.order.history.ops[number];
         if op.function != Function::Poll || !op.reads.is_empty() {
             return;
@@ -104,11 +107,11 @@ impl<'a> Past<'a> {
         let only: &[usize] = if self.highest.len() == 1 { &[0] } else { &[] };
         if let Some((offset, sent)) = self.assigned.get(&op.process).unwrap_or(&only).iter().find_map(waiting)
         {
-            found.add(Anomaly::StaleRead, Severity::Info, Some(sent.seen.key), || {
+            findings.add(Anomaly::StaleRead, Severity::Info, Some(sent.seen.key), || {
                 (
                     vec![
                         Step::Access(sent),
-                        Step::Words(number, "polled later and received no records".into()),
+                        Step::Described(number, "polled later and received no records".into()),
                     ],
                     json!({"offset": offset}),
                 )

@@ -6,19 +6,19 @@ use serde_json::json;
 use super::Anomaly;
 use super::findings::{Findings, Step, tolerated_if, unsure_if, witness};
 use super::model::{Function, Name, Outcome};
-use super::order::{Access, Order};
+use super::order::{Access, VersionOrder};
 
-pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
-    inconsistent_offsets(order, found);
-    duplicates(order, found);
-    let is_lost = lost_writes(order, found);
-    unseen(order, found);
-    torn_transactions(order, &is_lost, found);
-    uncommitted_reads(order, found);
-    phantoms(order, found);
+pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
+    inconsistent_offsets(order, findings);
+    duplicates(order, findings);
+    let is_lost = lost_writes(order, findings);
+    unseen(order, findings);
+    torn_transactions(order, &is_lost, findings);
+    uncommitted_reads(order, findings);
+    phantoms(order, findings);
 }
 
-fn inconsistent_offsets(order: &Order<'_>, found: &mut Findings<'_>) {
+fn inconsistent_offsets(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     for (key, log) in order.logs.iter().enumerate() {
         for (index, slot) in log.iter().enumerate().filter(|(_, slot)| slot.claims.len() > 1) {
             let claims = || slot.claims.iter().copied();
@@ -26,21 +26,22 @@ fn inconsistent_offsets(order: &Order<'_>, found: &mut Findings<'_>) {
                 let values: Vec<_> = claims().map(|claim| order.history.value(claim.seen.record)).collect();
                 json!({"index": index, "offset": slot.offset, "values": values})
             };
-            found.error(Anomaly::InconsistentOffsets, key, || witness(claims().take(2), detail()));
+            findings.error(Anomaly::InconsistentOffsets, key, || witness(claims().take(2), detail()));
             let was_sent = |claim: &Access| order.record_infos[claim.seen.record].writer.is_some();
             if let (Some(sent), Some(other)) = (claims().find(was_sent), claims().find(|one| !was_sent(one)))
             {
-                found.error(Anomaly::ValueCorruption, key, || witness([sent, other], detail()));
+                findings.error(Anomaly::ValueCorruption, key, || witness([sent, other], detail()));
             }
         }
     }
 }
 
-fn duplicates(order: &Order<'_>, found: &mut Findings<'_>) {
-    for (record, info) in order.record_infos.iter().enumerate().filter(|(_, info)| info.places.len() > 1) {
+fn duplicates(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
+    for (record, info) in order.record_infos.iter().enumerate().filter(|(_, info)| info.positions.len() > 1) {
         let key = order.history.records[record].key;
-        found.error(Anomaly::Duplicate, key, || {
-            let claims = info.places.iter().map(|(index, place)| order.logs[key][*index].claims[*place]);
+        findings.error(Anomaly::Duplicate, key, || {
+            let claims =
+                info.positions.iter().map(|(index, position)| order.logs[key][*index].claims[*position]);
             let offsets: Vec<_> = claims.clone().map(|claim| claim.seen.offset).collect();
             witness(
                 claims.take(2),
@@ -53,12 +54,12 @@ fn duplicates(order: &Order<'_>, found: &mut Findings<'_>) {
 /// Reports lost writes and returns for each record whether it is lost. A consumer that read a record has
 /// passed all earlier ones. A duplicated record is treated leniently: as read at its first offset, and as
 /// missed at its last.
-fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
+fn lost_writes(order: &VersionOrder<'_>, findings: &mut Findings<'_>) -> Vec<bool> {
     let history = order.history;
     let mut farthest = vec![None; history.keys.len()];
     for (record, info) in order.record_infos.iter().enumerate().filter(|(record, _)| order.is_read[*record]) {
         let known = &mut farthest[history.records[record].key];
-        *known = info.places.first().map(|(index, _)| (*index, record)).max(*known);
+        *known = info.positions.first().map(|(index, _)| (*index, record)).max(*known);
     }
     // A consumer that seeks beyond a record does not pass it.
     let mut sought = vec![0; history.keys.len()];
@@ -73,19 +74,20 @@ fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
     }
     let mut is_lost = vec![false; order.record_infos.len()];
     for (record, info) in order.record_infos.iter().enumerate() {
-        let (Some(writer), Some(&(last, _))) = (order.committed_writer(record), info.places.last()) else {
+        let (Some(writer), Some(&(last, _))) = (order.committed_writer(record), info.positions.last()) else {
             continue;
         };
-        let (key, first) = (writer.seen.key, info.places[0].0);
+        let (key, first) = (writer.seen.key, info.positions[0].0);
         let offset = order.logs[key][last].offset;
-        let is_missed =
-            !order.is_read[record] && sought[key] <= offset && !history.keys[key].may_lack(Some(offset));
+        let is_missed = !order.is_read[record]
+            && sought[key] <= offset
+            && !history.keys[key].may_be_deleted(Some(offset));
         if let Some((bound, beyond)) = farthest[key].filter(|(bound, _)| is_missed && last <= *bound) {
             is_lost[record] = true;
-            found.error(Anomaly::LostWrite, key, || {
-                let told = [Some(writer), proof(order, writer.op), order.record_infos[beyond].reader];
+            findings.error(Anomaly::LostWrite, key, || {
+                let accesses = [Some(writer), proof(order, writer.op), order.record_infos[beyond].reader];
                 witness(
-                    told.into_iter().flatten(),
+                    accesses.into_iter().flatten(),
                     json!({"index": first, "max-read-index": bound, "value": history.value(record)}),
                 )
             });
@@ -93,11 +95,11 @@ fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
             history.keys[key].log_end.filter(|end| *end <= order.logs[key][first].offset)
         {
             is_lost[record] = true;
-            found.error(Anomaly::LostWrite, key, || {
-                let words =
+            findings.error(Anomaly::LostWrite, key, || {
+                let description =
                     format!("sent {}, but the final log end offset was {end}", history.describe(writer.seen));
                 (
-                    vec![Step::Words(writer.op, words)],
+                    vec![Step::Described(writer.op, description)],
                     json!({"index": first, "log-end": end, "value": history.value(record)}),
                 )
             });
@@ -107,7 +109,7 @@ fn lost_writes(order: &Order<'_>, found: &mut Findings<'_>) -> Vec<bool> {
 }
 
 /// Returns the read that proves that an operation took effect, if it did not end `ok`.
-fn proof(order: &Order<'_>, op: usize) -> Option<Access> {
+fn proof(order: &VersionOrder<'_>, op: usize) -> Option<Access> {
     let op = Some(&order.history.ops[op]).filter(|op| !op.is_ok())?;
     let read = order.history.seen(&op.sends).find(|seen| order.is_read[seen.record])?;
     order.record_infos[read.record].reader
@@ -115,38 +117,40 @@ fn proof(order: &Order<'_>, op: usize) -> Option<Access> {
 
 /// Returns whether a record was written, retained and never read. A write proven only by another record of
 /// its transaction counts only if the final log end offset is known.
-fn is_unseen(order: &Order<'_>, writer: Access) -> bool {
+fn is_unseen(order: &VersionOrder<'_>, writer: Access) -> bool {
     let (op, key) = (&order.history.ops[writer.op], &order.history.keys[writer.seen.key]);
     let is_written = op.is_ok()
         || (key.log_end.is_some() && order.is_committed[writer.op] && order.history.is_transaction(op));
     // A record with an unknown offset is at or above the log start offset at the time it was sent.
     let lowest =
         || key.log_starts.iter().rfind(|(since, _)| Some(*since) <= op.invoked).map(|(_, start)| *start);
-    !order.is_read[writer.seen.record] && is_written && !key.may_lack(writer.seen.offset.or_else(lowest))
+    !order.is_read[writer.seen.record]
+        && is_written
+        && !key.may_be_deleted(writer.seen.offset.or_else(lowest))
 }
 
-fn unseen(order: &Order<'_>, found: &mut Findings<'_>) {
+fn unseen(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let history = order.history;
     for writer in order.record_infos.iter().filter_map(|info| info.writer) {
         let (key, record) = (&history.keys[writer.seen.key], writer.seen.record);
         if is_unseen(order, writer) {
             let severity = unsure_if(history.reports_log_ends && key.log_end.is_none());
-            found.add(Anomaly::Unseen, severity, Some(writer.seen.key), || {
+            findings.add(Anomaly::Unseen, severity, Some(writer.seen.key), || {
                 witness([writer], json!({"value": history.value(record)}))
             });
         }
     }
 }
 
-fn torn_transactions(order: &Order<'_>, is_lost: &[bool], found: &mut Findings<'_>) {
+fn torn_transactions(order: &VersionOrder<'_>, is_lost: &[bool], findings: &mut Findings<'_>) {
     let history = order.history;
     for (number, op) in history.ops.iter().enumerate().filter(|(_, op)| history.is_transaction(op)) {
-        let is_aborted = op.outcome == Outcome::Fail && !history.is_read_early(op);
-        let is_gone =
+        let is_aborted = op.outcome == Outcome::Fail && !history.is_visible_uncommitted(op);
+        let is_absent =
             |writer: Access| history.keys[writer.seen.key].log_end.is_some() && is_unseen(order, writer);
         let is_missing = |record: usize| {
             is_lost[record]
-                || order.record_infos[record].writer.is_some_and(is_gone)
+                || order.record_infos[record].writer.is_some_and(is_absent)
                 || (is_aborted && order.record_infos[record].reader.is_none())
         };
         let is_own =
@@ -155,7 +159,7 @@ fn torn_transactions(order: &Order<'_>, is_lost: &[bool], found: &mut Findings<'
         let Some(missing) = sends().find(|seen| is_missing(seen.record)) else { continue };
         let mut visible = sends().filter(|seen| !is_missing(seen.record));
         let Some(read) = visible.find_map(|seen| order.record_infos[seen.record].reader) else { continue };
-        found.error(Anomaly::TornTransaction, missing.key, || {
+        findings.error(Anomaly::TornTransaction, missing.key, || {
             let detail =
                 json!({"missing": history.value(missing.record), "visible": history.value(read.seen.record)});
             witness([Access::sent(number, read.seen), Access::sent(number, missing), read], detail)
@@ -166,7 +170,7 @@ fn torn_transactions(order: &Order<'_>, is_lost: &[bool], found: &mut Findings<'
 /// Reports reads of aborted or not yet committed records.
 ///
 /// Differs from Jepsen: the records that a poll returned count even if its operation fails afterwards.
-fn uncommitted_reads(order: &Order<'_>, found: &mut Findings<'_>) {
+fn uncommitted_reads(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let history = order.history;
     let has_failed = |writer: Access| history.ops[writer.op].outcome == Outcome::Fail;
     let is_aborted: Vec<bool> =
@@ -182,35 +186,35 @@ fn uncommitted_reads(order: &Order<'_>, found: &mut Findings<'_>) {
                 false => continue,
             };
             let Some(writer) = order.record_infos[seen.record].writer else { continue };
-            let severity = tolerated_if(history.is_read_early(&history.ops[writer.op]));
-            found.add(anomaly, severity, Some(seen.key), || {
+            let severity = tolerated_if(history.is_visible_uncommitted(&history.ops[writer.op]));
+            findings.add(anomaly, severity, Some(seen.key), || {
                 witness([writer, Access::read(number, seen)], json!({"value": history.value(seen.record)}))
             });
         }
     }
 }
 
-fn phantoms(order: &Order<'_>, found: &mut Findings<'_>) {
+fn phantoms(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let history = order.history;
     let mut senders = None;
     for read in order.record_infos.iter().filter(|info| info.writer.is_none()).filter_map(|info| info.reader)
     {
         let (key, record) = (read.seen.key, read.seen.record);
         let detail = || json!({"offset": read.seen.offset, "value": history.value(record)});
-        found.add(Anomaly::PhantomRead, unsure_if(history.is_cut_off), Some(key), || {
+        findings.add(Anomaly::PhantomRead, unsure_if(history.is_truncated), Some(key), || {
             witness([read], detail())
         });
         if let Some(Some(writer)) =
             senders.get_or_insert_with(|| only_senders(order)).get(&history.records[record].value)
         {
-            found.error(Anomaly::MisroutedRead, key, || witness([*writer, read], detail()));
+            findings.error(Anomaly::MisroutedRead, key, || witness([*writer, read], detail()));
         }
     }
 }
 
 /// Returns the send of each value. It is `None` for a value sent to several partitions, whose origin is
 /// ambiguous.
-fn only_senders(order: &Order<'_>) -> AHashMap<Name, Option<Access>> {
+fn only_senders(order: &VersionOrder<'_>) -> AHashMap<Name, Option<Access>> {
     let mut senders = AHashMap::new();
     for writer in order.record_infos.iter().filter_map(|info| info.writer) {
         let value = order.history.records[writer.seen.record].value;

@@ -8,8 +8,8 @@ use serde_json::json;
 
 use super::Anomaly;
 use super::findings::{Findings, tolerated_if, witness};
-use super::model::{Function, Name, Op, Outcome, Sighting};
-use super::order::{Access, Order};
+use super::model::{Function, Name, Observation, Op, Outcome};
+use super::order::{Access, VersionOrder};
 
 /// The maximum number of skipped values listed in a finding.
 const SKIPPED_MAX: usize = 100;
@@ -25,20 +25,21 @@ struct Cursors {
     sought: AHashMap<usize, Offset>,
 }
 
-struct Walk<'a, 'b> {
-    order: &'a Order<'a>,
-    found: &'a mut Findings<'b>,
+struct SequenceChecker<'a, 'b> {
+    order: &'a VersionOrder<'a>,
+    findings: &'a mut Findings<'b>,
     /// The severity of a consumer's position changing between two operations.
-    moved: Severity,
+    jump_severity: Severity,
     /// For each partition, the last record sent or read so far in the current operation.
-    last: Vec<Option<Sighting>>,
+    last: Vec<Option<Observation>>,
 }
 
-pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
+pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let history = order.history;
     let any_subscribes = || history.ops.iter().any(|op| op.function == Function::Subscribe);
-    let moved = tolerated_if(history.options.subscribes.unwrap_or_else(any_subscribes));
-    let mut walk = Walk { order, found, moved, last: vec![None; history.keys.len()] };
+    let jump_severity = tolerated_if(history.options.subscribes.unwrap_or_else(any_subscribes));
+    let mut checker =
+        SequenceChecker { order, findings, jump_severity, last: vec![None; history.keys.len()] };
     let mut processes: AHashMap<Name, Cursors> = AHashMap::new();
     for (number, op) in history.ops.iter().enumerate() {
         let cursors = processes.entry(op.process).or_default();
@@ -59,34 +60,34 @@ pub fn check(order: &Order<'_>, found: &mut Findings<'_>) {
                 cursors.aborted.remove(key);
             }
         }
-        walk.reads(number, op, cursors);
-        walk.sends(number, op, cursors);
+        checker.reads(number, op, cursors);
+        checker.sends(number, op, cursors);
     }
 }
 
-impl Walk<'_, '_> {
+impl SequenceChecker<'_, '_> {
     fn reads(&mut self, number: usize, op: &Op, cursors: &mut Cursors) {
-        let ends = self.within(&op.reads, |walk, pair| {
+        let ends = self.scan_operation(&op.reads, |checker, pair| {
             if !op.has_key(pair[0].key) {
                 let pair = pair.map(|seen| Access::read(number, seen));
-                walk.skip(Anomaly::IntPollSkip, Severity::Error, pair);
-                walk.step_back(Anomaly::IntNonmonotonicPoll, Severity::Error, pair);
+                checker.check_skip(Anomaly::IntPollSkip, Severity::Error, pair);
+                checker.check_monotonic(Anomaly::IntNonmonotonicPoll, Severity::Error, pair);
             }
         });
         for [first, last] in ends.into_iter().map(|pair| pair.map(|seen| Access::read(number, seen))) {
             let key = first.seen.key;
             if let Some(&before) = cursors.read.get(&key) {
-                self.skip(Anomaly::PollSkip, self.moved, [before, first]);
-                self.step_back(Anomaly::NonmonotonicPoll, self.moved, [before, first]);
+                self.check_skip(Anomaly::PollSkip, self.jump_severity, [before, first]);
+                self.check_monotonic(Anomaly::NonmonotonicPoll, self.jump_severity, [before, first]);
             }
             if let Some(offset) = cursors.sought.remove(&key) {
-                self.begins(offset, first);
+                self.check_seek(offset, first);
             }
-            if let Some(owed) = cursors.aborted.remove(&key)
-                && self.indices([owed, first]).is_some_and(|(from, to)| from < to)
-                && self.order.is_owed(owed.seen)
+            if let Some(required) = cursors.aborted.remove(&key)
+                && self.indices([required, first]).is_some_and(|(from, to)| from < to)
+                && self.order.is_required(required.seen)
             {
-                self.pair(Anomaly::PositionNotRestored, self.moved, [owed, first]);
+                self.pair(Anomaly::PositionNotRestored, self.jump_severity, [required, first]);
             }
             match op.outcome {
                 Outcome::Ok => _ = cursors.read.insert(key, last),
@@ -98,16 +99,16 @@ impl Walk<'_, '_> {
 
     /// Checks that after a seek, a consumer gets the first record at or above that offset that other
     /// consumers got. This check is not part of Jepsen.
-    fn begins(&mut self, sought: Offset, first: Access) {
+    fn check_seek(&mut self, sought: Offset, first: Access) {
         let (order, log) = (self.order, &self.order.logs[first.seen.key]);
         let from = log[log.partition_point(|slot| slot.offset < sought)..].iter();
         let skipped =
             from.take_while(|slot| Some(slot.offset) < first.seen.offset).map(|slot| slot.claims[0].seen);
         if let Some(read) = skipped
-            .filter(|seen| order.is_owed(*seen))
+            .filter(|seen| order.is_required(*seen))
             .find_map(|seen| order.record_infos[seen.record].reader)
         {
-            self.found.add(Anomaly::PollSkip, self.moved, Some(first.seen.key), || {
+            self.findings.add(Anomaly::PollSkip, self.jump_severity, Some(first.seen.key), || {
                 witness(
                     [read, first],
                     json!({"sought": sought, "skipped": [order.history.value(read.seen.record)]}),
@@ -117,10 +118,10 @@ impl Walk<'_, '_> {
     }
 
     fn sends(&mut self, number: usize, op: &Op, cursors: &mut Cursors) {
-        let ends = self.within(&op.sends, |walk, pair| {
+        let ends = self.scan_operation(&op.sends, |checker, pair| {
             let pair = pair.map(|seen| Access::sent(number, seen));
-            walk.skip(Anomaly::IntSendSkip, Severity::Tolerated, pair);
-            walk.step_back(Anomaly::IntNonmonotonicSend, Severity::Error, pair);
+            checker.check_skip(Anomaly::IntSendSkip, Severity::Tolerated, pair);
+            checker.check_monotonic(Anomaly::IntNonmonotonicSend, Severity::Error, pair);
         });
         // A send that a live producer has abandoned may still be written at any later time.
         if op.outcome == Outcome::Fail || (op.is_pipelined && !op.is_ok()) {
@@ -134,21 +135,25 @@ impl Walk<'_, '_> {
                 before.seen.record != first.seen.record || self.order.history.options.is_jepsen_compatible
             };
             if let Some(before) = before.filter(is_other) {
-                self.step_back(Anomaly::NonmonotonicSend, Severity::Error, [before, first]);
+                self.check_monotonic(Anomaly::NonmonotonicSend, Severity::Error, [before, first]);
             }
         }
     }
 
-    /// Calls `odd` for consecutive records of one partition in `list` that are not adjacent in the log.
+    /// Calls `on_gap` for consecutive records of one partition in `list` that are not adjacent in the log.
     /// Returns the first and last record of each key.
-    fn within(&mut self, list: &[u32], odd: impl Fn(&mut Self, [Sighting; 2])) -> Vec<[Sighting; 2]> {
+    fn scan_operation(
+        &mut self,
+        list: &[u32],
+        on_gap: impl Fn(&mut Self, [Observation; 2]),
+    ) -> Vec<[Observation; 2]> {
         let (order, mut ends) = (self.order, Vec::new());
         for seen in order.history.seen(list) {
             match self.last[seen.key].replace(seen) {
                 None => ends.push([seen, seen]),
                 Some(before)
                     if order.index[before.record].map(|index| index + 1) == order.index[seen.record] => {}
-                Some(before) => odd(self, [before, seen]),
+                Some(before) => on_gap(self, [before, seen]),
             }
         }
         ends.iter_mut().for_each(|[first, last]| *last = self.last[first.key].take().unwrap_or(*first));
@@ -161,7 +166,7 @@ impl Walk<'_, '_> {
         self.order.index[one.seen.record].zip(self.order.index[other.seen.record])
     }
 
-    fn step_back(&mut self, anomaly: Anomaly, severity: Severity, pair: [Access; 2]) {
+    fn check_monotonic(&mut self, anomaly: Anomaly, severity: Severity, pair: [Access; 2]) {
         if self.indices(pair).is_some_and(|(from, to)| to <= from) {
             self.pair(anomaly, severity, pair);
         }
@@ -169,21 +174,24 @@ impl Walk<'_, '_> {
 
     fn pair(&mut self, anomaly: Anomaly, severity: Severity, pair: [Access; 2]) {
         let delta = self.indices(pair).map(|(from, to)| to as i64 - from as i64);
-        self.found.add(anomaly, severity, Some(pair[0].seen.key), || {
-            witness(pair, json!({"delta": delta, "values": pair.map(|told| self.order.history.value(told.seen.record))}))
+        self.findings.add(anomaly, severity, Some(pair[0].seen.key), || {
+            witness(pair, json!({"delta": delta, "values": pair.map(|access| self.order.history.value(access.seen.record))}))
         });
     }
 
-    fn skip(&mut self, anomaly: Anomaly, severity: Severity, pair: [Access; 2]) {
+    fn check_skip(&mut self, anomaly: Anomaly, severity: Severity, pair: [Access; 2]) {
         let (order, key) = (self.order, pair[0].seen.key);
         let log = &order.logs[key];
-        let skips =
-            |(from, to): &(usize, usize)| from + 1 < *to && log[from + 1].owed_before < log[*to].owed_before;
+        let skips = |(from, to): &(usize, usize)| {
+            from + 1 < *to && log[from + 1].required_before < log[*to].required_before
+        };
         let Some((from, to)) = self.indices(pair).filter(skips) else { return };
-        self.found.add(anomaly, severity, Some(key), || {
-            let skipped =
-                log[from + 1..to].iter().map(|slot| slot.claims[0]).filter(|claim| order.is_owed(claim.seen));
-            let value = |told: Access| order.history.value(told.seen.record);
+        self.findings.add(anomaly, severity, Some(key), || {
+            let skipped = log[from + 1..to]
+                .iter()
+                .map(|slot| slot.claims[0])
+                .filter(|claim| order.is_required(claim.seen));
+            let value = |access: Access| order.history.value(access.seen.record);
             let values: Vec<_> = skipped.clone().take(SKIPPED_MAX).map(value).collect();
             let detail = json!({"delta": to - from, "skipped": values, "values": pair.map(value)});
             witness(pair.into_iter().chain(skipped.take(1)), detail)

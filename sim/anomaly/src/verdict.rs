@@ -5,16 +5,16 @@ use reports::model::{HistoryReport, Severity, Verdict};
 
 use super::findings::Findings;
 use super::model::{History, Outcome};
-use super::order::Order;
+use super::order::VersionOrder;
 use super::{cycles, groups, realtime, records, sequence};
 
 /// Finds every anomaly in a history and returns the report. `name` identifies the history in the report.
 pub fn check_history(history: &History, name: &str) -> HistoryReport {
-    let (order, mut found) = (Order::of(history), Findings::new(history));
+    let (order, mut findings) = (VersionOrder::of(history), Findings::new(history));
     for check in [records::check, sequence::check, realtime::check, groups::check, cycles::check] {
-        check(&order, &mut found);
+        check(&order, &mut findings);
     }
-    let (counts, anomalies) = found.finish();
+    let (counts, anomalies) = findings.finish();
     let unsure = inconclusive_reasons(&order);
     let verdict = match counts.first().map(|worst| worst.severity) {
         Some(Severity::Error) => Verdict::Violation,
@@ -42,11 +42,11 @@ pub fn check_history(history: &History, name: &str) -> HistoryReport {
 }
 
 /// Returns the reasons why finding no anomaly would be inconclusive.
-fn inconclusive_reasons(order: &Order<'_>) -> Vec<String> {
+fn inconclusive_reasons(order: &VersionOrder<'_>) -> Vec<String> {
     let history = order.history;
     let is_read = order.record_infos.iter().any(|info| info.reader.is_some());
     let own = [
-        (history.is_cut_off, "the history is cut off: its recorder did not write the last line"),
+        (history.is_truncated, "the history is cut off: its recorder did not write the last line"),
         (!is_read && !history.options.is_jepsen_compatible, "no record was read"),
         (
             order
@@ -57,6 +57,6 @@ fn inconclusive_reasons(order: &Order<'_>) -> Vec<String> {
             "no offsets are known for a partition that was read, so its order and duplicates cannot be checked",
         ),
     ];
-    let own = own.into_iter().filter(|(is_so, _)| *is_so).map(|(_, why)| why.to_owned());
-    history.unsure.iter().cloned().chain(own).collect()
+    let own = own.into_iter().filter(|(applies, _)| *applies).map(|(_, reason)| reason.to_owned());
+    history.inconclusive_reasons.iter().cloned().chain(own).collect()
 }

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use engine::history::Value;
 use engine::plan::HostId;
-use streams::plain::DifferenceCause;
+use streams::reference::DifferenceCause;
 
-use crate::model::{GroupPartition, Responsible};
+use crate::model::{ContributingEvent, GroupPartition};
 
 /// The kind of an anomaly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,9 +46,9 @@ pub enum AnomalyKind {
     /// An application never received these records.
     Unread,
     /// A transactional application committed no output for these input records.
-    NotCopied,
+    OutputNotProduced,
     /// A transactional application committed output that was never delivered.
-    CopyMissing,
+    OutputNotDelivered,
     /// An application received records of an aborted transaction.
     AbortedRead,
     /// A send failed.
@@ -164,8 +164,8 @@ impl Subject {
     }
 
     /// Returns the scope of one offset, record or event.
-    pub fn at(self, point: i64) -> Scope {
-        self.over(point..point + 1)
+    pub fn at(self, position: i64) -> Scope {
+        self.over(position..position + 1)
     }
 
     /// Returns the scope of the whole subject.
@@ -220,9 +220,9 @@ pub enum Observer {
 
 /// How many records an anomaly concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Size {
+pub enum RecordCount {
     /// A fixed number of records. The anomaly is explained as a whole or not at all.
-    Count(u64),
+    Fixed(u64),
     /// The records in the anomaly's offsets that a reader with this isolation level receives. Each part of
     /// the offsets is explained separately.
     Readable { is_read_committed: bool },
@@ -242,21 +242,21 @@ pub struct Anomaly {
     /// The log concerned.
     pub log: Option<usize>,
     /// The partition under which the anomaly is listed if it is explained; by default the partition of `log`.
-    pub place: Option<TopicPartition>,
+    pub reported_partition: Option<TopicPartition>,
     /// The offsets concerned.
     pub offsets: Option<Range<Offset>>,
     /// The number of records concerned.
-    pub size: Size,
+    pub record_count: RecordCount,
     /// The event at which the anomaly happened, if that is before it was detected. Only a cause that had
     /// begun by then can explain it.
-    pub happened: Option<u64>,
+    pub occurred_at: Option<u64>,
     /// The event of the earlier of two observations that contradict each other. A cause that had ended before
     /// this event cannot explain the anomaly.
     pub since: Option<u64>,
     /// The client that made the earlier of two contradicting observations, if a single one did.
     pub observer: Option<Observer>,
     /// Events that the check knows to be part of the explanation.
-    pub evidence: Vec<Responsible>,
+    pub evidence: Vec<ContributingEvent>,
     /// Text to append to the reason of the cause.
     pub detail: String,
 }
@@ -269,10 +269,10 @@ impl Anomaly {
             scopes: scopes.into_iter().collect(),
             summary,
             log: None,
-            place: None,
+            reported_partition: None,
             offsets: None,
-            size: Size::Count(1),
-            happened: None,
+            record_count: RecordCount::Fixed(1),
+            occurred_at: None,
             since: None,
             observer: None,
             evidence: Vec::new(),
@@ -291,18 +291,18 @@ impl Anomaly {
     }
 
     /// Sets the partition under which the anomaly is listed.
-    pub fn listed_as(self, place: TopicPartition) -> Anomaly {
-        Anomaly { place: Some(place), ..self }
+    pub fn reported_under(self, reported_partition: TopicPartition) -> Anomaly {
+        Anomaly { reported_partition: Some(reported_partition), ..self }
     }
 
     /// Sets the number of records concerned.
-    pub fn of(self, records: u64) -> Anomaly {
-        Anomaly { size: Size::Count(records), ..self }
+    pub fn with_record_count(self, records: u64) -> Anomaly {
+        Anomaly { record_count: RecordCount::Fixed(records), ..self }
     }
 
     /// Counts the records in the anomaly's offsets that a reader with this isolation level receives.
-    pub fn of_readable(self, is_read_committed: bool) -> Anomaly {
-        Anomaly { size: Size::Readable { is_read_committed }, ..self }
+    pub fn counting_readable(self, is_read_committed: bool) -> Anomaly {
+        Anomaly { record_count: RecordCount::Readable { is_read_committed }, ..self }
     }
 
     /// Sets the trace event number of the earlier of the two observations that contradict each other.
@@ -316,12 +316,12 @@ impl Anomaly {
     }
 
     /// Sets the event at which the anomaly happened.
-    pub fn happened(self, event: u64) -> Anomaly {
-        Anomaly { happened: Some(event), ..self }
+    pub fn occurred_at(self, event: u64) -> Anomaly {
+        Anomaly { occurred_at: Some(event), ..self }
     }
 
     /// Adds events to the anomaly's explanation.
-    pub fn with_evidence(mut self, evidence: impl IntoIterator<Item = Responsible>) -> Anomaly {
+    pub fn with_evidence(mut self, evidence: impl IntoIterator<Item = ContributingEvent>) -> Anomaly {
         self.evidence.extend(evidence);
         self
     }

@@ -1,7 +1,7 @@
 //! The `broker-invariants` check: no internal assertion fails on any host.
 
 use super::{Check, Findings, Interest, Model, Step, Violation};
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 /// Checks that no host panics, whether on a broker's `invariant!` assertion or on an unexpected error.
 /// Evaluated once per boot. Source: ours (DESIGN: a panic in a node is itself a violation).
@@ -13,16 +13,16 @@ impl Check for BrokerInvariants {
         Interest::STARTED.and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        match &event.fact {
-            Fact::World(WorldFact::Started { .. }) => {
-                found.compared(1);
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::World(WorldEvent::Started { .. }) => {
+                findings.count_comparison(1);
             }
-            Fact::World(WorldFact::Stopped { kind: StopKind::Panic { message } }) => {
+            EventData::World(WorldEvent::Stopped { kind: StopKind::Panic { message } }) => {
                 let name = event.host.map_or("a machine".to_owned(), |host| model.name(host));
                 let message = message.lines().next().unwrap_or_default();
                 let summary = format!("{name} panics: {message}");
-                found.violation(Violation::seen_at(event, model, None, summary));
+                findings.violation(Violation::detected_at(event, model, None, summary));
             }
             _ => {}
         }
@@ -48,7 +48,7 @@ mod tests {
     fn a_panic_is_reported_with_its_node_and_time() {
         let mut trace = TraceBuilder::started(config());
         let message = "broker invariant broken: isr is empty (isr.rs:7:1)".to_owned();
-        trace.world(1, WorldFact::Stopped { kind: StopKind::Panic { message } });
+        trace.world(1, WorldEvent::Stopped { kind: StopKind::Panic { message } });
         let (at, result) = (trace.at(), trace.verdict("broker-invariants"));
         let violation = &result.violations[0];
         assert_eq!((result.count, violation.host, violation.at), (1, Some(HostId(1)), at));

@@ -1,9 +1,9 @@
 //! The table of all checks, with the name, property and source of each. To add a check, define its type in
 //! the module for its subject and add a row here.
 
-use super::witness::Kind::{
-    self, Ack, Append, Change, Cleaning, Commit, Cut, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read,
-    Return, Role, Task,
+use super::witness::EvidenceKind::{
+    self, Ack, Append, Change, Cleaning, Commit, Fault, Heal, Lost, Overwrite, Proposal, Quorum, Read,
+    Restart, Role, Task, Truncation,
 };
 use super::{Check, CheckerConfig};
 use super::{
@@ -23,18 +23,18 @@ pub enum CheckKind {
 }
 
 /// One row of [`CHECKS`].
-pub struct CheckRow {
+pub struct CheckDefinition {
     /// The stable name of the check.
     pub name: &'static str,
     /// The input from which the check is evaluated.
     pub kind: CheckKind,
     /// The property that is checked, in one sentence.
-    pub claim: &'static str,
+    pub property: &'static str,
     /// The rule ids and external sources of the property.
     pub source: &'static str,
     /// The kinds of events that may appear in the explanation of a violation. Empty if the check builds its
     /// own explanation.
-    pub evidence: &'static [Kind],
+    pub evidence: &'static [EvidenceKind],
     /// Creates an instance of the check.
     pub new: fn(&CheckerConfig) -> Box<dyn Check>,
     /// Returns whether the check applies to a run with this configuration.
@@ -47,12 +47,12 @@ pub struct CheckRow {
 const fn row<C: Check + Default + 'static>(
     name: &'static str,
     kind: CheckKind,
-    claim: &'static str,
+    property: &'static str,
     source: &'static str,
-    evidence: &'static [Kind],
+    evidence: &'static [EvidenceKind],
     applies: fn(&CheckerConfig) -> bool,
-) -> CheckRow {
-    CheckRow { name, kind, claim, source, evidence, new: boxed::<C>, applies, bounds: &[] }
+) -> CheckDefinition {
+    CheckDefinition { name, kind, property, source, evidence, new: boxed::<C>, applies, bounds: &[] }
 }
 
 fn boxed<C: Check + Default + 'static>(config: &CheckerConfig) -> Box<dyn Check> {
@@ -64,13 +64,13 @@ fn always(_config: &CheckerConfig) -> bool {
 }
 
 /// Every check, in the order of the report.
-pub const CHECKS: &[CheckRow] = &[
+pub const CHECKS: &[CheckDefinition] = &[
     row::<log::AckedDurable>(
         "acked-writes-durable",
         CheckKind::History,
         "every acknowledged record is at its offset in the log of every later leader; acks=1 permits its loss",
         "H-1, P-13; KIP-101",
-        &[Fault, Heal, Return, Change, Append, Ack, Cut, Lost, Overwrite],
+        &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Lost, Overwrite],
         CheckerConfig::has_acknowledgements,
     ),
     row::<consumer::OffsetsConsistent>(
@@ -78,7 +78,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "all clients see the same record at a given offset of a partition, at all times",
         "H-4, P-14; Jepsen inconsistent-offsets",
-        &[Fault, Heal, Return, Change, Append, Ack, Cut, Lost, Overwrite, Read],
+        &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Lost, Overwrite, Read],
         always,
     ),
     row::<producer::NoDuplicates>(
@@ -86,7 +86,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "each record is in the log at most once, as guaranteed to an idempotent producer",
         "D-4, D-5; KIP-98",
-        &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
+        &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Read],
         CheckerConfig::has_producers,
     ),
     row::<producer::ProducerOrder>(
@@ -94,7 +94,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "a producer's records are in the log in the order they were sent, as guaranteed to an idempotent producer",
         "H-5; KIP-98",
-        &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
+        &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Read],
         CheckerConfig::has_producers,
     ),
     row::<producer::KeyOrder>(
@@ -102,7 +102,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "a producer's records with the same key go to the same partition, so they are read in order",
         "H-5; KIP-195",
-        &[Fault, Heal, Return, Change, Append, Read],
+        &[Fault, Heal, Restart, Change, Append, Read],
         CheckerConfig::has_keys,
     ),
     row::<producer::WritesSucceed>(
@@ -110,7 +110,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "every record that an application sends is acknowledged",
         "H-1; ours",
-        &[Fault, Heal, Return, Change, Append, Ack],
+        &[Fault, Heal, Restart, Change, Append, Ack],
         CheckerConfig::has_producers,
     ),
     row::<producer::NoFatalErrors>(
@@ -118,7 +118,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "no client exits with an error, and no static member is fenced",
         "KIP-345, KIP-1050; ours",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         CheckerConfig::has_groups,
     ),
     row::<consumer::ReadsMonotonic>(
@@ -126,23 +126,23 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "a consumer does not re-read or skip records, and does not reset its position from a valid offset",
         "H-3; Jepsen nonmonotonic-poll, poll-skip",
-        &[Fault, Heal, Return, Change, Cut, Lost, Read],
-        CheckerConfig::has_readers,
+        &[Fault, Heal, Restart, Change, Truncation, Lost, Read],
+        CheckerConfig::has_standalone_consumers,
     ),
     row::<consumer::TruncationNoticed>(
         "truncation-noticed",
         CheckKind::History,
         "a consumer detects log truncation below its position before it consumes more records",
         "H-6; KIP-320",
-        &[Fault, Heal, Return, Change, Cut, Lost, Read],
-        CheckerConfig::has_readers,
+        &[Fault, Heal, Restart, Change, Truncation, Lost, Read],
+        CheckerConfig::has_standalone_consumers,
     ),
     row::<group::GroupOwners>(
         "group-owners",
         CheckKind::State,
         "a partition is assigned to at most one member per group generation, and generations increase across coordinator changes",
         "G-1, G-2, G-6; CG-1, CG-2",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
     ),
     row::<group::GroupSubscribed>(
@@ -150,7 +150,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "group members are assigned only partitions of topics that the group subscribes to",
         "G-2",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
     ),
     row::<group::GroupSingleHolder>(
@@ -158,7 +158,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "in a consumer group (KIP-848), no member is assigned a partition that another member owns or has not yet revoked",
         "G-1, G-5; CG-7",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_consumer_groups,
     ),
     row::<group::GroupKeepsPartitions>(
@@ -166,7 +166,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a member of a consumer group (KIP-848) keeps the partitions that stay in its target assignment",
         "CG-7; KIP-848",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         CheckerConfig::has_consumer_groups,
     ),
     row::<group::GroupBalanced>(
@@ -174,7 +174,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the uniform assignor assigns no partition to a member that has two more partitions than another subscriber of that topic",
         "KIP-848",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         CheckerConfig::has_uniform_groups,
     ),
     row::<group::HeartbeatFencing>(
@@ -182,7 +182,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a group coordinator accepts a heartbeat only with the member's current or previous epoch",
         "CG-6; KIP-848, KIP-1071",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         CheckerConfig::has_consumer_groups,
     ),
     row::<group::RevocationsBounded>(
@@ -190,7 +190,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a member that does not revoke its partitions or tasks within the rebalance timeout is removed",
         "CG-8; KIP-848, KIP-1071",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         CheckerConfig::has_consumer_groups,
     ),
     row::<group::GroupEpochs>(
@@ -198,7 +198,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the group epoch and member epochs of a consumer group never decrease, even across coordinator changes",
         "G-3, G-6; CG-5",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_consumer_groups,
     ),
     row::<group::CommitFencing>(
@@ -206,7 +206,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a group coordinator accepts offset commits only from members of the current generation",
         "G-7; OFF-1",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
     ),
     row::<group::CommittedOffsetsDurable>(
@@ -214,7 +214,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "OffsetFetch returns the group's last committed offset, or a later one",
         "G-8; OFF-2",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
     ),
     row::<group::CommitsBehindReads>(
@@ -222,7 +222,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "a group does not commit offsets beyond the records delivered to its members",
         "G-10",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
     ),
     row::<group::GroupReadsAll>(
@@ -230,7 +230,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "every record below a group's committed offset was delivered to one of its members",
         "G-9",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
     ),
     row::<group::GroupResumes>(
@@ -238,7 +238,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "a member starts to consume a partition at the group's committed offset, if there is one",
         "G-8; OFF-2",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
     ),
     row::<group::GroupHandsOver>(
@@ -246,7 +246,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "a member that commits before it revokes partitions has committed every record that it consumed",
         "G-11; KAFKA-14196",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
     ),
     row::<transaction::ExactlyOnce>(
@@ -254,7 +254,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "each input record of a transactional application yields at most one delivered output record, and exactly one by the end",
         "T-9; KIP-98, KIP-447",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_transactions,
     ),
     row::<transaction::TransactionStates>(
@@ -262,7 +262,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "transaction state transitions are valid, a fencing epoch is never used, and a transactional id expires only when idle",
         "TXN-1, TXN-3; KIP-98",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         CheckerConfig::has_transactional_producers,
     ),
     row::<transaction::TransactionTimeouts>(
@@ -270,7 +270,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the coordinator aborts an open transaction after transaction.timeout.ms, and not before",
         "KIP-98",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         CheckerConfig::has_transactional_producers,
     ),
     row::<transaction::NoAbortedReads>(
@@ -278,10 +278,10 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "a read_committed consumer receives no records of aborted transactions",
         "T-4; KIP-98",
-        &[Fault, Heal, Return, Change, Read],
+        &[Fault, Heal, Restart, Change, Read],
         |config| config.has_transactions() || config.streams.values().any(|one| one.is_exactly_once),
     ),
-    row::<stream::Refinement>(
+    row::<stream::StreamResults>(
         "stream-results",
         CheckKind::History,
         "the final output of a stream application equals the result of its queries over the committed input",
@@ -329,14 +329,14 @@ pub const CHECKS: &[CheckRow] = &[
         &[Fault, Heal, Task],
         CheckerConfig::has_streams_groups,
     ),
-    CheckRow {
+    CheckDefinition {
         bounds: &[("max_leaderless", true), ("max_unavailable", true)],
         ..row::<leader::Availability>(
             "availability",
             CheckKind::State,
             "no partition is leaderless or unavailable for writes for longer than the scenario allows",
             "ours",
-            &[Fault, Heal, Return, Change, Role, Quorum],
+            &[Fault, Heal, Restart, Change, Role, Quorum],
             leader::Availability::is_bounded,
         )
     },
@@ -345,7 +345,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "replicas with the same leader epoch at an offset are identical up to that offset, and replicas agree below their high watermarks",
         "P-5, P-6; KIP-101, KIP-279, KIP-320",
-        &[Fault, Heal, Return, Change, Append, Cut, Lost, Overwrite],
+        &[Fault, Heal, Restart, Change, Append, Truncation, Lost, Overwrite],
         always,
     ),
     row::<leader::OneLeader>(
@@ -353,7 +353,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a partition has at most one leader per leader epoch: the broker named in the committed metadata",
         "P-1; CTL-5",
-        &[Fault, Heal, Return, Change, Proposal, Role],
+        &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
     row::<isr::LeaderComplete>(
@@ -361,7 +361,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a new leader has every committed record",
         "P-2; KIP-101; VK 966 LeaderCompleteness",
-        &[Fault, Heal, Return, Change, Append, Commit, Cut, Lost, Overwrite],
+        &[Fault, Heal, Restart, Change, Append, Commit, Truncation, Lost, Overwrite],
         always,
     ),
     row::<isr::CandidatesComplete>(
@@ -369,7 +369,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "every serving replica in the committed ISR has every committed record",
         "P-3; VK 966 LeaderCandidateCompleteness; HK StrongIsr",
-        &[Fault, Heal, Return, Change, Append, Commit, Cut, Lost, Overwrite],
+        &[Fault, Heal, Restart, Change, Append, Commit, Truncation, Lost, Overwrite],
         always,
     ),
     row::<isr::HighWatermarkOnQuorum>(
@@ -377,7 +377,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the high watermark advances only over records held by the whole maximal and committed ISR, and only with min.insync.replicas in sync",
         "P-4, P-9; REP-5; KIP-497",
-        &[Fault, Heal, Return, Change, Proposal, Append],
+        &[Fault, Heal, Restart, Change, Proposal, Append],
         always,
     ),
     row::<log::LogBounds>(
@@ -385,7 +385,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "log start offset <= high watermark <= log end offset, and logs have no gaps",
         "P-8",
-        &[Fault, Heal, Return, Change, Cut, Lost, Role],
+        &[Fault, Heal, Restart, Change, Truncation, Lost, Role],
         always,
     ),
     row::<log::RecoveryFindsDamage>(
@@ -393,7 +393,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "log recovery removes every batch that is corrupt on disk",
         "D-1; LOG-4",
-        &[Fault, Heal, Return, Append, Lost],
+        &[Fault, Heal, Restart, Append, Lost],
         always,
     ),
     row::<log::DeletionLegal>(
@@ -401,7 +401,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the log start offset advances only through DeleteRecords or retention, and only over committed records",
         "D-7; RET-1, RET-2; KIP-107",
-        &[Fault, Heal, Return, Change, Cut, Lost, Role],
+        &[Fault, Heal, Restart, Change, Truncation, Lost, Role],
         always,
     ),
     row::<log::RetentionLegal>(
@@ -409,7 +409,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "retention deletes no segment earlier than retention.ms or retention.bytes allows",
         "D-7; RET-1",
-        &[Fault, Heal, Return, Change, Append, Cleaning],
+        &[Fault, Heal, Restart, Change, Append, Cleaning],
         always,
     ),
     row::<log::OffsetsNeverReused>(
@@ -417,7 +417,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "an offset is never reused after its record was deleted or compacted away",
         "LOG-1, CMP-3; KAFKA-17076",
-        &[Fault, Heal, Return, Change, Append, Cleaning],
+        &[Fault, Heal, Restart, Change, Append, Cleaning],
         always,
     ),
     row::<log::CompactionKeepsLatest>(
@@ -425,7 +425,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a compacted log has the same latest committed value for each key as the uncompacted log",
         "D-8, D-9; CMP-1, CMP-3",
-        &[Fault, Heal, Return, Change, Append, Cleaning],
+        &[Fault, Heal, Restart, Change, Append, Cleaning],
         |config| config.has_compaction,
     ),
     row::<log::CompactionLag>(
@@ -433,7 +433,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the log cleaner removes no record that is younger than min.compaction.lag.ms",
         "CMP-1; KIP-58",
-        &[Fault, Heal, Return, Change, Append, Cleaning],
+        &[Fault, Heal, Restart, Change, Append, Cleaning],
         CheckerConfig::has_compaction_lag,
     ),
     row::<log::OrderKept>(
@@ -441,7 +441,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "compaction preserves the offsets, order and content of the records that it retains",
         "D-8; CMP-2",
-        &[Fault, Heal, Return, Change, Append, Cleaning],
+        &[Fault, Heal, Restart, Change, Append, Cleaning],
         |config| config.has_compaction,
     ),
     row::<log::TombstonesSeen>(
@@ -449,7 +449,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a consumer sees every tombstone, unless it reaches the tombstone after delete.retention.ms",
         "D-8; CMP-2; KIP-534",
-        &[Fault, Heal, Return, Change, Append, Cleaning],
+        &[Fault, Heal, Restart, Change, Append, Cleaning],
         |config| config.has_compaction,
     ),
     row::<isr::IsrLegal>(
@@ -457,7 +457,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "committed ISRs, leaders and epochs are valid, and unclean leader elections happen only where enabled",
         "P-10, P-11; VK ValidControllerState; HK LeaderInIsr",
-        &[Fault, Heal, Return, Change, Proposal, Role],
+        &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
     row::<quorum::QuorumElectionSafety>(
@@ -465,7 +465,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the metadata quorum has at most one leader per epoch",
         "Q-1; KIP-595",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<quorum::QuorumLogMatching>(
@@ -473,7 +473,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "metadata logs with the same epoch at an offset are identical up to that offset",
         "Q-5; KIP-595",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<log::RecoveryIsPrefix>(
@@ -481,7 +481,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a recovered log is a prefix of the previous log and includes everything that was synced; a process crash loses nothing",
         "D-1; LOG-4",
-        &[Fault, Append, Cut, Lost],
+        &[Fault, Append, Truncation, Lost],
         always,
     ),
     row::<isr::QuorumSuperset>(
@@ -489,7 +489,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a leader waits for every replica in the committed ISR and the committed eligible leader replicas (ELR)",
         "P-4; KIP-497, KIP-966; VK 966 ReplicationQuorumSuperset",
-        &[Fault, Heal, Return, Change, Proposal, Role],
+        &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
     row::<isr::UncleanExclusion>(
@@ -497,7 +497,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a replica that lost the tail of its log becomes eligible for leadership again only after it has caught up",
         "P-15; KIP-903, KIP-966",
-        &[Fault, Heal, Return, Change, Append, Commit, Cut, Lost, Role],
+        &[Fault, Heal, Restart, Change, Append, Commit, Truncation, Lost, Role],
         always,
     ),
     row::<quorum::QuorumCommitDurable>(
@@ -505,7 +505,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "every committed metadata record is in the log of every later quorum leader, and on the disk of at least one voter",
         "Q-4, Q-6, Q-11; KIP-595",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<quorum::QuorumCommitOnMajority>(
@@ -513,7 +513,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the quorum leader commits a record only when it is on the disks of a majority of voters",
         "Q-7; KIP-595, KIP-853",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<quorum::PreVoteQuiet>(
@@ -521,15 +521,15 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a voter increases the quorum epoch only if a majority would vote for it (pre-vote)",
         "Q-18; KIP-996, KAFKA-16164",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
-    row::<quorum::SingleActive>(
+    row::<quorum::SingleActiveController>(
         "single-active-controller",
         CheckKind::State,
         "two controllers are never both active for more than a bounded time",
         "K05; KAFKA-15489",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<consumer::HighWatermarkVisible>(
@@ -537,15 +537,15 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "clients never read uncommitted records, and never get an end offset below what they have already read",
         "HWMONO, P-14; KIP-207",
-        &[Fault, Heal, Return, Change, Append, Commit, Cut, Lost, Read],
-        CheckerConfig::has_readers,
+        &[Fault, Heal, Restart, Change, Append, Commit, Truncation, Lost, Read],
+        CheckerConfig::has_standalone_consumers,
     ),
     row::<quorum::OneVote>(
         "one-vote",
         CheckKind::State,
         "a voter votes for at most one candidate per epoch, and persists the vote first",
         "Q-2; KIP-595",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<quorum::QuorumEpochMonotone>(
@@ -553,7 +553,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "metadata quorum epochs never decrease, and a node persists an epoch before acting in it",
         "Q-3; AK MonotonicEpoch",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<quorum::QuorumHighWatermarkMonotone>(
@@ -561,7 +561,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the quorum's high watermark and each node's applied metadata offset never decrease",
         "Q-8; AK MonotonicHighWatermark",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<quorum::NoTruncationBelowCommit>(
@@ -569,7 +569,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a node never truncates metadata records that it knows to be committed",
         "Q-9; KIP-595",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<quorum::CommitInOwnEpoch>(
@@ -577,7 +577,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a quorum leader advances the high watermark only once a record of its own epoch is committed",
         "Q-10; Raft 5.4.2",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<quorum::QuorumRolesLegal>(
@@ -585,7 +585,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "quorum nodes make only valid role transitions, and recognise one leader per epoch",
         "Q-12, Q-13; VK 996 ValidRolesAndStates",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<metadata::SnapshotAtLogStart>(
@@ -593,7 +593,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the start offset of the metadata log advances only up to a snapshot of committed records",
         "Q-14, Q-15; KIP-630",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<quorum::VotersOneAtATime>(
@@ -601,7 +601,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the voter set changes by one voter at a time, and each change is committed before the next",
         "Q-16; KIP-853",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<metadata::MetadataLogMatching>(
@@ -609,7 +609,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "all nodes have the same metadata at the same offset of the metadata log",
         "P-12, Q-17; VK MetadataLogMatching",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<log::TrueHighWatermarkMonotone>(
@@ -617,7 +617,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "records committed under one leader stay committed under every later leader",
         "P-7; KIP-207; VK 966 6.4",
-        &[Fault, Heal, Return, Change, Append, Commit, Cut, Lost, Overwrite],
+        &[Fault, Heal, Restart, Change, Append, Commit, Truncation, Lost, Overwrite],
         always,
     ),
     row::<leader::EpochsMonotone>(
@@ -625,7 +625,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "leader epochs, partition epochs and broker epochs never decrease",
         "P-11; CTL-2, CTL-5; KIP-380",
-        &[Fault, Heal, Return, Change, Proposal, Role],
+        &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
     row::<leader::LastKnownLeaderKept>(
@@ -633,7 +633,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a partition with no eligible replica keeps its last known leader",
         "P-16; KIP-966; KAFKA-19522",
-        &[Fault, Heal, Return, Change, Proposal, Role],
+        &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
     row::<leader::FetcherState>(
@@ -641,7 +641,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a follower fetches from the leader of its current leader epoch, and a leader does not fetch",
         "P-17; REP-1, REP-2; VK ValidFetcherState",
-        &[Fault, Heal, Return, Change, Proposal, Role],
+        &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
     row::<leader::FetchSessionEquivalence>(
@@ -649,7 +649,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "both ends of a fetch session agree on the partitions in the session",
         "P-18; KIP-227",
-        &[Fault, Heal, Return, Change, Proposal, Role],
+        &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
     row::<quorum::SyncedBeforePromised>(
@@ -657,7 +657,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a voter acknowledges only records that are synced to its disk",
         "D-2; KIP-595",
-        &[Fault, Heal, Return, Quorum],
+        &[Fault, Heal, Restart, Quorum],
         CheckerConfig::has_controllers,
     ),
     row::<producer::ProducerStateIsFold>(
@@ -665,7 +665,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a broker's state for idempotent producers matches the state rebuilt from its log",
         "D-3; IDM-4; KIP-98",
-        &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
+        &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Read],
         CheckerConfig::has_idempotent_producers,
     ),
     row::<producer::RetrySameOffset>(
@@ -673,7 +673,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "an idempotent producer gets the actual offset of its batch, however often it retried",
         "D-5; IDM-2; KIP-98",
-        &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
+        &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Read],
         CheckerConfig::has_idempotent_producers,
     ),
     row::<producer::ProducerIdUnique>(
@@ -681,7 +681,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "no producer id is allocated twice",
         "D-6; KIP-730",
-        &[Fault, Heal, Return, Change, Append, Ack, Cut, Read],
+        &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Read],
         CheckerConfig::has_idempotent_producers,
     ),
     row::<log::AckedWhenCommitted>(
@@ -689,7 +689,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a write with acks=all is acknowledged only after it is committed",
         "REP-10; KIP-101",
-        &[Fault, Heal, Return, Change, Append, Ack, Cut, Lost, Overwrite],
+        &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Lost, Overwrite],
         CheckerConfig::has_acks_all_producers,
     ),
     row::<isr::IsrShrinks>(
@@ -697,7 +697,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a follower that stops making progress is removed from the ISR within a bounded time",
         "REP-6, REP-7",
-        &[Fault, Heal, Return, Change, Proposal, Role],
+        &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
     row::<liveness::LeaderElected>(
@@ -705,7 +705,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "while the metadata quorum is available, a partition with a running eligible replica gets a leader within the session timeout",
         "CTL-3, CTL-5",
-        &[Fault, Heal, Return, Change, Role],
+        &[Fault, Heal, Restart, Change, Role],
         CheckerConfig::has_controllers,
     ),
     row::<liveness::PartitionsReassigned>(
@@ -713,7 +713,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "the partitions of a dead member are reassigned to a running member within a bound derived from the session timeout",
         "CG-3, CG-7",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         CheckerConfig::has_groups,
     ),
     row::<isr::CandidatesKept>(
@@ -721,7 +721,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "an unclean leader election happens only if no clean one is possible, and eligible leader replicas stay eligible",
         "CTL-5, ELR-1; KIP-966",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         CheckerConfig::has_controllers,
     ),
     row::<isr::FencingLegal>(
@@ -729,7 +729,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a broker is fenced only when it shuts down or its session may have expired",
         "CTL-3; KIP-631",
-        &[Fault, Heal, Return],
+        &[Fault, Heal, Restart],
         CheckerConfig::has_controllers,
     ),
     row::<producer::RejectionsLegal>(
@@ -737,7 +737,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "a broker rejects a batch only if the condition for the returned error holds",
         "REP-10; KIP-937",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         always,
     ),
     row::<producer::RetriesLegal>(
@@ -745,7 +745,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "a producer retries a batch at most `retries` times, and no request times out early",
         "KIP-91",
-        &[Fault, Heal, Return, Change],
+        &[Fault, Heal, Restart, Change],
         CheckerConfig::has_producers,
     ),
     row::<quota::ThrottlingLegal>(
@@ -761,7 +761,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "the session of a group member does not expire early",
         "CG-3; KIP-848",
-        &[Fault, Heal, Return],
+        &[Fault, Heal, Restart],
         CheckerConfig::has_groups,
     ),
     row::<group::AutoCommitsRun>(
@@ -769,7 +769,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::History,
         "a member with enable.auto.commit commits every auto.commit.interval.ms and before it closes",
         "ConsumerCoordinator",
-        &[Fault, Heal, Return],
+        &[Fault, Heal, Restart],
         CheckerConfig::has_auto_commits,
     ),
     row::<isr::HighWatermarkAdvances>(
@@ -777,7 +777,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "with min.insync.replicas in sync, the high watermark advances to the offset that all in-sync replicas have reached",
         "REP-5",
-        &[Fault, Heal, Return, Change, Append],
+        &[Fault, Heal, Restart, Change, Append],
         CheckerConfig::has_controllers,
     ),
     row::<isr::IsrStable>(
@@ -785,7 +785,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "without faults, no replica repeatedly drops out of the ISR",
         "REP-6, REP-7; ours",
-        &[Fault, Heal, Return, Change, Proposal, Role],
+        &[Fault, Heal, Restart, Change, Proposal, Role],
         |config| config.has_steady_network,
     ),
     row::<assertions::BrokerInvariants>(
@@ -793,7 +793,7 @@ pub const CHECKS: &[CheckRow] = &[
         CheckKind::State,
         "no internal assertion fails, and no node or client panics",
         "ours",
-        &[Fault, Heal, Return, Change, Proposal, Role],
+        &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
     ),
     row::<liveness::BrokersUnfenced>(
@@ -892,7 +892,7 @@ pub const CHECKS: &[CheckRow] = &[
         &[],
         CheckerConfig::has_groups,
     ),
-    CheckRow {
+    CheckDefinition {
         bounds: &[("settle_within", true)],
         ..row::<liveness::Liveness>(
             "liveness",

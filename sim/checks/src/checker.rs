@@ -4,20 +4,20 @@
 use broker::ids::LogId;
 use broker::time::{Duration, Instant};
 use engine::trace::Blocked;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use super::anomaly::{Anomaly, AnomalyKind, Subject};
 use super::causes::Causes;
 use super::measure::Meter;
 use super::model::EventView;
-use super::tolerated::Tolerated;
+use super::tolerated::ExplainedAnomalies;
 use super::{
-    CHECKS, CheckResult, CheckRow, CheckerConfig, Coverage, EndOfRun, Finding, Findings, Interest, Level,
-    Measurements, Model, Step, TopicDeletion,
+    CHECKS, CheckDefinition, CheckResult, CheckerConfig, Coverage, EndOfRun, Finding, Findings, Interest,
+    Level, Measurements, Model, Step, TopicDeletion,
 };
 
 /// The check that reports a quorum which never formed.
-const QUORUM_FORMS: &str = "quorum-leader-elected";
+const QUORUM_FORMATION_CHECK: &str = "quorum-leader-elected";
 
 /// The least time between two calls of [`Check::tick`].
 const TICK_INTERVAL: Duration = Duration::from_secs(1);
@@ -37,42 +37,42 @@ pub trait Check: Send {
         Interest::ALL
     }
     /// Processes one event.
-    fn observe(&mut self, _event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {}
+    fn observe(&mut self, _event: &TraceEvent, _step: &Step, _model: &Model, _findings: &mut Findings) {}
     /// Evaluates time bounds. It is called about once a second, at an event in which the leader of the metadata quorum commits a
     /// record (KIP-835), and so only while the quorum works.
-    fn tick(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
+    fn tick(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
     /// Handles a client event that refers to a deleted topic rather than to the re-created topic of the same
     /// name.
-    fn observe_deleted_topic(&mut self, _event: &TraceEvent, _model: &Model, _found: &mut Findings) {}
+    fn observe_deleted_topic(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
     /// Handles the deletion of a topic, after which responses about its records no longer need to hold.
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        _gone: &TopicDeletion,
+        _deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
     }
     /// Frees memory after the model has stopped tracking old records of a log individually. The check may
     /// compress its state for the records below `Summary::end` into ranges.
     fn summarise(&mut self, _log: usize, _model: &Model) {}
     /// Evaluates the conditions that apply at the end of the run.
-    fn finish(&mut self, _end: &EndOfRun, _model: &Model, _found: &mut Findings) {}
+    fn finish(&mut self, _end: &EndOfRun, _model: &Model, _findings: &mut Findings) {}
 }
 
 struct ActiveCheck {
-    row: &'static CheckRow,
+    definition: &'static CheckDefinition,
     check: Box<dyn Check>,
-    found: Findings,
-    tolerated: Tolerated,
+    findings: Findings,
+    tolerated: ExplainedAnomalies,
 }
 
 impl ActiveCheck {
     /// Classifies the anomalies that the check has just reported as explained or as violations.
     #[inline(always)]
-    fn decide(&mut self, event: &TraceEvent, model: &Model, causes: &Causes) {
-        if !self.found.anomalies.is_empty() {
-            self.tolerated.decide(&mut self.found, event, model, causes.taints());
+    fn classify_anomalies(&mut self, event: &TraceEvent, model: &Model, causes: &Causes) {
+        if !self.findings.anomalies.is_empty() {
+            self.tolerated.classify(&mut self.findings, event, model, causes.taints());
         }
     }
 }
@@ -87,49 +87,49 @@ pub struct CheckResults {
     /// Measurements of failovers, ISR changes, elections and availability.
     pub measurements: Measurements,
     /// The event at which the cluster lost its committed metadata, if it did. Later events were not checked.
-    pub lost_metadata: Option<u64>,
+    pub metadata_lost_at: Option<u64>,
 }
 
 /// The checker for one run. Pass it every event in order, then finish it.
 pub struct Checker {
     model: Model,
-    checkers: Vec<ActiveCheck>,
+    checks: Vec<ActiveCheck>,
     /// The indexes of the checks that subscribe to each event kind, by the kind's number.
-    wanting: Vec<Vec<usize>>,
+    subscribers: Vec<Vec<usize>>,
     causes: Causes,
     coverage: Coverage,
     meter: Meter,
     next_tick: Instant,
-    lost_metadata: Option<u64>,
+    metadata_lost_at: Option<u64>,
 }
 
 impl Checker {
     /// Creates a checker for one run.
     pub fn new(config: CheckerConfig) -> Checker {
-        let is_on = |row: &&CheckRow| config.level(row.name) != Level::Off;
-        let checker = |row: &'static CheckRow| ActiveCheck {
-            row,
-            check: (row.new)(&config),
-            found: Findings::default(),
-            tolerated: Tolerated::default(),
+        let is_enabled = |definition: &&CheckDefinition| config.level(definition.name) != Level::Off;
+        let checker = |definition: &'static CheckDefinition| ActiveCheck {
+            definition,
+            check: (definition.new)(&config),
+            findings: Findings::default(),
+            tolerated: ExplainedAnomalies::default(),
         };
-        let mut checkers = Vec::with_capacity(CHECKS.len());
-        checkers.extend(CHECKS.iter().filter(is_on).map(checker));
-        let mut wanting = vec![Vec::new(); Interest::KINDS];
-        for (index, checker) in checkers.iter().enumerate() {
-            checker.check.interest().numbers().for_each(|kind| wanting[kind].push(index));
+        let mut checks = Vec::with_capacity(CHECKS.len());
+        checks.extend(CHECKS.iter().filter(is_enabled).map(checker));
+        let mut subscribers = vec![Vec::new(); Interest::KINDS];
+        for (index, checker) in checks.iter().enumerate() {
+            checker.check.interest().numbers().for_each(|kind| subscribers[kind].push(index));
         }
         let (coverage, meter) = (Coverage::default(), Meter::default());
         let (causes, model) = (Causes::new(&config), Model::new(config));
         Checker {
             model,
-            checkers,
-            wanting,
+            checks,
+            subscribers,
             causes,
             coverage,
             meter,
             next_tick: Instant::ZERO,
-            lost_metadata: None,
+            metadata_lost_at: None,
         }
     }
 
@@ -141,46 +141,46 @@ impl Checker {
 
     /// Processes one event. Does nothing once the cluster has lost its committed metadata.
     pub fn observe(&mut self, event: &TraceEvent) {
-        if self.lost_metadata.is_some() {
+        if self.metadata_lost_at.is_some() {
             return;
         }
         let mut step = Step::default();
         self.model.observe(event, &mut step);
         self.causes.observe(event, &step, &self.model);
-        self.lost_metadata = self.causes.is_metadata_lost().then_some(event.event);
-        if let Some(gone) = &step.topic_gone {
-            for checker in &mut self.checkers {
-                checker.check.topic_gone(gone, event, &self.model, &mut checker.found);
-                checker.decide(event, &self.model, &self.causes);
+        self.metadata_lost_at = self.causes.is_metadata_lost().then_some(event.event);
+        if let Some(deletion) = &step.topic_deletion {
+            for checker in &mut self.checks {
+                checker.check.on_topic_deleted(deletion, event, &self.model, &mut checker.findings);
+                checker.classify_anomalies(event, &self.model, &self.causes);
             }
         }
         if let Some(log) = step.log.filter(|_| step.is_summarised) {
-            self.checkers.iter_mut().for_each(|checker| checker.check.summarise(log, &self.model));
+            self.checks.iter_mut().for_each(|checker| checker.check.summarise(log, &self.model));
         }
         // Ignore the logs of a deleted topic: their replicas are removed one by one.
-        let is_past = |log: usize| self.model.log(log).is_deleted;
-        if matches!(event.fact, Fact::Node(_)) && step.log.is_some_and(is_past) {
+        let is_deleted = |log: usize| self.model.log(log).is_deleted;
+        if matches!(event.data, EventData::Node(_)) && step.log.is_some_and(is_deleted) {
             return;
         }
-        match self.model.told(event) {
-            EventView::AsIs => self.put(event, &step),
-            EventView::Instead(event) => self.put(&event, &step),
+        match self.model.event_view(event) {
+            EventView::Unchanged => self.dispatch(event, &step),
+            EventView::Replaced(event) => self.dispatch(&event, &step),
             EventView::DeletedTopic => {
-                for index in &self.wanting[Interest::number(&event.fact)] {
-                    let ActiveCheck { check, found, .. } = &mut self.checkers[*index];
+                for index in &self.subscribers[Interest::number(&event.data)] {
+                    let ActiveCheck { check, findings: found, .. } = &mut self.checks[*index];
                     check.observe_deleted_topic(event, &self.model, found);
                 }
             }
         }
     }
 
-    fn put(&mut self, event: &TraceEvent, step: &Step) {
+    fn dispatch(&mut self, event: &TraceEvent, step: &Step) {
         self.coverage.observe(event, step, &self.model);
         self.meter.observe(event, step, &self.model);
-        for index in &self.wanting[Interest::number(&event.fact)] {
-            let checker = &mut self.checkers[*index];
-            checker.check.observe(event, step, &self.model, &mut checker.found);
-            checker.decide(event, &self.model, &self.causes);
+        for index in &self.subscribers[Interest::number(&event.data)] {
+            let checker = &mut self.checks[*index];
+            checker.check.observe(event, step, &self.model, &mut checker.findings);
+            checker.classify_anomalies(event, &self.model, &self.causes);
         }
         let is_metadata = |log| self.model.log(log).id.is_metadata();
         if step.is_current_leader && event.at >= self.next_tick && step.log.is_some_and(is_metadata) {
@@ -190,10 +190,10 @@ impl Checker {
 
     fn tick(&mut self, event: &TraceEvent) {
         self.next_tick = event.at + TICK_INTERVAL;
-        for index in &self.wanting[Interest::TICK.first()] {
-            let checker = &mut self.checkers[*index];
-            checker.check.tick(event, &self.model, &mut checker.found);
-            checker.decide(event, &self.model, &self.causes);
+        for index in &self.subscribers[Interest::TICK.first()] {
+            let checker = &mut self.checks[*index];
+            checker.check.tick(event, &self.model, &mut checker.findings);
+            checker.classify_anomalies(event, &self.model, &self.causes);
         }
     }
 
@@ -217,13 +217,13 @@ impl Checker {
     /// Returns whether any check of level `error` has been violated so far.
     pub fn has_violation(&self) -> bool {
         let config = self.model.config();
-        self.checkers
-            .iter()
-            .any(|checker| checker.found.count > 0 && config.level(checker.row.name) == Level::Error)
+        self.checks.iter().any(|checker| {
+            checker.findings.count > 0 && config.level(checker.definition.name) == Level::Error
+        })
     }
 
     fn finish_checks(&mut self, end: &EndOfRun) {
-        if self.lost_metadata.is_some() {
+        if self.metadata_lost_at.is_some() {
             return;
         }
         self.causes.finish(end, &self.model);
@@ -231,44 +231,52 @@ impl Checker {
         let summary = "no controller was ever elected".to_owned();
         let no_quorum = Anomaly::new(AnomalyKind::Unresolved, [Subject::Quorum.whole()], summary);
         // Where a setting keeps the quorum from forming there is no cluster to check.
-        let has_cluster = !self.causes.taints().explain(&no_quorum, end.event).rest.is_empty();
-        for checker in &mut self.checkers {
+        let has_cluster = !self.causes.taints().explain(&no_quorum, end.event).unexplained.is_empty();
+        for checker in &mut self.checks {
             if has_cluster {
-                checker.check.finish(end, &self.model, &mut checker.found);
-            } else if checker.row.name == QUORUM_FORMS {
-                checker
-                    .found
-                    .anomaly(no_quorum.clone().at(None, 0..0).listed_as(LogId::metadata().partition).of(0));
+                checker.check.finish(end, &self.model, &mut checker.findings);
+            } else if checker.definition.name == QUORUM_FORMATION_CHECK {
+                checker.findings.anomaly(
+                    no_quorum
+                        .clone()
+                        .at(None, 0..0)
+                        .reported_under(LogId::metadata().partition)
+                        .with_record_count(0),
+                );
             }
-            checker.decide(&last, &self.model, &self.causes);
+            checker.classify_anomalies(&last, &self.model, &self.causes);
         }
     }
 
     /// Runs the end-of-run checks and returns all results.
     pub fn finish(mut self, end: &EndOfRun) -> CheckResults {
         self.finish_checks(end);
-        let mut checkers = std::mem::take(&mut self.checkers).into_iter().peekable();
-        let findings = CHECKS.iter().map(|row| {
-            finding(row, checkers.next_if(|checker| checker.row.name == row.name), self.model.config())
+        let mut checks = std::mem::take(&mut self.checks).into_iter().peekable();
+        let findings = CHECKS.iter().map(|definition| {
+            finding(
+                definition,
+                checks.next_if(|checker| checker.definition.name == definition.name),
+                self.model.config(),
+            )
         });
         CheckResults {
             findings: findings.collect(),
             coverage: self.coverage,
             measurements: self.meter.finish(end, &self.model),
-            lost_metadata: self.lost_metadata,
+            metadata_lost_at: self.metadata_lost_at,
         }
     }
 }
 
-fn finding(row: &CheckRow, checker: Option<ActiveCheck>, config: &CheckerConfig) -> Finding {
-    let is_on = checker.is_some() && (row.applies)(config);
-    let (found, tolerated) = checker.map(|checker| (checker.found, checker.tolerated)).unwrap_or_default();
+fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &CheckerConfig) -> Finding {
+    let is_enabled = checker.is_some() && (definition.applies)(config);
+    let (found, tolerated) = checker.map(|checker| (checker.findings, checker.tolerated)).unwrap_or_default();
     let permitted = tolerated.permitted.iter().map(|loss| loss.records).sum();
     let (result, count) = if found.count > 0 {
         (CheckResult::Violated, found.count)
     } else if tolerated.is_notable || !tolerated.permitted.is_empty() {
         (CheckResult::PermittedLoss, permitted)
-    } else if !is_on {
+    } else if !is_enabled {
         (CheckResult::NotApplicable, 0)
     } else if found.evaluations == 0 {
         (CheckResult::Vacuous, 0)
@@ -276,8 +284,8 @@ fn finding(row: &CheckRow, checker: Option<ActiveCheck>, config: &CheckerConfig)
         (CheckResult::Held, 0)
     };
     Finding {
-        check: row.name,
-        level: config.level(row.name),
+        check: definition.name,
+        level: config.level(definition.name),
         result,
         evaluations: found.evaluations,
         examined: found.examined,
@@ -287,6 +295,6 @@ fn finding(row: &CheckRow, checker: Option<ActiveCheck>, config: &CheckerConfig)
         explained: tolerated.explained,
         causes: tolerated.causes,
         skipped: found.skipped,
-        doubts: found.doubts,
+        unverified: found.unverified,
     }
 }

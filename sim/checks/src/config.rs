@@ -10,8 +10,8 @@ use broker::metadata::STREAMS_VERSION;
 use broker::time::Duration;
 use engine::history::{Acks, Value};
 use engine::plan::{HostId, HostKind};
-use engine::trace::{Fact, TraceEvent, WorldFact};
-use scenarios::model::{ConfigMap, Configured, Level};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
+use scenarios::model::{AlterTarget, ConfigMap, Level};
 
 /// The settings of a topic that determine its guarantees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub struct PlannedSettings {
     /// The topic-level overrides of each topic, internal topics included.
     pub topics: BTreeMap<String, ConfigMap>,
     /// The faults that change a configuration, by fault id.
-    pub changes: BTreeMap<String, (Configured, ConfigMap)>,
+    pub changes: BTreeMap<String, (AlterTarget, ConfigMap)>,
 }
 
 /// Upper bounds on how far one clock fault, over all its injections, shifts the clock of a host.
@@ -58,7 +58,7 @@ pub struct SendLimits {
     /// `request.timeout.ms`.
     pub request_timeout: Duration,
     /// The longest that the producer needs to reach a working leader after a fault.
-    pub recovery: Duration,
+    pub max_recovery_time: Duration,
     /// `retries`.
     pub retries: u32,
     /// `batch.size`, in bytes.
@@ -68,7 +68,7 @@ pub struct SendLimits {
     /// `buffer.memory`, in bytes.
     pub buffer_memory: u64,
     /// An upper bound on the size of a batch of one record, in bytes.
-    pub largest_record: u64,
+    pub max_record_bytes: u64,
     /// Whether every record has a key.
     pub has_keys: bool,
     /// How far a timestamp can be behind a broker's clock when the record is sent.
@@ -158,9 +158,9 @@ pub struct ConsumerSpec {
     /// `isolation.level=read_committed`.
     pub is_read_committed: bool,
     /// `auto.offset.reset=latest`.
-    pub begins_at_end: bool,
+    pub resets_to_latest: bool,
     /// A setting that stops the consumer from making progress, and the change that would fix it.
-    pub obstacle: Option<(String, String)>,
+    pub blocking_setting: Option<(String, String)>,
     /// Whether the consumer reads only for the checker, so that no application depends on it.
     pub is_verifier: bool,
 }
@@ -194,36 +194,36 @@ pub struct GroupSpec {
     /// The feature that the group requires if the coordinator computes its assignment (KIP-848, KIP-1071).
     pub feature: Option<&'static str>,
     /// Whether the application takes time to process the records that a poll returns.
-    pub takes_time: bool,
+    pub has_processing_time: bool,
     /// Whether the application keeps polling while it processes records.
-    pub works_in_background: bool,
+    pub processes_in_background: bool,
     /// `enable.auto.commit`.
     pub auto_commits: bool,
     /// `auto.commit.interval.ms`. Members that commit manually do so without delay.
     pub commit_interval: Duration,
     /// `auto.offset.reset` with its value, if that policy can skip records.
-    pub skips: Option<String>,
+    pub skipping_reset_policy: Option<String>,
     /// The duration of `auto.offset.reset=by_duration:...`.
     pub reset_duration: Option<Duration>,
     /// `isolation.level=read_committed`.
     pub is_read_committed: bool,
     /// The name and value of the group's session timeout setting.
-    pub session: (String, Duration),
+    pub session_timeout: (String, Duration),
     /// The shortest time from a fault until a member's session can expire: the session timeout less two
     /// heartbeat intervals.
-    pub shortest_session: Duration,
+    pub min_session_duration: Duration,
     /// `max.poll.interval.ms`: how long the group waits for a member to rejoin, and how long a member waits
     /// for the response.
-    pub rejoin: Duration,
+    pub rebalance_timeout: Duration,
     /// The longest time that the application takes to process the records of one poll.
-    pub work: Duration,
+    pub max_processing_time: Duration,
     /// The longest time until the group notices added partitions: `metadata.max.age.ms`, unless the
     /// coordinator computes the assignment.
-    pub notices_partitions: Duration,
+    pub partition_discovery_time: Duration,
     /// A setting that stops the group from ever finishing a record, and the change that would fix it.
-    pub obstacle: Option<(String, String)>,
+    pub blocking_setting: Option<(String, String)>,
     /// The output topic, if the members run a transactional consume-transform-produce loop.
-    pub transforms_to: Option<String>,
+    pub output_topic: Option<String>,
     /// Whether its members exit when their producer is fenced, as with librdkafka.
     pub exits_when_fenced: bool,
 }
@@ -231,7 +231,7 @@ pub struct GroupSpec {
 impl GroupSpec {
     /// Adds a member that subscribes to these topics.
     pub fn add_member(&mut self, host: HostId, topics: &[String]) {
-        let new: Vec<String> = topics.iter().filter(|topic| !self.wants(topic)).cloned().collect();
+        let new: Vec<String> = topics.iter().filter(|topic| !self.subscribes_to(topic)).cloned().collect();
         if !self.members.is_empty() {
             let missing = self.topics.iter().filter(|topic| !topics.contains(topic));
             for topic in missing.chain(&new) {
@@ -245,13 +245,13 @@ impl GroupSpec {
     }
 
     /// Returns whether every member subscribes to this topic.
-    pub fn all_want(&self, topic: &str) -> bool {
-        self.wants(topic) && self.partial_topics.iter().all(|partial| partial != topic)
+    pub fn all_subscribe_to(&self, topic: &str) -> bool {
+        self.subscribes_to(topic) && self.partial_topics.iter().all(|partial| partial != topic)
     }
 
     /// Returns whether any member subscribes to this topic.
-    pub fn wants(&self, topic: &str) -> bool {
-        self.topics.iter().any(|wanted| wanted == topic)
+    pub fn subscribes_to(&self, topic: &str) -> bool {
+        self.topics.iter().any(|subscribed| subscribed == topic)
     }
 }
 
@@ -273,11 +273,11 @@ pub struct CheckerConfig {
     /// Consumer groups by `group.id`.
     pub groups: BTreeMap<String, GroupSpec>,
     /// The groups that are stream applications, by `group.id`.
-    pub streams: BTreeMap<String, super::StreamFacts>,
+    pub streams: BTreeMap<String, super::StreamSpec>,
     /// Faults that delete a topic: the topic, by fault id.
-    pub deletions: BTreeMap<String, String>,
+    pub topic_deletions: BTreeMap<String, String>,
     /// Faults that add partitions to a topic: the topic, by fault id.
-    pub growths: BTreeMap<String, String>,
+    pub partition_additions: BTreeMap<String, String>,
     /// Faults that delete records, by fault id.
     pub records_deletions: BTreeMap<String, RecordsDeletion>,
     /// Faults that change quotas, by fault id: the client (`None` for the default quota) and the rates by
@@ -285,7 +285,7 @@ pub struct CheckerConfig {
     pub quotas: BTreeMap<String, (Option<String>, BTreeMap<String, u64>)>,
     /// Whether external clients take part. They may send any request, and the checker neither sees their
     /// requests nor verifies the outcomes at the end.
-    pub is_open: bool,
+    pub has_external_clients: bool,
     /// `unclean.leader.election.enable` of topics that the plan does not have, such as `__consumer_offsets`.
     pub unclean_by_default: bool,
     /// Faults that request an unclean leader election: the topic, by fault id.
@@ -294,15 +294,15 @@ pub struct CheckerConfig {
     pub quorum_fetch_timeout: Duration,
     /// A setting that may prevent the controllers from ever electing a leader, and the change that would fix
     /// it.
-    pub quorum_obstacle: Option<(String, String)>,
+    pub quorum_blocking_setting: Option<(String, String)>,
     /// Whether any log may be compacted.
     pub has_compaction: bool,
     /// The most by which faults may advance a clock.
-    pub clocks_gain: Duration,
+    pub max_clock_gain: Duration,
     /// The largest difference that faults may cause between the wall clocks of two hosts.
-    pub clocks_apart: Duration,
+    pub max_clock_skew: Duration,
     /// The most by which faults may slow a clock, and so delay a timer.
-    pub clocks_lose: Duration,
+    pub max_clock_loss: Duration,
     /// The faults that change clocks, by fault id.
     pub clock_faults: BTreeMap<String, ClockFault>,
     /// Topic and broker settings.
@@ -344,7 +344,7 @@ impl CheckerConfig {
     }
 
     /// Returns the stream application of the instance that reported this event.
-    pub(crate) fn stream_of(&self, event: &TraceEvent) -> Option<(&String, &super::StreamFacts)> {
+    pub(crate) fn stream_of(&self, event: &TraceEvent) -> Option<(&String, &super::StreamSpec)> {
         self.streams.get_key_value(self.group_of(event.host.filter(|_| self.has_streams())?)?)
     }
 
@@ -360,8 +360,8 @@ impl CheckerConfig {
 
     /// Returns the host that a node runs on.
     pub fn host_of(&self, node: NodeId) -> Option<HostId> {
-        let is_it = |kind: &HostKind| matches!(kind, HostKind::Node { node_id, .. } if *node_id == node);
-        self.hosts.iter().position(is_it).map(|index| HostId(index as u32))
+        let is_match = |kind: &HostKind| matches!(kind, HostKind::Node { node_id, .. } if *node_id == node);
+        self.hosts.iter().position(is_match).map(|index| HostId(index as u32))
     }
 
     /// Returns the node that runs on a host, or `None` for a client's host.
@@ -374,7 +374,7 @@ impl CheckerConfig {
 
     /// Describes how long a transaction may stay open in this topic. Returns `None` if no transactional
     /// producer writes to it.
-    pub fn may_stay_open(&self, topic: &str) -> Option<String> {
+    pub fn describe_transaction_timeout(&self, topic: &str) -> Option<String> {
         let writers =
             self.producers.iter().filter(|one| one.topic == topic && one.transactional_id.is_some());
         let longest = writers.map(|one| one.transaction_timeout.as_millis()).max()?;
@@ -421,12 +421,12 @@ impl CheckerConfig {
     /// Returns whether this reader has `auto.offset.reset=earliest`.
     pub fn resets_to_earliest(&self, reader: HostId) -> bool {
         let mut groups = self.groups.values();
-        self.consumers.iter().any(|one| one.host == reader && !one.begins_at_end)
-            || groups.any(|group| group.skips.is_none() && group.members.contains(&reader))
+        self.consumers.iter().any(|one| one.host == reader && !one.resets_to_latest)
+            || groups.any(|group| group.skipping_reset_policy.is_none() && group.members.contains(&reader))
     }
 
     /// Returns whether the scenario has any standalone consumer.
-    pub fn has_readers(&self) -> bool {
+    pub fn has_standalone_consumers(&self) -> bool {
         !self.consumers.is_empty()
     }
 
@@ -458,7 +458,7 @@ impl CheckerConfig {
 
     /// Returns whether any group subscribes to this topic.
     pub fn is_read_by_groups(&self, topic: &str) -> bool {
-        self.groups.values().any(|group| group.wants(topic))
+        self.groups.values().any(|group| group.subscribes_to(topic))
     }
 
     /// Returns the id of the group that has a member on this host.
@@ -487,7 +487,7 @@ impl CheckerConfig {
 
     /// Returns whether any group runs a transactional consume-transform-produce loop.
     pub fn has_transactions(&self) -> bool {
-        self.groups.values().any(|group| group.transforms_to.is_some())
+        self.groups.values().any(|group| group.output_topic.is_some())
     }
 
     /// Returns whether this topic is written in transactions and this reader uses `read_committed`, so that
@@ -503,7 +503,7 @@ impl CheckerConfig {
     }
 
     fn is_transactional(&self, topic: &str) -> bool {
-        self.groups.values().any(|group| group.transforms_to.as_deref() == Some(topic))
+        self.groups.values().any(|group| group.output_topic.as_deref() == Some(topic))
             || self.producers.iter().any(|one| one.transactional_id.is_some() && one.topic == topic)
     }
 
@@ -519,7 +519,7 @@ impl CheckerConfig {
     }
 
     /// Returns the producer that sent this record.
-    pub fn writer_of(&self, value: Value) -> Option<&ProducerSpec> {
+    pub fn producer_of(&self, value: Value) -> Option<&ProducerSpec> {
         self.producers.iter().find(|producer| producer.number == value.load())
     }
 
@@ -536,7 +536,7 @@ impl CheckerConfig {
 
 /// A committed record in the leader's log at the end of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct HeldRecord {
+pub struct FinalRecord {
     /// The offset of the record.
     pub offset: Offset,
     /// The identity of the record.
@@ -547,7 +547,7 @@ pub struct HeldRecord {
 
 /// The contents of the leaders' logs at the end of the run, in offset order. Partitions without a leader are
 /// omitted.
-pub type HeldLogs = VecMap<TopicPartition, Vec<HeldRecord>>;
+pub type FinalLogs = VecMap<TopicPartition, Vec<FinalRecord>>;
 
 /// How a run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -569,15 +569,15 @@ pub struct EndOfRun {
     /// A description of what kept the cluster from settling, or else of why the run ended.
     pub reason: String,
     /// The records in the logs at the end of the run, whether acknowledged or not.
-    pub logs: Arc<HeldLogs>,
+    pub logs: Arc<FinalLogs>,
     /// The final records, with keys and values, of the topics that stream applications use.
-    pub contents: Arc<crate::Contents>,
+    pub contents: Arc<crate::StreamContents>,
 }
 
 impl EndOfRun {
     /// Returns the end of the run as an event, at which the last anomalies are detected.
     pub(crate) fn as_event(&self) -> TraceEvent {
-        let fact = Fact::World(WorldFact::PhaseStarted { name: "end".to_owned() });
-        TraceEvent { event: self.event, at: self.at, host: None, fact }
+        let data = EventData::World(WorldEvent::PhaseStarted { name: "end".to_owned() });
+        TraceEvent { event: self.event, at: self.at, host: None, data }
     }
 }

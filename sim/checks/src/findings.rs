@@ -11,7 +11,7 @@ use reports::model::{Anomaly as Harm, CauseKind, CheckResult};
 use scenarios::model::Level;
 
 use crate::anomaly::Anomaly;
-use crate::model::{EvidenceStep, Responsible};
+use crate::model::{ContributingEvent, EvidenceStep};
 use crate::{EndOfRun, Model};
 
 /// A violation of a checked property.
@@ -35,14 +35,14 @@ pub struct Violation {
 
 impl Violation {
     /// The default number of events shown as evidence.
-    const STEPS: usize = 12;
+    const MAX_EVIDENCE_STEPS: usize = 12;
 
     /// Returns a violation that was detected at `event` and concerns the log with this index.
-    pub fn seen_at(event: &TraceEvent, model: &Model, log: Option<usize>, summary: String) -> Violation {
-        let mut steps = model.evidence(log, Self::STEPS);
+    pub fn detected_at(event: &TraceEvent, model: &Model, log: Option<usize>, summary: String) -> Violation {
+        let mut steps = model.evidence(log, Self::MAX_EVIDENCE_STEPS);
         if steps.last().is_none_or(|last| last.event < event.event) {
-            let (at, host, what) = (event.at, event.host, summary.clone());
-            steps.push(EvidenceStep::new(event.event, at, host, what));
+            let (at, host, description) = (event.at, event.host, summary.clone());
+            steps.push(EvidenceStep::new(event.event, at, host, description));
         }
         Violation {
             event: event.event,
@@ -56,7 +56,7 @@ impl Violation {
     }
 
     /// Returns a violation that was detected at the end of the run.
-    pub fn seen_at_end(end: &EndOfRun, model: &Model, log: Option<usize>, summary: String) -> Violation {
+    pub fn detected_at_end(end: &EndOfRun, model: &Model, log: Option<usize>, summary: String) -> Violation {
         Violation {
             event: end.event,
             at: end.at,
@@ -64,7 +64,7 @@ impl Violation {
             partition: log.map(|log| model.log(log).id.partition.clone()),
             offsets: None,
             summary,
-            steps: model.evidence(log, Self::STEPS),
+            steps: model.evidence(log, Self::MAX_EVIDENCE_STEPS),
         }
     }
 
@@ -99,12 +99,12 @@ pub struct PermittedLoss {
     /// The setting that would have prevented the anomaly, if there is one.
     pub prevented_by: Option<String>,
     /// The faults and events that led to the anomaly, oldest first.
-    pub responsible: Vec<Responsible>,
+    pub responsible: Vec<ContributingEvent>,
 }
 
 impl PermittedLoss {
     /// Returns the partition as `topic/index`, or only the topic if the whole topic is concerned.
-    pub fn place(&self) -> String {
+    pub fn partition_label(&self) -> String {
         match self.partition.partition {
             WHOLE_TOPIC => self.partition.topic.to_string(),
             _ => self.partition.to_string(),
@@ -141,7 +141,7 @@ pub struct Findings {
     /// The first violations.
     pub violations: Vec<Violation>,
     /// One sentence for each thing that the check could not verify. A run with any of these does not pass.
-    pub doubts: Vec<String>,
+    pub unverified: Vec<String>,
     /// The number of skipped comparisons, by reason.
     pub skipped: VecMap<&'static str, u64>,
     /// Anomalies that were reported during the current event.
@@ -150,23 +150,23 @@ pub struct Findings {
 
 impl Findings {
     /// The number of violations that are kept in full.
-    pub const KEPT: usize = 16;
+    pub const MAX_VIOLATIONS: usize = 16;
 
-    /// Counts one comparison that examined `things` items.
-    pub fn compared(&mut self, things: u64) {
+    /// Counts one comparison that examined `items` items.
+    pub fn count_comparison(&mut self, items: u64) {
         self.evaluations += 1;
-        self.examined += things;
+        self.examined += items;
     }
 
     /// Reports something that no behaviour of Kafka can explain.
     pub fn violation(&mut self, violation: Violation) {
-        self.violations_of(1, violation);
+        self.violation_with_count(1, violation);
     }
 
     /// Reports a violation that concerns `count` items.
-    pub fn violations_of(&mut self, count: u64, violation: Violation) {
+    pub fn violation_with_count(&mut self, count: u64, violation: Violation) {
         self.count += count;
-        if self.violations.len() < Self::KEPT {
+        if self.violations.len() < Self::MAX_VIOLATIONS {
             self.violations.push(violation);
         }
     }
@@ -200,7 +200,7 @@ pub struct Finding {
     /// The number of items that violate the property, or else the number of records that the entries of
     /// `permitted` concern.
     pub count: u64,
-    /// The first violations, at most [`Findings::KEPT`].
+    /// The first violations, at most [`Findings::MAX_VIOLATIONS`].
     pub violations: Vec<Violation>,
     /// The explained anomalies that harm an application.
     pub permitted: Vec<PermittedLoss>,
@@ -211,7 +211,7 @@ pub struct Finding {
     /// The number of comparisons that the check skipped, by reason.
     pub skipped: VecMap<&'static str, u64>,
     /// One sentence for each thing that the check could not verify. A run with any of these does not pass.
-    pub doubts: Vec<String>,
+    pub unverified: Vec<String>,
 }
 
 impl Finding {
@@ -223,7 +223,7 @@ impl Finding {
     /// Returns the affected partitions as `topic/index`, sorted.
     pub fn partitions(&self) -> Vec<String> {
         let violated = self.violations.iter().filter_map(|violation| violation.partition.as_ref());
-        let lost = self.permitted.iter().map(PermittedLoss::place);
+        let lost = self.permitted.iter().map(PermittedLoss::partition_label);
         let mut partitions: Vec<String> = violated.map(ToString::to_string).chain(lost).collect();
         sort(&mut partitions);
         partitions.dedup();
@@ -247,7 +247,7 @@ impl Finding {
     /// Returns the number of the last trace event that is needed to explain this finding.
     pub fn last_event(&self) -> Option<u64> {
         let of_violation = |one: &Violation| one.steps.iter().map(|step| step.event).chain([one.event]).max();
-        let stories = self.permitted.iter().filter(|loss| loss.has_explanation()).map(|loss| loss.event);
-        self.violations.iter().filter_map(of_violation).chain(stories).max()
+        let loss_events = self.permitted.iter().filter(|loss| loss.has_explanation()).map(|loss| loss.event);
+        self.violations.iter().filter_map(of_violation).chain(loss_events).max()
     }
 }

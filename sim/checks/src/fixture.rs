@@ -8,24 +8,24 @@ use broker::config::BrokerConfig;
 use broker::ids::{LogId, NodeId, Offset, TopicId, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::{
-    AppendRole, BatchFact, Election, ExpiredSegment, LeaderView, MetadataFact, Observation, PartitionFact,
-    TruncationReason,
+    AppendRole, BatchSummary, Election, ExpiredSegment, LeaderView, MetadataEvent, Observation,
+    PartitionSnapshot, TruncationReason,
 };
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::{HostId, HostKind};
-use engine::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
-use scenarios::model::Configured;
+use engine::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
+use scenarios::model::AlterTarget;
 
 use super::{
-    CheckResult, CheckResults, Checker, CheckerConfig, ConsumerSpec, EndOfRun, Finding, GroupSpec, HeldLogs,
-    HeldRecord, PlannedSettings, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
+    CheckResult, CheckResults, Checker, CheckerConfig, ConsumerSpec, EndOfRun, FinalLogs, FinalRecord,
+    Finding, GroupSpec, PlannedSettings, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
 };
 
 pub const CONTROLLER: u32 = 3;
 pub const PRODUCER: u32 = 4;
 pub const CONSUMER: u32 = 5;
 
-/// The ids of an operator's faults, for [`TraceBuilder::operate`].
+/// The ids of an operator's faults, for [`TraceBuilder::fire_admin_fault`].
 pub const DELETE_TOPIC: &str = "drop";
 pub const DELETE_RECORDS: &str = "trim";
 pub const CONFIGURE: &str = "configure";
@@ -34,8 +34,8 @@ pub const CONFIGURE: &str = "configure";
 pub const RECORD_BYTES: u32 = 100;
 
 /// Returns a batch without a producer id, with the timestamp of the start of the run.
-pub fn batch(base: Offset, records: i64, epoch: i32, crc: u32) -> BatchFact {
-    BatchFact {
+pub fn batch(base: Offset, records: i64, epoch: i32, crc: u32) -> BatchSummary {
+    BatchSummary {
         base_offset: base,
         last_offset: base + records - 1,
         leader_epoch: epoch,
@@ -71,12 +71,12 @@ fn default_limits() -> SendLimits {
         delivery_timeout: Duration::from_secs(120),
         max_block: Duration::from_secs(60),
         request_timeout: Duration::from_secs(30),
-        recovery: Duration::from_secs(100),
+        max_recovery_time: Duration::from_secs(100),
         retries: i32::MAX as u32,
         batch_size: 16_384,
         max_request_size: 1 << 20,
         buffer_memory: 32 << 20,
-        largest_record: RECORD_BYTES.into(),
+        max_record_bytes: RECORD_BYTES.into(),
         has_keys: true,
         ..SendLimits::default()
     }
@@ -122,27 +122,27 @@ pub fn config() -> CheckerConfig {
             topic: "orders".to_owned(),
             partitions: None,
             is_read_committed: false,
-            begins_at_end: false,
-            obstacle: None,
+            resets_to_latest: false,
+            blocking_setting: None,
         }],
         groups: BTreeMap::new(),
-        deletions: BTreeMap::from([(DELETE_TOPIC.to_owned(), "orders".to_owned())]),
-        growths: BTreeMap::new(),
+        topic_deletions: BTreeMap::from([(DELETE_TOPIC.to_owned(), "orders".to_owned())]),
+        partition_additions: BTreeMap::new(),
         records_deletions: BTreeMap::new(),
         quotas: BTreeMap::new(),
-        is_open: false,
+        has_external_clients: false,
         has_compaction: false,
         has_tombstones: false,
         settings: PlannedSettings { nodes: vec![BrokerConfig::default()], ..PlannedSettings::default() },
         broker_session_timeout: Duration::from_secs(9),
-        clocks_apart: Duration::ZERO,
-        clocks_gain: Duration::ZERO,
-        clocks_lose: Duration::ZERO,
+        max_clock_skew: Duration::ZERO,
+        max_clock_gain: Duration::ZERO,
+        max_clock_loss: Duration::ZERO,
         clock_faults: Default::default(),
         unclean_by_default: false,
         unclean_requests: BTreeMap::new(),
         quorum_fetch_timeout: Duration::from_secs(2),
-        quorum_obstacle: None,
+        quorum_blocking_setting: None,
         producer_id_expiration: Duration::from_secs(86_400),
         offsets_retention: Duration::from_secs(60),
         replica_lag_time: Duration::from_secs(10),
@@ -168,7 +168,7 @@ impl CheckerConfig {
     }
 
     /// Plans the fault [`CONFIGURE`], which changes one setting.
-    pub(crate) fn with_change(mut self, of: Configured, name: &str, value: &str) -> CheckerConfig {
+    pub(crate) fn with_change(mut self, of: AlterTarget, name: &str, value: &str) -> CheckerConfig {
         let change = BTreeMap::from([(name.to_owned(), value.to_owned())]);
         self.settings.changes.insert(CONFIGURE.to_owned(), (of, change));
         self
@@ -202,11 +202,11 @@ impl CheckerConfig {
 
 /// Returns [`config`] with a transactional application on the producer's host that copies `orders` to
 /// `copies`. The consumer reads `copies` with `read_committed`.
-pub fn copying() -> CheckerConfig {
+pub fn transform_config() -> CheckerConfig {
     let group = GroupSpec {
         members: vec![HostId(PRODUCER)],
         topics: vec!["orders".to_owned()],
-        transforms_to: Some("copies".to_owned()),
+        output_topic: Some("copies".to_owned()),
         ..GroupSpec::default()
     };
     let mut config = CheckerConfig { groups: BTreeMap::from([("copy".to_owned(), group)]), ..config() };
@@ -255,8 +255,8 @@ pub struct TraceBuilder {
     partition_epoch: i32,
     isr: Vec<i32>,
     waited_us: u64,
-    registration: Option<PartitionFact>,
-    held: HeldLogs,
+    registration: Option<PartitionSnapshot>,
+    final_logs: FinalLogs,
 }
 
 impl TraceBuilder {
@@ -266,7 +266,7 @@ impl TraceBuilder {
 
     pub fn with(config: CheckerConfig) -> TraceBuilder {
         let checker = Checker::new(config);
-        let (isr, registration, held) = (Vec::new(), None, HeldLogs::new());
+        let (isr, registration, final_logs) = (Vec::new(), None, FinalLogs::new());
         TraceBuilder {
             checker,
             event: 0,
@@ -275,7 +275,7 @@ impl TraceBuilder {
             isr,
             waited_us: 0,
             registration,
-            held,
+            final_logs,
         }
     }
 
@@ -284,7 +284,7 @@ impl TraceBuilder {
     pub fn started(config: CheckerConfig) -> TraceBuilder {
         let mut trace = TraceBuilder::with(config);
         for host in 0..=CONSUMER {
-            trace.world(host, WorldFact::Started { incarnation: 0 });
+            trace.world(host, WorldEvent::Started { incarnation: 0 });
         }
         trace.node(CONTROLLER, Observation::ControllerActive { epoch: 1, active: true });
         for broker in 0..3 {
@@ -301,20 +301,20 @@ impl TraceBuilder {
     /// Returns [`TraceBuilder::started`] with a producer that partitions by key and a planned fault for
     /// [`TraceBuilder::grow`].
     pub fn keyed(mut config: CheckerConfig) -> TraceBuilder {
-        config.growths.insert("grow".to_owned(), "orders".to_owned());
+        config.partition_additions.insert("grow".to_owned(), "orders".to_owned());
         TraceBuilder::started(config.with_producer(|one| one.partitions_by_key = true))
     }
 
     /// Adds a second partition to `orders` at an operator's request.
     pub fn grow(&mut self) -> &mut TraceBuilder {
-        self.operate("grow").add_partition()
+        self.fire_admin_fault("grow").add_partition()
     }
 
     /// Makes the controller create `orders/1`.
     pub fn add_partition(&mut self) -> &mut TraceBuilder {
         let state = self.registration();
         let log = LogId { partition: TopicPartition::new("orders", 1), ..log() };
-        self.meta(MetadataFact::PartitionChanged { log, election: Election::Clean, state })
+        self.commit_metadata(MetadataEvent::PartitionChanged { log, election: Election::Clean, state })
     }
 
     pub fn model(&self) -> &crate::Model {
@@ -322,7 +322,7 @@ impl TraceBuilder {
     }
 
     /// Returns the last committed state of `orders/0`.
-    pub fn registration(&self) -> PartitionFact {
+    pub fn registration(&self) -> PartitionSnapshot {
         self.registration.clone().expect("elect a leader first")
     }
 
@@ -338,41 +338,41 @@ impl TraceBuilder {
 
     /// Gives the next event the same time as the previous one. Requires an earlier wait of at least a
     /// millisecond.
-    pub fn at_once(&mut self) -> &mut TraceBuilder {
+    pub fn at_same_time(&mut self) -> &mut TraceBuilder {
         self.waited_us -= 1_000;
         self
     }
 
-    pub fn fact(&mut self, host: Option<u32>, fact: Fact) -> &mut TraceBuilder {
+    pub fn event(&mut self, host: Option<u32>, data: EventData) -> &mut TraceBuilder {
         self.event += 1;
-        let event = TraceEvent { event: self.event, at: self.at(), host: host.map(HostId), fact };
+        let event = TraceEvent { event: self.event, at: self.at(), host: host.map(HostId), data };
         self.checker.observe(&event);
         self
     }
 
     pub fn node(&mut self, host: u32, observation: Observation) -> &mut TraceBuilder {
-        self.fact(Some(host), Fact::Node(observation))
+        self.event(Some(host), EventData::Node(observation))
     }
 
     pub fn client(&mut self, host: u32, event: HistoryEvent) -> &mut TraceBuilder {
-        self.fact(Some(host), Fact::Client(event))
+        self.event(Some(host), EventData::Client(event))
     }
 
-    pub fn world(&mut self, host: u32, fact: WorldFact) -> &mut TraceBuilder {
-        self.fact(Some(host), Fact::World(fact))
+    pub fn world(&mut self, host: u32, data: WorldEvent) -> &mut TraceBuilder {
+        self.event(Some(host), EventData::World(data))
     }
 
-    pub fn meta(&mut self, fact: MetadataFact) -> &mut TraceBuilder {
+    pub fn commit_metadata(&mut self, data: MetadataEvent) -> &mut TraceBuilder {
         self.metadata += 1;
         let offset = self.metadata;
-        self.node(CONTROLLER, Observation::MetadataCommitted { offset, fact })
+        self.node(CONTROLLER, Observation::MetadataCommitted { offset, record: data })
     }
 
     pub fn register(&mut self, broker: u32) -> &mut TraceBuilder {
         let node = NodeId(broker as i32);
         let broker_epoch = self.metadata;
-        self.meta(MetadataFact::BrokerRegistered { broker: node, broker_epoch });
-        self.meta(MetadataFact::BrokerUnfenced { broker: node })
+        self.commit_metadata(MetadataEvent::BrokerRegistered { broker: node, broker_epoch });
+        self.commit_metadata(MetadataEvent::BrokerUnfenced { broker: node })
     }
 
     pub fn elect(&mut self, leader: Option<i32>, epoch: i32, isr: &[i32]) -> &mut TraceBuilder {
@@ -389,7 +389,7 @@ impl TraceBuilder {
     ) -> &mut TraceBuilder {
         self.partition_epoch += 1;
         self.isr = isr.to_vec();
-        let state = PartitionFact {
+        let state = PartitionSnapshot {
             leader: leader.map(NodeId),
             leader_epoch: epoch,
             partition_epoch: self.partition_epoch,
@@ -403,23 +403,32 @@ impl TraceBuilder {
             is_recovering: false,
         };
         self.registration = Some(state.clone());
-        self.meta(MetadataFact::PartitionChanged { log: log(), election, state })
+        self.commit_metadata(MetadataEvent::PartitionChanged { log: log(), election, state })
     }
 
     /// Commits a change to the partition's registration without an election.
-    pub fn register_partition(&mut self, change: impl FnOnce(&mut PartitionFact)) -> &mut TraceBuilder {
+    pub fn register_partition(&mut self, change: impl FnOnce(&mut PartitionSnapshot)) -> &mut TraceBuilder {
         let mut state = self.registration();
         self.partition_epoch += 1;
         state.partition_epoch = self.partition_epoch;
         change(&mut state);
         self.registration = Some(state.clone());
-        self.meta(MetadataFact::PartitionChanged { log: log(), election: Election::None, state })
+        self.commit_metadata(MetadataEvent::PartitionChanged { log: log(), election: Election::None, state })
     }
 
     /// Fires the operator fault with this id.
-    pub fn operate(&mut self, id: &str) -> &mut TraceBuilder {
-        let (id, kind, what) = (id.to_owned(), "admin".to_owned(), format!("request {id}"));
-        self.fact(None, Fact::World(WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() }))
+    pub fn fire_admin_fault(&mut self, id: &str) -> &mut TraceBuilder {
+        let (id, kind, description) = (id.to_owned(), "admin".to_owned(), format!("request {id}"));
+        self.event(
+            None,
+            EventData::World(WorldEvent::FaultFired {
+                id,
+                n: 1,
+                kind,
+                what: description,
+                targets: Vec::new(),
+            }),
+        )
     }
 
     /// Advances the log start offset of a replica.
@@ -445,13 +454,13 @@ impl TraceBuilder {
 
     /// Makes a client exit with this error.
     pub fn halt(&mut self, host: u32, error: &str) -> &mut TraceBuilder {
-        self.world(host, WorldFact::Stopped { kind: StopKind::Halt { reason: error.to_owned() } })
+        self.world(host, WorldEvent::Stopped { kind: StopKind::Halt { reason: error.to_owned() } })
     }
 
     /// Deletes the topic of [`log`].
     pub fn delete_topic(&mut self) -> &mut TraceBuilder {
         let log = log();
-        self.meta(MetadataFact::TopicDeleted {
+        self.commit_metadata(MetadataEvent::TopicDeleted {
             topic: log.partition.topic.to_string(),
             topic_id: log.topic_id,
         })
@@ -460,10 +469,14 @@ impl TraceBuilder {
     /// Creates a topic with one partition, in which broker 0 commits `records` records.
     pub fn create(&mut self, topic: &str, topic_id: TopicId, records: i64) -> &mut TraceBuilder {
         let before = self.registration();
-        let state = PartitionFact { leader_epoch: 0, ..before };
+        let state = PartitionSnapshot { leader_epoch: 0, ..before };
         let log = LogId { partition: TopicPartition::new(topic, 0), topic_id };
-        self.meta(MetadataFact::TopicCreated { topic: topic.to_owned(), topic_id });
-        self.meta(MetadataFact::PartitionChanged { log: log.clone(), election: Election::Clean, state });
+        self.commit_metadata(MetadataEvent::TopicCreated { topic: topic.to_owned(), topic_id });
+        self.commit_metadata(MetadataEvent::PartitionChanged {
+            log: log.clone(),
+            election: Election::Clean,
+            state,
+        });
         let (role, batch) = (AppendRole::Leader(0), batch(0, records, 0, 9));
         self.node(0, Observation::Appended { log: log.clone(), role, batch });
         let isr = nodes(&[0]);
@@ -473,7 +486,7 @@ impl TraceBuilder {
     }
 
     pub fn feature(&mut self, name: &str, level: i16) -> &mut TraceBuilder {
-        self.meta(MetadataFact::FeatureChanged { name: name.to_owned(), level })
+        self.commit_metadata(MetadataEvent::FeatureChanged { name: name.to_owned(), level })
     }
 
     pub fn isr_committed(&mut self, host: u32, leader_epoch: i32, isr: &[i32]) -> &mut TraceBuilder {
@@ -481,7 +494,7 @@ impl TraceBuilder {
         self.node(host, Observation::IsrCommitted { log: log(), leader_epoch, partition_epoch, isr })
     }
 
-    pub fn quorum_append(&mut self, host: u32, role: AppendRole, batch: BatchFact) -> &mut TraceBuilder {
+    pub fn quorum_append(&mut self, host: u32, role: AppendRole, batch: BatchSummary) -> &mut TraceBuilder {
         self.node(host, Observation::Appended { log: LogId::metadata(), role, batch })
     }
 
@@ -515,12 +528,12 @@ impl TraceBuilder {
         self.node(host, Observation::BecameLeader { log: log(), leader_epoch, partition_epoch, epoch_start })
     }
 
-    pub fn append(&mut self, host: u32, role: AppendRole, batch: BatchFact) -> &mut TraceBuilder {
+    pub fn append(&mut self, host: u32, role: AppendRole, batch: BatchSummary) -> &mut TraceBuilder {
         self.node(host, Observation::Appended { log: log(), role, batch })
     }
 
     /// Appends a batch on the leader and then on these followers.
-    pub fn write(&mut self, leader: u32, followers: &[u32], batch: BatchFact) -> &mut TraceBuilder {
+    pub fn write(&mut self, leader: u32, followers: &[u32], batch: BatchSummary) -> &mut TraceBuilder {
         self.append(leader, AppendRole::Leader(batch.leader_epoch), batch);
         for follower in followers {
             self.append(*follower, AppendRole::Follower, batch);
@@ -531,7 +544,7 @@ impl TraceBuilder {
     /// Appends a transactional record at `base`, and then its transaction marker, on broker 0 and its
     /// followers.
     pub fn transaction(&mut self, base: Offset, is_aborted: bool) -> &mut TraceBuilder {
-        let written = |base: Offset, is_control| BatchFact {
+        let written = |base: Offset, is_control| BatchSummary {
             producer_id: 9,
             is_control,
             ..batch(base, 1, 0, base as u32 + 100)
@@ -564,25 +577,25 @@ impl TraceBuilder {
         self.node(host, observation)
     }
 
-    pub fn cut(&mut self, host: u32, from: Offset, to: Offset) -> &mut TraceBuilder {
+    pub fn truncate(&mut self, host: u32, from: Offset, to: Offset) -> &mut TraceBuilder {
         let reason = TruncationReason::DivergingEpoch;
         self.node(host, Observation::Truncated { log: log(), from, to, reason })
     }
 
     pub fn crash(&mut self, host: u32, mode: CrashMode) -> &mut TraceBuilder {
-        let fired = WorldFact::FaultFired {
+        let fired = WorldEvent::FaultFired {
             id: format!("crash-{host}"),
             n: 1,
             kind: "crash".to_owned(),
             what: format!("{mode:?} crash"),
             targets: vec![HostId(host)],
         };
-        self.fact(None, Fact::World(fired));
-        self.world(host, WorldFact::Stopped { kind: StopKind::Crash(mode) })
+        self.event(None, EventData::World(fired));
+        self.world(host, WorldEvent::Stopped { kind: StopKind::Crash(mode) })
     }
 
-    pub fn open(&mut self, host: u32, incarnation: u32, batches: &[BatchFact]) -> &mut TraceBuilder {
-        self.world(host, WorldFact::Started { incarnation });
+    pub fn open(&mut self, host: u32, incarnation: u32, batches: &[BatchSummary]) -> &mut TraceBuilder {
+        self.world(host, WorldEvent::Started { incarnation });
         let log_end = batches.last().map_or(0, |batch| batch.last_offset + 1);
         let batches = batches.to_vec();
         self.node(
@@ -624,9 +637,9 @@ impl TraceBuilder {
         self.client(CONSUMER, HistoryEvent::Polled { partition: partition(), records })
     }
 
-    /// Makes the application of [`copying`] poll these offsets of `orders` and derive output records,
+    /// Makes the application of [`transform_config`] poll these offsets of `orders` and derive output records,
     /// numbered from `first` on.
-    pub fn copy_input(&mut self, offsets: std::ops::Range<Offset>, first: u64) -> &mut TraceBuilder {
+    pub fn transform_input(&mut self, offsets: std::ops::Range<Offset>, first: u64) -> &mut TraceBuilder {
         let input = |offset: Offset| (offset, Value::new(0, offset as u64));
         let records = offsets.clone().map(input).collect();
         self.client(PRODUCER, HistoryEvent::Polled { partition: partition(), records });
@@ -637,24 +650,29 @@ impl TraceBuilder {
         self
     }
 
-    /// Makes broker 0 accept an offset commit from the application of [`copying`].
+    /// Makes broker 0 accept an offset commit from the application of [`transform_config`].
     pub fn commit_input(&mut self, offset: Offset) -> &mut TraceBuilder {
         let (group, partition, member) = ("copy".into(), partition(), "a".into());
         self.node(0, Observation::OffsetCommitAccepted { group, partition, offset, member, generation: 1 })
     }
 
     /// Delivers records of `copies` to the consumer.
-    pub fn poll_copies(&mut self, base: Offset, values: Vec<Value>) -> &mut TraceBuilder {
+    pub fn poll_output(&mut self, base: Offset, values: Vec<Value>) -> &mut TraceBuilder {
         let records = values.into_iter().enumerate().map(|(i, value)| (base + i as i64, value)).collect();
         let partition = TopicPartition::new("copies", 0);
         self.client(CONSUMER, HistoryEvent::Polled { partition, records })
     }
 
     /// Adds these records, all with this key, to the final contents of a partition of `orders`.
-    pub fn hold(&mut self, partition: i32, key: Option<u32>, values: Vec<Value>) -> &mut TraceBuilder {
-        let log = self.held.entry(TopicPartition::new("orders", partition)).or_default();
+    pub fn add_final_records(
+        &mut self,
+        partition: i32,
+        key: Option<u32>,
+        values: Vec<Value>,
+    ) -> &mut TraceBuilder {
+        let log = self.final_logs.entry(TopicPartition::new("orders", partition)).or_default();
         let from = log.len() as Offset;
-        log.extend((from..).zip(values).map(|(offset, value)| HeldRecord { offset, value, key }));
+        log.extend((from..).zip(values).map(|(offset, value)| FinalRecord { offset, value, key }));
         self
     }
 
@@ -667,7 +685,7 @@ impl TraceBuilder {
             is_unsettled_by_cause: false,
             is_drained: true,
             reason: "ended".to_owned(),
-            logs: Arc::new(self.held.clone()),
+            logs: Arc::new(self.final_logs.clone()),
             contents: Arc::default(),
         }
     }
@@ -688,8 +706,8 @@ impl TraceBuilder {
     }
 
     pub fn verdict_at(self, end: &EndOfRun, check: &str) -> Finding {
-        let found = self.checker.finish(end).findings.into_iter().find(|found| found.check == check);
-        found.unwrap_or_else(|| panic!("no check {check}"))
+        let finding = self.checker.finish(end).findings.into_iter().find(|finding| finding.check == check);
+        finding.unwrap_or_else(|| panic!("no check {check}"))
     }
 
     /// Returns the finding of one check if the settle phase begins now and the run ends `ms` milliseconds

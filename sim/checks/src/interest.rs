@@ -3,7 +3,7 @@
 
 use broker::trace::{AppendRole, Observation};
 use engine::history::HistoryEvent;
-use engine::trace::{Fact, WorldFact};
+use engine::trace::{EventData, WorldEvent};
 
 /// A set of event kinds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -98,19 +98,19 @@ impl Interest {
     }
 
     /// Returns the number of this event's kind.
-    pub fn number(fact: &Fact) -> usize {
-        Interest::of(fact).first()
+    pub fn number(data: &EventData) -> usize {
+        Interest::of(data).first()
     }
 
-    fn of(fact: &Fact) -> Interest {
-        match fact {
-            Fact::Node(observation) => Interest::of_node(observation),
-            Fact::Client(event) => Interest::of_client(event),
-            Fact::World(fact) => match fact {
-                WorldFact::Started { .. } => Interest::STARTED,
-                WorldFact::Stopped { .. } => Interest::STOPPED,
-                WorldFact::Paused | WorldFact::Resumed => Interest::PAUSED,
-                WorldFact::FaultFired { .. } | WorldFact::FaultHealed { .. } => Interest::FAULT,
+    fn of(data: &EventData) -> Interest {
+        match data {
+            EventData::Node(observation) => Interest::of_node(observation),
+            EventData::Client(event) => Interest::of_client(event),
+            EventData::World(data) => match data {
+                WorldEvent::Started { .. } => Interest::STARTED,
+                WorldEvent::Stopped { .. } => Interest::STOPPED,
+                WorldEvent::Paused | WorldEvent::Resumed => Interest::PAUSED,
+                WorldEvent::FaultFired { .. } | WorldEvent::FaultHealed { .. } => Interest::FAULT,
                 _ => Interest::OTHER_WORLD,
             },
         }
@@ -194,8 +194,8 @@ mod tests {
 
     #[test]
     fn every_event_kind_has_a_unique_number() {
-        let resumed = Fact::World(WorldFact::Resumed);
-        assert_eq!(Interest::number(&resumed), Interest::number(&Fact::World(WorldFact::Paused)));
+        let resumed = EventData::World(WorldEvent::Resumed);
+        assert_eq!(Interest::number(&resumed), Interest::number(&EventData::World(WorldEvent::Paused)));
         let both = Interest::PAUSED.and(Interest::FLUSHED);
         assert_eq!(Vec::from_iter(both.numbers()), [5, Interest::number(&resumed)]);
         assert!(Interest::ALL.numbers().eq(0..Interest::KINDS));

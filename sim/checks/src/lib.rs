@@ -39,7 +39,7 @@
 //! | `ranges.rs` | sets of offsets, stored as ranges |
 //! | `measure/` | [`Measurements`]: failovers, ISR changes, availability, groups; [`Coverage`]: counters for `reach` |
 //! | `witness/` | [`explain`]: selects the few events that are needed to understand a finding |
-//! | `table.rs` | a map from offsets to records, at eight bytes per entry |
+//! | `dense_map.rs` | a map from offsets to records, at eight bytes per entry |
 //! | `fixture.rs` | `TraceBuilder`: hand-written traces for tests |
 //! | `architecture.rs` | tests of the dependencies between these modules |
 //!
@@ -51,7 +51,7 @@
 //! ```
 //! use broker::trace::Observation::Truncated;
 //! use checks::{Check, Findings, Interest, Model, Step, Violation};
-//! use engine::trace::{Fact, TraceEvent};
+//! use engine::trace::{EventData, TraceEvent};
 //!
 //! struct TruncationShortens;
 //!
@@ -61,7 +61,7 @@
 //!     }
 //!
 //!     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-//!         let Fact::Node(Truncated { log, from, to, .. }) = &event.fact else { return };
+//!         let EventData::Node(Truncated { log, from, to, .. }) = &event.data else { return };
 //!         found.compared(1);
 //!         if to > from {
 //!             let summary = format!("{log} is truncated to offset {to}, expected at most {from}");
@@ -82,6 +82,7 @@ mod causes;
 mod checker;
 mod config;
 mod consumer;
+mod dense_map;
 mod findings;
 #[cfg(test)]
 mod fixture;
@@ -99,26 +100,25 @@ mod quorum;
 mod quota;
 mod ranges;
 mod stream;
-mod table;
 mod tolerated;
 mod transaction;
 mod witness;
 
-pub use catalogue::{CHECKS, CheckKind, CheckRow};
+pub use catalogue::{CHECKS, CheckDefinition, CheckKind};
 pub use causes::{CAUSES, CauseRow};
 pub use checker::{Check, CheckResults, Checker};
 pub use config::{
-    CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, HeldLogs, HeldRecord, NotIdempotent,
+    CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, FinalLogs, FinalRecord, GroupSpec, NotIdempotent,
     PlannedSettings, ProducerSpec, RecordsDeletion, SendLimits, TopicSpec,
 };
 pub use findings::{Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 pub use interest::Interest;
 pub use measure::{Coverage, Measurements};
-pub use model::{EvidenceStep, Model, QuorumState, Responsible, Step, StepFacts, TopicDeletion};
+pub use model::{ContributingEvent, EvidenceStep, Model, QuorumState, Step, StepState, TopicDeletion};
 pub use reports::model::CheckResult;
 pub use scenarios::model::Level;
-pub use stream::{Contents, StreamFacts};
-pub use witness::{ExplainQuery, Explanation, Kind, evidence, explain, record_name};
+pub use stream::{StreamContents, StreamSpec};
+pub use witness::{EvidenceKind, ExplainQuery, Explanation, evidence, explain, record_name};
 
 #[cfg(test)]
 mod tests {

@@ -6,9 +6,9 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, Offset};
-use broker::trace::{MetadataFact, Observation, PartitionFact, QuorumRole, TruncationReason};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TruncationReason};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -22,13 +22,13 @@ pub struct SnapshotAtLogStart {
 }
 
 impl SnapshotAtLogStart {
-    fn begins(&self, key: (HostId, u32), start: Offset) -> Option<String> {
+    fn check_log_start(&self, key: (HostId, u32), start: Offset) -> Option<String> {
         let has_one = start == 0 || self.ends.get(&key).is_some_and(|ends| ends.contains(&start));
         (!has_one).then(|| format!("the metadata log starts at offset {start}, but no snapshot ends there"))
     }
 
     fn written(&mut self, host: HostId, offset: Offset, epoch: LeaderEpoch, model: &Model) -> Option<String> {
-        self.ends.entry((host, model.disk(host))).or_default().insert(offset);
+        self.ends.entry((host, model.disk_generation(host))).or_default().insert(offset);
         let (_, log) = model.metadata_log()?;
         let committed = log.committed.end();
         if offset > committed {
@@ -47,10 +47,10 @@ impl Check for SnapshotAtLogStart {
         Interest::SNAPSHOT.and(Interest::LOG_START).and(Interest::LOG_OPENED).and(Interest::TRUNCATED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
-        let key = (host, model.disk(host));
-        let wrong = match observation {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        let key = (host, model.disk_generation(host));
+        let problem = match observation {
             Observation::SnapshotWritten { offset, epoch, .. } => self.written(host, *offset, *epoch, model),
             Observation::SnapshotLoaded { offset, .. } => {
                 self.ends.entry(key).or_default().insert(*offset);
@@ -67,17 +67,19 @@ impl Check for SnapshotAtLogStart {
                 self.ends.entry(key).or_default().insert(*to);
                 return;
             }
-            Observation::LogStartAdvanced { log, to, .. } if log.is_metadata() => self.begins(key, *to),
+            Observation::LogStartAdvanced { log, to, .. } if log.is_metadata() => {
+                self.check_log_start(key, *to)
+            }
             Observation::LogOpened { log, log_start, .. } if log.is_metadata() && *log_start > 0 => {
-                self.begins(key, *log_start)
+                self.check_log_start(key, *log_start)
             }
             _ => return,
         };
-        found.compared(1);
-        if let Some(what) = wrong {
-            let summary = format!("{}: {what}", model.name(host));
+        findings.count_comparison(1);
+        if let Some(description) = problem {
+            let summary = format!("{}: {description}", model.name(host));
             let log = model.metadata_log().map(|(log, _)| log);
-            found.violation(Violation::seen_at(event, model, log, summary));
+            findings.violation(Violation::detected_at(event, model, log, summary));
         }
     }
 }
@@ -87,7 +89,7 @@ impl Check for SnapshotAtLogStart {
 /// Q-17, VK `MetadataLogMatching`.
 #[derive(Debug, Default)]
 pub struct MetadataLogMatching {
-    facts: VecMap<Offset, (HostId, MetadataFact)>,
+    records: VecMap<Offset, (HostId, MetadataEvent)>,
     applied: VecMap<Offset, (HostId, u64)>,
     snapshots: VecMap<Offset, (HostId, u64)>,
     /// The hosts that were already reported. Each is reported once, because a node that diverges stays
@@ -95,35 +97,35 @@ pub struct MetadataLogMatching {
     reported: VecSet<HostId>,
 }
 
-/// Compares `said` with the first value reported for `offset`. Returns `None` if this is the first,
+/// Compares `reported` with the first value reported for `offset`. Returns `None` if this is the first,
 /// `Some(None)` if they agree, and otherwise the host that reported the different value.
-fn differs<T: Clone>(
+fn compare_with_first<T: Clone>(
     known: &mut VecMap<Offset, (HostId, T)>,
     offset: Offset,
     host: HostId,
-    said: &T,
+    reported: &T,
     is_same: fn(&T, &T) -> bool,
 ) -> Option<Option<HostId>> {
     match known.get(&offset) {
         None => {
-            known.insert(offset, (host, said.clone()));
+            known.insert(offset, (host, reported.clone()));
             None
         }
-        Some((other, known)) => Some((!is_same(known, said)).then_some(*other)),
+        Some((other, known)) => Some((!is_same(known, reported)).then_some(*other)),
     }
 }
 
 /// Returns whether two events describe the same metadata record. Ignores `min.insync.replicas`, which comes
 /// from the reporting node's configuration and not from the record.
-fn is_same_record(one: &MetadataFact, other: &MetadataFact) -> bool {
-    use MetadataFact::PartitionChanged;
+fn is_same_record(one: &MetadataEvent, other: &MetadataEvent) -> bool {
+    use MetadataEvent::PartitionChanged;
     match (one, other) {
         _ if one == other => true,
         (
             PartitionChanged { log, election, state },
             PartitionChanged { log: other_log, election: other_election, state: other_state },
         ) => {
-            let state = PartitionFact { min_isr: other_state.min_isr, ..state.clone() };
+            let state = PartitionSnapshot { min_isr: other_state.min_isr, ..state.clone() };
             (log, election, &state) == (other_log, other_election, other_state)
         }
         _ => false,
@@ -135,32 +137,36 @@ impl Check for MetadataLogMatching {
         Interest::METADATA.and(Interest::METADATA_APPLIED).and(Interest::SNAPSHOT)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
-        let (offset, compared, what) = match observation {
-            Observation::MetadataCommitted { offset, fact } => {
-                (*offset, differs(&mut self.facts, *offset, host, fact, is_same_record), "the record at")
-            }
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        let (offset, compared, description) = match observation {
+            Observation::MetadataCommitted { offset, record: data } => (
+                *offset,
+                compare_with_first(&mut self.records, *offset, host, data, is_same_record),
+                "the record at",
+            ),
             Observation::MetadataApplied { offset, digest } => (
                 *offset,
-                differs(&mut self.applied, *offset, host, digest, u64::eq),
+                compare_with_first(&mut self.applied, *offset, host, digest, u64::eq),
                 "the applied metadata below",
             ),
             Observation::SnapshotWritten { offset, digest, .. }
-            | Observation::SnapshotLoaded { offset, digest, .. } => {
-                (*offset, differs(&mut self.snapshots, *offset, host, digest, u64::eq), "the snapshot below")
-            }
+            | Observation::SnapshotLoaded { offset, digest, .. } => (
+                *offset,
+                compare_with_first(&mut self.snapshots, *offset, host, digest, u64::eq),
+                "the snapshot below",
+            ),
             _ => return,
         };
-        found.examined += 1;
+        findings.examined += 1;
         let Some(other) = compared else { return };
-        found.evaluations += 1;
+        findings.evaluations += 1;
         let Some(other) = other.filter(|_| self.reported.insert(host)) else { return };
         let (name, other) = (model.name(host), model.name(other));
         let summary =
-            format!("{name}: {what} offset {offset} of the metadata log differs from that of {other}");
+            format!("{name}: {description} offset {offset} of the metadata log differs from that of {other}");
         let log = model.metadata_log().map(|(log, _)| log);
-        found.violation(Violation::seen_at(event, model, log, summary));
+        findings.violation(Violation::detected_at(event, model, log, summary));
     }
 }
 
@@ -184,10 +190,10 @@ mod tests {
             Observation::LogStartAdvanced { log: LogId::metadata(), from: 0, to }
         }
 
-        fn outcome(facts: &[Observation]) -> CheckResult {
+        fn outcome(records: &[Observation]) -> CheckResult {
             let mut trace = committed_quorum();
-            facts.iter().for_each(|fact| {
-                trace.node(0, fact.clone());
+            records.iter().for_each(|data| {
+                trace.node(0, data.clone());
             });
             trace.outcome("snapshot-at-log-start")
         }
@@ -232,17 +238,17 @@ mod tests {
     mod log_matching {
         use super::*;
 
-        fn outcome(facts: &[(u32, Observation)]) -> CheckResult {
+        fn outcome(records: &[(u32, Observation)]) -> CheckResult {
             let mut trace = TraceBuilder::with(quorum());
-            facts.iter().for_each(|(host, fact)| {
-                trace.node(*host, fact.clone());
+            records.iter().for_each(|(host, data)| {
+                trace.node(*host, data.clone());
             });
             trace.outcome("metadata-log-matching")
         }
 
         fn fenced(broker: i32) -> Observation {
-            let fact = MetadataFact::BrokerFenced { broker: NodeId(broker) };
-            Observation::MetadataCommitted { offset: 4, fact }
+            let data = MetadataEvent::BrokerFenced { broker: NodeId(broker) };
+            Observation::MetadataCommitted { offset: 4, record: data }
         }
 
         fn applied(digest: u64) -> Observation {
@@ -255,7 +261,7 @@ mod tests {
 
         #[test]
         fn nodes_that_agree_are_accepted() {
-            let said = [
+            let reported = [
                 (0, fenced(1)),
                 (1, fenced(1)),
                 (0, applied(7)),
@@ -263,9 +269,9 @@ mod tests {
                 (0, loaded(9)),
                 (1, loaded(9)),
             ];
-            assert_eq!(outcome(&said), CheckResult::Held);
+            assert_eq!(outcome(&reported), CheckResult::Held);
             assert_eq!(
-                outcome(&said[..1]),
+                outcome(&reported[..1]),
                 CheckResult::Vacuous,
                 "a single node has nothing to be compared with"
             );
@@ -274,7 +280,7 @@ mod tests {
         /// Returns a partition change with this ISR, as reported by a node that is configured with this
         /// `min.insync.replicas`.
         fn partition(isr: &[i32], min_isr: i32) -> Observation {
-            let state = PartitionFact {
+            let state = PartitionSnapshot {
                 leader: Some(NodeId(0)),
                 leader_epoch: 1,
                 partition_epoch: 1,
@@ -287,14 +293,14 @@ mod tests {
                 removing: vec![],
                 is_recovering: false,
             };
-            let fact = MetadataFact::PartitionChanged { log: log(), election: Election::None, state };
-            Observation::MetadataCommitted { offset: 4, fact }
+            let data = MetadataEvent::PartitionChanged { log: log(), election: Election::None, state };
+            Observation::MetadataCommitted { offset: 4, record: data }
         }
 
         #[test]
         fn different_min_isr_configs_are_accepted_but_different_records_are_not() {
-            let told = |isr: &[i32]| outcome(&[(0, partition(&[0, 1], 2)), (1, partition(isr, 1))]);
-            assert_eq!((told(&[0, 1]), told(&[0])), (CheckResult::Held, CheckResult::Violated));
+            let reported = |isr: &[i32]| outcome(&[(0, partition(&[0, 1], 2)), (1, partition(isr, 1))]);
+            assert_eq!((reported(&[0, 1]), reported(&[0])), (CheckResult::Held, CheckResult::Violated));
         }
 
         #[test]

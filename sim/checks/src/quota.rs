@@ -8,7 +8,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::history::Value;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 
@@ -72,7 +72,7 @@ impl ThrottlingLegal {
         };
         let (shortest, longest) = windows(config);
         let traffic = self.traffic.entry((broker, client_id.clone(), quota)).or_default();
-        traffic.expire(model.now(), longest.saturating_add(config.clocks_lose));
+        traffic.expire(model.now(), longest.saturating_add(config.max_clock_loss));
         let total = traffic.bytes + bytes;
         // A throttled Fetch returns no records and is not charged (KIP-219).
         if ms == 0 || quota != QuotaKey::ConsumerByteRate.name() {
@@ -94,7 +94,7 @@ fn bytes_sent(host: HostId, model: &Model) -> Option<u64> {
         model.fault_free_since(&[host]) == Some(Instant::ZERO) && model.config().settings.changes.is_empty();
     // Twice the size, for batches that are split and for responses.
     is_fault_free.then_some(
-        (newest.n() + 1).saturating_mul(2 * model.config().writer_of(newest)?.limits.largest_record),
+        (newest.n() + 1).saturating_mul(2 * model.config().producer_of(newest)?.limits.max_record_bytes),
     )
 }
 
@@ -119,16 +119,16 @@ impl Check for ThrottlingLegal {
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
         // Outside clients may set quotas that the plan does not know.
-        let Some(host) = event.host.filter(|_| !model.config().is_open) else { return };
-        let problem = match &event.fact {
-            Fact::Node(observation) => self.check_broker(host, observation, model),
+        let Some(host) = event.host.filter(|_| !model.config().has_external_clients) else { return };
+        let problem = match &event.data {
+            EventData::Node(observation) => self.check_broker(host, observation, model),
             _ if model.config().group_of(host).is_none() => check_client(host, model),
             _ => return,
         };
-        found.compared(1);
+        found.count_comparison(1);
         if let Some(problem) = problem.filter(|_| self.reported.insert(host)) {
             let summary = format!("{} {problem}", model.name(host));
-            found.violation(Violation::seen_at(event, model, None, summary));
+            found.violation(Violation::detected_at(event, model, None, summary));
         }
     }
 }

@@ -11,14 +11,14 @@ pub struct RangeSet {
 
 impl RangeSet {
     /// Adds one number. Returns `false` if it was a member already.
-    pub fn add(&mut self, number: i64) -> bool {
-        let is_new = !self.has(number);
-        self.fill(number, number + 1);
+    pub fn insert(&mut self, number: i64) -> bool {
+        let is_new = !self.contains(number);
+        self.insert_range(number, number + 1);
         is_new
     }
 
     /// Adds every number of `from..to`.
-    pub fn fill(&mut self, mut from: i64, mut to: i64) {
+    pub fn insert_range(&mut self, mut from: i64, mut to: i64) {
         if from >= to {
             return;
         }
@@ -35,14 +35,14 @@ impl RangeSet {
     }
 
     /// Adds the offsets of the records that one poll returned, which are in ascending order.
-    pub fn add_polled<T>(&mut self, records: &[(i64, T)]) {
+    pub fn insert_polled<T>(&mut self, records: &[(i64, T)]) {
         for run in records.chunk_by(|one, next| one.0 + 1 == next.0) {
-            self.fill(run[0].0, run[run.len() - 1].0 + 1);
+            self.insert_range(run[0].0, run[run.len() - 1].0 + 1);
         }
     }
 
     /// Returns whether the number is a member.
-    pub fn has(&self, number: i64) -> bool {
+    pub fn contains(&self, number: i64) -> bool {
         self.ranges.range(..=number).next_back().is_some_and(|(_, end)| number < *end)
     }
 
@@ -87,7 +87,7 @@ mod tests {
             let (mut delivered, mut all) = (RangeSet::default(), [false; 40]);
             for offset in offsets {
                 let is_new = !std::mem::replace(&mut all[offset as usize], true);
-                prop_assert_eq!(delivered.add(offset), is_new);
+                prop_assert_eq!(delivered.insert(offset), is_new);
             }
             let missing: Vec<i64> = delivered.gaps(from, 40).into_iter().flat_map(|(from, to)| from..to).collect();
             let wanted: Vec<i64> = (from..40).filter(|offset| !all[*offset as usize]).collect();

@@ -7,18 +7,18 @@ use broker::ids::TopicPartition;
 use engine::trace::TraceEvent;
 use reports::model::{Anomaly as Harm, CauseKind};
 
-use crate::anomaly::{Anomaly, Size};
-use crate::causes::{Explained, Taints};
+use crate::anomaly::{Anomaly, RecordCount};
+use crate::causes::{ExplainedPart, Taints};
 use crate::findings::inclusive;
-use crate::model::{EvidenceStep, Responsible};
+use crate::model::{ContributingEvent, EvidenceStep};
 use crate::{Findings, Model, PermittedLoss, Violation, WHOLE_TOPIC};
 
 /// Beyond this many entries, a permitted loss is added to one with the same reason in another partition.
-const LISTED: usize = 256;
+const MAX_LISTED_LOSSES: usize = 256;
 
 /// The anomalies of one check that causes have explained.
 #[derive(Debug, Default)]
-pub struct Tolerated {
+pub struct ExplainedAnomalies {
     /// The explained anomalies that harm an application.
     pub permitted: Vec<PermittedLoss>,
     /// How many records or observations were explained.
@@ -30,31 +30,39 @@ pub struct Tolerated {
     pub is_notable: bool,
 }
 
-impl Tolerated {
+impl ExplainedAnomalies {
     /// Classifies the anomalies that a check has reported at this event as explained or as violations.
     #[cold]
-    pub fn decide(&mut self, found: &mut Findings, event: &TraceEvent, model: &Model, taints: &Taints) {
-        for anomaly in std::mem::take(&mut found.anomalies) {
+    pub fn classify(&mut self, findings: &mut Findings, event: &TraceEvent, model: &Model, taints: &Taints) {
+        for anomaly in std::mem::take(&mut findings.anomalies) {
             let explanation = taints.explain(&anomaly, event.event);
-            match (anomaly.size, anomaly.log) {
-                (Size::Readable { is_read_committed }, Some(log)) => {
+            match (anomaly.record_count, anomaly.log) {
+                (RecordCount::Readable { is_read_committed }, Some(log)) => {
                     let count = |range: &Range<i64>| {
                         model.log(log).readable_between(range.start, range.end, is_read_committed)
                     };
                     for part in explanation.parts.iter().filter(|part| count(&part.range) > 0) {
                         self.add(&anomaly, part, (count(&part.range), Some(&part.range)), event, model);
                     }
-                    for range in explanation.rest.iter().filter(|range| count(range) > 0) {
-                        found.violations_of(count(range), violation(&anomaly, Some(range), event, model));
+                    for range in explanation.unexplained.iter().filter(|range| count(range) > 0) {
+                        findings.violation_with_count(
+                            count(range),
+                            violation(&anomaly, Some(range), event, model),
+                        );
                     }
                 }
                 (size, _) => {
-                    let (count, offsets) =
-                        (if let Size::Count(count) = size { count } else { 1 }, anomaly.offsets.as_ref());
-                    match explanation.parts.first().filter(|_| explanation.rest.is_empty()) {
+                    let (count, offsets) = (
+                        if let RecordCount::Fixed(count) = size { count } else { 1 },
+                        anomaly.offsets.as_ref(),
+                    );
+                    match explanation.parts.first().filter(|_| explanation.unexplained.is_empty()) {
                         Some(part) => self.add(&anomaly, part, (count, offsets), event, model),
-                        None if found.violations.len() >= Findings::KEPT => found.count += count,
-                        None => found.violations_of(count.max(1), violation(&anomaly, offsets, event, model)),
+                        None if findings.violations.len() >= Findings::MAX_VIOLATIONS => {
+                            findings.count += count
+                        }
+                        None => findings
+                            .violation_with_count(count.max(1), violation(&anomaly, offsets, event, model)),
                     }
                 }
             }
@@ -64,7 +72,7 @@ impl Tolerated {
     fn add(
         &mut self,
         anomaly: &Anomaly,
-        part: &Explained<'_>,
+        part: &ExplainedPart<'_>,
         (records, offsets): (u64, Option<&Range<i64>>),
         event: &TraceEvent,
         model: &Model,
@@ -75,18 +83,18 @@ impl Tolerated {
         self.is_notable |= !anomaly.kind.is_routine();
         let Some(harm) = part.harm else { return };
         let text = part.taint.text();
-        let mut responsible: Vec<Responsible> =
+        let mut responsible: Vec<ContributingEvent> =
             part.taint.responsible.iter().chain(&anomaly.evidence).cloned().collect();
         if responsible.is_empty() && harm == Harm::Lost {
-            responsible.push(Responsible::event(event, text.reason.clone()));
+            responsible.push(ContributingEvent::event(event, text.reason.clone()));
         }
         sort_by_key(&mut responsible, |one| one.event);
         let of_log = || anomaly.log.map(|log| model.log(log).id.partition.clone());
-        self.list(PermittedLoss {
+        self.merge_loss(PermittedLoss {
             anomaly: harm,
             cause,
             partition: anomaly
-                .place
+                .reported_partition
                 .clone()
                 .or_else(of_log)
                 .unwrap_or_else(|| TopicPartition::new("", WHOLE_TOPIC)),
@@ -101,22 +109,23 @@ impl Tolerated {
     }
 
     /// Adds a loss to the entry that it continues, or as a new one. No kind of harm, reason or record is ever dropped.
-    fn list(&mut self, loss: PermittedLoss) {
-        let is_full = self.permitted.len() >= LISTED;
-        let is_alike = |known: &PermittedLoss| {
+    fn merge_loss(&mut self, loss: PermittedLoss) {
+        let is_full = self.permitted.len() >= MAX_LISTED_LOSSES;
+        let has_same_reason = |known: &PermittedLoss| {
             (known.anomaly, known.cause, &known.reason) == (loss.anomaly, loss.cause, &loss.reason)
         };
-        let is_here = |known: &PermittedLoss| is_alike(known) && known.partition == loss.partition;
-        let in_full = self.permitted.len() < Findings::KEPT;
-        let same = self
-            .permitted
-            .iter()
-            .rposition(|known| is_here(known) && (!in_full || known.responsible == loss.responsible));
+        let is_same_entry =
+            |known: &PermittedLoss| has_same_reason(known) && known.partition == loss.partition;
+        let keeps_details = self.permitted.len() < Findings::MAX_VIOLATIONS;
+        let same = self.permitted.iter().rposition(|known| {
+            is_same_entry(known) && (!keeps_details || known.responsible == loss.responsible)
+        });
         if let Some(known) = same.map(|index| &mut self.permitted[index]) {
             known.offsets = (known.offsets.0.min(loss.offsets.0), known.offsets.1.max(loss.offsets.1));
             known.records += loss.records;
             (known.event, known.at) = (loss.event, loss.at);
-        } else if let Some(known) = self.permitted.iter_mut().find(|known| is_full && is_alike(known)) {
+        } else if let Some(known) = self.permitted.iter_mut().find(|known| is_full && has_same_reason(known))
+        {
             known.records += loss.records;
         } else {
             self.permitted.push(loss);
@@ -135,10 +144,12 @@ fn violation(
         Some(part) => format!("{}; no cause explains offsets {}..{}", anomaly.summary, part.start, part.end),
         None => anomaly.summary.clone(),
     };
-    let mut violation = Violation::seen_at(event, model, anomaly.log, summary);
+    let mut violation = Violation::detected_at(event, model, anomaly.log, summary);
     violation.offsets = offsets.map(inclusive);
-    let evidence =
-        anomaly.evidence.iter().map(|one| EvidenceStep::new(one.event, one.at, None, one.what.clone()));
+    let evidence = anomaly
+        .evidence
+        .iter()
+        .map(|one| EvidenceStep::new(one.event, one.at, None, one.description.clone()));
     violation.steps.extend(evidence);
     sort_by_key(&mut violation.steps, |step| step.event);
     violation

@@ -40,21 +40,22 @@ fn text(is_edn: bool) -> String {
     let (mut text, mut positions, mut sent) = (String::new(), [0; CLIENTS], 0);
     for n in 0..TRANSACTIONS {
         let client = n % CLIENTS;
-        let mut news: Vec<_> = (std::mem::replace(&mut positions[client], sent)..sent).map(record).collect();
-        news.sort_unstable();
-        let polled = news.chunk_by(|a, b| a.0 == b.0).map(|records| {
+        let mut unread: Vec<_> =
+            (std::mem::replace(&mut positions[client], sent)..sent).map(record).collect();
+        unread.sort_unstable();
+        let polled = unread.chunk_by(|a, b| a.0 == b.0).map(|records| {
             let pairs: Vec<_> = records.iter().map(|(_, value)| format!("[{},{value}]", 2 * value)).collect();
             format!("\"{}\":[{}]", records[0].0, pairs.join(","))
         });
         let mut done = format!("[\"poll\",{{{}}}]", polled.collect::<Vec<_>>().join(","));
-        let mut asked = "[\"poll\"]".to_owned();
+        let mut invoked = "[\"poll\"]".to_owned();
         let count = if n + 1 == TRANSACTIONS { 0 } else { 1 + usize::from(n % 7 == 0) };
         for (key, value) in (sent..sent + count).map(record) {
-            asked += &format!(",[\"send\",{key},{value}]");
+            invoked += &format!(",[\"send\",{key},{value}]");
             done += &format!(",[\"send\",{key},[{},{value}]]", 2 * value);
         }
         sent += count;
-        for (i, ty, mops) in [(2 * n, "invoke", asked), (2 * n + 1, "ok", done)] {
+        for (i, ty, mops) in [(2 * n, "invoke", invoked), (2 * n + 1, "ok", done)] {
             let t = i * 1_000_000;
             text += &if is_edn {
                 let value = mops.replace([',', ':'], " ").replace("[\"", "[:").replace('"', "");

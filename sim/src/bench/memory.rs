@@ -3,12 +3,12 @@
 use std::process::Command;
 
 use super::BenchError;
-use super::figures::play;
+use super::benchmarks::run_plan;
 use super::history;
-use super::scenes::BENCH_SCENARIOS;
+use super::workloads::BENCH_SCENARIOS;
 
 /// Returns the peak memory, in bytes, of a child process that runs one seed of the named benchmark scenario.
-pub fn peak_of(name: &str) -> Result<u64, BenchError> {
+pub fn measure_peak_rss(name: &str) -> Result<u64, BenchError> {
     let failed = |what: String| BenchError::Memory(what);
     let program = std::env::current_exe().map_err(|error| failed(error.to_string()))?;
     let child = Command::new(program).args(["bench", "--one-run-of", name]).output();
@@ -19,9 +19,9 @@ pub fn peak_of(name: &str) -> Result<u64, BenchError> {
 
 /// Runs one seed of the named benchmark scenario and returns this process's peak memory in bytes. Called in
 /// the child process.
-pub fn one_run_of(name: &str) -> Result<u64, BenchError> {
-    match BENCH_SCENARIOS.iter().find(|scene| scene.name == name) {
-        Some(scene) => _ = play(&scene.plan(1)?),
+pub fn run_and_get_peak_rss(name: &str) -> Result<u64, BenchError> {
+    match BENCH_SCENARIOS.iter().find(|scenario| scenario.name == name) {
+        Some(scenario) => _ = run_plan(&scenario.plan(1)?),
         None if name == history::NAME => _ = history::cpu_ms(false)?,
         None => return Err(BenchError::Unknown(name.to_owned())),
     }

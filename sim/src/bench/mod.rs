@@ -3,7 +3,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `benchmarks.rs` | [`FIGURES`]: every benchmark with its definition, threshold and measurement |
+//! | `benchmarks.rs` | [`BENCHMARKS`]: every benchmark with its definition, threshold and measurement |
 //! | `workloads.rs` | the scenarios that are measured |
 //! | `storage.rs` | the log cleaner and log recovery, without a cluster |
 //! | `history.rs` | the history on which `kafkasim check` is measured |
@@ -12,15 +12,15 @@
 //!
 //! To add a benchmark, add a function and a row in `benchmarks.rs`.
 
-mod figures;
+mod benchmarks;
 mod history;
 mod memory;
-mod scenes;
 mod stopwatch;
 mod storage;
+mod workloads;
 
-pub use figures::FIGURES;
-pub use memory::one_run_of;
+pub use benchmarks::BENCHMARKS;
+pub use memory::run_and_get_peak_rss;
 pub use stopwatch::Stopwatch;
 
 /// The reason a benchmark could not be measured.

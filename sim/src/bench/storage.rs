@@ -3,7 +3,7 @@
 use broker::config::CleanupPolicy;
 use broker::disk::MemoryDisk;
 use broker::ids::{LogId, Offset, TopicId, TopicPartition};
-use broker::log::{BatchBuilder, Cleaning, LogSettings, PartitionLog, RecoveryHints, list_partitions};
+use broker::log::{BatchBuilder, CleaningStatus, LogSettings, PartitionLog, RecoveryHints, list_partitions};
 use broker::rpc::Outbox;
 use broker::time::Instant;
 
@@ -24,7 +24,7 @@ fn open(id: LogId, disk: &mut MemoryDisk) -> Result<PartitionLog, BenchError> {
 
 /// Creates a log of `batches` committed batches of 10 records of 100 bytes, with 100,000 keys in scattered
 /// order.
-fn written(partition: i32, batches: u64, disk: &mut MemoryDisk) -> Result<PartitionLog, BenchError> {
+fn filled_log(partition: i32, batches: u64, disk: &mut MemoryDisk) -> Result<PartitionLog, BenchError> {
     let mut log = open(
         LogId { partition: TopicPartition::new("table", partition), topic_id: TopicId::from_u128(7) },
         disk,
@@ -48,11 +48,11 @@ fn written(partition: i32, batches: u64, disk: &mut MemoryDisk) -> Result<Partit
 /// Returns the records that one pass of the log cleaner processes per second of CPU time.
 pub(super) fn cleaning() -> Result<u64, BenchError> {
     let (disk, out) = (&mut MemoryDisk::new(), &mut Outbox::default());
-    let mut log = written(0, 100_000, disk)?;
+    let mut log = filled_log(0, 100_000, disk)?;
     let clock = Stopwatch::start();
     let dirty_range = log.dirty_range(NOW).ok_or_else(|| failed("nothing is dirty"))?;
     log.begin_cleaning(dirty_range, NOW, disk, out).map_err(failed)?;
-    while log.clean(NOW, disk, out).map_err(failed)? != Cleaning::Over {
+    while log.clean(NOW, disk, out).map_err(failed)? != CleaningStatus::Finished {
         disk.complete_all().into_iter().for_each(|token| _ = log.on_synced(token, &Ok(()), out));
     }
     Ok(log.first_dirty_offset() as u64 * 1_000_000 / clock.cpu_us().max(1))
@@ -61,7 +61,7 @@ pub(super) fn cleaning() -> Result<u64, BenchError> {
 /// Returns the CPU time, in milliseconds, needed to recover 1,000 logs.
 pub(super) fn recovery() -> Result<u64, BenchError> {
     let disk = &mut MemoryDisk::new();
-    (0..1_000).try_for_each(|partition| written(partition, 100, disk).map(drop))?;
+    (0..1_000).try_for_each(|partition| filled_log(partition, 100, disk).map(drop))?;
     disk.process_crash();
     let clock = Stopwatch::start();
     list_partitions(disk).into_iter().try_for_each(|id| open(id, disk).map(drop))?;

@@ -7,7 +7,7 @@ use reports::model::{Limit, Measurement};
 use super::args::Format;
 use super::screen::Screen;
 use super::{Exit, Failure};
-use crate::bench::{FIGURES, one_run_of};
+use crate::bench::{BENCHMARKS, run_and_get_peak_rss};
 
 const HELP: &str = "\
 Speeds are per second of CPU time.
@@ -36,13 +36,13 @@ pub struct BenchArgs {
 
 /// Runs the selected benchmarks and prints their results.
 pub fn bench(args: &BenchArgs, screen: &Screen) -> Result<Exit, Failure> {
-    if let Some(scene) = &args.one_run_of {
-        return screen.print(&format!("{}\n", one_run_of(scene)?));
+    if let Some(scenario) = &args.one_run_of {
+        return screen.print(&format!("{}\n", run_and_get_peak_rss(scenario)?));
     }
     let wanted = |name: &str| args.only.as_ref().is_none_or(|only| name.contains(only));
-    let rows: Vec<_> = FIGURES.iter().filter(|row| wanted(row.name)).collect();
+    let rows: Vec<_> = BENCHMARKS.iter().filter(|row| wanted(row.name)).collect();
     if rows.is_empty() {
-        let names: Vec<&str> = FIGURES.iter().map(|row| row.name).collect();
+        let names: Vec<&str> = BENCHMARKS.iter().map(|row| row.name).collect();
         let message = format!("nothing selected: the benchmarks are {}", names.join(", "));
         return Err(Failure::new(Exit::NothingSelected, message));
     }
@@ -60,12 +60,15 @@ pub fn bench(args: &BenchArgs, screen: &Screen) -> Result<Exit, Failure> {
 }
 
 fn line(figure: &Measurement) -> String {
-    let bar = match (figure.threshold, figure.meets_threshold()) {
-        (Some(bar), Some(is_reached)) => {
-            let sign = if bar.limit == Limit::AtLeast { ">=" } else { "<=" };
-            format!("target {sign} {}: {}", bar.value, if is_reached { "reached" } else { "MISSED" })
+    let target = match (figure.threshold, figure.meets_threshold()) {
+        (Some(target), Some(is_reached)) => {
+            let sign = if target.limit == Limit::AtLeast { ">=" } else { "<=" };
+            format!("target {sign} {}: {}", target.value, if is_reached { "reached" } else { "MISSED" })
         }
         _ => "no target".to_owned(),
     };
-    format!("{:<28} {:>14} {:<11} {bar}\n    {}\n", figure.name, figure.value, figure.unit, figure.definition)
+    format!(
+        "{:<28} {:>14} {:<11} {target}\n    {}\n",
+        figure.name, figure.value, figure.unit, figure.definition
+    )
 }

@@ -18,7 +18,7 @@ pub fn text(path: &Path) -> Option<&'static str> {
 }
 
 /// Returns the text of the built-in scenario with this path, unless a file on disk has the path.
-pub fn replacing(path: &Path) -> Option<&'static str> {
+pub fn fallback_text(path: &Path) -> Option<&'static str> {
     text(path).filter(|_| !path.exists())
 }
 
@@ -45,13 +45,13 @@ mod tests {
         for (embedded, on_disk) in embedded.iter().zip(&on_disk) {
             assert_eq!(embedded.name, on_disk.name);
             let text = std::fs::read_to_string(&on_disk.path).unwrap();
-            assert_eq!(replacing(&embedded.path), Some(text.as_str()), "{}", embedded.name);
+            assert_eq!(fallback_text(&embedded.path), Some(text.as_str()), "{}", embedded.name);
         }
     }
 
     #[test]
     fn an_explicit_path_is_never_built_in() {
-        assert_eq!(replacing(Path::new("./scenarios/quickstart.toml")), None);
+        assert_eq!(fallback_text(Path::new("./scenarios/quickstart.toml")), None);
         assert_eq!(files(Path::new("./scenarios")), []);
         assert_eq!(files(Path::new("scenarios/quickstart.toml")), []);
     }

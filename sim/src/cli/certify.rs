@@ -9,9 +9,9 @@ use reports::json::Document;
 use reports::model::{Certificate, scenario_key};
 
 use super::args::{Format, Jobs, Selection};
+use super::certificate_line::{LineBuilder, TaskResult};
 use super::screen::Screen;
-use super::tally::{Tally, Tried};
-use super::{Exit, Failure, finds, interrupt};
+use super::{Exit, Failure, findings, interrupt};
 use crate::explore::{
     BranchMode, EnumerationQuery, FaultTypeInfo, InjectionPoints, Merging, RENAMED_LABELS, SearchSpace, With,
     WorkerPool,
@@ -63,7 +63,7 @@ pub struct CertifyArgs {
 }
 
 /// The separator between the names of two fault types in a pair.
-const THEN: &str = ", then ";
+const PAIR_SEPARATOR: &str = ", then ";
 
 /// The label of the row in `certify`'s result that runs the scenario without an added fault.
 const AS_WRITTEN: &str = "the file's faults as written";
@@ -78,8 +78,8 @@ pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
     let scenario = &origin.parsed.scenario;
     let out = args.out.join(scenario_key(&scenario.name, scenario.variant.as_deref()));
     let expected = args.expect.as_deref().map(|path| expected_certificate(path, args, &out)).transpose()?;
-    let window = length("--window", &args.window)?;
-    let outage = args.outage.as_deref().map(|text| length("--outage", text)).transpose()?;
+    let window = parse_duration("--window", &args.window)?;
+    let outage = args.outage.as_deref().map(|text| parse_duration("--outage", text)).transpose()?;
     if scenario.producers.is_empty() {
         let message = "this scenario writes no records, so none can be lost: add a [[producer]]";
         return Err(Failure::new(Exit::Inconclusive, message));
@@ -91,21 +91,23 @@ pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
     let has_faults = search_space.has_faults(seed).map_err(Failure::explore)?;
     let kinds = kinds(args, &fault_types, has_faults)?;
     let tasks = tasks(args, window, &kinds)?;
-    finds::prepare(&out)?;
+    findings::prepare(&out)?;
 
     let file = origin.parsed.to_toml(|_| true);
     let digest = blake3::hash(format!("{file} {seed} {outage:?} {tasks:?}").as_bytes()).to_hex();
     let checkpoint = out.join(format!("interrupted-{}-{}.json", search_space.id(), &digest[..12]));
     let tried = run_tasks(&search_space, seed, &tasks, args.jobs.count(), &checkpoint)?;
     let is_interrupted = tried.len() < tasks.len();
-    let mut tallies: Vec<Tally> =
-        kinds.iter().map(|one| Tally::new(&one.name, one.count, one.is_own)).collect();
-    tasks[tried.len()..].iter().for_each(|(line, _)| tallies[*line].mark_incomplete("interrupted"));
+    let mut builders: Vec<LineBuilder> =
+        kinds.iter().map(|one| LineBuilder::new(&one.name, one.count, one.is_own)).collect();
+    tasks[tried.len()..].iter().for_each(|(line, _)| builders[*line].mark_incomplete("interrupted"));
     for ((line, query), tried) in tasks.iter().zip(tried) {
-        tallies[*line].add(query.as_ref(), tried);
+        builders[*line].add(query.as_ref(), tried);
     }
-    let lines =
-        tallies.into_iter().map(|tally| tally.close(&out, &search_space, seed)).collect::<Result<_, _>>()?;
+    let lines = builders
+        .into_iter()
+        .map(|builder| builder.finish(&out, &search_space, seed))
+        .collect::<Result<_, _>>()?;
     let outage_us = outage.as_micros() as u64;
     let certificate = Certificate::new(&scenario.name, reports::model::Seed(seed.0), outage_us, lines);
     let (path, _) = reports::write::write_document(&out, &certificate)?;
@@ -120,12 +122,12 @@ pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
             screen.print(&(reports::render::certificate(&certificate, &weaker, &screen.style) + &written))?
         }
     };
-    let exit = conclude(&certificate, &weaker);
+    let exit = exit_code(&certificate, &weaker);
     Ok(if is_interrupted { exit.and(Exit::Interrupted) } else { exit })
 }
 
-fn length(option: &str, text: &str) -> Result<Duration, Failure> {
-    match finds::duration_us(option, text)? {
+fn parse_duration(option: &str, text: &str) -> Result<Duration, Failure> {
+    match findings::duration_us(option, text)? {
         ..1_000 => Err(Failure::new(Exit::Usage, format!("{option} {text}: expected at least 1ms"))),
         us => Ok(Duration::from_micros(us)),
     }
@@ -138,8 +140,8 @@ fn run_tasks(
     tasks: &[Task],
     jobs: usize,
     checkpoint: &Path,
-) -> Result<Vec<Tried>, Failure> {
-    let mut tried: Vec<Tried> = finds::load_checkpoint(checkpoint).unwrap_or_default();
+) -> Result<Vec<TaskResult>, Failure> {
+    let mut tried: Vec<TaskResult> = findings::load_checkpoint(checkpoint).unwrap_or_default();
     tried.truncate(tasks.len());
     let rest = &tasks[tried.len()..];
     if !tried.is_empty() {
@@ -154,7 +156,7 @@ fn run_tasks(
         let tried = match &rest[index].1 {
             Some(query) => search_space
                 .enumeration(seed, query, BranchMode::BEST)
-                .map(|(grown, moments)| (grown.leaves, moments)),
+                .map(|(tree, points)| (tree.leaves, points)),
             None => search_space
                 .as_written(seed)
                 .map(|leaf| (vec![leaf], InjectionPoints::default()))
@@ -165,7 +167,7 @@ fn run_tasks(
     let pool = WorkerPool::new(rest.len(), jobs, work).map_err(Failure::explore)?;
     let (interrupted, mut failure) = (interrupt::listen(), None);
     let is_over = || interrupted.load(Ordering::Relaxed);
-    pool.receive(is_over, |one: Result<Tried, String>| {
+    pool.receive(is_over, |one: Result<TaskResult, String>| {
         match one {
             Ok(one) => tried.push(one),
             Err(error) => failure = Some(Failure::new(Exit::Internal, error)),
@@ -176,7 +178,7 @@ fn run_tasks(
     if let Some(failure) = failure {
         return Err(failure);
     }
-    finds::save_checkpoint(checkpoint, (tried.len() < tasks.len()).then_some(&tried))?;
+    findings::save_checkpoint(checkpoint, (tried.len() < tasks.len()).then_some(&tried))?;
     Ok(tried)
 }
 
@@ -199,7 +201,7 @@ fn expected_certificate(path: &Path, args: &CertifyArgs, out: &Path) -> Result<C
 
 fn is_wanted(args: &CertifyArgs, line_name: &str) -> bool {
     let is_named = |name: &str| args.only.iter().any(|only| label_contains(name, only));
-    args.only.is_empty() || line_name.split(THEN).all(is_named)
+    args.only.is_empty() || line_name.split(PAIR_SEPARATOR).all(is_named)
 }
 
 /// Returns whether a fault type's label, or its former label, contains `text`.
@@ -210,7 +212,7 @@ fn label_contains(label: &str, text: &str) -> bool {
 
 /// The fault type, or pair of fault types, of one certificate line.
 #[derive(Debug, Clone)]
-struct Kind {
+struct LineSpec {
     name: String,
     /// The index of the fault type, or `None` for the unmodified scenario.
     kind: Option<usize>,
@@ -220,15 +222,19 @@ struct Kind {
 }
 
 /// Returns the lines that the certificate will have.
-fn kinds(args: &CertifyArgs, fault_types: &[FaultTypeInfo], has_faults: bool) -> Result<Vec<Kind>, Failure> {
+fn kinds(
+    args: &CertifyArgs,
+    fault_types: &[FaultTypeInfo],
+    has_faults: bool,
+) -> Result<Vec<LineSpec>, Failure> {
     let alone = |(kind, fault_type): (usize, &FaultTypeInfo)| {
         let FaultTypeInfo { name, count, is_own, moves_leaders } = fault_type.clone();
         let with = if moves_leaders { vec![With::Alone, With::ReplicationDelay] } else { vec![With::Alone] };
-        Kind { name, kind: Some(kind), count, is_own, with }
+        LineSpec { name, kind: Some(kind), count, is_own, with }
     };
-    let mut kinds: Vec<Kind> = fault_types.iter().enumerate().map(alone).collect();
+    let mut kinds: Vec<LineSpec> = fault_types.iter().enumerate().map(alone).collect();
     let with = vec![With::Alone];
-    kinds.extend(has_faults.then(|| Kind {
+    kinds.extend(has_faults.then(|| LineSpec {
         name: AS_WRITTEN.to_owned(),
         kind: None,
         count: 1,
@@ -244,10 +250,10 @@ fn kinds(args: &CertifyArgs, fault_types: &[FaultTypeInfo], has_faults: bool) ->
         return Err(Failure::new(Exit::NothingSelected, message));
     }
     kinds.retain(|kind| is_wanted(args, &kind.name));
-    let pair = |first: &Kind, second: &Kind| {
+    let pair = |first: &LineSpec, second: &LineSpec| {
         let (name, with) =
-            (format!("{}{THEN}{}", first.name, second.name), vec![With::Another(second.kind?)]);
-        Some(Kind { name, with, ..*first })
+            (format!("{}{PAIR_SEPARATOR}{}", first.name, second.name), vec![With::Another(second.kind?)]);
+        Some(LineSpec { name, with, ..*first })
     };
     let parts = || kinds.iter().filter(|one| args.twice && one.kind.is_some() && one.count > 0);
     let pairs = parts().flat_map(|first| parts().filter_map(|second| pair(first, second)));
@@ -255,10 +261,10 @@ fn kinds(args: &CertifyArgs, fault_types: &[FaultTypeInfo], has_faults: bool) ->
 }
 
 /// Returns the tasks for all lines.
-fn tasks(args: &CertifyArgs, window: Duration, kinds: &[Kind]) -> Result<Vec<Task>, Failure> {
+fn tasks(args: &CertifyArgs, window: Duration, kinds: &[LineSpec]) -> Result<Vec<Task>, Failure> {
     // Each task gets an equal share of the time limit.
     let count: usize = kinds.iter().map(|kind| kind.count * kind.with.len()).sum();
-    let budget_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
+    let budget_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
     let budget_us =
         budget_us.map(|budget| budget.saturating_mul(args.jobs.count() as u64) / count.max(1) as u64);
     let mut tasks = Vec::new();
@@ -276,7 +282,7 @@ fn tasks(args: &CertifyArgs, window: Duration, kinds: &[Kind]) -> Result<Vec<Tas
 
 /// Returns the exit code. A violation or a result worse than expected fails; an incomplete certificate
 /// is inconclusive.
-fn conclude(certificate: &Certificate, weaker: &[String]) -> Exit {
+fn exit_code(certificate: &Certificate, weaker: &[String]) -> Exit {
     if !weaker.is_empty() || certificate.results.iter().any(|line| line.violation.is_some()) {
         return Exit::Unexpected;
     }

@@ -5,9 +5,9 @@ use reports::Report;
 
 use super::args::{Format, Modifiers};
 use super::screen::Screen;
-use super::select::{self, Choice};
+use super::select::{self, RunSelector};
 use super::{Exit, Failure, source};
-use crate::report::{Origin, report};
+use crate::report::{ScenarioSource, report};
 use crate::run::Outcome;
 use crate::triage;
 
@@ -38,8 +38,8 @@ pub struct DiffArgs {
 
 /// Executes both runs and compares them. Like `diff(1)`, exits with 1 if they differ.
 pub fn diff(args: &DiffArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let [a, b] = [&args.a, &args.b].map(|text| Choice::parse(text, &Modifiers::default()));
-    let runs = [run(&a?)?, run(&Choice { set: args.set.clone(), ..b? })?];
+    let [a, b] = [&args.a, &args.b].map(|text| RunSelector::parse(text, &Modifiers::default()));
+    let runs = [run(&a?)?, run(&RunSelector { set: args.set.clone(), ..b? })?];
     let diff = triage::diff(runs.each_ref().map(|(origin, outcome, report)| (origin, outcome, report)));
     match args.format {
         Format::Json => screen.print_document(&diff)?,
@@ -48,9 +48,9 @@ pub fn diff(args: &DiffArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(if diff.is_same() { Exit::AsExpected } else { Exit::Unexpected })
 }
 
-fn run(choice: &Choice) -> Result<(Origin, Outcome, Report), Failure> {
-    let (origin, seed, old) = source::find_whole(choice)?;
-    let outcome = triage::traced(&select::plan(&origin, seed)?);
+fn run(choice: &RunSelector) -> Result<(ScenarioSource, Outcome, Report), Failure> {
+    let (origin, seed, old) = source::find_complete(choice)?;
+    let outcome = triage::run_traced(&select::plan(&origin, seed)?);
     let report = old.unwrap_or_else(|| report(&outcome, &origin));
     Ok((origin, outcome, report))
 }

@@ -13,8 +13,8 @@ use scenarios::model::{Micros, PhaseEnd, PhaseKind};
 use super::args::Selection;
 use super::check::{VerdictArgs, load};
 use super::screen::Screen;
-use super::{Exit, Failure, finds, interrupt, select};
-use crate::drive::{DriveError, Site, needs_hook, refusals};
+use super::{Exit, Failure, findings, interrupt, select};
+use crate::drive::{DriveError, TargetCluster, needs_hook, unsupported_features};
 use crate::plan::Plan;
 use crate::remote::parse_address;
 
@@ -60,23 +60,23 @@ pub struct DriveArgs {
 
 /// Runs the clients, checks their history, deletes the topics and prints the verdict.
 pub fn drive(args: &DriveArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let mut site = Site::find(plan(args)?, args.bootstrap.clone())?;
+    let mut cluster = TargetCluster::discover(plan(args)?, args.bootstrap.clone())?;
     let out = args
         .out
         .clone()
-        .unwrap_or_else(|| Path::new("kafkasim-out/drive").join(site.prefix.trim_end_matches('-')));
+        .unwrap_or_else(|| Path::new("kafkasim-out/drive").join(cluster.prefix.trim_end_matches('-')));
     let interrupted = interrupt::listen();
-    let report = site.create_topics().map_err(Failure::from).and_then(|()| {
+    let report = cluster.create_topics().map_err(Failure::from).and_then(|()| {
         let path = write_atomically(&out, "history.jsonl", &[])?;
         let mut file = File::create(&path).map_err(DriveError::History)?;
-        eprintln!("kafkasim: producing to topics {}*; the scenario's broker, network and disk settings do not apply", site.prefix);
-        crate::drive::drive(&mut site, args.on_fault.as_deref(), &mut file, interrupted)?;
+        eprintln!("kafkasim: producing to topics {}*; the scenario's broker, network and disk settings do not apply", cluster.prefix);
+        crate::drive::drive(&mut cluster, args.on_fault.as_deref(), &mut file, interrupted)?;
         Ok(args.verdict.check(load(&path, false)?, &path))
     });
     if args.keep_topics || report.as_ref().is_ok_and(|report| report.verdict == Verdict::Violation) {
-        eprintln!("kafkasim: keeping topics {}* for inspection", site.prefix);
-    } else if let Err(error) = site.clean() {
-        eprintln!("kafkasim: failed to delete topics {}*: {error}", site.prefix);
+        eprintln!("kafkasim: keeping topics {}* for inspection", cluster.prefix);
+    } else if let Err(error) = cluster.clean_up() {
+        eprintln!("kafkasim: failed to delete topics {}*: {error}", cluster.prefix);
     }
     let report = report?;
     write_document(&out, &report)?;
@@ -91,23 +91,23 @@ fn plan(args: &DriveArgs) -> Result<Plan, Failure> {
     plan.faults.retain(|_| !args.no_faults);
     if let Some(time) = &args.time {
         plan.phases.retain(|phase| phase.kind == PhaseKind::Run);
-        let length = Micros(finds::duration_us("--time", time)? / plan.phases.len().max(1) as u64);
+        let length = Micros(findings::duration_us("--time", time)? / plan.phases.len().max(1) as u64);
         plan.phases.iter_mut().for_each(|phase| phase.end = PhaseEnd::For { length });
         plan.time_limit_us = u64::MAX;
     }
-    let refusals = refusals(&plan);
-    if !refusals.is_empty() {
+    let unsupported = unsupported_features(&plan);
+    if !unsupported.is_empty() {
         return Err(Failure::new(
             Exit::ScenarioInvalid,
-            format!("{} cannot run against a real cluster:\n  {}", origin.path, refusals.join("\n  ")),
+            format!("{} cannot run against a real cluster:\n  {}", origin.path, unsupported.join("\n  ")),
         ));
     }
-    match plan.faults.iter().find(|fault| args.on_fault.is_none() && needs_hook(&fault.verb)) {
+    match plan.faults.iter().find(|fault| args.on_fault.is_none() && needs_hook(&fault.action)) {
         Some(fault) => {
-            let (id, verb) = (&fault.id, fault.verb.word());
+            let (id, action) = (&fault.id, fault.action.keyword());
             Err(Failure::new(
                 Exit::Usage,
-                format!("fault {id} ({verb}) needs --on-fault COMMAND; or skip faults with --no-faults"),
+                format!("fault {id} ({action}) needs --on-fault COMMAND; or skip faults with --no-faults"),
             ))
         }
         None => Ok(plan),
@@ -116,7 +116,8 @@ fn plan(args: &DriveArgs) -> Result<Plan, Failure> {
 
 impl From<DriveError> for Failure {
     fn from(error: DriveError) -> Failure {
-        let exit = if matches!(error, DriveError::Misfit(_)) { Exit::ScenarioInvalid } else { Exit::Io };
+        let exit =
+            if matches!(error, DriveError::Incompatible(_)) { Exit::ScenarioInvalid } else { Exit::Io };
         Failure::new(exit, error.to_string())
     }
 }

@@ -89,7 +89,7 @@ impl Exit {
     }
 
     /// Returns the variant for a code from a report, or `Internal` if the code is unknown.
-    pub fn of_code(code: i32) -> Exit {
+    pub fn from_code(code: i32) -> Exit {
         Exit::ALL.into_iter().find(|e| i32::from(e.code()) == code).unwrap_or(Exit::Internal)
     }
 
@@ -147,15 +147,15 @@ mod tests {
 
     #[test]
     fn an_unknown_code_is_an_internal_error() {
-        assert_eq!(Exit::of_code(3), Exit::Nondeterminism);
-        assert_eq!(Exit::of_code(70), Exit::Internal);
-        assert_eq!(Exit::of_code(99), Exit::Internal);
+        assert_eq!(Exit::from_code(3), Exit::Nondeterminism);
+        assert_eq!(Exit::from_code(70), Exit::Internal);
+        assert_eq!(Exit::from_code(99), Exit::Internal);
     }
 
     #[test]
     fn codes_are_unique_and_round_trip() {
         for exit in Exit::ALL {
-            assert_eq!(Exit::of_code(i32::from(exit.code())), exit);
+            assert_eq!(Exit::from_code(i32::from(exit.code())), exit);
         }
         assert!(Exit::ALL.windows(2).all(|pair| pair[0].code() < pair[1].code()));
     }

@@ -8,7 +8,7 @@ use super::screen::Screen;
 use super::source::FailingRun;
 use super::{Exit, Failure, interrupt, page};
 use crate::report::report;
-use crate::triage::{self, Effort};
+use crate::triage::{self, ExplainOptions};
 
 const HELP: &str = "\
 Prints the events that led to the failure. Then it repeats the run from different times, with one \
@@ -43,7 +43,7 @@ pub struct ExplainArgs {
 
 /// Repeats the failing run with variations and prints the explanation.
 pub fn explain(args: &ExplainArgs, screen: &Screen) -> Result<Exit, Failure> {
-    page::prepare("--html", args.page.html.as_deref())?;
+    page::validate_output("--html", args.page.html.as_deref())?;
     let failing = match FailingRun::find(&args.symptom, "explain")? {
         Ok(failing) => failing,
         Err(why) if args.format == Format::Json => {
@@ -53,7 +53,7 @@ pub fn explain(args: &ExplainArgs, screen: &Screen) -> Result<Exit, Failure> {
     };
     let status = Status::start();
     let progress = |message: &str| status.set(message);
-    let effort = Effort {
+    let effort = ExplainOptions {
         runs: args.runs,
         workers: args.jobs.count(),
         interrupted: interrupt::listen(),
@@ -73,7 +73,7 @@ pub fn explain(args: &ExplainArgs, screen: &Screen) -> Result<Exit, Failure> {
         let (report, about) =
             (report(&failing.outcome, &failing.origin), &failing.origin.parsed.scenario.about);
         let html = reports::page::run(&report, &recording, about, Some(&explanation));
-        page::show(&args.page, &page::write(file, &html)?)?;
+        page::open_in_browser(&args.page, &page::write(file, &html)?)?;
     }
     match args.format {
         Format::Json => screen.print_document(&explanation),

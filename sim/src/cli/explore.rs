@@ -12,10 +12,10 @@ use reports::render::counted;
 use serde::{Deserialize, Serialize};
 
 use super::args::{Jobs, Modifiers, RUN_NAME};
-use super::finds::{self, Findings};
+use super::findings::{self, Findings};
 use super::progress::LINE_EVERY_US;
 use super::screen::Screen;
-use super::select::Choice;
+use super::select::RunSelector;
 use super::soak::{self, PlanKind};
 use super::{Exit, Failure, interrupt};
 use crate::bench::Stopwatch;
@@ -80,7 +80,7 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
     let Some(name) = &args.scenario else {
         return soak::soak(args, args.first.unwrap_or(FIRST_SEED), out("kafkasim-out/soak"), screen);
     };
-    let choice = Choice::parse(name, &args.modifiers)?;
+    let choice = RunSelector::parse(name, &args.modifiers)?;
     if args.first.is_some() {
         choice.reject_seed("--first")?;
     }
@@ -91,11 +91,11 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
     search_space.certified_faults(Seed(first)).map_err(Failure::explore)?;
     let scenario = &origin.parsed.scenario;
     let out = out("kafkasim-out/explore").join(scenario_key(&scenario.name, scenario.variant.as_deref()));
-    finds::prepare(&out)?;
+    findings::prepare(&out)?;
     let checkpoint = out.join(format!("interrupted-{}-{first}.json", search_space.id()));
     let mut search = Search::resume(&checkpoint).unwrap_or_else(Search::new);
     let is_interrupted = search.run(&search_space, args, first, &out, screen)?;
-    finds::save_checkpoint(&checkpoint, is_interrupted.then_some(&search))?;
+    findings::save_checkpoint(&checkpoint, is_interrupted.then_some(&search))?;
     let exit = if is_interrupted { search.found.exit().and(Exit::Interrupted) } else { search.found.exit() };
     screen.print(&search.found.to_string())?;
     Ok(exit)
@@ -123,7 +123,7 @@ impl Search {
 
     /// Loads the search that an interrupted command saved, if there is one.
     fn resume(checkpoint: &Path) -> Option<Search> {
-        let search: Search = finds::load_checkpoint(checkpoint)?;
+        let search: Search = findings::load_checkpoint(checkpoint)?;
         eprintln!("kafkasim: resuming after {} runs, from {}", search.found.runs, checkpoint.display());
         Some(search)
     }
@@ -138,16 +138,16 @@ impl Search {
         out: &Path,
         screen: &Screen,
     ) -> Result<bool, Failure> {
-        let limit_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
+        let limit_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
         let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
         let (next, before_us, clock) = (first.wrapping_add(self.starts), self.spent_us, Stopwatch::start());
         let walk = |start: usize| {
-            let grown = search_space.walk(
+            let tree = search_space.walk(
                 Seed(next.wrapping_add(start as u64)),
                 Branching::DEFAULT,
                 BranchMode::BEST,
             );
-            grown.map(|grown| grown.leaves).map_err(|error| error.to_string())
+            tree.map(|tree| tree.leaves).map_err(|error| error.to_string())
         };
         let pool = WorkerPool::new(usize::MAX, args.jobs.count(), walk).map_err(Failure::explore)?;
         let interrupted = interrupt::listen();
@@ -199,14 +199,14 @@ impl Search {
             self.nearest = self.nearest.into_iter().chain(leaf.steps.min_distance).min();
             let name = format!("{seed}-{n}");
             // Permitted anomalies get a file too, but are printed only in the final summary.
-            let find = leaf.find.as_ref().filter(|find| find.check != "permitted");
+            let find = leaf.problem.as_ref().filter(|find| find.check != "permitted");
             let path = || out.join(format!("{name}.toml")).display().to_string();
             let novelty = self.found.add(find, &leaf.permitted, path);
             let text = || search_space.file(&name, Seed(seed), &leaf.steps);
             match find.filter(|_| novelty.has_new_failure) {
-                Some(find) => finds::save_failure(out, &name, find, &text(), screen)?,
+                Some(find) => findings::save_failure(out, &name, find, &text(), screen)?,
                 None if novelty.has_new_anomaly => {
-                    _ = finds::write(out, &name, &leaf.permitted.join("; "), &text())?
+                    _ = findings::write(out, &name, &leaf.permitted.join("; "), &text())?
                 }
                 None => {}
             }

@@ -38,7 +38,7 @@ impl Failure {
     }
 
     /// Creates a failure for errors in scenario files (exit code 65).
-    pub fn findings(reports: Vec<Report>) -> Failure {
+    pub fn diagnostics(reports: Vec<Report>) -> Failure {
         Failure { exit: Exit::ScenarioInvalid, detail: Detail::Diagnostics(reports) }
     }
 
@@ -51,7 +51,7 @@ impl Failure {
     pub fn explore(error: impl Into<ExploreError>) -> Failure {
         match error.into() {
             ExploreError::BaseScenario(BaseScenarioError::Scenario(report)) => {
-                Failure::findings(vec![report])
+                Failure::diagnostics(vec![report])
             }
             ExploreError::BaseScenario(error) => Failure::new(Exit::ScenarioInvalid, error.to_string()),
             ExploreError::Tree(error) => Failure::new(Exit::Internal, error.to_string()),
@@ -64,7 +64,7 @@ impl Failure {
             Detail::Message(message) => eprintln!("kafkasim: {message}"),
             Detail::Diagnostics(reports) => {
                 for report in reports {
-                    eprint!("{}", screen.findings(report));
+                    eprint!("{}", screen.render_diagnostics(report));
                 }
                 let count: usize = reports.iter().map(Report::error_count).sum();
                 let plural = if count == 1 { "" } else { "s" };
@@ -87,7 +87,7 @@ impl fmt::Display for Failure {
 impl From<LoadError> for Failure {
     fn from(error: LoadError) -> Failure {
         match error {
-            LoadError::Invalid(report) => Failure::findings(vec![report]),
+            LoadError::Invalid(report) => Failure::diagnostics(vec![report]),
             LoadError::Io { .. } => Failure::new(Exit::Io, error.to_string()),
         }
     }
@@ -117,7 +117,7 @@ impl From<SuiteError> for Failure {
         match error {
             SuiteError::Write(error) => error.into(),
             SuiteError::File { .. } => Failure::new(Exit::Io, error.to_string()),
-            SuiteError::Holes(_) => Failure::new(Exit::Incomplete, error.to_string()),
+            SuiteError::Incomplete(_) => Failure::new(Exit::Incomplete, error.to_string()),
         }
     }
 }
@@ -126,7 +126,7 @@ impl From<SweepError> for Failure {
     fn from(error: SweepError) -> Failure {
         match error {
             SweepError::Usage(message) => Failure::new(Exit::Usage, message),
-            SweepError::Scenario(report) => Failure::findings(vec![report]),
+            SweepError::Scenario(report) => Failure::diagnostics(vec![report]),
         }
     }
 }
@@ -135,7 +135,7 @@ impl From<ServeError> for Failure {
     fn from(error: ServeError) -> Failure {
         let exit = match error {
             ServeError::Write(error) => return error.into(),
-            ServeError::Place(_) => Exit::Usage,
+            ServeError::InvalidAddress(_) => Exit::Usage,
             ServeError::Socket(_) | ServeError::DataDir { .. } => Exit::Io,
             ServeError::Plan(_) | ServeError::Config(_) => Exit::ScenarioInvalid,
         };

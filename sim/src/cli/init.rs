@@ -8,7 +8,7 @@ use reports::write::write_atomically;
 
 use super::screen::Screen;
 use super::{Exit, Failure};
-use crate::init::{Survey, from_cluster, from_files, questions, scenario};
+use crate::init::{ClusterDescription, fault_variants, from_cluster, from_files, scenario};
 use crate::language::LANGUAGE;
 use crate::remote::parse_address;
 
@@ -53,11 +53,11 @@ pub fn init(args: &InitArgs, screen: &Screen) -> Result<Exit, Failure> {
             format!("{file} already exists; choose another file with --out, or overwrite it with --force"),
         ));
     }
-    let survey = survey(args)?;
-    let text = scenario(&survey, &args.out.file_stem().unwrap_or_default().to_string_lossy());
+    let description = description(args)?;
+    let text = scenario(&description, &args.out.file_stem().unwrap_or_default().to_string_lossy());
     let parsed = LANGUAGE
         .parse(&format!("{file} (not written)"), &text)
-        .map_err(|report| Failure::findings(vec![report]))?;
+        .map_err(|report| Failure::diagnostics(vec![report]))?;
     let directory = args.out.parent().filter(|parent| *parent != "").unwrap_or(Path::new("."));
     write_atomically(
         directory,
@@ -65,24 +65,24 @@ pub fn init(args: &InitArgs, screen: &Screen) -> Result<Exit, Failure> {
         parsed.text.as_bytes(),
     )?;
     let mut out = format!("wrote {file}\n");
-    out.extend(survey.remarks().iter().map(|remark| format!("  - {remark}\n")));
-    for question in questions(&survey) {
-        out += &format!("\n{}\n  kafkasim run {file}@{}\n", question.asks, question.name);
+    out.extend(description.remarks().iter().map(|remark| format!("  - {remark}\n")));
+    for variant in fault_variants(&description) {
+        out += &format!("\n{}\n  kafkasim run {file}@{}\n", variant.title, variant.name);
     }
     screen.print(&out)
 }
 
-fn survey(args: &InitArgs) -> Result<Survey, Failure> {
+fn description(args: &InitArgs) -> Result<ClusterDescription, Failure> {
     let read = |path: &PathBuf| match std::fs::read(path) {
         Ok(bytes) => Ok((path.display().to_string(), String::from_utf8_lossy(&bytes).into_owned())),
         Err(error) => Err(Failure::new(Exit::Io, format!("failed to read {}: {error}", path.display()))),
     };
     let files = args.from.iter().map(read).collect::<Result<Vec<_>, _>>()?;
-    let mut survey = from_files(&files, args.brokers.map(usize::from))
+    let mut description = from_files(&files, args.brokers.map(usize::from))
         .map_err(|why| Failure::new(Exit::ScenarioInvalid, why.to_string()))?;
-    match (survey.has_brokers(), args.bootstrap.is_empty()) {
+    match (description.has_brokers(), args.bootstrap.is_empty()) {
         (true, true) => {}
-        (false, false) => from_cluster(&mut survey, args.bootstrap.clone(), &args.topic)
+        (false, false) => from_cluster(&mut description, args.bootstrap.clone(), &args.topic)
             .map_err(|error| Failure::new(Exit::Io, error.to_string()))?,
         _ => {
             return Err(Failure::new(
@@ -91,6 +91,6 @@ fn survey(args: &InitArgs) -> Result<Survey, Failure> {
             ));
         }
     }
-    survey.complete(&args.topic);
-    Ok(survey)
+    description.complete(&args.topic);
+    Ok(description)
 }

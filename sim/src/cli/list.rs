@@ -1,6 +1,6 @@
 //! `kafkasim list`: prints a reference table as text or JSON.
 
-use broker::collections::tree;
+use broker::collections::btree_map;
 use broker::defects::Defect;
 use clap::{Args, ValueEnum};
 use scenarios::catalogue::{ConfigSpec, Effect, Section};
@@ -79,7 +79,7 @@ trait Row: Serialize {
 
 fn show<T: Row>(name: &str, rows: &[T], format: Format, screen: &Screen) -> Result<Exit, Failure> {
     if format == Format::Json {
-        let document = tree([(name, rows)]);
+        let document = btree_map([(name, rows)]);
         return screen.print(&reports::json::to_canonical_json(&document));
     }
     let cells: Vec<Vec<String>> = rows.iter().map(Row::cells).collect();
@@ -162,7 +162,7 @@ struct ScenarioRow {
     tags: Vec<String>,
 }
 
-fn word(verdict: ExpectedVerdict) -> &'static str {
+fn verdict_name(verdict: ExpectedVerdict) -> &'static str {
     match verdict {
         ExpectedVerdict::Pass => "pass",
         ExpectedVerdict::Violation => "violation",
@@ -179,12 +179,12 @@ fn scenario_rows() -> Result<Vec<ScenarioRow>, Failure> {
             name: file.name,
             path: parsed.file_name,
             about: scenario.about,
-            expect: word(scenario.expect.verdict),
+            expect: verdict_name(scenario.expect.verdict),
             variants: scenario.variants.into_iter().map(|variant| variant.name).collect(),
             tags: scenario.tags,
         })
     };
-    select::named()?.into_iter().map(row).collect()
+    select::all_scenarios()?.into_iter().map(row).collect()
 }
 
 impl Row for ScenarioRow {
@@ -210,14 +210,14 @@ pub(super) struct CheckRow {
 }
 
 pub(super) fn check_rows() -> Vec<CheckRow> {
-    let row = |row: &crate::check::CheckRow| CheckRow {
+    let row = |row: &crate::check::CheckDefinition| CheckRow {
         name: row.name,
         kind: match row.kind {
             CheckKind::State => "state",
             CheckKind::History => "history",
             CheckKind::Liveness => "liveness",
         },
-        property: row.claim,
+        property: row.property,
         source: row.source,
     };
     CHECKS.iter().map(row).collect()
@@ -245,10 +245,10 @@ pub(super) fn fault_rows() -> Vec<FaultRow> {
     let row = |kind| {
         move |(name, about): (&'static str, &'static str)| FaultRow { kind, name, about: about.to_owned() }
     };
-    let verbs = names::verbs().map(row("action"));
+    let actions = names::actions().map(row("action"));
     let triggers = names::triggers().map(row("trigger"));
     let chaos = names::chaos_kinds().map(row("chaos"));
-    verbs.chain(triggers).chain(chaos).collect()
+    actions.chain(triggers).chain(chaos).collect()
 }
 
 impl Row for FaultRow {
@@ -318,11 +318,11 @@ pub(super) fn config_rows() -> Vec<ConfigRow> {
             .configs
             .of(section)
             .iter()
-            .map(move |config| ConfigRow { section: section.word(), config: *config })
+            .map(move |config| ConfigRow { section: section.name(), config: *config })
     });
     let of_streams =
         StreamsConfig::ROWS.iter().filter_map(|row| LANGUAGE.configs.find(Section::Stream, row.name));
-    rows.chain(of_streams.map(|config| ConfigRow { section: Section::Stream.word(), config: *config }))
+    rows.chain(of_streams.map(|config| ConfigRow { section: Section::Stream.name(), config: *config }))
         .collect()
 }
 

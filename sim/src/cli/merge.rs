@@ -32,6 +32,6 @@ pub fn merge(args: &MergeArgs, screen: &Screen) -> Result<Exit, Failure> {
     args.publish.prepare()?;
     let times = Times::of_last_run(out)?;
     let Merged { head, entries } = suite::merge(&args.dirs, out)?;
-    times.renew(&entries, out)?;
+    times.update(&entries, out)?;
     args.publish.suite(&head, true, entries, screen)
 }

@@ -32,10 +32,13 @@
 //! | `reference.rs` | the test that generates `docs/reference/` |
 
 mod args;
+mod batch;
 mod bench;
 mod built_in;
+mod certificate_line;
 mod certify;
 mod check;
+mod cluster_state;
 mod command;
 mod completions;
 mod diff;
@@ -44,13 +47,12 @@ pub mod exit;
 mod explain;
 mod explore;
 mod failure;
-mod finds;
+mod findings;
 mod impact;
 mod init;
 mod interrupt;
 mod list;
 mod merge;
-mod moment;
 mod museum;
 mod page;
 mod progress;
@@ -72,9 +74,7 @@ mod source;
 mod sql;
 mod suite;
 mod sweep;
-mod tally;
 mod until;
-mod work;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;

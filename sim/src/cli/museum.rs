@@ -17,8 +17,8 @@ use super::{Exit, Failure, interrupt, select};
 use crate::bench::Stopwatch;
 use crate::explore::{BranchMode, SearchResult, SearchSpace, WorkerPool, search_for_defect};
 use crate::plan::Plan;
-use crate::report::Origin;
-use crate::run::{Campaign, RunOptions, Stage, campaign, median, simulate, suite};
+use crate::report::ScenarioSource;
+use crate::run::{Campaign, RunOptions, RunSetup, campaign, median, simulate, suite};
 use crate::seed::Seed;
 
 const HELP: &str = "\
@@ -63,7 +63,7 @@ const BASE_PREFIX: &str = "ground-";
 /// The CPU time limit of an `explore` campaign, in microseconds.
 const EXPLORE_LIMIT_US: u64 = 60_000_000;
 /// The distance between the first seeds of two campaigns, so that they share no seed.
-const SEEDS_APART: u64 = 1_000_000;
+const SEED_STRIDE: u64 = 1_000_000;
 
 /// Enables each selected known bug, verifies that a check detects it, and prints the results.
 pub fn museum(args: &MuseumArgs, screen: &Screen) -> Result<Exit, Failure> {
@@ -82,24 +82,24 @@ pub fn museum(args: &MuseumArgs, screen: &Screen) -> Result<Exit, Failure> {
     let in_museum = |file: ScenarioFile| {
         Some(ScenarioFile { name: file.name.strip_prefix("museum/")?.to_owned(), path: file.path })
     };
-    let files = select::named()?.into_iter().filter_map(in_museum).collect();
+    let files = select::all_scenarios()?.into_iter().filter_map(in_museum).collect();
     let museum = Museum { files, args, interrupted: interrupt::listen() };
-    let mut pieces = Vec::new();
+    let mut results = Vec::new();
     for defect in defects {
         eprintln!("kafkasim: {} {}", defect.id(), defect.name());
-        pieces.push(museum.test_defect(defect)?);
+        results.push(museum.test_defect(defect)?);
         if museum.is_interrupted() {
             eprintln!("kafkasim: interrupted");
             return Ok(Exit::Interrupted);
         }
     }
-    let report = MuseumReport::new(args.campaigns, args.seed_limit, pieces);
+    let report = MuseumReport::new(args.campaigns, args.seed_limit, results);
     match args.format {
         Format::Json => screen.print_document(&report)?,
         Format::Human => screen.print(&reports::render::museum(&report, &screen.style))?,
     };
-    let is_whole = report.caught() == report.defects.len();
-    Ok(if is_whole { Exit::AsExpected } else { Exit::Unexpected })
+    let all_caught = report.caught() == report.defects.len();
+    Ok(if all_caught { Exit::AsExpected } else { Exit::Unexpected })
 }
 
 /// The scenarios of `scenarios/museum/` and the options for testing defects.
@@ -137,26 +137,26 @@ impl Museum<'_> {
     }
 
     /// Returns whether the scenario ends as expected on every seed.
-    fn is_as_expected(&self, origin: &Origin) -> Result<bool, Failure> {
+    fn is_as_expected(&self, origin: &ScenarioSource) -> Result<bool, Failure> {
         let plans =
             self.args.seeds.seeds().map(|seed| select::plan(origin, seed)).collect::<Result<Vec<_>, _>>()?;
         let run = |index: usize| {
-            let conclusion = simulate(&plans[index], &Stage::kafka(), RunOptions::default()).conclusion;
+            let conclusion = simulate(&plans[index], &RunSetup::kafka(), RunOptions::default()).conclusion;
             conclusion.outcome == Word::AsExpected && conclusion.exit_code == 0
         };
-        let results = suite::spread(plans.len(), self.args.jobs.count(), self.interrupted, run);
+        let results = suite::parallel_map(plans.len(), self.args.jobs.count(), self.interrupted, run);
         Ok(results.into_iter().all(|is_right| is_right == Some(true)))
     }
 
     /// Runs the campaigns of random faults, then those of `explore`, with the defect enabled.
     fn run_campaigns(&self, defect: Defect, result: &mut DefectResult) -> Result<(), Failure> {
-        let path = Path::new(select::SHIPPED).join(swarm(defect));
-        let planted = ("defects".to_owned(), format!("[\"{}\"]", defect.id()));
-        let origin = Arc::new(select::load(&path, &Overrides { variant: None, set: vec![planted] })?);
+        let path = Path::new(select::SHIPPED).join(swarm_scenario(defect));
+        let with_defect = ("defects".to_owned(), format!("[\"{}\"]", defect.id()));
+        let origin = Arc::new(select::load(&path, &Overrides { variant: None, set: vec![with_defect] })?);
         select::plan(&origin, 1)?;
         let clock = Stopwatch::start();
         let mut campaigns = self.campaigns(&origin, 0..INITIAL_CAMPAIGNS.min(self.args.campaigns));
-        if campaigns.iter().any(|campaign| campaign.red_by.is_some()) {
+        if campaigns.iter().any(|campaign| campaign.failed_check.is_some()) {
             campaigns.extend(self.campaigns(&origin, INITIAL_CAMPAIGNS..self.args.campaigns));
         }
         summarise(&campaigns, clock.cpu_us(), result);
@@ -166,11 +166,11 @@ impl Museum<'_> {
 
     /// Runs the `explore` campaigns with the defect enabled.
     fn explore(&self, defect: Defect) -> Result<ExploreResult, Failure> {
-        let planted = ("defects".to_owned(), format!("[\"{}\"]", defect.id()));
-        let planted = Overrides { variant: None, set: vec![planted] };
+        let with_defect = ("defects".to_owned(), format!("[\"{}\"]", defect.id()));
+        let with_defect = Overrides { variant: None, set: vec![with_defect] };
         let bases = self.files.iter().filter(|file| file.name.starts_with(BASE_PREFIX));
         let search_space = |file: &ScenarioFile| {
-            let origin = select::load(&file.path, &planted)?;
+            let origin = select::load(&file.path, &with_defect)?;
             SearchSpace::of(&origin.parsed).map_err(Failure::explore)
         };
         let search_spaces = bases.map(search_space).collect::<Result<Vec<SearchSpace>, Failure>>()?;
@@ -182,7 +182,7 @@ impl Museum<'_> {
                 break;
             }
             let one = |index: usize| {
-                let first = Seed((numbers.start + index as u64) * SEEDS_APART + 1);
+                let first = Seed((numbers.start + index as u64) * SEED_STRIDE + 1);
                 search_for_defect(&search_spaces, first, EXPLORE_LIMIT_US, BranchMode::BEST)
                     .map_err(|error| error.to_string())
             };
@@ -214,17 +214,20 @@ impl Museum<'_> {
         })
     }
 
-    fn campaigns(&self, origin: &Origin, numbers: std::ops::Range<u64>) -> Vec<Campaign> {
+    fn campaigns(&self, origin: &ScenarioSource, numbers: std::ops::Range<u64>) -> Vec<Campaign> {
         let first = numbers.start;
         let run = |index: usize| {
-            let from = (first + index as u64) * SEEDS_APART + 1;
+            let from = (first + index as u64) * SEED_STRIDE + 1;
             // The caller has already rejected a scenario that gives no valid plan.
             let plans =
                 (from..from + self.args.seed_limit).filter_map(|seed| select::plan(origin, seed).ok());
-            campaign(plans.take_while(|_: &Plan| !self.is_interrupted()), &Stage::kafka())
+            campaign(plans.take_while(|_: &Plan| !self.is_interrupted()), &RunSetup::kafka())
         };
         let count = numbers.end.saturating_sub(first) as usize;
-        suite::spread(count, self.args.jobs.count(), self.interrupted, run).into_iter().flatten().collect()
+        suite::parallel_map(count, self.args.jobs.count(), self.interrupted, run)
+            .into_iter()
+            .flatten()
+            .collect()
     }
 }
 
@@ -234,15 +237,15 @@ fn is_directed_scenario(file: &str, defect: Defect) -> bool {
 }
 
 /// Returns the shipped scenario whose random faults can trigger the defect.
-fn swarm(defect: Defect) -> String {
+fn swarm_scenario(defect: Defect) -> String {
     match defect.id().starts_with('W') {
         true => "chaos/streams.toml".to_owned(),
-        false => format!("museum/swarm-{}.toml", family(defect)),
+        false => format!("museum/swarm-{}.toml", subsystem(defect)),
     }
 }
 
 /// Returns the subsystem of the defect, which selects one of the `museum/swarm-*.toml` scenarios.
-fn family(defect: Defect) -> &'static str {
+fn subsystem(defect: Defect) -> &'static str {
     if matches!(defect, Defect::RemoveEpochsAfterAdd | Defect::UnloadAfterLoad) {
         return "coordinators";
     }
@@ -268,17 +271,18 @@ fn family(defect: Defect) -> &'static str {
 
 fn summarise(campaigns: &[Campaign], cpu_us: u64, result: &mut DefectResult) {
     let events: u64 = campaigns.iter().map(|campaign| campaign.events).sum();
-    let is_failing = |campaign: &&Campaign| campaign.red_by.is_some();
+    let is_failing = |campaign: &&Campaign| campaign.failed_check.is_some();
     result.campaigns_run = campaigns.len() as u64;
     result.campaigns_detected = campaigns.iter().filter(is_failing).count() as u64;
     result.seeds_to_detect_median =
-        median(campaigns.iter().map(|campaign| campaign.red_by.is_some().then_some(campaign.seeds)));
+        median(campaigns.iter().map(|campaign| campaign.failed_check.is_some().then_some(campaign.seeds)));
     let events_to_failure =
-        median(campaigns.iter().map(|campaign| campaign.red_by.is_some().then_some(campaign.events)));
+        median(campaigns.iter().map(|campaign| campaign.failed_check.is_some().then_some(campaign.events)));
     let cpu_ms =
         |part: u64| (u128::from(part) * u128::from(cpu_us) / u128::from(events.max(1)) / 1_000) as f64;
     result.cpu_s_to_detect_median = events_to_failure.map(|part| cpu_ms(part) / 1_000.0);
-    let mut firsts: Vec<&String> = campaigns.iter().filter_map(|campaign| campaign.red_by.as_ref()).collect();
+    let mut firsts: Vec<&String> =
+        campaigns.iter().filter_map(|campaign| campaign.failed_check.as_ref()).collect();
     sort(&mut firsts);
     let most = firsts.chunk_by(|a, b| a == b).max_by_key(|same| same.len());
     if let Some(check) = most.and_then(|same| same.first()) {
@@ -299,19 +303,22 @@ mod tests {
 
     #[test]
     fn each_defect_has_a_subsystem() {
-        assert_eq!(family(Defect::TruncateToHighWatermark), "replication");
-        assert_eq!(family(Defect::FetchOfNonVoterRefused), "quorum");
-        assert_eq!(family(Defect::ConcurrentVoterChanges), "quorum");
-        assert_eq!(family(Defect::RegisterWithoutFencing), "replication");
-        assert_eq!(family(Defect::CommitWithoutFencing), "groups");
-        assert_eq!(swarm(Defect::OffsetFetchUnstable), "museum/swarm-transactions.toml");
-        assert_eq!(swarm(Defect::StoreSurvivesCrash), "chaos/streams.toml");
+        assert_eq!(subsystem(Defect::TruncateToHighWatermark), "replication");
+        assert_eq!(subsystem(Defect::FetchOfNonVoterRefused), "quorum");
+        assert_eq!(subsystem(Defect::ConcurrentVoterChanges), "quorum");
+        assert_eq!(subsystem(Defect::RegisterWithoutFencing), "replication");
+        assert_eq!(subsystem(Defect::CommitWithoutFencing), "groups");
+        assert_eq!(swarm_scenario(Defect::OffsetFetchUnstable), "museum/swarm-transactions.toml");
+        assert_eq!(swarm_scenario(Defect::StoreSurvivesCrash), "chaos/streams.toml");
     }
 
     #[test]
     fn cpu_time_is_attributed_in_proportion_to_events() {
-        let campaign =
-            |seeds, events, check: Option<&str>| Campaign { seeds, events, red_by: check.map(str::to_owned) };
+        let campaign = |seeds, events, check: Option<&str>| Campaign {
+            seeds,
+            events,
+            failed_check: check.map(str::to_owned),
+        };
         let campaigns = [
             campaign(2, 100, Some("b")),
             campaign(9, 600, None),

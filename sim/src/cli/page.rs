@@ -10,12 +10,12 @@ use reports::{Report, SuiteReport, write};
 use super::args::PageArgs;
 use super::{Exit, Failure};
 use crate::page::record;
-use crate::report::{Printer, TraceLevel};
+use crate::report::{TraceLevel, TracePrinter};
 use crate::run::Outcome;
 
 /// Verifies, before anything runs, that the output file of `option` is not a directory, a scenario or a
 /// report.
-pub fn prepare(option: &str, file: Option<&Path>) -> Result<(), Failure> {
+pub fn validate_output(option: &str, file: Option<&Path>) -> Result<(), Failure> {
     let Some(file) = file else { return Ok(()) };
     let is_ours = |text: String| {
         file.extension().is_some_and(|end| end == "toml") || text.starts_with("{\n  \"schema\": \"kafkasim.")
@@ -32,13 +32,13 @@ pub fn prepare(option: &str, file: Option<&Path>) -> Result<(), Failure> {
 
 /// Returns the data for the HTML page of a run, or `None` if the run has no trace.
 pub fn recording(outcome: &Outcome) -> Option<Recording> {
-    let mut printer = Printer::new(&outcome.plan, TraceLevel::Info);
+    let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Info);
     let trace = outcome.trace.as_deref()?;
-    Some(record(&outcome.plan, trace, |event| printer.words(event)))
+    Some(record(&outcome.plan, trace, |event| printer.describe(event)))
 }
 
 /// Writes the HTML page of a run, if `--html` is given.
-pub fn of_run(
+pub fn write_run(
     args: &PageArgs,
     report: &Report,
     recording: Option<&Recording>,
@@ -46,23 +46,25 @@ pub fn of_run(
 ) -> Result<(), Failure> {
     match (&args.html, recording) {
         (Some(file), Some(recording)) => {
-            show(args, &write(file, &reports::page::run(report, recording, about, None))?)
+            open_in_browser(args, &write(file, &reports::page::run(report, recording, about, None))?)
         }
         _ => Ok(()),
     }
 }
 
 /// Writes the HTML page of a suite, if `--html` is given. `out` is the directory of its reports.
-pub fn of_suite(args: &PageArgs, suite: &SuiteReport, out: &Path) -> Result<(), Failure> {
+pub fn write_suite(args: &PageArgs, suite: &SuiteReport, out: &Path) -> Result<(), Failure> {
     match &args.html {
-        Some(file) => show(args, &write(file, &reports::page::suite(suite, &out.display().to_string()))?),
+        Some(file) => {
+            open_in_browser(args, &write(file, &reports::page::suite(suite, &out.display().to_string()))?)
+        }
         None => Ok(()),
     }
 }
 
 /// Writes the HTML page of a finished suite without repeating its runs. Returns `None` unless `--html`
 /// is given and `name` is a `suite.json`.
-pub fn of_finished_suite(args: &PageArgs, name: &str) -> Result<Option<Exit>, Failure> {
+pub fn write_finished_suite(args: &PageArgs, name: &str) -> Result<Option<Exit>, Failure> {
     let source = Path::new(name);
     if args.html.is_none() || source.file_name().is_none_or(|name| name != SuiteReport::FILE_NAME) {
         return Ok(None);
@@ -71,7 +73,7 @@ pub fn of_finished_suite(args: &PageArgs, name: &str) -> Result<Option<Exit>, Fa
     let text = std::fs::read_to_string(source).map_err(|error| io(error.to_string()))?;
     let suite: SuiteReport = json::read(&text).map_err(|error| io(error.to_string()))?;
     let out = source.ancestors().nth(if suite.shard.is_some() { 2 } else { 1 });
-    of_suite(args, &suite, out.unwrap_or(Path::new("")))?;
+    write_suite(args, &suite, out.unwrap_or(Path::new("")))?;
     Ok(Some(Exit::AsExpected))
 }
 
@@ -83,7 +85,7 @@ pub fn write(file: &Path, text: &str) -> Result<PathBuf, Failure> {
 }
 
 /// Opens the page in a browser, if `--open` is given. A missing browser is only a warning.
-pub fn show(args: &PageArgs, file: &Path) -> Result<(), Failure> {
+pub fn open_in_browser(args: &PageArgs, file: &Path) -> Result<(), Failure> {
     if !args.open {
         return Ok(());
     }

@@ -126,9 +126,9 @@ impl State {
         let mut text = format!("{}/{} runs, {} not as expected", self.done, self.total, self.unexpected);
         for (worker, run) in (1..).zip(&self.workers) {
             let Some((name, since_us)) = run else { continue };
-            let took_us = now_us.saturating_sub(*since_us);
-            let slow = if took_us >= SLOW_US { "  SLOW" } else { "" };
-            text.push_str(&format!("\n  worker {worker:<2} {:>4}s  {name}{slow}", took_us / 1_000_000));
+            let elapsed_us = now_us.saturating_sub(*since_us);
+            let slow = if elapsed_us >= SLOW_US { "  SLOW" } else { "" };
+            text.push_str(&format!("\n  worker {worker:<2} {:>4}s  {name}{slow}", elapsed_us / 1_000_000));
         }
         text
     }
@@ -150,8 +150,8 @@ fn display(state: &Mutex<State>, clock: Stopwatch, bar: &ProgressBar, stopped: &
         bar.set_position(lock(state).done as u64);
     }
     bar.finish_and_clear();
-    if let (took_us @ SLOW_US.., name) = &lock(state).slowest {
-        eprintln!("kafkasim: slowest run: {name} ({}s)", took_us / 1_000_000);
+    if let (elapsed_us @ SLOW_US.., name) = &lock(state).slowest {
+        eprintln!("kafkasim: slowest run: {name} ({}s)", elapsed_us / 1_000_000);
     }
 }
 

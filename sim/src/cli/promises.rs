@@ -1,6 +1,6 @@
 //! `kafkasim promises`: prints the guarantees of a configuration without running it.
 
-use broker::collections::tree;
+use broker::collections::btree_map;
 use clap::Args;
 
 use super::args::{Format, Selection};
@@ -32,7 +32,9 @@ pub fn promises(args: &PromisesArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (origin, seed) = args.selection.choice()?.load()?;
     let promises = crate::promises::promises(&select::plan(&origin, seed)?);
     match args.format {
-        Format::Json => screen.print(&reports::json::to_canonical_json(&tree([("guarantees", promises)]))),
+        Format::Json => {
+            screen.print(&reports::json::to_canonical_json(&btree_map([("guarantees", promises)])))
+        }
         Format::Human => screen.print(&reports::render::guarantees(&promises, &screen.style)),
     }
 }

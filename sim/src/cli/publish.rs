@@ -13,7 +13,7 @@ use scenarios::Severity;
 use super::args::{Format, PageArgs};
 use super::screen::Screen;
 use super::{Exit, Failure, page};
-use crate::suite::{self, Entry, Head};
+use crate::suite::{self, Entry, SuiteHeader};
 
 /// The output options of a suite.
 #[derive(Debug, Args)]
@@ -39,8 +39,8 @@ impl Publish {
     /// Validates the output files before anything runs. Deletes an old JUnit file, which a CI system
     /// would treat as the result of this run.
     pub(super) fn prepare(&self) -> Result<(), Failure> {
-        page::prepare("--html", self.page.html.as_deref())?;
-        page::prepare("--junit", self.junit.as_deref())?;
+        page::validate_output("--html", self.page.html.as_deref())?;
+        page::validate_output("--junit", self.junit.as_deref())?;
         if let Some(path) =
             self.junit.clone().filter(|path| path.symlink_metadata().is_ok_and(|it| it.is_file()))
         {
@@ -52,7 +52,7 @@ impl Publish {
     /// Writes `suite.json` and the other requested outputs, prints the result and returns the exit code.
     pub(super) fn suite(
         &self,
-        head: &Head,
+        head: &SuiteHeader,
         is_complete: bool,
         entries: Vec<Entry>,
         screen: &Screen,
@@ -62,7 +62,7 @@ impl Publish {
         let suite = suite::report(head, is_complete, entries.into_iter().map(|entry| entry.item).collect());
         let dir = head.directory(&self.out);
         write::write_document(&dir, &suite)?;
-        page::of_suite(&self.page, &suite, &self.out)?;
+        page::write_suite(&self.page, &suite, &self.out)?;
         if let Some(file) = &self.junit {
             page::write(file, &render::junit(&suite, &|key| times.get(key).copied()))?;
         }
@@ -111,7 +111,7 @@ impl Publish {
 }
 
 fn exit(suite: &SuiteReport) -> Exit {
-    let exit = Exit::of_code(i32::from(suite::exit_code(suite)));
+    let exit = Exit::from_code(i32::from(suite::exit_code(suite)));
     if suite.complete { exit } else { exit.and(Exit::Interrupted) }
 }
 
@@ -142,7 +142,7 @@ mod tests {
     fn an_incomplete_suite_exits_as_interrupted() {
         let of = |is_complete, outcome, exit_code| {
             let item = SuiteItem { exit_code, outcome, ..SuiteItem::new("a", None, Seed(1)) };
-            suite::report(&Head::default(), is_complete, vec![item])
+            suite::report(&SuiteHeader::default(), is_complete, vec![item])
         };
         assert_eq!(exit(&of(true, Outcome::AsExpected, 0)), Exit::AsExpected);
         assert_eq!(exit(&of(true, Outcome::Unexpected, 1)), Exit::Unexpected);

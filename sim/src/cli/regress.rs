@@ -12,7 +12,7 @@ use super::screen::Screen;
 use super::shrink::ShrinkBudget;
 use super::source::FailingRun;
 use super::{Exit, Failure, interrupt, page, select, shrink};
-use crate::run::suite::spread;
+use crate::run::suite::parallel_map;
 use crate::seed::Seed;
 use crate::triage::{RegressionStatus, regression};
 
@@ -110,7 +110,7 @@ pub fn save(
     }
 }
 
-fn standings(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, RegressionStatus)>, Failure> {
+fn statuses(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, RegressionStatus)>, Failure> {
     let files = if dir.exists() { shipped::files(dir)? } else { Vec::new() };
     if files.is_empty() {
         let message = format!(
@@ -122,44 +122,44 @@ fn standings(dir: &Path, jobs: usize) -> Result<Vec<(PathBuf, RegressionStatus)>
     let origins = files.iter().map(|file| select::load(&file.path, &Overrides::default()));
     let origins = origins.collect::<Result<Vec<_>, _>>()?;
     let progress = Progress::start(files.len());
-    let standings = spread(files.len(), jobs, interrupt::listen(), |n| {
+    let statuses = parallel_map(files.len(), jobs, interrupt::listen(), |n| {
         let _shown = progress.begin(files[n].name.clone());
-        let standing = RegressionStatus::of(&origins[n].parsed, Seed(select::own_seed(&origins[n])));
-        progress.done(standing.as_ref().is_ok_and(is_passing));
-        Ok((files[n].path.clone(), standing.map_err(|error| Failure::plan(&origins[n].path, &error))?))
+        let status = RegressionStatus::of(&origins[n].parsed, Seed(select::default_seed(&origins[n])));
+        progress.done(status.as_ref().is_ok_and(is_passing));
+        Ok((files[n].path.clone(), status.map_err(|error| Failure::plan(&origins[n].path, &error))?))
     });
     progress.finish();
     let interrupted = || Err(Failure::new(Exit::Interrupted, "interrupted; no file was changed"));
-    standings.into_iter().map(|standing| standing.unwrap_or_else(interrupted)).collect()
+    statuses.into_iter().map(|status| status.unwrap_or_else(interrupted)).collect()
 }
 
-fn is_passing(standing: &RegressionStatus) -> bool {
-    !matches!(standing, RegressionStatus::Gone | RegressionStatus::Broken(_))
+fn is_passing(status: &RegressionStatus) -> bool {
+    !matches!(status, RegressionStatus::NotReproduced | RegressionStatus::Broken(_))
 }
 
 /// Runs the regression scenarios in `dir` and prints which still reproduce their failure.
 pub fn run(dir: &Path, jobs: Jobs, screen: &Screen) -> Result<Exit, Failure> {
-    let standings = &standings(dir, jobs.count())?;
-    let passing = standings.iter().filter(|(_, standing)| is_passing(standing)).count();
+    let statuses = &statuses(dir, jobs.count())?;
+    let passing = statuses.iter().filter(|(_, status)| is_passing(status)).count();
     let (word, exit) =
-        if passing == standings.len() { ("PASS", Exit::AsExpected) } else { ("FAIL", Exit::Unexpected) };
+        if passing == statuses.len() { ("PASS", Exit::AsExpected) } else { ("FAIL", Exit::Unexpected) };
     let mut text =
-        format!("{word}: {passing} of {} as expected\n", counted(standings.len() as u64, "regression"));
-    for (file, standing) in standings {
-        let (word, more) = match standing {
-            RegressionStatus::Holds => ("holds", String::new()),
-            RegressionStatus::Shows => ("shows", String::new()),
-            RegressionStatus::Moved(seed) => {
+        format!("{word}: {passing} of {} as expected\n", counted(statuses.len() as u64, "regression"));
+    for (file, status) in statuses {
+        let (word, more) = match status {
+            RegressionStatus::Passes => ("holds", String::new()),
+            RegressionStatus::Reproduces => ("shows", String::new()),
+            RegressionStatus::ReproducesOn(seed) => {
                 ("moved", format!(": reproduces only with another seed; set seed = \"{seed}\""))
             }
-            RegressionStatus::Gone => {
+            RegressionStatus::NotReproduced => {
                 ("GONE", format!(": none of {} seeds reproduces it", RegressionStatus::SEEDS))
             }
             RegressionStatus::Broken(why) => ("BROKEN", format!(": {why}")),
         };
         text += &format!("  {word:<6}  {}{more}\n", file.display());
     }
-    if standings.iter().any(|(_, standing)| *standing == RegressionStatus::Gone) {
+    if statuses.iter().any(|(_, status)| *status == RegressionStatus::NotReproduced) {
         text += "\nIf a failure is gone because it was fixed, remove [expect] and [checks] to test the fix.\n\
                  `kafkasim suite --regressions --prune` moves the other GONE files away.\n";
     }
@@ -168,9 +168,9 @@ pub fn run(dir: &Path, jobs: Jobs, screen: &Screen) -> Result<Exit, Failure> {
 
 /// Moves the regression scenarios that no longer reproduce their failure from `dir` to `out`.
 pub fn prune(dir: &Path, jobs: Jobs, out: &Path, screen: &Screen) -> Result<Exit, Failure> {
-    let standings = standings(dir, jobs.count())?;
-    let mut left = standings.len() as u64;
-    for (file, _) in standings.iter().filter(|(_, standing)| *standing == RegressionStatus::Gone) {
+    let statuses = statuses(dir, jobs.count())?;
+    let mut left = statuses.len() as u64;
+    for (file, _) in statuses.iter().filter(|(_, status)| *status == RegressionStatus::NotReproduced) {
         let failed = |error| Failure::new(Exit::Io, format!("failed to move {}: {error}", file.display()));
         let place = shrink::unused_path(out, &file.file_stem().unwrap_or_default().to_string_lossy());
         page::write(&place, &std::fs::read_to_string(file).map_err(failed)?)?;
@@ -178,5 +178,5 @@ pub fn prune(dir: &Path, jobs: Jobs, out: &Path, screen: &Screen) -> Result<Exit
         screen.print(&format!("moved {} to {}\n", file.display(), place.display()))?;
         left -= 1;
     }
-    screen.print(&format!("{left} of {} left\n", counted(standings.len() as u64, "regression")))
+    screen.print(&format!("{left} of {} left\n", counted(statuses.len() as u64, "regression")))
 }

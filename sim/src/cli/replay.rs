@@ -7,9 +7,9 @@ use reports::Report;
 
 use super::args::{Format, PageArgs, RunSource};
 use super::screen::Screen;
-use super::{Exit, Failure, moment, page, select, source, until, work};
-use crate::report::{Printer, TraceLevel, report};
-use crate::run::{RunOptions, Stage, Until, simulate_and_explain};
+use super::{Exit, Failure, batch, cluster_state, page, select, source, until};
+use crate::report::{TraceLevel, TracePrinter, report};
+use crate::run::{RunOptions, RunSetup, Until, simulate_and_explain};
 
 const HELP: &str = "\
 Examples:
@@ -51,10 +51,10 @@ pub struct ReplayArgs {
 
 /// Repeats the run and prints its trace and its result.
 pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
-    page::prepare("--html", args.page.html.as_deref())?;
-    page::prepare("--perfetto", args.perfetto.as_deref())?;
+    page::validate_output("--html", args.page.html.as_deref())?;
+    page::validate_output("--perfetto", args.perfetto.as_deref())?;
     let at = args.at.as_deref().map(|text| until::parse("--at", text)).transpose()?;
-    if let Some(exit) = page::of_finished_suite(&args.page, &args.run.source)? {
+    if let Some(exit) = page::write_finished_suite(&args.page, &args.run.source)? {
         return Ok(exit);
     }
     let (mut origin, seed, old) = source::find(&args.run.choice()?)?;
@@ -65,8 +65,8 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     let is_kept = has_trace || args.page.html.is_some() || args.perfetto.is_some() || at.is_some();
     let options =
         RunOptions { until: stop, trace_until: is_kept.then_some(u64::MAX), ..RunOptions::default() };
-    let outcome = simulate_and_explain(&plan, &Stage::kafka(), options);
-    let mut new = work::verify_consistency(report(&outcome, &origin));
+    let outcome = simulate_and_explain(&plan, &RunSetup::kafka(), options);
+    let mut new = batch::verify_consistency(report(&outcome, &origin));
     if args.until.is_none()
         && let Some(old) = &old
     {
@@ -74,13 +74,13 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     }
     let about = &origin.parsed.scenario.about;
     let recording = page::recording(&outcome);
-    page::of_run(&args.page, &new, recording.as_ref(), about)?;
+    page::write_run(&args.page, &new, recording.as_ref(), about)?;
     if let (Some(file), Some(recording)) = (&args.perfetto, &recording) {
         page::write(file, &reports::page::perfetto(&new, recording))?;
     }
     if let (Some(at), Some(recording)) = (at, &recording) {
-        moment::print_state(recording, at, args.step, screen)?;
-        return Ok(Exit::of_code(i32::from(new.exit_code)));
+        cluster_state::print_state(recording, at, args.step, screen)?;
+        return Ok(Exit::from_code(i32::from(new.exit_code)));
     }
     if args.format == Format::Json {
         screen.print_document(&new)?;
@@ -88,7 +88,7 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
         let events = outcome.trace.iter().flatten();
         // The last step may have produced later events; end the trace at the requested one.
         let last = if let Some(Until::Event(event)) = stop { event } else { u64::MAX };
-        let mut printer = Printer::new(&plan, args.trace);
+        let mut printer = TracePrinter::new(&plan, args.trace);
         let shown = events.take_while(|event| event.event <= last);
         let mut text: String = shown.filter_map(|event| printer.line(event)).collect();
         if !text.is_empty() {
@@ -97,7 +97,7 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
         text.push_str(&reports::render::run(&new, &screen.style(args.verbose)));
         screen.print(&text)?;
     }
-    Ok(Exit::of_code(i32::from(new.exit_code)))
+    Ok(Exit::from_code(i32::from(new.exit_code)))
 }
 
 /// Reports whether the replay matches the report. A mismatch with the same plan and build is
@@ -122,5 +122,5 @@ fn compare(old: &Report, new: &mut Report) {
     );
     eprintln!("kafkasim: {message}");
     new.warnings.push(message);
-    new.exit_code = work::worst([new.exit_code, Exit::Nondeterminism.code()]);
+    new.exit_code = batch::worst([new.exit_code, Exit::Nondeterminism.code()]);
 }

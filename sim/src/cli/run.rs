@@ -9,13 +9,13 @@ use reports::Report;
 use reports::json::Document;
 
 use super::args::{Format, Jobs, PageArgs, SeedRange, Selection};
+use super::batch::{self, Batch, Item};
 use super::publish::Publish;
 use super::screen::Screen;
-use super::work::{self, Batch, Item};
 use super::{Exit, Failure, impact, interrupt, page, until};
 use crate::report::tool;
 use crate::run::RunOptions;
-use crate::suite::{Head, keys_digest};
+use crate::suite::{SuiteHeader, keys_digest};
 
 const HELP: &str = "\
 Examples:
@@ -66,7 +66,7 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (mut origin, seed) = choice.load()?;
     origin.until.clone_from(&args.until);
     let origin = Arc::new(origin);
-    page::prepare("--html", args.page.html.as_deref())?;
+    page::validate_output("--html", args.page.html.as_deref())?;
     let has_page = args.page.html.is_some() && args.seeds.is_none();
     let options = RunOptions {
         until: stop,
@@ -77,21 +77,24 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let never = AtomicBool::new(false);
     let batch = Batch {
         options,
-        is_compared: args.determinism_check,
+        checks_determinism: args.determinism_check,
         workers: if args.seeds.is_some() { args.jobs.count() } else { 1 },
         out: &args.out,
         journal: None,
         interrupted: if args.seeds.is_some() { interrupt::listen() } else { interrupt::stop_at_once(&never) },
     };
     let Some(range) = args.seeds else {
-        return one(&batch, Item::new(&origin, seed)?, args, screen);
+        return run_single_seed(&batch, Item::new(&origin, seed)?, args, screen);
     };
     let items = range.seeds().map(|seed| Item::new(&origin, seed)).collect::<Result<Vec<_>, _>>()?;
     let results = batch.run(&items, false)?.into_iter().flatten();
     let (entries, impacts): (Vec<_>, Vec<_>) = results.map(|done| (done.entry, done.impact)).unzip();
-    let keys: Vec<String> = items.iter().map(work::key).collect();
-    let head =
-        Head { tool: tool(), plan_digest: keys_digest(keys.iter().map(String::as_str)), ..Head::default() };
+    let keys: Vec<String> = items.iter().map(batch::key).collect();
+    let head = SuiteHeader {
+        tool: tool(),
+        plan_digest: keys_digest(keys.iter().map(String::as_str)),
+        ..SuiteHeader::default()
+    };
     let publish = Publish {
         out: args.out.clone(),
         format: args.format,
@@ -106,12 +109,12 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(exit)
 }
 
-fn one(batch: &Batch<'_>, item: Item, args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
+fn run_single_seed(batch: &Batch<'_>, item: Item, args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let about = item.origin.parsed.scenario.about.clone();
     let results = batch.run(&[item], true)?;
     let done = results.into_iter().flatten().find_map(|done| Some((done.report?, done.recording)));
     let (report, recording) = done.expect("a single run always completes and keeps its report");
-    page::of_run(&args.page, &report, recording.as_ref(), &about)?;
+    page::write_run(&args.page, &report, recording.as_ref(), &about)?;
     match args.format {
         Format::Json => screen.print_document(&report)?,
         Format::Human => {
@@ -121,5 +124,5 @@ fn one(batch: &Batch<'_>, item: Item, args: &RunArgs, screen: &Screen) -> Result
             screen.print(&format!("{text}{}", reports::render::written(&place, &style)))?
         }
     };
-    Ok(Exit::of_code(i32::from(report.exit_code)))
+    Ok(Exit::from_code(i32::from(report.exit_code)))
 }

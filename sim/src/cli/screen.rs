@@ -28,16 +28,16 @@ pub struct Screen {
 impl Screen {
     /// Detects the terminal's settings. `NO_COLOR` (no-color.org) applies only with `--color auto`.
     pub fn new(colour: Colour) -> Screen {
-        let may = |is_terminal: bool| match colour {
+        let uses_colour = |is_terminal: bool| match colour {
             Colour::Always => true,
             Colour::Never => false,
             Colour::Auto => is_terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()),
         };
         let width = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
-        let style = Style { colour: may(std::io::stdout().is_terminal()), ..Style::default() };
+        let style = Style { colour: uses_colour(std::io::stdout().is_terminal()), ..Style::default() };
         Screen {
             style: Style { width: width.unwrap_or(style.width).clamp(60, 160), ..style },
-            has_colour_on_errors: may(std::io::stderr().is_terminal()),
+            has_colour_on_errors: uses_colour(std::io::stderr().is_terminal()),
         }
     }
 
@@ -63,7 +63,7 @@ impl Screen {
     }
 
     /// Renders the diagnostics of a scenario file for standard error.
-    pub fn findings(&self, report: &scenarios::Report) -> String {
+    pub fn render_diagnostics(&self, report: &scenarios::Report) -> String {
         if self.has_colour_on_errors {
             report.render_colored(self.style.width)
         } else {

@@ -11,7 +11,7 @@ use super::args::{Modifiers, Selection};
 use super::{Exit, Failure, built_in};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
-use crate::report::Origin;
+use crate::report::ScenarioSource;
 use crate::seed::Seed;
 
 /// The directory in which scenario names are looked up, on disk and among the built-in scenarios.
@@ -22,7 +22,7 @@ const DEFAULT_SEED: u64 = 1;
 
 /// A scenario with the variant, seed and overrides that the command line gives for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Choice {
+pub struct RunSelector {
     /// A path or a scenario name.
     pub source: String,
     pub variant: Option<String>,
@@ -31,14 +31,14 @@ pub struct Choice {
     pub set: Vec<String>,
 }
 
-impl Choice {
+impl RunSelector {
     /// Parses `SCENARIO[@VARIANT][:SEED]` and adds the options. The path of an existing file is never
     /// split, even if it contains `@` or `:`.
     ///
     /// # Errors
     ///
     /// Fails if the seed is not a number, or if an option repeats the variant or the seed.
-    pub fn parse(text: &str, modifiers: &Modifiers) -> Result<Choice, Failure> {
+    pub fn parse(text: &str, modifiers: &Modifiers) -> Result<RunSelector, Failure> {
         let usage = |problem: &str| Failure::new(Exit::Usage, format!("{text}: {problem}"));
         let (rest, seed) = split_suffix(text, ':');
         let (source, variant) = split_suffix(rest, '@');
@@ -51,7 +51,7 @@ impl Choice {
         if seed.is_some() && modifiers.seed.is_some() {
             return Err(usage("the seed is given twice; remove --seed"));
         }
-        Ok(Choice {
+        Ok(RunSelector {
             source: source.to_owned(),
             variant: variant.map(str::to_owned).or_else(|| modifiers.variant.clone()),
             seed: seed.or(modifiers.seed),
@@ -61,10 +61,10 @@ impl Choice {
 
     /// Finds and parses the scenario, and applies the variant and the overrides. Returns it with the
     /// seed: the chosen one, or the scenario's default.
-    pub fn load(&self) -> Result<(Origin, u64), Failure> {
-        let overrides = Overrides { variant: self.variant.clone(), set: pairs(&self.set)? };
+    pub fn load(&self) -> Result<(ScenarioSource, u64), Failure> {
+        let overrides = Overrides { variant: self.variant.clone(), set: parse_overrides(&self.set)? };
         let origin = load(&find(&self.source)?, &overrides)?;
-        let seed = self.seed.unwrap_or_else(|| own_seed(&origin));
+        let seed = self.seed.unwrap_or_else(|| default_seed(&origin));
         Ok((origin, seed))
     }
 
@@ -76,9 +76,9 @@ impl Choice {
 }
 
 impl Selection {
-    /// Returns the scenario, variant and seed that the arguments name. See [`Choice::parse`].
-    pub fn choice(&self) -> Result<Choice, Failure> {
-        Choice::parse(&self.scenario, &self.modifiers)
+    /// Returns the scenario, variant and seed that the arguments name. See [`RunSelector::parse`].
+    pub fn choice(&self) -> Result<RunSelector, Failure> {
+        RunSelector::parse(&self.scenario, &self.modifiers)
     }
 }
 
@@ -98,7 +98,7 @@ fn has_extension(name: &str) -> bool {
 /// Returns the path for a command-line argument, which is either a path or a scenario name.
 fn find(name: &str) -> Result<PathBuf, Failure> {
     let path = Path::new(name);
-    if built_in::replacing(path).is_some() {
+    if built_in::fallback_text(path).is_some() {
         eprintln!("kafkasim: no file {name} here: using the built-in scenario");
     }
     // A missing path gets the error of the operating system when it is opened.
@@ -114,7 +114,7 @@ fn find(name: &str) -> Result<PathBuf, Failure> {
 }
 
 /// Returns every scenario that can be selected by name, local or built in, sorted by name.
-pub fn named() -> Result<Vec<ScenarioFile>, Failure> {
+pub fn all_scenarios() -> Result<Vec<ScenarioFile>, Failure> {
     let mut files = local_files()?;
     files.extend(built_in::files(Path::new(SHIPPED)));
     sort(&mut files);
@@ -143,13 +143,13 @@ pub fn files(dir: &Path) -> Result<Vec<ScenarioFile>, Failure> {
 
 /// Parses the scenario at `path`: the file on disk if there is one, otherwise the built-in one.
 pub fn parse(path: &Path, overrides: &Overrides) -> Result<Parsed, LoadError> {
-    let Some(text) = built_in::replacing(path) else { return LANGUAGE.load_with(path, overrides) };
+    let Some(text) = built_in::fallback_text(path) else { return LANGUAGE.load_with(path, overrides) };
     LANGUAGE.parse_with(&path.display().to_string(), text, overrides).map_err(LoadError::Invalid)
 }
 
 /// Parses the scenario at `path` as [`parse`] does, and records where it came from.
-pub fn load(path: &Path, overrides: &Overrides) -> Result<Origin, Failure> {
-    Ok(Origin::new(parse(path, overrides)?, &directory()?))
+pub fn load(path: &Path, overrides: &Overrides) -> Result<ScenarioSource, Failure> {
+    Ok(ScenarioSource::new(parse(path, overrides)?, &directory()?))
 }
 
 /// Returns the working directory, to which the paths in reports are relative.
@@ -159,7 +159,7 @@ pub fn directory() -> Result<PathBuf, Failure> {
 }
 
 /// Splits the values of `--set` into paths and values.
-pub fn pairs(set: &[String]) -> Result<Vec<(String, String)>, Failure> {
+pub fn parse_overrides(set: &[String]) -> Result<Vec<(String, String)>, Failure> {
     set.iter().map(|text| pair(text)).collect()
 }
 
@@ -173,13 +173,13 @@ fn pair(text: &str) -> Result<(String, String), Failure> {
 }
 
 /// Returns the scenario's `seed`, or 1 if it has none.
-pub fn own_seed(origin: &Origin) -> u64 {
+pub fn default_seed(origin: &ScenarioSource) -> u64 {
     origin.parsed.scenario.seed.unwrap_or(DEFAULT_SEED)
 }
 
 /// Builds the plan of a run: the scenario with all its random values sampled from the seed.
-pub fn plan(origin: &Origin, seed: u64) -> Result<Plan, Failure> {
-    Plan::draw(&origin.parsed, Seed(seed)).map_err(|error| Failure::plan(&origin.path, &error))
+pub fn plan(origin: &ScenarioSource, seed: u64) -> Result<Plan, Failure> {
+    Plan::build(&origin.parsed, Seed(seed)).map_err(|error| Failure::plan(&origin.path, &error))
 }
 
 #[cfg(test)]
@@ -196,7 +196,7 @@ mod tests {
             ("out/a@safe/seed-1/report.json", "out/a@safe/seed-1/report.json", None, None),
             ("a@12:30.toml", "a@12:30.toml", None, None),
         ] {
-            let choice = Choice::parse(text, &Modifiers::default()).unwrap();
+            let choice = RunSelector::parse(text, &Modifiers::default()).unwrap();
             assert_eq!(
                 (choice.source.as_str(), choice.variant.as_deref(), choice.seed),
                 (source, variant, seed)
@@ -208,7 +208,7 @@ mod tests {
     fn a_malformed_or_repeated_part_of_a_run_name_is_a_usage_error() {
         let both = Modifiers { variant: Some("safe".to_owned()), seed: Some(1), set: Vec::new() };
         for text in ["a:x", "a:", "a:7@safe", "a:7", "a@safe"] {
-            assert_eq!(Choice::parse(text, &both).unwrap_err().exit, Exit::Usage, "{text}");
+            assert_eq!(RunSelector::parse(text, &both).unwrap_err().exit, Exit::Usage, "{text}");
         }
     }
 

@@ -9,14 +9,14 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
 use super::args::{Modifiers, PageArgs, RUN_NAME};
+use super::batch::verify_consistency;
 use super::screen::Screen;
-use super::select::Choice;
-use super::work::verify_consistency;
+use super::select::RunSelector;
 use super::{Exit, Failure, page, select};
 use crate::language::LANGUAGE;
 use crate::plan::{HostId, Plan};
-use crate::report::{Origin, report};
-use crate::serve::{Cluster, PLAIN, Place, remove_latency};
+use crate::report::{ScenarioSource, report};
+use crate::serve::{Cluster, DEFAULT_SCENARIO, ServeOptions, remove_latency};
 
 const HELP: &str = "\
 Runs in real time, injects the faults of the scenario, and prints the results of the checks on Ctrl-C. \
@@ -76,10 +76,10 @@ enum SpeedLimit {
 /// Serves until Ctrl-C, then prints the results of the checks.
 pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
     start_logging();
-    page::prepare("--html", args.page.html.as_deref())?;
+    page::validate_output("--html", args.page.html.as_deref())?;
     let (origin, seed) = origin(args)?;
     let (plan, outside) = plan(args, &origin, seed)?;
-    let cluster = Cluster::open(plan, outside, place(args))?;
+    let cluster = Cluster::open(plan, outside, serve_options(args))?;
     if let Some(bound) = cluster.bound() {
         print_exposure(bound);
     }
@@ -95,17 +95,17 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
     let outcome = cluster.run(args.page.html.is_some())?;
     let report = verify_consistency(report(&outcome, &origin));
     let about = &origin.parsed.scenario.about;
-    page::of_run(&args.page, &report, page::recording(&outcome).as_ref(), about)?;
+    page::write_run(&args.page, &report, page::recording(&outcome).as_ref(), about)?;
     if let Some(dir) = &args.out {
         reports::write::write_document(dir, &report)?;
     }
     screen.print(&reports::render::run(&report, &screen.style))?;
-    Ok(Exit::of_code(i32::from(report.exit_code)))
+    Ok(Exit::from_code(i32::from(report.exit_code)))
 }
 
-fn place(args: &ServeArgs) -> Place<'_> {
+fn serve_options(args: &ServeArgs) -> ServeOptions<'_> {
     let ServeArgs { bind, port, advertise, data_dir, .. } = args;
-    Place { bind, port: *port, advertise: advertise.as_deref(), data_dir: data_dir.as_deref() }
+    ServeOptions { bind, port: *port, advertise: advertise.as_deref(), data_dir: data_dir.as_deref() }
 }
 
 /// Sends broker logs to standard error, at the level of `RUST_LOG` (default: warnings).
@@ -117,7 +117,7 @@ fn start_logging() {
     let _ = tracing_subscriber::registry().with(lines).with(filter).try_init();
 }
 
-fn origin(args: &ServeArgs) -> Result<(Origin, u64), Failure> {
+fn origin(args: &ServeArgs) -> Result<(ScenarioSource, u64), Failure> {
     let set: Vec<String> = args
         .brokers
         .into_iter()
@@ -125,13 +125,13 @@ fn origin(args: &ServeArgs) -> Result<(Origin, u64), Failure> {
         .chain(args.modifiers.set.iter().cloned())
         .collect();
     if let Some(scenario) = &args.scenario {
-        return Choice { set, ..Choice::parse(scenario, &args.modifiers)? }.load();
+        return RunSelector { set, ..RunSelector::parse(scenario, &args.modifiers)? }.load();
     }
-    let overrides = Overrides { variant: None, set: select::pairs(&set)? };
-    let parsed = LANGUAGE.parse_with("serve.toml", PLAIN, &overrides);
-    let parsed = parsed.map_err(|report| Failure::findings(vec![report]))?;
-    let origin = Origin::new(parsed, &select::directory()?);
-    let seed = select::own_seed(&origin);
+    let overrides = Overrides { variant: None, set: select::parse_overrides(&set)? };
+    let parsed = LANGUAGE.parse_with("serve.toml", DEFAULT_SCENARIO, &overrides);
+    let parsed = parsed.map_err(|report| Failure::diagnostics(vec![report]))?;
+    let origin = ScenarioSource::new(parsed, &select::directory()?);
+    let seed = select::default_seed(&origin);
     Ok((origin, seed))
 }
 
@@ -148,12 +148,12 @@ fn broker_count_overrides(brokers: u32) -> [String; 5] {
     ]
 }
 
-fn plan(args: &ServeArgs, origin: &Origin, seed: u64) -> Result<(Plan, HostId), Failure> {
+fn plan(args: &ServeArgs, origin: &ScenarioSource, seed: u64) -> Result<(Plan, HostId), Failure> {
     let mut plan = select::plan(origin, seed)?;
     if args.speed_limit == SpeedLimit::None {
         remove_latency(&mut plan);
     }
-    Ok(plan.opened())
+    Ok(plan.with_external_clients())
 }
 
 /// Prints which hosts can connect, because there is no authentication.

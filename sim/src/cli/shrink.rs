@@ -10,7 +10,7 @@ use super::args::SymptomArgs;
 use super::progress::Status;
 use super::screen::Screen;
 use super::source::FailingRun;
-use super::{Exit, Failure, finds, interrupt, page, regress};
+use super::{Exit, Failure, findings, interrupt, page, regress};
 use crate::bench::Stopwatch;
 use crate::triage::{Shrinker, Size};
 
@@ -78,7 +78,7 @@ pub fn minimize(
     budget: &ShrinkBudget,
     screen: &Screen,
 ) -> Result<(Shrinker, PathBuf, Exit), Failure> {
-    let limit_us = budget.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
+    let limit_us = budget.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
     let (clock, interrupted, status) = (Stopwatch::start(), interrupt::listen(), Status::start());
     let name = &failing.origin.parsed.scenario.name;
     let file = unused_path(&budget.out, name);
@@ -96,7 +96,7 @@ pub fn minimize(
     drop(status);
     page::write(&file, &shrinker.file())?;
     let symptom = shrinker.symptom();
-    let mut text = headline(symptom.verdict(), &symptom.sentence(), &screen.style);
+    let mut text = headline(symptom.verdict(), &symptom.summary(), &screen.style);
     text += &format!("  {}\n", sizes(&shrinker));
     if !shrinker.is_done {
         text += &format!("  stopped early; continue with: kafkasim shrink {}\n", file.display());

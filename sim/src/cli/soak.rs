@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use reports::render::counted;
 
 use super::explore::ExploreArgs;
-use super::finds::{self, Findings};
+use super::findings::{self, Findings};
 use super::screen::Screen;
 use super::{Exit, Failure, interrupt};
 use crate::bench::Stopwatch;
@@ -32,8 +32,8 @@ pub enum PlanKind {
 /// Runs random scenarios until the run limit, the time limit or Ctrl-C. Saves a scenario file for each
 /// distinct failure.
 pub fn soak(args: &ExploreArgs, first: u64, out: &Path, screen: &Screen) -> Result<Exit, Failure> {
-    finds::prepare(out)?;
-    let limit_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
+    findings::prepare(out)?;
+    let limit_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
     let runs = args.runs.unwrap_or(if limit_us.is_some() { u64::MAX } else { RUNS });
     let (clock, interrupted) = (Stopwatch::start(), interrupt::listen());
     let is_over =
@@ -45,17 +45,17 @@ pub fn soak(args: &ExploreArgs, first: u64, out: &Path, screen: &Screen) -> Resu
             let (kind, seed) = plan(args.kind, first, begun + index as u64);
             (!is_over()).then(|| Trial::run(kind, seed))
         };
-        let trials = suite::spread(count as usize, args.jobs.count(), interrupted, one);
+        let trials = suite::parallel_map(count as usize, args.jobs.count(), interrupted, one);
         for trial in trials.into_iter().flatten().flatten() {
             let trial = trial.map_err(|error| {
                 Failure::new(Exit::Internal, format!("generated an invalid scenario: {error}"))
             })?;
-            exit = exit.and(Exit::of_code(i32::from(trial.exit_code)));
+            exit = exit.and(Exit::from_code(i32::from(trial.exit_code)));
             let name = format!("{}-{}", trial.kind, trial.seed);
-            let novelty = found.add(trial.find.as_ref(), &trial.permitted, || name.clone());
-            if let Some(find) = trial.find.filter(|_| novelty.has_new_failure) {
+            let novelty = found.add(trial.problem.as_ref(), &trial.permitted, || name.clone());
+            if let Some(find) = trial.problem.filter(|_| novelty.has_new_failure) {
                 let text = soak::file(trial.kind, trial.seed);
-                finds::save_failure(out, &name, &find, &text, screen)?;
+                findings::save_failure(out, &name, &find, &text, screen)?;
             }
         }
         begun += count;

@@ -9,23 +9,23 @@ use scenarios::Overrides;
 use serde::Deserialize;
 
 use super::args::{RunSource, SymptomArgs};
-use super::select::Choice;
+use super::select::RunSelector;
 use super::{Exit, Failure, built_in, select};
 use crate::language::LANGUAGE;
-use crate::report::{Origin, tool};
+use crate::report::{ScenarioSource, tool};
 use crate::run::Outcome;
-use crate::triage::{Symptom, traced};
+use crate::triage::{Symptom, run_traced};
 
 impl RunSource {
-    /// Returns the report or scenario that the arguments name. See [`Choice::parse`].
-    pub fn choice(&self) -> Result<Choice, Failure> {
-        Choice::parse(&self.source, &self.modifiers)
+    /// Returns the report or scenario that the arguments name. See [`RunSelector::parse`].
+    pub fn choice(&self) -> Result<RunSelector, Failure> {
+        RunSelector::parse(&self.source, &self.modifiers)
     }
 }
 
 /// A run with a violation, or with an anomaly (such as data loss) that its configuration permits.
 pub struct FailingRun {
-    pub origin: Origin,
+    pub origin: ScenarioSource,
     pub outcome: Outcome,
     pub symptom: Symptom,
 }
@@ -38,8 +38,8 @@ impl FailingRun {
             let message = format!("--check {check}: unknown check; see `kafkasim list checks`");
             return Err(Failure::new(Exit::Usage, message));
         }
-        let (origin, seed, old) = find_whole(&args.run.choice()?)?;
-        let outcome = traced(&select::plan(&origin, seed)?);
+        let (origin, seed, old) = find_complete(&args.run.choice()?)?;
+        let outcome = run_traced(&select::plan(&origin, seed)?);
         if old.is_some_and(|old| old.fingerprint.last != outcome.fingerprint) {
             eprintln!("kafkasim: this run differs from the one in the report; using the new run");
         }
@@ -58,9 +58,9 @@ impl FailingRun {
 }
 
 /// Returns the scenario and the seed of the run, and its report if the source is a report.
-pub fn find(args: &Choice) -> Result<(Origin, u64, Option<Report>), Failure> {
+pub fn find(args: &RunSelector) -> Result<(ScenarioSource, u64, Option<Report>), Failure> {
     if let Some(old) = read_report(args)? {
-        let (origin, seed) = of_report(&old, Path::new(&args.source))?;
+        let (origin, seed) = origin_of_report(&old, Path::new(&args.source))?;
         return Ok((origin, seed, Some(old)));
     }
     let (origin, seed) = args.load()?;
@@ -69,7 +69,7 @@ pub fn find(args: &Choice) -> Result<(Origin, u64, Option<Report>), Failure> {
 
 /// Like [`find`], for commands that need the complete run. Ignores the stop time and the report of a run
 /// that was stopped early.
-pub fn find_whole(args: &Choice) -> Result<(Origin, u64, Option<Report>), Failure> {
+pub fn find_complete(args: &RunSelector) -> Result<(ScenarioSource, u64, Option<Report>), Failure> {
     let (mut origin, seed, old) = find(args)?;
     let Some(stop_time) = origin.until.take() else { return Ok((origin, seed, old)) };
     eprintln!("kafkasim: {} was stopped at {stop_time}; using the complete run", args.source);
@@ -77,7 +77,7 @@ pub fn find_whole(args: &Choice) -> Result<(Origin, u64, Option<Report>), Failur
 }
 
 /// Reads the report, or returns `None` if the source is a scenario.
-fn read_report(args: &Choice) -> Result<Option<Report>, Failure> {
+fn read_report(args: &RunSelector) -> Result<Option<Report>, Failure> {
     if !args.source.ends_with(".json") {
         return Ok(None);
     }
@@ -123,7 +123,7 @@ fn scenario_of(old: &Report, source: &Path) -> PathBuf {
     let around = source.ancestors().skip(1).map(|folder| folder.join(path));
     let candidates: Vec<PathBuf> = std::iter::once(path.to_owned()).chain(around).collect();
     let is_unchanged = |path: &&PathBuf| {
-        let bytes = built_in::replacing(path).map(Vec::from).or_else(|| std::fs::read(path).ok());
+        let bytes = built_in::fallback_text(path).map(Vec::from).or_else(|| std::fs::read(path).ok());
         bytes.is_some_and(|bytes| reports::digest::of_bytes(&bytes) == old.scenario.digest)
     };
     let found =
@@ -131,7 +131,7 @@ fn scenario_of(old: &Report, source: &Path) -> PathBuf {
     found.map_or(path, PathBuf::as_path).to_owned()
 }
 
-fn of_report(old: &Report, source: &Path) -> Result<(Origin, u64), Failure> {
+fn origin_of_report(old: &Report, source: &Path) -> Result<(ScenarioSource, u64), Failure> {
     let set = old.scenario.overrides.clone().into_iter().collect();
     let overrides = Overrides { variant: old.scenario.variant.clone(), set };
     let mut origin = select::load(&scenario_of(old, source), &overrides)?;

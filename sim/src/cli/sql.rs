@@ -7,7 +7,7 @@ use clap::Args;
 use scenarios::Report;
 use serde_json::{Value as Json, json};
 use streams::driver::Driver;
-use streams::format::{self, Column, Raw, Schema, to_json};
+use streams::format::{self, Column, RawRecord, Schema, to_json};
 use streams::query::{Relation, Script};
 use streams::topology::{TopicId, Topology};
 use streams::value::{Record, Type};
@@ -15,7 +15,7 @@ use streams::value::{Record, Type};
 use super::args::Format;
 use super::screen::Screen;
 use super::{Exit, Failure};
-use crate::language::sql_finding;
+use crate::language::sql_diagnostic;
 
 const HELP: &str = "\
 Evaluates the statements as Kafka Streams would.
@@ -52,13 +52,13 @@ struct Line {
     /// The location of the input record, as `file:line`.
     place: String,
     topic: String,
-    raw: Raw,
+    raw: RawRecord,
     /// The highest record timestamp in the input file up to this record, in milliseconds.
     time: i64,
 }
 
 /// An output record, with the number of the input record that caused it (from 1) and its topic.
-type Written = (usize, TopicId, Record);
+type OutputRecord = (usize, TopicId, Record);
 
 /// Prints the records that the queries write and the results of pull queries. If there are pull queries,
 /// intermediate topics are omitted.
@@ -68,11 +68,11 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
         lines.extend(read(path)?);
     }
     sort_by_key(&mut lines, |line| line.time);
-    let script = streams::sql::compile(&args.statements, &implied(&lines)).map_err(|errors| {
-        Failure::findings(vec![Report::new(
+    let script = streams::sql::compile(&args.statements, &infer_streams(&lines)).map_err(|errors| {
+        Failure::diagnostics(vec![Report::new(
             "sql",
             &args.statements,
-            errors.into_iter().map(sql_finding).collect(),
+            errors.into_iter().map(sql_diagnostic).collect(),
         )])
     })?;
     let topology = Topology::new("sql", script);
@@ -115,24 +115,24 @@ fn read(path: &Path) -> Result<Vec<Line>, Failure> {
         let refuse = |why: &str| Failure::new(Exit::ScenarioInvalid, format!("{place}: {why}"));
         let json: Json =
             serde_json::from_str(line).map_err(|_| refuse("invalid JSON; expected one record per line"))?;
-        let is_whole =
+        let is_envelope =
             json.get("value").is_some() && ["key", "topic"].iter().any(|field| json.get(field).is_some());
         let own_time = json.get("timestamp").and_then(Json::as_u64).unwrap_or(0);
-        let is_whole = is_whole
+        let is_envelope = is_envelope
             && json.as_object().is_some_and(|all| all.keys().all(|field| ENVELOPE.contains(&field.as_str())));
-        let record = if is_whole { json } else { json!({ "value": json, "timestamp": own_time }) };
+        let record = if is_envelope { json } else { json!({ "value": json, "timestamp": own_time }) };
         let timestamp = record.get("timestamp").map_or(Some(0), Json::as_i64).filter(|at| *at >= 0);
         let timestamp =
             timestamp.ok_or_else(|| refuse("expected a timestamp in milliseconds since the Unix epoch"))?;
         time = timestamp.max(time);
-        let raw = Raw { key: bytes(&record["key"]), value: bytes(&record["value"]), timestamp };
+        let raw = RawRecord { key: bytes(&record["key"]), value: bytes(&record["value"]), timestamp };
         Ok(Line { place, topic: record["topic"].as_str().unwrap_or(&name).to_owned(), raw, time })
     };
     (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()).map(line).collect()
 }
 
 /// Infers a stream for each topic, with a column for each field that occurs in its records.
-fn implied(lines: &[Line]) -> Vec<Relation> {
+fn infer_streams(lines: &[Line]) -> Vec<Relation> {
     let mut topics = VecMap::<&String, Vec<Column>>::new();
     for line in lines {
         let columns = topics.entry(&line.topic).or_default();
@@ -179,19 +179,20 @@ fn implied(lines: &[Line]) -> Vec<Relation> {
     topics.into_iter().map(relation).collect()
 }
 
-fn changes(topology: &Topology, written: &[Written], format: Format) -> String {
+fn changes(topology: &Topology, written: &[OutputRecord], format: Format) -> String {
     let pulls = &topology.script.pulls;
-    let is_an_end = |id: usize| topology.part_of(id).is_none() && pulls.iter().all(|pull| pull.from != id);
-    let is_shown = |id: usize| topology.topics[id].is_written && (pulls.is_empty() || is_an_end(id));
+    let is_sink =
+        |id: usize| topology.subtopology_of(id).is_none() && pulls.iter().all(|pull| pull.from != id);
+    let is_shown = |id: usize| topology.topics[id].is_written && (pulls.is_empty() || is_sink(id));
     let sinks = topology.script.relations.iter().enumerate().filter(|(id, _)| is_shown(*id));
     let section = |(id, Relation { topic, schema, .. }): (usize, &Relation)| {
         let own = written.iter().filter(|(_, topic, _)| *topic == id);
-        let line = |(after, _, Record { key, value, timestamp, .. }): &Written| {
+        let line = |(after, _, Record { key, value, timestamp, .. }): &OutputRecord| {
             let mut line = json!({ "after": after, "topic": topic, "key": to_json(&key.value), "value": schema.object(value), "timestamp": timestamp });
             key.window.into_iter().for_each(|window| line["window"] = json!(window));
             format!("{line}\n")
         };
-        let row = |(.., Record { key, value, timestamp, .. }): &Written| {
+        let row = |(.., Record { key, value, timestamp, .. }): &OutputRecord| {
             let times = [timestamp.to_string()]
                 .into_iter()
                 .chain(key.window.map(|(start, end)| format!("{start}..{end}")));
@@ -209,9 +210,9 @@ fn changes(topology: &Topology, written: &[Written], format: Format) -> String {
     sinks.map(section).collect()
 }
 
-fn pull_results(script: &Script, written: &[Written], format: Format) -> String {
+fn pull_results(script: &Script, written: &[OutputRecord], format: Format) -> String {
     let sections = script.pulls.iter().map(|pull| {
-        let rows = pull.answer(
+        let rows = pull.evaluate(
             script,
             written.iter().filter(|(_, topic, _)| *topic == pull.from).map(|(.., record)| record.clone()),
         );

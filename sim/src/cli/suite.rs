@@ -10,13 +10,13 @@ use scenarios::load::Overrides;
 use scenarios::shipped::ScenarioFile;
 
 use super::args::{Jobs, SeedRange};
+use super::batch::{Batch, Item};
 use super::publish::Publish;
 use super::screen::Screen;
-use super::work::{Batch, Item};
 use super::{Exit, Failure, interrupt, regress, select};
-use crate::report::Origin;
+use crate::report::ScenarioSource;
 use crate::run::RunOptions;
-use crate::suite::{Earlier, Entry, Journal, ShardAssignment, Times, build, shard};
+use crate::suite::{Entry, Journal, PreviousResults, ShardAssignment, Times, build, shard};
 
 const HELP: &str = "\
 An interrupted or killed suite resumes when you repeat the command.
@@ -104,17 +104,18 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     if args.regressions {
         return regress::run(args.dir(), args.jobs, screen);
     }
-    Journal::retire(out, args.shard)?;
+    Journal::remove_if_complete(out, args.shard)?;
     args.publish.prepare()?;
     let times = args.times.as_deref().map_or_else(|| Times::of_last_run(out), Times::read)?;
     let assignment = assignment(args, origins(args, screen)?, &times)?;
-    let unchanged = args.changed_since.as_deref().map(Earlier::of_report).transpose()?.unwrap_or_default();
+    let unchanged =
+        args.changed_since.as_deref().map(PreviousResults::of_report).transpose()?.unwrap_or_default();
     let (journal, done) = Journal::open(out, &assignment.head)?;
     let (mut entries, items) =
-        reuse_results(args, &assignment, &journal, Earlier::of_journal(done, out), unchanged)?;
+        reuse_results(args, &assignment, &journal, PreviousResults::of_journal(done, out), unchanged)?;
     let batch = Batch {
         options: RunOptions { inert_faults: args.inert_faults, ..RunOptions::default() },
-        is_compared: args.determinism_check,
+        checks_determinism: args.determinism_check,
         workers: args.jobs.count(),
         out,
         journal: Some(&journal),
@@ -123,7 +124,7 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     entries.extend(batch.run(&items, false)?.into_iter().flatten().map(|done| done.entry));
     let is_complete = entries.len() == assignment.runs.len();
     if args.shard.is_none() {
-        times.renew(&entries, out)?;
+        times.update(&entries, out)?;
     }
     let exit = args.publish.suite(&assignment.head, is_complete, entries, screen)?;
     if is_complete {
@@ -136,7 +137,7 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
 
 fn assignment(
     args: &SuiteArgs,
-    origins: Vec<Arc<Origin>>,
+    origins: Vec<Arc<ScenarioSource>>,
     times: &Times,
 ) -> Result<ShardAssignment, Failure> {
     let count =
@@ -146,8 +147,8 @@ fn assignment(
             format!("--seeds: {count} runs exceed the limit of {RUNS_MAX} per suite; use fewer seeds");
         return Err(Failure::new(Exit::Usage, message));
     }
-    let with_seeds = |origin: Arc<Origin>| {
-        let own = select::own_seed(&origin);
+    let with_seeds = |origin: Arc<ScenarioSource>| {
+        let own = select::default_seed(&origin);
         (origin, args.seeds.map_or(own..=own, SeedRange::seeds))
     };
     let scenarios: Vec<_> = origins.into_iter().map(with_seeds).collect();
@@ -160,8 +161,8 @@ fn reuse_results(
     args: &SuiteArgs,
     assignment: &ShardAssignment,
     journal: &Journal,
-    mut done: Earlier,
-    mut unchanged: Earlier,
+    mut done: PreviousResults,
+    mut unchanged: PreviousResults,
 ) -> Result<(Vec<Entry>, Vec<Item>), Failure> {
     let (mut entries, mut items, mut resumed) = (Vec::new(), Vec::new(), 0);
     for run in &assignment.runs {
@@ -205,7 +206,7 @@ fn files(args: &SuiteArgs) -> Result<Vec<ScenarioFile>, Failure> {
 
 /// Parses every scenario and each of its variants. Reports the errors of all files together, before
 /// anything runs.
-fn origins(args: &SuiteArgs, screen: &Screen) -> Result<Vec<Arc<Origin>>, Failure> {
+fn origins(args: &SuiteArgs, screen: &Screen) -> Result<Vec<Arc<ScenarioSource>>, Failure> {
     let files = files(args)?;
     if files.is_empty() {
         let message = format!("nothing selected: no scenario files in {}", args.dir().display());
@@ -229,14 +230,14 @@ fn origins(args: &SuiteArgs, screen: &Screen) -> Result<Vec<Arc<Origin>>, Failur
                 }
                 for variant in &parsed.scenario.variants {
                     match parsed.apply_variant(&variant.name) {
-                        Ok(changed) => origins.push(Arc::new(Origin::new(changed, &directory))),
+                        Ok(changed) => origins.push(Arc::new(ScenarioSource::new(changed, &directory))),
                         Err(report) => errors.push(report),
                     }
                 }
-                origins.push(Arc::new(Origin::new(parsed, &directory)));
+                origins.push(Arc::new(ScenarioSource::new(parsed, &directory)));
             }
         }
     }
     args.publish.annotate_errors(&errors, screen)?;
-    if errors.is_empty() { Ok(origins) } else { Err(Failure::findings(errors)) }
+    if errors.is_empty() { Ok(origins) } else { Err(Failure::diagnostics(errors)) }
 }

@@ -8,10 +8,10 @@ use reports::{render, write};
 use super::args::{Jobs, Modifiers, PageArgs, SeedRange};
 use super::progress::Progress;
 use super::screen::Screen;
-use super::select::Choice;
-use super::{Exit, Failure, finds, interrupt, page, select, work};
+use super::select::RunSelector;
+use super::{Exit, Failure, batch, findings, interrupt, page, select};
 use crate::bench::Stopwatch;
-use crate::run::suite::spread;
+use crate::run::suite::parallel_map;
 use crate::sweep::{Grid, Sample, axes};
 
 const HELP: &str = "\
@@ -71,9 +71,9 @@ enum TableFormat {
 
 /// Runs the combinations within the time limit, then writes and prints the table.
 pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let budget_us = args.time.as_deref().map(|text| finds::duration_us("--time", text)).transpose()?;
+    let budget_us = args.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
     let modifiers = Modifiers { variant: args.variant.clone(), ..Modifiers::default() };
-    let choice = Choice::parse(&args.scenario, &modifiers)?;
+    let choice = RunSelector::parse(&args.scenario, &modifiers)?;
     if args.seeds.is_some() {
         choice.reject_seed("--seeds")?;
     }
@@ -81,10 +81,10 @@ pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (base, _) = choice.load()?;
     let scenario = &base.parsed.scenario;
     let seeds = range.map_or(1..=u64::from(scenario.sweep.seeds.unwrap_or(SEEDS)), SeedRange::seeds);
-    let grid = Grid::new(&base, axes(scenario, &select::pairs(&args.set)?)?, seeds)?;
+    let grid = Grid::new(&base, axes(scenario, &select::parse_overrides(&args.set)?)?, seeds)?;
     let dir = args.out.join(&scenario.name);
-    page::prepare("--html", args.page.html.as_deref())?;
-    finds::prepare(&dir)?;
+    page::validate_output("--html", args.page.html.as_deref())?;
+    findings::prepare(&dir)?;
     grid.warnings().iter().for_each(|warning| eprintln!("kafkasim: warning: {warning}"));
     let (samples, exit) = run(&grid, args.jobs.count(), budget_us);
     let report = grid.report(&samples);
@@ -94,7 +94,10 @@ pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
         write::write_atomically(&dir, "sweep.csv", csv.as_bytes())?,
     ];
     if let Some(file) = &args.page.html {
-        page::show(&args.page, &page::write(file, &reports::page::sweep(&report, &scenario.about))?)?;
+        page::open_in_browser(
+            &args.page,
+            &page::write(file, &reports::page::sweep(&report, &scenario.about))?,
+        )?;
     }
     match args.format {
         TableFormat::Json => screen.print_document(&report)?,
@@ -112,7 +115,7 @@ pub fn sweep(args: &SweepArgs, screen: &Screen) -> Result<Exit, Failure> {
 fn run(grid: &Grid, workers: usize, budget_us: Option<u64>) -> (Vec<Sample>, Exit) {
     let (clock, interrupted) = (Stopwatch::start(), interrupt::listen());
     let progress = Progress::start(grid.runs());
-    let results = spread(grid.runs(), workers, interrupted, |index| {
+    let results = parallel_map(grid.runs(), workers, interrupted, |index| {
         if index > 0 && budget_us.is_some_and(|budget| clock.wall_us() >= budget) {
             return None;
         }
@@ -125,6 +128,6 @@ fn run(grid: &Grid, workers: usize, budget_us: Option<u64>) -> (Vec<Sample>, Exi
     progress.finish();
     let stop = if results.iter().any(Option::is_none) { Exit::Interrupted } else { Exit::AsExpected };
     let samples: Vec<Sample> = results.into_iter().map_while(Option::flatten).collect();
-    let exit = Exit::of_code(i32::from(work::worst(samples.iter().map(|sample| sample.exit_code))));
+    let exit = Exit::from_code(i32::from(batch::worst(samples.iter().map(|sample| sample.exit_code))));
     (samples, exit.and(stop))
 }

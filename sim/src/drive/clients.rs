@@ -11,13 +11,13 @@ use broker::time::Instant;
 use bytes::Bytes;
 
 use super::connection::Connection;
-use super::run::Arrival;
-use super::{DriveError, Site};
+use super::run::LoopMessage;
+use super::{DriveError, TargetCluster};
 use crate::config::Configs;
 use crate::history::HistoryEvent;
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::plan::{HostId, HostKind, Plan, PlannedConsumer, PlannedHost};
-use crate::remote::Dialect;
+use crate::remote::VersionConverter;
 use crate::run::{KafkaPrograms, ProgramFactory};
 use crate::world::StartError;
 
@@ -34,7 +34,7 @@ pub enum Role {
         group: String,
     },
     /// A verifying consumer that reads a topic from the beginning at the end of the run.
-    LastReader,
+    Verifier,
 }
 
 /// One client, across all its incarnations.
@@ -44,7 +44,7 @@ pub struct Client {
     pub role: Role,
     pub is_paused: bool,
     /// Whether the client should boot as soon as it is not running.
-    is_wanted: bool,
+    should_boot: bool,
     is_stopping: bool,
     program: Box<dyn Program>,
     machine: Option<Box<dyn Machine>>,
@@ -54,32 +54,32 @@ pub struct Client {
 }
 
 /// The shared state that every connection needs.
-pub struct Wiring<'a> {
-    pub site: &'a Site,
-    pub dialect: Arc<Dialect>,
-    pub arrivals: Sender<Arrival>,
+pub struct ConnectionContext<'a> {
+    pub cluster: &'a TargetCluster,
+    pub converter: Arc<VersionConverter>,
+    pub arrivals: Sender<LoopMessage>,
 }
 
 /// Creates the plan's clients and the final verifying consumers. None is running yet.
-pub fn create_clients(site: &Site) -> Result<Vec<Client>, DriveError> {
-    let plan = as_driven(site);
+pub fn create_clients(cluster: &TargetCluster) -> Result<Vec<Client>, DriveError> {
+    let plan = adapt_plan(cluster);
     let client = |host: HostId| {
-        let role = match site.plan.members.iter().find(|member| member.host == host) {
+        let role = match cluster.plan.members.iter().find(|member| member.host == host) {
             Some(member) => Role::Member { group: member.group.clone() },
-            None if host.0 as usize >= site.plan.hosts.len() => Role::LastReader,
+            None if host.0 as usize >= cluster.plan.hosts.len() => Role::Verifier,
             None if plan.producers.iter().any(|producer| producer.host == host) => Role::Producer,
             None => Role::Consumer,
         };
         Ok(Client {
             host,
             name: plan.host_name(host).to_owned(),
-            is_wanted: role != Role::LastReader,
+            should_boot: role != Role::Verifier,
             role,
             is_paused: false,
             is_stopping: false,
             program: KafkaPrograms
                 .program(&plan, host)
-                .map_err(|error| DriveError::Misfit(error.to_string()))?,
+                .map_err(|error| DriveError::Incompatible(error.to_string()))?,
             machine: None,
             boots: 0,
             inputs: VecDeque::new(),
@@ -91,15 +91,15 @@ pub fn create_clients(site: &Site) -> Result<Vec<Client>, DriveError> {
 
 /// Returns the plan adapted to the real cluster: with its resource names and feature levels, and without
 /// injected defects.
-fn as_driven(site: &Site) -> Plan {
-    let mut plan = site.plan.clone();
+fn adapt_plan(cluster: &TargetCluster) -> Plan {
+    let mut plan = cluster.plan.clone();
     plan.defects.clear();
     plan.features.insert("transaction.version".into(), 0);
-    plan.features.extend(site.features.clone());
+    plan.features.extend(cluster.features.clone());
     for (number, host) in plan.brokers().into_iter().enumerate() {
-        plan.hosts[host.0 as usize].name = format!("{BOOTSTRAP}{}", number % site.brokers.len());
+        plan.hosts[host.0 as usize].name = format!("{BOOTSTRAP}{}", number % cluster.brokers.len());
     }
-    for topic in &site.plan.topics {
+    for topic in &cluster.plan.topics {
         let (host, name) = (HostId(plan.hosts.len() as u32), format!("last-reader:{}", topic.name));
         plan.hosts.push(PlannedHost {
             name: name.clone(),
@@ -126,7 +126,7 @@ fn as_driven(site: &Site) -> Plan {
         names.extend(member.topics.iter_mut().chain([&mut member.group]).chain(&mut member.pattern));
         names.extend(member.transform.iter_mut().flat_map(|one| [&mut one.to, &mut one.transactional_id]));
     }
-    names.into_iter().for_each(|name| *name = site.real(name));
+    names.into_iter().for_each(|name| *name = cluster.prefixed(name));
     plan
 }
 
@@ -143,12 +143,12 @@ impl Client {
     /// Resumes the client, or boots it if it has exited.
     pub fn start(&mut self) {
         self.is_paused = false;
-        self.is_wanted = !self.is_running() || self.is_stopping;
+        self.should_boot = !self.is_running() || self.is_stopping;
     }
 
     /// Requests a clean shutdown of the client.
     pub fn stop(&mut self) {
-        (self.is_wanted, self.is_stopping) = (false, true);
+        (self.should_boot, self.is_stopping) = (false, true);
         self.inputs.push_back(Input::ShutdownRequested);
     }
 
@@ -174,21 +174,23 @@ impl Client {
     /// # Errors
     ///
     /// Fails if the client cannot boot.
-    pub fn turn(
+    pub fn poll(
         &mut self,
         number: usize,
         now: Instant,
-        wiring: &Wiring<'_>,
+        context: &ConnectionContext<'_>,
     ) -> Result<Vec<HistoryEvent>, StartError> {
         let (mut out, mut disk) = (Outputs::default(), MemoryDisk::new());
-        if !self.is_running() && std::mem::take(&mut self.is_wanted) {
-            let (incarnation, seed) =
-                (self.boots, wiring.site.plan.seed.derive(&format!("node/{}/{}", self.host.0, self.boots)));
+        if !self.is_running() && std::mem::take(&mut self.should_boot) {
+            let (incarnation, seed) = (
+                self.boots,
+                context.cluster.plan.seed.derive(&format!("node/{}/{}", self.host.0, self.boots)),
+            );
             self.machine =
                 Some(self.program.boot(Boot { now, disk: &mut disk, seed, incarnation, out: &mut out })?);
             (self.boots, self.is_stopping) = (incarnation + 1, false);
             self.inputs.clear();
-            self.carry_out(number, &mut out, wiring);
+            self.apply_effects(number, &mut out, context);
         }
         if self.next_deadline().is_some_and(|at| at <= now) {
             self.inputs.push_back(Input::TimerDue);
@@ -203,23 +205,23 @@ impl Client {
             };
             if let Some(machine) = self.machine.as_mut().filter(|_| is_awaited) {
                 machine.step(now, input, &mut disk, &mut out);
-                self.carry_out(number, &mut out, wiring);
+                self.apply_effects(number, &mut out, context);
             }
         }
         Ok(out.history)
     }
 
-    fn carry_out(&mut self, number: usize, out: &mut Outputs, wiring: &Wiring<'_>) {
+    fn apply_effects(&mut self, number: usize, out: &mut Outputs, context: &ConnectionContext<'_>) {
         for effect in out.effects.list.drain(..) {
             match effect {
                 Effect::Connect { connection: id, to } => {
                     let real = to
                         .host
                         .strip_prefix(BOOTSTRAP)
-                        .and_then(|k| wiring.site.addresses.values().nth(k.parse().ok()?));
-                    let (dialect, arrivals) = (wiring.dialect.clone(), wiring.arrivals.clone());
+                        .and_then(|k| context.cluster.addresses.values().nth(k.parse().ok()?));
+                    let (converter, arrivals) = (context.converter.clone(), context.arrivals.clone());
                     let connection =
-                        Connection { client: number, incarnation: self.boots, id, dialect, arrivals };
+                        Connection { client: number, incarnation: self.boots, id, converter, arrivals };
                     self.connections.insert(id, connection.open(real.cloned().unwrap_or(to)));
                 }
                 // If the send fails, the connection is about to report that it has closed.

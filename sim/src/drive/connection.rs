@@ -12,52 +12,55 @@ use broker::wire::{
 };
 use bytes::Bytes;
 
-use super::run::Arrival;
-use crate::remote::{Dialect, Link, Remote, RemoteError, read_frame};
+use super::run::LoopMessage;
+use crate::remote::{BrokerConnection, ClusterClient, RemoteError, VersionConverter, read_frame};
 
 /// An in-flight request: its original header, the version in which it was sent, and the value that
-/// [`Dialect::lower`] returned.
-type Asked = (RequestHead, i16, StrBytes);
+/// [`VersionConverter::down_convert`] returned.
+type InFlightRequest = (RequestHead, i16, StrBytes);
 
 /// A connection, identified by its client, the client's incarnation and the connection id.
 pub struct Connection {
     pub client: usize,
     pub incarnation: u32,
     pub id: ConnectionId,
-    pub dialect: Arc<Dialect>,
-    pub arrivals: Sender<Arrival>,
+    pub converter: Arc<VersionConverter>,
+    pub arrivals: Sender<LoopMessage>,
 }
 
 impl Connection {
     /// Starts connecting. Frames are sent through the returned channel; dropping it closes the connection.
     pub fn open(self, to: Address) -> Sender<Bytes> {
         let (sender, frames) = channel();
-        std::thread::spawn(move || match Link::open(&to, Remote::TIMEOUT) {
+        std::thread::spawn(move || match BrokerConnection::open(&to, ClusterClient::TIMEOUT) {
             // The client enforces its own timeouts.
-            Ok(link) if link.stream.set_read_timeout(None).is_ok() => self.converse(&link, &frames),
-            _ => self.tell(Input::ConnectionClosed { connection: self.id }),
+            Ok(link) if link.stream.set_read_timeout(None).is_ok() => self.run(&link, &frames),
+            _ => self.deliver(Input::ConnectionClosed { connection: self.id }),
         });
         sender
     }
 
-    fn tell(&self, input: Input) {
+    fn deliver(&self, input: Input) {
         // The receiver is gone once the run is over.
-        let _ =
-            self.arrivals.send(Arrival::Input { client: self.client, incarnation: self.incarnation, input });
+        let _ = self.arrivals.send(LoopMessage::Input {
+            client: self.client,
+            incarnation: self.incarnation,
+            input,
+        });
     }
 
-    fn converse(&self, link: &Link, frames: &Receiver<Bytes>) {
-        self.tell(Input::ConnectionOpened { connection: self.id });
-        let (asked, awaited) = channel();
+    fn run(&self, link: &BrokerConnection, frames: &Receiver<Bytes>) {
+        self.deliver(Input::ConnectionOpened { connection: self.id });
+        let (in_flight, pending) = channel();
         std::thread::scope(|scope| {
             scope.spawn(move || {
-                while let Some(frame) = self.answer(link, &awaited) {
-                    self.tell(Input::FrameReceived { connection: self.id, frame });
+                while let Some(frame) = self.read_response(link, &pending) {
+                    self.deliver(Input::FrameReceived { connection: self.id, frame });
                 }
-                self.tell(Input::ConnectionClosed { connection: self.id });
+                self.deliver(Input::ConnectionClosed { connection: self.id });
             });
-            if let Err(error) = self.write(link, frames, &asked) {
-                let _ = self.arrivals.send(Arrival::Fatal(error.to_string()));
+            if let Err(error) = self.write(link, frames, &in_flight) {
+                let _ = self.arrivals.send(LoopMessage::Fatal(error.to_string()));
             }
             let _ = link.stream.shutdown(Shutdown::Both);
         });
@@ -68,13 +71,18 @@ impl Connection {
     /// # Errors
     ///
     /// Fails if the broker supports no usable version of a request.
-    fn write(&self, link: &Link, frames: &Receiver<Bytes>, asked: &Sender<Asked>) -> Result<(), RemoteError> {
+    fn write(
+        &self,
+        link: &BrokerConnection,
+        frames: &Receiver<Bytes>,
+        in_flight: &Sender<InFlightRequest>,
+    ) -> Result<(), RemoteError> {
         for mut frame in frames {
             let (head, mut request) =
                 decode_request(frame.clone()).expect("requests encoded by our clients can be decoded");
             let (version, mut subject) = (link.version(head.api_key, head.api_version)?, StrBytes::default());
             if version < head.api_version {
-                subject = self.dialect.lower(&mut request, version);
+                subject = self.converter.down_convert(&mut request, version);
                 frame = encode_request(
                     &request,
                     version,
@@ -83,8 +91,8 @@ impl Connection {
                 )
                 .map_err(|_| RemoteError::Unsupported(head.api_key))?;
             }
-            let is_answered = !matches!(request, Request::Produce(produce) if produce.acks == 0);
-            if (is_answered && asked.send((head, version, subject)).is_err())
+            let expects_response = !matches!(request, Request::Produce(produce) if produce.acks == 0);
+            if (expects_response && in_flight.send((head, version, subject)).is_err())
                 || (&link.stream).write_all(&frame).is_err()
             {
                 break;
@@ -94,14 +102,14 @@ impl Connection {
     }
 
     /// Reads the next response and converts it to the version that the client expects.
-    fn answer(&self, link: &Link, awaited: &Receiver<Asked>) -> Option<Bytes> {
+    fn read_response(&self, link: &BrokerConnection, pending: &Receiver<InFlightRequest>) -> Option<Bytes> {
         let frame = read_frame(&link.stream).ok()?;
-        let (head, version, subject) = awaited.try_recv().ok()?;
+        let (head, version, subject) = pending.try_recv().ok()?;
         if version == head.api_version {
             return Some(frame);
         }
         let (correlation_id, mut response) = decode_response(head.api_key, version, frame).ok()?;
-        self.dialect.raise(&mut response, version, subject);
+        self.converter.up_convert(&mut response, version, subject);
         encode_response(&response, head.api_version, correlation_id).ok()
     }
 }

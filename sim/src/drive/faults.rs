@@ -1,26 +1,26 @@
 //! Schedules when each fault is injected and undone. Times are microseconds since the clients started.
 
 use broker::collections::VecSet;
-use scenarios::model::{Heal, Verb};
+use scenarios::model::{FaultAction, Heal};
 
-use super::resolver::{Memory, Resolver, Victim};
+use super::resolver::{FaultContext, ResolvedTarget, Resolver};
 use crate::plan::{FaultScope, Plan, PlannedFault, PlannedTrigger, below};
 
 /// One injection of a fault into a real cluster, or its undoing.
 #[derive(Debug, Clone)]
-pub struct FaultAction {
+pub struct FaultStep {
     /// The fault's index in the plan.
     pub fault: usize,
     pub is_undo: bool,
     /// The nodes and clients that the fault affects. `others` holds those on the other side of a network
     /// fault.
-    pub victims: VecSet<Victim>,
-    pub others: VecSet<Victim>,
+    pub targets: VecSet<ResolvedTarget>,
+    pub others: VecSet<ResolvedTarget>,
 }
 
 #[derive(Debug, Clone, Default)]
 struct State {
-    tried: u32,
+    attempts: u32,
     has_fired: bool,
     was_true: bool,
     is_over: bool,
@@ -28,70 +28,80 @@ struct State {
     completed: Option<u64>,
 }
 
-/// The fault scheduler of a plan. The caller executes each [`FaultAction`] it is given and then calls
-/// [`Faults::done`].
-pub struct Faults<'a> {
-    pub memory: Memory,
+/// The fault scheduler of a plan. The caller executes each [`FaultStep`] it is given and then calls
+/// [`FaultScheduler::done`].
+pub struct FaultScheduler<'a> {
+    pub memory: FaultContext,
     plan: &'a Plan,
     states: Vec<State>,
     /// The pending undo actions, with the time at which each is due.
-    held: Vec<(FaultAction, Option<u64>)>,
+    active: Vec<(FaultStep, Option<u64>)>,
     is_busy: bool,
     last_done: u64,
 }
 
-impl<'a> Faults<'a> {
+impl<'a> FaultScheduler<'a> {
     pub fn new(plan: &'a Plan) -> Self {
         let states = vec![State::default(); plan.faults.len()];
-        Faults { memory: Memory::default(), plan, states, held: Vec::new(), is_busy: false, last_done: 0 }
+        FaultScheduler {
+            memory: FaultContext::default(),
+            plan,
+            states,
+            active: Vec::new(),
+            is_busy: false,
+            last_done: 0,
+        }
     }
 
     /// Returns the next fault action that is due. Only one is in progress at a time, because targets depend
     /// on earlier actions.
     ///
     /// `phase` is the current phase's name and start time, or `None` if no more faults may fire.
-    pub fn next(&mut self, resolver: &Resolver<'_>, phase: Option<(&str, u64)>) -> Option<FaultAction> {
+    pub fn next(&mut self, resolver: &Resolver<'_>, phase: Option<(&str, u64)>) -> Option<FaultStep> {
         if self.is_busy {
             return None;
         }
         let undone = self
-            .held
+            .active
             .iter()
             .rposition(|(_, until)| phase.is_none() || until.is_some_and(|at| at <= resolver.now_us));
         let action = match undone {
-            Some(at) => self.held.remove(at).0,
+            Some(at) => self.active.remove(at).0,
             None => (0..self.states.len()).find_map(|fault| {
-                self.is_due(fault, resolver, phase?).then(|| self.aim(fault, resolver))?
+                self.is_due(fault, resolver, phase?).then(|| self.resolve_targets(fault, resolver))?
             })?,
         };
         self.is_busy = true;
         Some(action)
     }
 
-    pub fn done(&mut self, action: FaultAction, now_us: u64) {
+    pub fn done(&mut self, action: FaultStep, now_us: u64) {
         (self.is_busy, self.last_done) = (false, now_us);
         let fault = &self.plan.faults[action.fault];
         if action.is_undo || fault.hold_us.is_none() {
             self.states[action.fault].completed.get_or_insert(now_us);
         }
-        match &fault.verb {
+        match &fault.action {
             _ if action.is_undo => {}
-            Verb::Heal { heal } => self.heal(heal),
-            Verb::Restart { .. } => {
-                let is_down = |held: &FaultAction| {
-                    matches!(self.plan.faults[held.fault].verb, Verb::Crash { .. } | Verb::Shutdown { .. })
+            FaultAction::Heal { heal } => self.heal(heal),
+            FaultAction::Restart { .. } => {
+                let is_down = |active: &FaultStep| {
+                    matches!(
+                        self.plan.faults[active.fault].action,
+                        FaultAction::Crash { .. } | FaultAction::Shutdown { .. }
+                    )
                 };
-                self.held
+                self.active
                     .iter_mut()
-                    .filter(|(held, _)| is_down(held))
-                    .for_each(|(held, _)| held.victims = &held.victims - &action.victims);
+                    .filter(|(active, _)| is_down(active))
+                    .for_each(|(active, _)| active.targets = &active.targets - &action.targets);
             }
-            Verb::RollingRestart { .. }
-            | Verb::Reset { .. }
-            | Verb::HalfOpen { .. }
-            | Verb::Operate { .. } => {}
-            _ => self.held.push((
-                FaultAction { is_undo: true, ..action },
+            FaultAction::RollingRestart { .. }
+            | FaultAction::Reset { .. }
+            | FaultAction::HalfOpen { .. }
+            | FaultAction::Operate { .. } => {}
+            _ => self.active.push((
+                FaultStep { is_undo: true, ..action },
                 fault.hold_us.map(|hold| now_us.saturating_add(hold)),
             )),
         }
@@ -99,7 +109,7 @@ impl<'a> Faults<'a> {
 
     /// Schedules the given faults to be undone immediately.
     pub fn heal(&mut self, heal: &Heal) {
-        for (action, until) in &mut self.held {
+        for (action, until) in &mut self.active {
             if !matches!(heal, Heal::Faults(ids) if !ids.contains(&self.plan.faults[action.fault].id)) {
                 *until = Some(0);
             }
@@ -107,13 +117,13 @@ impl<'a> Faults<'a> {
     }
 
     pub fn is_healed(&self) -> bool {
-        !self.is_busy && self.held.is_empty()
+        !self.is_busy && self.active.is_empty()
     }
 
     /// Returns the time of the last fault action, if no further action is scheduled.
-    pub fn over_since(&self) -> Option<u64> {
-        let is_calm = !self.is_busy && self.held.iter().all(|(_, until)| until.is_none());
-        (is_calm && self.states.iter().all(|state| state.is_over)).then_some(self.last_done)
+    pub fn idle_since(&self) -> Option<u64> {
+        let is_idle = !self.is_busy && self.active.iter().all(|(_, until)| until.is_none());
+        (is_idle && self.states.iter().all(|state| state.is_over)).then_some(self.last_done)
     }
 
     /// Returns a message for each fault that never fired.
@@ -124,7 +134,7 @@ impl<'a> Faults<'a> {
                     "fault {} ({}) {}",
                     fault.id,
                     fault.trigger,
-                    if state.tried > 0 { "matched no target" } else { "was never due" }
+                    if state.attempts > 0 { "matched no target" } else { "was never due" }
                 )
             },
         )
@@ -132,17 +142,19 @@ impl<'a> Faults<'a> {
 
     fn is_due(&mut self, number: usize, resolver: &Resolver<'_>, phase: (&str, u64)) -> bool {
         let fault = &self.plan.faults[number];
-        let Some(passed) =
-            self.anchor(fault, phase).filter(|_| !self.states[number].is_over).map(|at| resolver.now_us - at)
+        let Some(elapsed) = self
+            .trigger_origin(fault, phase)
+            .filter(|_| !self.states[number].is_over)
+            .map(|at| resolver.now_us - at)
         else {
             return false;
         };
         let state = &mut self.states[number];
         let (is_due, is_last, within) = match &fault.trigger {
-            PlannedTrigger::At { at_us } => (passed >= *at_us, true, None),
+            PlannedTrigger::At { at_us } => (elapsed >= *at_us, true, None),
             PlannedTrigger::Every { every_us, jitter_us, count } => {
-                let nth = state.tried + 1;
-                let late = passed.checked_sub(every_us.saturating_mul(nth.into()));
+                let nth = state.attempts + 1;
+                let late = elapsed.checked_sub(every_us.saturating_mul(nth.into()));
                 let jitter = || {
                     below(
                         jitter_us.saturating_add(1),
@@ -162,14 +174,14 @@ impl<'a> Faults<'a> {
             ),
             PlannedTrigger::On { .. } => return false,
         };
-        state.tried += u32::from(is_due);
+        state.attempts += u32::from(is_due);
         state.is_over =
-            (is_due && is_last) || (state.tried == 0 && within.is_some_and(|within| passed >= within));
+            (is_due && is_last) || (state.attempts == 0 && within.is_some_and(|within| elapsed >= within));
         is_due
     }
 
     /// Returns the time to which the fault's trigger is relative, or `None` while the fault may not fire.
-    fn anchor(&self, fault: &PlannedFault, (phase, since): (&str, u64)) -> Option<u64> {
+    fn trigger_origin(&self, fault: &PlannedFault, (phase, since): (&str, u64)) -> Option<u64> {
         match (&fault.scope, &fault.trigger) {
             (FaultScope::Phase(own), _) if own != phase => None,
             (_, PlannedTrigger::After { fault, .. }) => {
@@ -181,19 +193,19 @@ impl<'a> Faults<'a> {
     }
 
     /// Resolves the fault's targets into an action. Returns `None` if its first target matches nothing.
-    fn aim(&mut self, number: usize, resolver: &Resolver<'_>) -> Option<FaultAction> {
+    fn resolve_targets(&mut self, number: usize, resolver: &Resolver<'_>) -> Option<FaultStep> {
         let fault = &self.plan.faults[number];
-        let mut rng = fault.rng(self.plan.seed, self.states[number].tried);
+        let mut rng = fault.rng(self.plan.seed, self.states[number].attempts);
         let mut sides =
-            fault.verb.targets().into_iter().map(|target| resolver.resolve(target, &self.memory, &mut rng));
-        let victims = match sides.next() {
-            Some(victims) if victims.is_empty() => return None,
-            victims => victims.unwrap_or_default(),
+            fault.action.targets().into_iter().map(|target| resolver.resolve(target, &self.memory, &mut rng));
+        let targets = match sides.next() {
+            Some(targets) if targets.is_empty() => return None,
+            targets => targets.unwrap_or_default(),
         };
-        let others = sides.flatten().filter(|other| !victims.contains(other)).collect();
-        self.memory.bindings.extend(fault.verb.binds().map(|name| (name.to_owned(), victims.clone())));
-        self.memory.marks.insert(fault.id.clone(), resolver.acked.values().sum());
+        let others = sides.flatten().filter(|other| !targets.contains(other)).collect();
+        self.memory.bindings.extend(fault.action.binding().map(|name| (name.to_owned(), targets.clone())));
+        self.memory.acked_at_fault.insert(fault.id.clone(), resolver.acked.values().sum());
         self.states[number].has_fired = true;
-        Some(FaultAction { fault: number, is_undo: false, victims, others })
+        Some(FaultStep { fault: number, is_undo: false, targets, others })
     }
 }

@@ -6,39 +6,43 @@ use std::time::Duration;
 
 use broker::collections::VecSet;
 use broker::io::Address;
-use scenarios::model::Verb;
+use scenarios::model::FaultAction;
 use serde_json::json;
 
-use super::Site;
-use super::faults::FaultAction;
-use super::resolver::Victim;
-use crate::remote::Link;
+use super::TargetCluster;
+use super::faults::FaultStep;
+use super::resolver::ResolvedTarget;
+use crate::remote::BrokerConnection;
 
 /// A broker that does not respond within this time is considered down.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns the variables that describe a fault action to the command and in the history.
-pub fn variables(action: &FaultAction, site: &Site) -> BTreeMap<&'static str, String> {
-    let fault = &site.plan.faults[action.fault];
-    let list = |victims: &VecSet<Victim>, word: &dyn Fn(Victim) -> Option<String>| {
+pub fn variables(action: &FaultStep, cluster: &TargetCluster) -> BTreeMap<&'static str, String> {
+    let fault = &cluster.plan.faults[action.fault];
+    let list = |victims: &VecSet<ResolvedTarget>, word: &dyn Fn(ResolvedTarget) -> Option<String>| {
         victims.iter().copied().filter_map(word).collect::<Vec<_>>().join(" ")
     };
-    let node = |victim| if let Victim::Node(id) = victim { Some(id) } else { None };
+    let node = |victim| if let ResolvedTarget::Node(id) = victim { Some(id) } else { None };
     let id = |victim| node(victim).map(|id| id.to_string());
-    let address = |victim| site.addresses.get(&node(victim)?).map(|at| format!("{}:{}", at.host, at.port));
+    let address = |victim| cluster.addresses.get(&node(victim)?).map(|at| format!("{}:{}", at.host, at.port));
     let client = |victim| {
-        if let Victim::Client(host) = victim { Some(site.plan.host_name(host).to_owned()) } else { None }
+        if let ResolvedTarget::Client(host) = victim {
+            Some(cluster.plan.host_name(host).to_owned())
+        } else {
+            None
+        }
     };
     BTreeMap::from([
         ("fault", fault.id.clone()),
-        ("verb", fault.verb.word().to_owned()),
+        ("verb", fault.action.keyword().to_owned()),
         ("action", if action.is_undo { "undo" } else { "strike" }.to_owned()),
-        ("nodes", list(&action.victims, &id)),
-        ("addresses", list(&action.victims, &address)),
+        ("nodes", list(&action.targets, &id)),
+        ("addresses", list(&action.targets, &address)),
         ("others", list(&action.others, &id)),
-        ("clients", list(&(&action.victims | &action.others), &client)),
-        ("detail", json!(fault.verb).to_string()),
-        ("prefix", site.prefix.clone()),
+        ("clients", list(&(&action.targets | &action.others), &client)),
+        ("detail", json!(fault.action).to_string()),
+        ("prefix", cluster.prefix.clone()),
     ])
 }
 
@@ -63,11 +67,16 @@ pub fn call(command: &str, variables: &BTreeMap<&str, String>) -> Result<(), Str
 }
 
 /// Returns the addresses of the brokers that should be unreachable after this fault action.
-pub fn silenced(action: &FaultAction, site: &Site) -> Vec<Address> {
-    let silences = !action.is_undo
-        && matches!(site.plan.faults[action.fault].verb, Verb::Crash { .. } | Verb::Pause { .. });
-    let targeted =
-        site.addresses.iter().filter(|(id, _)| silences && action.victims.contains(&Victim::Node(**id)));
+pub fn expected_down(action: &FaultStep, cluster: &TargetCluster) -> Vec<Address> {
+    let stops_node = !action.is_undo
+        && matches!(
+            cluster.plan.faults[action.fault].action,
+            FaultAction::Crash { .. } | FaultAction::Pause { .. }
+        );
+    let targeted = cluster
+        .addresses
+        .iter()
+        .filter(|(id, _)| stops_node && action.targets.contains(&ResolvedTarget::Node(**id)));
     targeted.map(|(_, address)| address.clone()).collect()
 }
 
@@ -77,8 +86,8 @@ pub fn silenced(action: &FaultAction, site: &Site) -> Vec<Address> {
 /// # Errors
 ///
 /// Returns a message for the report if one of them responds.
-pub fn verify(fault: &str, silenced: &[Address]) -> Result<(), String> {
-    match silenced.iter().find(|address| Link::open(address, TIMEOUT).is_ok()) {
+pub fn verify(fault: &str, expected_down: &[Address]) -> Result<(), String> {
+    match expected_down.iter().find(|address| BrokerConnection::open(address, TIMEOUT).is_ok()) {
         Some(at) => Err(format!(
             "fault {fault} had no effect: {}:{} still responds after --on-fault",
             at.host, at.port

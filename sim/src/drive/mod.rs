@@ -7,8 +7,8 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `target_cluster.rs` | [`Site`]: the cluster, and the topics that the run creates in it |
-//! | `unsupported.rs` | [`refusals`]: the parts of a plan that need a simulated cluster |
+//! | `target_cluster.rs` | [`TargetCluster`]: the cluster, and the topics that the run creates in it |
+//! | `unsupported.rs` | [`unsupported`]: the parts of a plan that need a simulated cluster |
 //! | `run.rs` | [`drive`]: phases, healing and the final read |
 //! | `clients.rs`, `connection.rs` | the client state machines and their sockets |
 //! | `recorder.rs` | writes the clients' results as history lines |
@@ -26,12 +26,12 @@ mod faults;
 mod hook;
 mod progress;
 mod recorder;
-mod refusals;
 mod resolver;
 mod run;
-mod site;
 mod snapshot;
+mod target_cluster;
+mod unsupported;
 
-pub use refusals::{needs_hook, refusals};
 pub use run::{DriveError, drive};
-pub use site::Site;
+pub use target_cluster::TargetCluster;
+pub use unsupported::{needs_hook, unsupported_features};

@@ -14,7 +14,7 @@ pub struct Progress {
     /// The end offset of each partition, as seen by the final verifying consumers.
     pub ends: VecMap<TopicPartition, Offset>,
     /// The minimum end offset of each partition, given the acknowledged records.
-    owed: VecMap<TopicPartition, Offset>,
+    min_ends: VecMap<TopicPartition, Offset>,
     /// The offset at which each consumer or group last caught up with a partition.
     reached: VecMap<(String, TopicPartition), Offset>,
 }
@@ -28,26 +28,26 @@ pub fn partitions(plan: &Plan) -> impl Iterator<Item = TopicPartition> + '_ {
 
 impl Progress {
     /// Notes that a record was acknowledged or its transaction committed.
-    pub fn written(&mut self, partition: &TopicPartition, offset: Option<Offset>) {
-        let owed = self.owed.entry(partition.clone()).or_default();
-        *owed = offset.map_or(0, |offset| offset.saturating_add(1)).max(*owed);
+    pub fn on_written(&mut self, partition: &TopicPartition, offset: Option<Offset>) {
+        let min_ends = self.min_ends.entry(partition.clone()).or_default();
+        *min_ends = offset.map_or(0, |offset| offset.saturating_add(1)).max(*min_ends);
     }
 
-    pub fn caught_up(&mut self, client: &Client, partition: TopicPartition, offset: Offset) {
+    pub fn on_caught_up(&mut self, client: &Client, partition: TopicPartition, offset: Offset) {
         match &client.role {
-            Role::LastReader => self.ends.insert(partition, offset),
+            Role::Verifier => self.ends.insert(partition, offset),
             Role::Member { group } => self.reached.insert((group.clone(), partition), offset),
             _ => self.reached.insert((client.name.clone(), partition), offset),
         };
     }
 
     /// Returns whether the final verifying consumer has not yet reached the last acknowledged offset.
-    pub fn is_short(&self, partition: &TopicPartition) -> bool {
-        self.ends.get(partition) < self.owed.get(partition)
+    pub fn is_verifier_behind(&self, partition: &TopicPartition) -> bool {
+        self.ends.get(partition) < self.min_ends.get(partition)
     }
 
     /// Returns a consumer or group that has not read to the end of a partition, with that partition.
-    pub fn straggler(&self, plan: &Plan) -> Option<(String, TopicPartition)> {
+    pub fn lagging_consumer(&self, plan: &Plan) -> Option<(String, TopicPartition)> {
         self.ends.iter().find_map(|(partition, end)| {
             let is_listed = |list: &Vec<u32>| list.contains(&(partition.partition as u32));
             let consumers = plan.consumers.iter().filter(|one| {
@@ -56,7 +56,7 @@ impl Progress {
             let members =
                 plan.members.iter().filter(|one| one.topics.iter().any(|topic| **topic == *partition.topic));
             let names = consumers.map(|one| plan.host_name(one.host)).chain(members.map(|one| &*one.group));
-            let goal = self.owed.get(partition).min(Some(end));
+            let goal = self.min_ends.get(partition).min(Some(end));
             names
                 .map(|name| (name.to_owned(), partition.clone()))
                 .find(|reader| self.reached.get(reader) < goal)

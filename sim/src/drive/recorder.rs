@@ -7,7 +7,7 @@ use std::time::Duration;
 use broker::ids::{Offset, TopicPartition};
 use serde_json::{Value as Json, json};
 
-use super::Site;
+use super::TargetCluster;
 use super::clients::{Client, Role};
 use super::progress::Progress;
 use crate::history::{HistoryEvent, PositionReason, Value};
@@ -27,7 +27,7 @@ pub struct Recorder<'a> {
     /// The time since the run began.
     pub now: Duration,
     pub progress: Progress,
-    site: &'a Site,
+    cluster: &'a TargetCluster,
     /// Lines that have not been written to the file yet.
     pending: String,
     count: u64,
@@ -49,12 +49,12 @@ fn send(partition: &TopicPartition, offset: Option<Offset>, value: Value) -> Jso
 }
 
 impl<'a> Recorder<'a> {
-    pub fn new(site: &'a Site) -> Self {
-        let pending = format!("{}\n", site.header());
+    pub fn new(cluster: &'a TargetCluster) -> Self {
+        let pending = format!("{}\n", cluster.header());
         Recorder {
             now: Duration::ZERO,
             progress: Progress::default(),
-            site,
+            cluster,
             pending,
             count: 0,
             processes: BTreeMap::new(),
@@ -74,27 +74,27 @@ impl<'a> Recorder<'a> {
     }
 
     /// Returns whether the client has a send in flight.
-    pub fn is_waiting(&self, client: &Client) -> bool {
+    pub fn has_in_flight(&self, client: &Client) -> bool {
         client.is_running()
             && self.processes.get(&client.process()).is_some_and(|process| process.in_flight > 0)
     }
 
     /// Records the transactions that are still open as having an unknown outcome.
-    pub fn give_up(&mut self) {
+    pub fn close_open_transactions(&mut self) {
         for process in Vec::from_iter(self.processes.keys().cloned()) {
             self.end_transaction(&process, None);
         }
     }
 
     pub fn record(&mut self, client: &Client, event: HistoryEvent) {
-        let who = client.process();
-        let process = self.processes.entry(who.clone()).or_default();
-        let prefix = &self.site.prefix;
+        let process_name = client.process();
+        let process = self.processes.entry(process_name.clone()).or_default();
+        let prefix = &self.cluster.prefix;
         let planned = |one: &TopicPartition| {
             TopicPartition::new(one.topic.strip_prefix(prefix).unwrap_or(&one.topic), one.partition)
         };
         match event {
-            HistoryEvent::Sent { partition, value } => self.sent(&who, planned(&partition), value),
+            HistoryEvent::Sent { partition, value } => self.sent(&process_name, planned(&partition), value),
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
                 let partition = planned(&partition);
                 *self.progress.acked.entry(partition.topic.to_string()).or_default() += values.len() as i64;
@@ -102,24 +102,26 @@ impl<'a> Recorder<'a> {
                 let ty = if base_offset.is_some() { "ok" } else { "info" };
                 for (n, value) in (0..).zip(values) {
                     let offset = base_offset.filter(|base| *base >= 0).map(|base| base.saturating_add(n));
-                    self.answered(&who, &partition, offset, value, json!({"ty": ty}));
+                    self.on_send_result(&process_name, &partition, offset, value, json!({"ty": ty}));
                 }
             }
             HistoryEvent::Failed { partition, is_definite, error, values, .. } => {
                 let line = json!({"ty": if is_definite { "fail" } else { "info" }, "err": error});
-                values
-                    .into_iter()
-                    .for_each(|value| self.answered(&who, &planned(&partition), None, value, line.clone()));
+                values.into_iter().for_each(|value| {
+                    self.on_send_result(&process_name, &planned(&partition), None, value, line.clone())
+                });
             }
             HistoryEvent::TransactionBegun => {
                 process.transaction = Some(BTreeMap::new());
-                self.line("op", json!({"p": who, "ty": "invoke", "f": "txn", "call": "txn"}));
+                self.line("op", json!({"p": process_name, "ty": "invoke", "f": "txn", "call": "txn"}));
             }
-            HistoryEvent::TransactionEnded { is_committed } => self.end_transaction(&who, is_committed),
+            HistoryEvent::TransactionEnded { is_committed } => {
+                self.end_transaction(&process_name, is_committed)
+            }
             HistoryEvent::Polled { partition, records } => {
                 let records: Vec<_> =
                     records.into_iter().map(|(offset, value)| (offset, name(value))).collect();
-                self.of_reader(
+                self.record_consumer_op(
                     client,
                     json!({"f": "poll", "mops": [["poll", {key(&planned(&partition)): records}]]}),
                 );
@@ -127,11 +129,11 @@ impl<'a> Recorder<'a> {
             HistoryEvent::Positioned { partition, offset, reason } => {
                 let partition = planned(&partition);
                 let is_log_start =
-                    client.role == Role::LastReader && reason != PositionReason::TruncationDetected;
-                if is_log_start && self.site.may_delete(&partition.topic, self.now) {
+                    client.role == Role::Verifier && reason != PositionReason::TruncationDetected;
+                if is_log_start && self.cluster.may_delete(&partition.topic, self.now) {
                     self.line("retention", json!({"key": key(&partition), "log_start": offset}));
                 }
-                self.of_reader(
+                self.record_consumer_op(
                     client,
                     json!({"f": "seek", "offsets": {key(&partition): offset}, "why": format!("{reason:?}")}),
                 );
@@ -139,69 +141,70 @@ impl<'a> Recorder<'a> {
             HistoryEvent::OffsetsCommitted { offsets, .. } => {
                 let offsets: BTreeMap<_, _> =
                     offsets.iter().map(|(one, offset)| (key(&planned(one)), offset)).collect();
-                self.of_reader(client, json!({"f": "commit", "offsets": offsets}));
+                self.record_consumer_op(client, json!({"f": "commit", "offsets": offsets}));
             }
             HistoryEvent::GroupAssigned { generation, .. } => process.generation = Some(generation),
             HistoryEvent::CaughtUp { partition, offset } => {
-                self.progress.caught_up(client, planned(&partition), offset)
+                self.progress.on_caught_up(client, planned(&partition), offset)
             }
             _ => {}
         }
     }
 
-    fn sent(&mut self, who: &str, partition: TopicPartition, value: Value) {
-        let process = self.processes.entry(who.to_owned()).or_default();
+    fn sent(&mut self, process_name: &str, partition: TopicPartition, value: Value) {
+        let process = self.processes.entry(process_name.to_owned()).or_default();
         if let Some(sends) = &mut process.transaction {
             sends.insert(value, (partition, None));
         } else {
             process.in_flight += 1;
-            self.line("op", json!({"p": who, "ty": "invoke", "f": "send", "call": value.n(), "mops": [send(&partition, None, value)]}));
+            self.line("op", json!({"p": process_name, "ty": "invoke", "f": "send", "call": value.n(), "mops": [send(&partition, None, value)]}));
         }
     }
 
     /// Records the result of a send, given in `line`. Within a transaction only the transaction's outcome is
     /// recorded.
-    fn answered(
+    fn on_send_result(
         &mut self,
-        who: &str,
+        process_name: &str,
         partition: &TopicPartition,
         offset: Option<Offset>,
         value: Value,
         mut line: Json,
     ) {
-        let process = self.processes.entry(who.to_owned()).or_default();
+        let process = self.processes.entry(process_name.to_owned()).or_default();
         if let Some(sent) = process.transaction.as_mut().and_then(|sends| sends.get_mut(&value)) {
             sent.1 = offset;
         } else if process.in_flight > 0 {
             process.in_flight -= 1;
-            self.progress.written(partition, offset);
-            (line["p"], line["f"], line["call"]) = (who.into(), "send".into(), value.n().into());
+            self.progress.on_written(partition, offset);
+            (line["p"], line["f"], line["call"]) = (process_name.into(), "send".into(), value.n().into());
             line["mops"] = json!([send(partition, offset, value)]);
             self.line("op", line);
         }
     }
 
-    fn end_transaction(&mut self, who: &str, is_committed: Option<bool>) {
-        let Some(sends) = self.processes.get_mut(who).and_then(|process| process.transaction.take()) else {
+    fn end_transaction(&mut self, process_name: &str, is_committed: Option<bool>) {
+        let Some(sends) = self.processes.get_mut(process_name).and_then(|process| process.transaction.take())
+        else {
             return;
         };
         if is_committed == Some(true) {
-            sends.values().for_each(|(partition, offset)| self.progress.written(partition, *offset));
+            sends.values().for_each(|(partition, offset)| self.progress.on_written(partition, *offset));
         }
-        let ty = is_committed.map_or("info", |is_so| if is_so { "ok" } else { "fail" });
+        let ty = is_committed.map_or("info", |committed| if committed { "ok" } else { "fail" });
         let mops: Vec<_> =
             sends.iter().map(|(value, (partition, offset))| send(partition, *offset, *value)).collect();
-        self.line("op", json!({"p": who, "ty": ty, "f": "txn", "call": "txn", "mops": mops}));
+        self.line("op", json!({"p": process_name, "ty": ty, "f": "txn", "call": "txn", "mops": mops}));
     }
 
     /// Records a consumer operation as a completion without an invocation: consumers prefetch, so its start
     /// time is unknown.
-    fn of_reader(&mut self, client: &Client, mut line: Json) {
-        let who = client.process();
+    fn record_consumer_op(&mut self, client: &Client, mut line: Json) {
+        let process_name = client.process();
         if let Role::Member { group } = &client.role {
-            (line["group"], line["gen"]) = (json!(group), json!(self.processes[&who].generation));
+            (line["group"], line["gen"]) = (json!(group), json!(self.processes[&process_name].generation));
         }
-        (line["p"], line["ty"]) = (who.into(), "ok".into());
+        (line["p"], line["ty"]) = (process_name.into(), "ok".into());
         self.line("op", line);
     }
 }

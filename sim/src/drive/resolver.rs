@@ -7,14 +7,14 @@ use broker::wire::messages::metadata_response::MetadataResponsePartition as Part
 use rand::seq::IteratorRandom;
 use scenarios::model::{Condition, Measure, Operand, PartitionIndex, PartitionRef, Target};
 
-use super::Site;
+use super::TargetCluster;
 use super::snapshot::ClusterSnapshot;
 use crate::plan::HostId;
 use crate::seed::ChaCha8Rng;
 
 /// A node or client that a fault is injected into.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Victim {
+pub enum ResolvedTarget {
     /// A node, by its id in the real cluster.
     Node(i32),
     Client(HostId),
@@ -22,16 +22,16 @@ pub enum Victim {
 
 /// State recorded by earlier faults that later faults can refer to.
 #[derive(Default)]
-pub struct Memory {
+pub struct FaultContext {
     /// The targets that faults have bound to a name with `as`.
-    pub bindings: VecMap<String, VecSet<Victim>>,
+    pub bindings: VecMap<String, VecSet<ResolvedTarget>>,
     /// For each fault id, the number of records acknowledged when the fault fired.
-    pub marks: VecMap<String, i64>,
+    pub acked_at_fault: VecMap<String, i64>,
 }
 
 /// The observable state against which targets and conditions are evaluated.
 pub struct Resolver<'a> {
-    pub site: &'a Site,
+    pub cluster: &'a TargetCluster,
     pub snapshot: &'a ClusterSnapshot,
     /// The number of acknowledged records, by topic.
     pub acked: &'a VecMap<String, i64>,
@@ -40,8 +40,13 @@ pub struct Resolver<'a> {
 
 impl Resolver<'_> {
     /// Returns the nodes and clients that a target currently matches.
-    pub fn resolve(&self, target: &Target, memory: &Memory, rng: &mut ChaCha8Rng) -> VecSet<Victim> {
-        let Site { plan, brokers, voters, .. } = self.site;
+    pub fn resolve(
+        &self,
+        target: &Target,
+        memory: &FaultContext,
+        rng: &mut ChaCha8Rng,
+    ) -> VecSet<ResolvedTarget> {
+        let TargetCluster { plan, brokers, voters, .. } = self.cluster;
         let mut inner = |target: &Target| self.resolve(target, memory, rng);
         let nodes: Vec<i32> = match target {
             Target::Union(a, b) => return &inner(a) | &inner(b),
@@ -52,7 +57,7 @@ impl Resolver<'_> {
             }
             Target::Bound(name) => return memory.bindings.get(name).cloned().unwrap_or_default(),
             Target::Client(_) | Target::Clients | Target::Members(_) => {
-                return plan.static_members(target).into_iter().map(Victim::Client).collect();
+                return plan.static_members(target).into_iter().map(ResolvedTarget::Client).collect();
             }
             Target::Broker(_) | Target::Rack(_) => plan
                 .static_members(target)
@@ -80,16 +85,16 @@ impl Resolver<'_> {
             }
             Target::PreferredLeader(p) => self.replicas(p, |one, id| one.replica_nodes.first() == Some(id)),
         };
-        nodes.into_iter().map(Victim::Node).collect()
+        nodes.into_iter().map(ResolvedTarget::Node).collect()
     }
 
     /// Returns whether a condition holds. A comparison with a value that cannot be observed is false.
-    pub fn holds(&self, condition: &Condition, memory: &Memory) -> bool {
+    pub fn holds(&self, condition: &Condition, memory: &FaultContext) -> bool {
         match condition {
             Condition::And(parts) => parts.iter().all(|part| self.holds(part, memory)),
             Condition::Or(parts) => parts.iter().any(|part| self.holds(part, memory)),
             Condition::Not(inner) => !self.holds(inner, memory),
-            Condition::AllIsrFull => self.snapshot.is_whole(&self.site.plan),
+            Condition::AllIsrFull => self.snapshot.is_fully_replicated(&self.cluster.plan),
             Condition::Event(_) | Condition::Drained => false,
             Condition::Compare { left, op, right } => {
                 let (left, right) = (self.read(left, memory), self.read(right, memory));
@@ -102,11 +107,11 @@ impl Resolver<'_> {
 
     /// Returns every value of an operand, each as a list: a number is a list of one element, and `none` is an
     /// empty list.
-    fn read(&self, operand: &Operand, memory: &Memory) -> Vec<Vec<i64>> {
+    fn read(&self, operand: &Operand, memory: &FaultContext) -> Vec<Vec<i64>> {
         let one = |number: i64| vec![vec![number]];
         let numbers = |ids: &[BrokerId]| {
             (0..)
-                .zip(&self.site.brokers)
+                .zip(&self.cluster.brokers)
                 .filter(|(_, id)| ids.contains(&BrokerId(**id)))
                 .map(|(k, _)| k)
                 .collect()
@@ -118,9 +123,10 @@ impl Resolver<'_> {
             Operand::None => vec![Vec::new()],
             Operand::Measure(Measure::Time) => one(self.now_us as i64),
             Operand::Measure(Measure::Acked(topic)) => one(self.acked.get(topic).copied().unwrap_or(0)),
-            Operand::Measure(Measure::AckedSince(fault)) => {
-                one(memory.marks.get(fault).map_or(0, |mark| self.acked.values().sum::<i64>() - mark))
-            }
+            Operand::Measure(Measure::AckedSince(fault)) => one(memory
+                .acked_at_fault
+                .get(fault)
+                .map_or(0, |mark| self.acked.values().sum::<i64>() - mark)),
             Operand::Measure(Measure::IsrSize(p)) => {
                 self.partitions(p).map(|one| vec![one.isr_nodes.len() as i64]).collect()
             }
@@ -137,20 +143,24 @@ impl Resolver<'_> {
         }
     }
 
-    fn partitions(&self, meant: &PartitionRef) -> impl Iterator<Item = &Partition> {
-        let is_meant = |number: i32| {
-            [PartitionIndex::All, PartitionIndex::One(number as u32)].contains(&meant.partition)
+    fn partitions(&self, selector: &PartitionRef) -> impl Iterator<Item = &Partition> {
+        let is_selected = |number: i32| {
+            [PartitionIndex::All, PartitionIndex::One(number as u32)].contains(&selector.partition)
         };
         self.snapshot
             .partitions
             .iter()
-            .filter(move |(one, _)| *one.topic == *meant.topic && is_meant(one.partition))
+            .filter(move |(one, _)| *one.topic == *selector.topic && is_selected(one.partition))
             .map(|(_, one)| one)
     }
 
-    fn replicas(&self, meant: &PartitionRef, is_one: impl Fn(&Partition, &BrokerId) -> bool) -> Vec<i32> {
-        self.partitions(meant)
-            .flat_map(|one| one.replica_nodes.iter().filter(|id| is_one(one, id)))
+    fn replicas(
+        &self,
+        selector: &PartitionRef,
+        predicate: impl Fn(&Partition, &BrokerId) -> bool,
+    ) -> Vec<i32> {
+        self.partitions(selector)
+            .flat_map(|one| one.replica_nodes.iter().filter(|id| predicate(one, id)))
             .map(|id| id.0)
             .collect()
     }

@@ -9,11 +9,11 @@ use broker::wire::messages::TopicName;
 use broker::wire::messages::metadata_response::MetadataResponsePartition;
 use scenarios::model::Target;
 
-use super::Site;
+use super::TargetCluster;
 use super::progress::partitions;
-use super::run::Arrival;
+use super::run::LoopMessage;
 use crate::plan::Plan;
-use crate::remote::{Remote, name_of};
+use crate::remote::{ClusterClient, name_of};
 
 const PERIOD: Duration = Duration::from_millis(200);
 /// The request timeout. It is short so that a paused broker does not block polling of the others.
@@ -32,23 +32,26 @@ pub struct ClusterSnapshot {
 
 impl ClusterSnapshot {
     /// Returns whether every partition has a leader and a full ISR.
-    pub fn is_whole(&self, plan: &Plan) -> bool {
-        let is_whole = |one: &MetadataResponsePartition| {
+    pub fn is_fully_replicated(&self, plan: &Plan) -> bool {
+        let is_fully_replicated = |one: &MetadataResponsePartition| {
             one.leader_id.0 >= 0 && one.isr_nodes.len() >= one.replica_nodes.len()
         };
-        partitions(plan).all(|partition| self.partitions.get(&partition).is_some_and(is_whole))
+        partitions(plan).all(|partition| self.partitions.get(&partition).is_some_and(is_fully_replicated))
     }
 
-    fn renew(&mut self, remote: &mut Remote, topics: &[String], prefix: &str) {
+    fn refresh(&mut self, remote: &mut ClusterClient, topics: &[String], prefix: &str) {
         let Ok(metadata) = remote.metadata(Some(topics)) else { return self.partitions.clear() };
         for topic in metadata.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
             self.topics.insert(topic.name.clone().unwrap_or_default(), topic.topic_id);
-            for told in &topic.partitions {
+            for reported in &topic.partitions {
                 let partition =
-                    TopicPartition::new(name_of(topic).trim_start_matches(prefix), told.partition_index);
-                if self.partitions.get(&partition).is_none_or(|known| known.leader_epoch <= told.leader_epoch)
+                    TopicPartition::new(name_of(topic).trim_start_matches(prefix), reported.partition_index);
+                if self
+                    .partitions
+                    .get(&partition)
+                    .is_none_or(|known| known.leader_epoch <= reported.leader_epoch)
                 {
-                    self.partitions.insert(partition, told.clone());
+                    self.partitions.insert(partition, reported.clone());
                 }
             }
         }
@@ -63,9 +66,9 @@ impl ClusterSnapshot {
 }
 
 /// Starts a thread that sends metadata snapshots until the returned handle is dropped.
-pub fn watch(site: &Site, arrivals: Sender<Arrival>) -> Sender<()> {
+pub fn watch(cluster: &TargetCluster, arrivals: Sender<LoopMessage>) -> Sender<()> {
     let mut snapshot = ClusterSnapshot::default();
-    for target in site.plan.faults.iter().flat_map(|fault| fault.verb.targets()) {
+    for target in cluster.plan.faults.iter().flat_map(|fault| fault.action.targets()) {
         target.walk(&mut |role| {
             if matches!(
                 role,
@@ -75,13 +78,14 @@ pub fn watch(site: &Site, arrivals: Sender<Arrival>) -> Sender<()> {
             }
         });
     }
-    let topics: Vec<String> = site.plan.topics.iter().map(|topic| site.real(&topic.name)).collect();
-    let (mut remote, prefix, (handle, dropped)) = (site.remote(TIMEOUT), site.prefix.clone(), channel());
+    let topics: Vec<String> = cluster.plan.topics.iter().map(|topic| cluster.prefixed(&topic.name)).collect();
+    let (mut remote, prefix, (handle, dropped)) =
+        (cluster.remote(TIMEOUT), cluster.prefix.clone(), channel());
     std::thread::spawn(move || {
         while dropped.recv_timeout(PERIOD) == Err(RecvTimeoutError::Timeout) {
-            snapshot.renew(&mut remote, &topics, &prefix);
-            remote.turn();
-            let _ = arrivals.send(Arrival::ClusterSnapshot(snapshot.clone()));
+            snapshot.refresh(&mut remote, &topics, &prefix);
+            remote.next_broker();
+            let _ = arrivals.send(LoopMessage::ClusterSnapshot(snapshot.clone()));
         }
     });
     handle

@@ -3,7 +3,7 @@
 use broker::wire::ApiKey;
 use scenarios::faults::{self, admin};
 use scenarios::model::Target::{Brokers, Controllers};
-use scenarios::model::{DiskMode, Heal, Links, Operation, Target, Verb};
+use scenarios::model::{DiskMode, FaultAction, Heal, Links, Operation, Target};
 
 use super::targets::Role::{Any, Broker, Client, Consumer, Controller, Follower, Member, Observer, Voter};
 use super::targets::TargetPicker;
@@ -12,7 +12,7 @@ use crate::plan::Plan;
 use crate::soak::SimRng;
 
 /// Builds an action for the current state of the run, or returns `None` if the action has no target now.
-pub(super) type Generator = fn(&mut TargetPicker<'_>) -> Option<Verb>;
+pub(super) type Generator = fn(&mut TargetPicker<'_>) -> Option<FaultAction>;
 
 /// A kind of action: its weight, and its equally likely generators.
 type ActionKind = (u32, &'static [Generator]);
@@ -35,7 +35,7 @@ const METADATA_LAG: Generator = |pick| pick.host(Broker).map(faults::metadata_la
 const DELAY_REPLICATION: Generator = |pick| Some(faults::slow_links(Brokers, pick.delay()));
 const MOVE_LEADER: Generator =
     |pick| Some(admin(Operation::MoveLeader { partition: pick.partition()?, to: pick.host(Follower)? }));
-const HEAL: Generator = |_| Some(Verb::Heal { heal: Heal::All });
+const HEAL: Generator = |_| Some(FaultAction::Heal { heal: Heal::All });
 /// Actions that delay or drop a message that is currently in flight.
 const INTERCEPT_IN_FLIGHT: &[Generator] = &[
     |pick| pick.in_flight_message().map(faults::hold),

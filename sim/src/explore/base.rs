@@ -4,8 +4,8 @@ use scenarios::Parsed;
 use scenarios::diagnostic::Report;
 use scenarios::faults;
 use scenarios::model::{
-    Compare, Condition, Fault, Measure, Micros, Operand, Operation, PhaseEnd, PhaseKind, Scenario, Trigger,
-    Verb,
+    Compare, Condition, Fault, FaultAction, Measure, Micros, Operand, Operation, PhaseEnd, PhaseKind,
+    Scenario, Trigger,
 };
 
 use crate::language::LANGUAGE;
@@ -91,7 +91,7 @@ impl BaseScenario {
 
     /// Returns the plan of the original scenario, with its faults.
     pub fn original_plan(&self, seed: Seed) -> Result<Plan, PlanError> {
-        Plan::draw(&self.original, seed)
+        Plan::build(&self.original, seed)
     }
 
     /// Returns the text of the original scenario under another name, with its variant and overrides applied.
@@ -106,7 +106,7 @@ impl BaseScenario {
     }
 
     /// Returns whether a scenario file with only this action is valid, so that it can reproduce a run.
-    pub fn is_valid_alone(&self, action: &Verb) -> bool {
+    pub fn is_valid_alone(&self, action: &FaultAction) -> bool {
         let fault = Fault::new(Trigger::at(PLACEHOLDER_LENGTH), action.clone(), None);
         self.parse(&self.file("alone", &fault.to_string(), PLACEHOLDER_LENGTH)).is_ok()
     }
@@ -130,7 +130,7 @@ impl BaseScenario {
         scenario.faults.extend_from_slice(faults);
         let run = scenario.phases.iter_mut().find(|phase| phase.kind == PhaseKind::Run);
         run.into_iter().for_each(|run| run.end = PhaseEnd::For { length: length.unwrap_or(UNBOUNDED) });
-        let mut plan = Plan::draw_scenario(&scenario, &self.digest, seed)?;
+        let mut plan = Plan::from_scenario(&scenario, &self.digest, seed)?;
         let every = LANGUAGE.checks.iter();
         plan.checks = every.map(|check| (check.id.to_owned(), scenario.checks.level(check.id))).collect();
         Ok(plan)

@@ -4,7 +4,7 @@ use broker::collections::{sort, sort_by_key};
 use broker::time::Duration;
 use broker::wire::ApiKey;
 use scenarios::faults::{self, HostFault};
-use scenarios::model::{Micros, PartitionIndex, Target, Verb};
+use scenarios::model::{FaultAction, Micros, PartitionIndex, Target};
 
 use super::base::{BaseScenario, BaseScenarioError};
 use super::script::Step;
@@ -35,7 +35,7 @@ pub(super) struct FaultType {
     /// The time after which the fault ends or is healed.
     pub length: Duration,
     /// The fault's action, if it is one of the scenario file's own faults.
-    pub original: Option<Verb>,
+    pub original: Option<FaultAction>,
 }
 
 /// The effect of a fault type on partition leaders.
@@ -58,20 +58,21 @@ impl FaultType {
         outage: Duration,
     ) -> Result<Vec<FaultType>, BaseScenarioError> {
         let original_plan = base.original_plan(seed)?;
-        let original_types: Vec<&str> = original_plan.faults.iter().map(|fault| fault.verb.word()).collect();
+        let original_types: Vec<&str> =
+            original_plan.faults.iter().map(|fault| fault.action.keyword()).collect();
         let mut all = FaultType::standard(&base.plan(seed, &[], None)?, outage, &original_types);
-        for fault in base.original_faults().iter().filter(|fault| is_nonstandard(&fault.verb)) {
+        for fault in base.original_faults().iter().filter(|fault| is_nonstandard(&fault.action)) {
             let planned = original_plan.faults.iter().find(|planned| planned.id == fault.id);
             let length = planned.and_then(|planned| planned.hold_us);
-            let step = Step { action: fault.verb.clone(), duration: length.map(Micros) };
-            let steps = Vec::from_iter(base.is_valid_alone(&fault.verb).then_some(step));
+            let step = Step { action: fault.action.clone(), duration: length.map(Micros) };
+            let steps = Vec::from_iter(base.is_valid_alone(&fault.action).then_some(step));
             if steps.is_empty() || all.iter().all(|known| known.steps != steps) {
                 all.push(FaultType {
-                    name: format!("the file's {} ({})", fault.verb.word(), fault.id),
+                    name: format!("the file's {} ({})", fault.action.keyword(), fault.id),
                     steps,
                     leaders: Leaders::Move,
                     length: length.map_or(outage, Duration::from_micros).max(outage),
-                    original: Some(fault.verb.clone()),
+                    original: Some(fault.action.clone()),
                 });
             }
         }
@@ -80,14 +81,14 @@ impl FaultType {
 
     /// Returns whether the fault needs an admin client.
     pub fn is_request(&self) -> bool {
-        matches!(self.original, Some(Verb::Operate { .. }))
+        matches!(self.original, Some(FaultAction::Operate { .. }))
     }
 
     /// Returns the standard fault types. The rarer ones are included only if the scenario file has a fault of
     /// that type.
     fn standard(plan: &Plan, outage: Duration, original_types: &[&str]) -> Vec<FaultType> {
         use Leaders::*;
-        let has = |verb| original_types.contains(&verb);
+        let has = |action| original_types.contains(&action);
         let some = |hosts: Vec<HostId>| hosts.into_iter().take(MAX_TARGETS).collect::<Vec<_>>();
         let (servers, clients) = (some(brokers(plan)), some(applications(plan)));
         let mut machines = [servers.clone(), some(plan.voters())].concat();
@@ -140,11 +141,11 @@ impl FaultType {
 }
 
 /// Returns whether a fault is not covered by the standard fault types, which each affect one machine.
-fn is_nonstandard(verb: &Verb) -> bool {
-    match verb.word() {
+fn is_nonstandard(action: &FaultAction) -> bool {
+    match action.keyword() {
         "restart" | "heal" => false,
         "crash" | "shutdown" | "pause" | "fence" | "metadata_lag" => {
-            verb.targets().into_iter().any(may_be_several)
+            action.targets().into_iter().any(may_be_several)
         }
         _ => true,
     }
@@ -188,5 +189,5 @@ pub(super) fn replication_delay() -> Step {
 
 /// Returns how long a node must be down for other nodes to detect it.
 pub(super) fn detection_time(plan: &Plan) -> Duration {
-    plan.first_controller().session_timeout * 5 / 4
+    plan.first_controller_config().session_timeout * 5 / 4
 }

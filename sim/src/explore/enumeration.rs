@@ -16,7 +16,7 @@ use super::tree::Chooser;
 use crate::nemesis::POINTS;
 use crate::plan::HostId;
 use crate::run::{PlanUpdate, RunState, SearchStrategy};
-use crate::trace::Fact;
+use crate::trace::EventData;
 use crate::world::Control;
 
 /// The enumeration ends when the cluster has reached no new state for this long. Source: ours.
@@ -139,9 +139,9 @@ impl Enumeration {
     ) -> bool {
         let mut hasher = DefaultHasher::new();
         hasher.write_usize(self.script.len());
-        run_state.view.shape(&mut hasher);
+        run_state.view.hash_abstract_state(&mut hasher);
         // Hash the sender, receiver and kind of the messages in flight, but not their number.
-        let mut in_flight = world.passing();
+        let mut in_flight = world.in_flight_messages();
         in_flight.dedup();
         in_flight.hash(&mut hasher);
         more(&mut hasher);
@@ -154,7 +154,7 @@ impl Enumeration {
         if let Some(compare_at) = self.state.compare_at.take_if(|compare_at| now >= *compare_at) {
             let exactly = |hasher: &mut DefaultHasher| {
                 (compare_at, self.state.choice).hash(hasher);
-                run_state.view.progress(hasher);
+                run_state.view.hash_progress(hasher);
             };
             if !self.is_new(run_state, world, exactly) {
                 return self.prune();
@@ -188,12 +188,12 @@ impl Enumeration {
 }
 
 impl SearchStrategy for Enumeration {
-    fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, fact: &Fact) {
-        if self.script.begins(run_state, fact) {
+    fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, data: &EventData) {
+        if self.script.begins(run_state, data) {
             (self.state.since, self.state.last_new_state) = (run_state.now, run_state.now);
         }
         if !self.state.is_over && !self.steps().is_empty() {
-            let reached = self.script.reached(&ALL_POINTS, run_state, host, fact);
+            let reached = self.script.reached(&ALL_POINTS, run_state, host, data);
             self.state.reached = self.state.reached.take().or(reached);
         }
     }
@@ -223,7 +223,7 @@ impl SearchStrategy for Enumeration {
         self.branch(point, now, is_new)
     }
 
-    fn wake(&self) -> Option<Instant> {
+    fn next_deadline(&self) -> Option<Instant> {
         None
     }
 

@@ -35,9 +35,9 @@ use scenarios::model::Micros;
 use serde::{Deserialize, Serialize};
 
 use crate::plan::Plan;
-use crate::run::{Outcome, RunOptions, SearchStrategy, Stage, simulate, simulate_with_strategy};
+use crate::run::{Outcome, RunOptions, RunSetup, SearchStrategy, simulate, simulate_with_strategy};
 use crate::seed::Seed;
-use crate::soak::{Find, permitted};
+use crate::soak::{Problem, permitted};
 pub use base::BaseScenarioError;
 use base::{BaseScenario, operator_fault};
 pub use certified_faults::RENAMED_LABELS;
@@ -58,15 +58,15 @@ pub struct Leaf {
     /// The faults that were injected in this branch.
     pub steps: Steps,
     /// The violation or other notable result of this branch, if any.
-    pub find: Option<Find>,
+    pub problem: Option<Problem>,
     /// Each permitted anomaly that occurred, with its cause.
     pub permitted: Vec<String>,
     /// The number of application records affected by each permitted anomaly.
-    pub harm: BTreeMap<Anomaly, u64>,
+    pub affected_records: BTreeMap<Anomaly, u64>,
     /// The number of lost committed offsets and other records of Kafka's internal topics.
-    pub internal: u64,
+    pub lost_internal_records: u64,
     /// The longest time for which a partition was unavailable for writes, in microseconds.
-    pub standstill_us: u64,
+    pub unavailable_us: u64,
     /// Whether some step had no effect: it matched no target or message, or was rejected.
     pub is_idle: bool,
     /// The fingerprint of the run: a digest of all its events.
@@ -206,10 +206,10 @@ impl SearchSpace {
         let control = || {
             let mut parsed = self.base.parse(&self.file("control", seed, &leaf.steps)).ok()?;
             parsed.scenario.defects.clear();
-            Some(simulate(&Plan::draw(&parsed, seed).ok()?, &Stage::kafka(), RunOptions::default()))
+            Some(simulate(&Plan::build(&parsed, seed).ok()?, &RunSetup::kafka(), RunOptions::default()))
         };
-        let is_violation = |find: &Option<Find>| find.as_ref().is_some_and(Find::is_violation);
-        is_violation(&leaf.find) && control().is_some_and(|outcome| !is_violation(&Find::of(&outcome)))
+        let is_violation = |problem: &Option<Problem>| problem.as_ref().is_some_and(Problem::is_violation);
+        is_violation(&leaf.problem) && control().is_some_and(|outcome| !is_violation(&Problem::of(&outcome)))
     }
 
     /// Returns all fault types that apply to this cluster.
@@ -230,7 +230,7 @@ impl SearchSpace {
 
     /// Runs the original scenario as written, with its own faults.
     pub fn as_written(&self, seed: Seed) -> Result<Leaf, BaseScenarioError> {
-        let outcome = simulate(&self.base.original_plan(seed)?, &Stage::kafka(), RunOptions::default());
+        let outcome = simulate(&self.base.original_plan(seed)?, &RunSetup::kafka(), RunOptions::default());
         Ok(Leaf::of(outcome, Steps { is_own: true, ..Steps::default() }))
     }
 
@@ -317,7 +317,7 @@ pub fn search_for_defect(
         let index = leaves.iter().position(|leaf| search_space.shows_defect(Seed(seed), leaf));
         result.runs += index.map_or(leaves.len(), |index| index + 1) as u64;
         if let Some(index) = index {
-            result.violated_check = leaves[index].find.as_ref().map(|find| find.check.clone());
+            result.violated_check = leaves[index].problem.as_ref().map(|problem| problem.check.clone());
             break;
         }
     }
@@ -332,7 +332,7 @@ fn leaf(
 ) -> Leaf {
     let log = StepLog::default();
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
-    let outcome = simulate_with_strategy(plan, &Stage::kafka(), options, strategy(chooser, log.clone()));
+    let outcome = simulate_with_strategy(plan, &RunSetup::kafka(), options, strategy(chooser, log.clone()));
     let mut steps = log.lock().unwrap_or_else(PoisonError::into_inner).clone();
     if plan.operator.is_some() {
         let comment = "# This fault never fires. It only gives the run an admin client.";
@@ -351,13 +351,13 @@ impl Leaf {
         let (harm, internal) = harm(&outcome);
         Leaf {
             // A run that was stopped on purpose is notable only if it has a violation.
-            find: Find::of(&outcome).filter(|find| !steps.is_pruned || find.is_violation()),
+            problem: Problem::of(&outcome).filter(|problem| !steps.is_pruned || problem.is_violation()),
             steps,
             // Records deleted on request say nothing about a configuration.
             permitted: permitted(&outcome, |cause| cause != CauseKind::DeletedByRequest),
-            harm,
-            internal,
-            standstill_us: standstill_us(&outcome),
+            affected_records: harm,
+            lost_internal_records: internal,
+            unavailable_us: unavailable_us(&outcome),
             is_idle: outcome.unfired.iter().any(|fault| script::is_step(&fault.id)),
             fingerprint: outcome.fingerprint,
             events: outcome.events,
@@ -370,7 +370,7 @@ impl Leaf {
 fn harm(outcome: &Outcome) -> (BTreeMap<Anomaly, u64>, u64) {
     let (mut harm, mut internal) = (BTreeMap::new(), 0);
     for (_, loss) in outcome.losses() {
-        match is_about_records(&loss.place()) {
+        match is_about_records(&loss.partition_label()) {
             true => *harm.entry(loss.anomaly).or_default() += loss.records,
             // A lost quorum has no record count.
             false => internal += loss.records.max(1),
@@ -379,7 +379,7 @@ fn harm(outcome: &Outcome) -> (BTreeMap<Anomaly, u64>, u64) {
     (harm, internal)
 }
 
-fn standstill_us(outcome: &Outcome) -> u64 {
+fn unavailable_us(outcome: &Outcome) -> u64 {
     let all = outcome.check_results.measurements.availability.values().flat_map(|one| &one.windows);
     all.map(|window| window.to_us - window.from_us).max().unwrap_or(0)
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
-use scenarios::model::{Fault, Micros, PhaseKind, Point, Trigger, Verb};
+use scenarios::model::{Fault, FaultAction, Micros, PhaseKind, Point, Trigger};
 use serde::{Deserialize, Serialize};
 
 use super::base::BaseScenario;
@@ -12,7 +12,7 @@ use crate::nemesis::point_of;
 use crate::plan::HostId;
 use crate::run::{PlanUpdate, RunState};
 use crate::seed::Seed;
-use crate::trace::{Fact, WorldFact};
+use crate::trace::{EventData, WorldEvent};
 
 /// The distance to data loss that counts as near: one more failure loses records.
 const NEAR_LOSS: u32 = 1;
@@ -23,7 +23,7 @@ const ID_PREFIX: &str = "move-";
 /// A fault that has no trigger yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Step {
-    pub action: Verb,
+    pub action: FaultAction,
     /// The time after which the action is undone, if it is.
     pub duration: Option<Micros>,
 }
@@ -74,8 +74,8 @@ impl Script {
     }
 
     /// Returns whether this event starts the run phase, and records the time if so.
-    pub fn begins(&mut self, run_state: &RunState<'_>, fact: &Fact) -> bool {
-        let Fact::World(WorldFact::PhaseStarted { name }) = fact else { return false };
+    pub fn begins(&mut self, run_state: &RunState<'_>, data: &EventData) -> bool {
+        let EventData::World(WorldEvent::PhaseStarted { name }) = data else { return false };
         let phase = run_state.plan.phases.iter().find(|phase| phase.name == *name);
         let begins = phase.is_some_and(|phase| phase.kind == PhaseKind::Run);
         if begins {
@@ -91,10 +91,10 @@ impl Script {
         points: &[&str],
         run_state: &RunState<'_>,
         host: Option<HostId>,
-        fact: &Fact,
+        data: &EventData,
     ) -> Option<Point> {
-        let (Fact::Node(fact), Some(host), Some(_)) = (fact, host, self.started_at) else { return None };
-        let mut point = point_of(points, host, fact, run_state.plan, run_state.view)?;
+        let (EventData::Node(data), Some(host), Some(_)) = (data, host, self.started_at) else { return None };
+        let mut point = point_of(points, host, data, run_state.plan, run_state.view)?;
         // A scenario file can name only topics that it declares.
         point.partition.take_if(|one| run_state.plan.topics.iter().all(|topic| topic.name != one.topic));
         if point.partition.is_some() {

@@ -132,7 +132,7 @@ impl TargetPicker<'_> {
     /// Returns a filter for one of the messages currently in flight.
     pub fn in_flight_message(&mut self) -> Option<MessageFilter> {
         let InFlightMessage { from, to, api_key, is_response, .. } = any(&self.in_flight, self.rng)?;
-        let message = Message { is_response, ..request(ApiKey::of_code(api_key)?) };
+        let message = Message { is_response, ..request(ApiKey::from_code(api_key)?) };
         let (from, to) = (host_target(self.run_state.plan, from)?, host_target(self.run_state.plan, to)?);
         Some(MessageFilter { message, from: Some(from), to: Some(to), nth: None })
     }
@@ -154,7 +154,7 @@ pub(super) fn any<T: Clone>(all: &[T], rng: &mut SimRng) -> Option<T> {
 
 /// Returns the time unit of steps, a "tick": a tenth of the broker session timeout.
 pub(super) fn tick(plan: &Plan) -> Duration {
-    plan.first_controller().session_timeout / 10
+    plan.first_controller_config().session_timeout / 10
 }
 
 /// Converts a duration to the scenario language's type.

@@ -7,17 +7,17 @@ use std::sync::LazyLock;
 
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
-use scenarios::model::{Micros, Point, Trigger, Verb};
+use scenarios::model::{FaultAction, Micros, Point, Trigger};
 
 use super::actions::{ActionSet, FIRST_ACTIONS};
 use super::script::{Script, Step};
 use super::targets::{TargetPicker, any, micros, tick};
 use super::tree::Chooser;
-use crate::nemesis::TURNING_POINTS;
+use crate::nemesis::TRANSITION_POINTS;
 use crate::plan::{HostId, Plan};
 use crate::run::{PlanUpdate, RunState, SearchStrategy};
 use crate::soak::SimRng;
-use crate::trace::Fact;
+use crate::trace::EventData;
 use crate::world::Control;
 
 // Times are in ticks (a tenth of the broker session timeout), so they scale with the cluster's timeouts.
@@ -42,7 +42,7 @@ const MIN_DELAY: Duration = Duration::from_micros(10);
 
 /// The injection points that a step may wait for: the role changes.
 static ROLE_CHANGES: LazyLock<Vec<&str>> = LazyLock::new(|| {
-    [TURNING_POINTS, &["quorum.became_leader", "quorum.voters_changed", "cleaner.swapping"]].concat()
+    [TRANSITION_POINTS, &["quorum.became_leader", "quorum.voters_changed", "cleaner.swapping"]].concat()
 });
 
 /// The branching factors of a random walk.
@@ -121,7 +121,7 @@ impl Walk {
     /// Branches the run and returns the random number generator of the current branch.
     fn branch(&mut self, run_state: &RunState<'_>) -> SimRng {
         let mut state = DefaultHasher::new();
-        run_state.view.shape(&mut state);
+        run_state.view.hash_abstract_state(&mut state);
         let is_near = self.script.record_state(state.finish(), run_state.view.distance_to_loss());
         self.chooser.choose(match self.script.len() {
             0 => self.branching.first_steps,
@@ -136,8 +136,14 @@ impl Walk {
     fn sample(&mut self, run_state: &RunState<'_>, world: &dyn Control, rng: &mut SimRng) -> Step {
         let (partition, group, targeted) =
             (self.partition.as_ref(), self.group.as_deref(), &mut self.targeted);
-        let mut picker =
-            TargetPicker { run_state, in_flight: world.passing(), partition, group, targeted, rng };
+        let mut picker = TargetPicker {
+            run_state,
+            in_flight: world.in_flight_messages(),
+            partition,
+            group,
+            targeted,
+            rng,
+        };
         loop {
             let (generate, ticks) = match self.script.len() {
                 0 => (picker.rng.pick(FIRST_ACTIONS), FIRST_DURATION),
@@ -151,7 +157,7 @@ impl Walk {
             match generate(&mut picker) {
                 Some(action) => {
                     // A drop ends with the one message that it matches.
-                    let lasts = action.lasts() && !matches!(action, Verb::Drop { .. });
+                    let lasts = action.lasts() && !matches!(action, FaultAction::Drop { .. });
                     return Step { action, duration: lasts.then(|| micros(self.tick * ticks)) };
                 }
                 // It may be that no step in this set has a target.
@@ -182,8 +188,8 @@ impl Walk {
 }
 
 impl SearchStrategy for Walk {
-    fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, fact: &Fact) {
-        if self.script.begins(run_state, fact) {
+    fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, data: &EventData) {
+        if self.script.begins(run_state, data) {
             let mut rng = SimRng::new(run_state.plan.seed, "explore/start");
             self.next = Some(run_state.now + Duration::from_millis(rng.between(500, 2_500).into()));
             let partitions =
@@ -198,7 +204,7 @@ impl SearchStrategy for Walk {
         let is_awaited = |role_change: &Point| {
             time.contains(&run_state.now) && role_changes.contains(&role_change.point.as_str())
         };
-        let role_change = self.script.reached(&ROLE_CHANGES, run_state, host, fact).filter(is_awaited);
+        let role_change = self.script.reached(&ROLE_CHANGES, run_state, host, data).filter(is_awaited);
         self.role_change = self.role_change.take().or(role_change);
     }
 
@@ -210,7 +216,7 @@ impl SearchStrategy for Walk {
         self.script.inject(trigger, step, run_state.now, self.next.is_none().then(|| self.tick * HEAL_DELAY))
     }
 
-    fn wake(&self) -> Option<Instant> {
+    fn next_deadline(&self) -> Option<Instant> {
         self.next
     }
 }

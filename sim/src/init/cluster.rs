@@ -14,18 +14,18 @@ use broker::wire::messages::{
     ListGroupsRequest, OffsetFetchRequest,
 };
 use broker::wire::{Response, decode_versioned};
-use scenarios::catalogue::{Reader, Section};
+use scenarios::catalogue::{ConfigRole, Section};
 use scenarios::model::ConfigMap;
 
-use super::survey::{Broker, Group, MIN_ISR, Survey, Topic, understood};
+use super::description::{Broker, ClusterDescription, Group, MIN_ISR, Topic, import_value};
 use crate::language::LANGUAGE;
-use crate::remote::{Remote, RemoteError, Resource, address_of, name_of, refusal};
+use crate::remote::{ClusterClient, RemoteError, Resource, address_of, check_error_code, name_of};
 
 /// The sources of a config value (`DescribeConfigsResponse.ConfigSource`).
-const OF_TOPIC: i8 = 1;
-const OF_CLUSTER: i8 = 3;
-const OF_FILE: i8 = 4;
-const DEFAULT: i8 = 5;
+const DYNAMIC_TOPIC_CONFIG: i8 = 1;
+const DYNAMIC_DEFAULT_BROKER_CONFIG: i8 = 3;
+const STATIC_BROKER_CONFIG: i8 = 4;
+const DEFAULT_CONFIG: i8 = 5;
 
 /// Adds a running cluster's brokers, quorum, topics and groups to a cluster description that was filled from
 /// client and controller files. `wanted` lists the topics to include; empty means all.
@@ -34,18 +34,18 @@ const DEFAULT: i8 = 5;
 ///
 /// Fails if a broker does not respond, rejects DescribeConfigs, or does not know a wanted topic.
 pub fn from_cluster(
-    survey: &mut Survey,
+    description: &mut ClusterDescription,
     bootstrap: Vec<Address>,
     wanted: &[String],
 ) -> Result<(), RemoteError> {
-    let mut remote = Remote::new(bootstrap, Remote::TIMEOUT);
+    let mut remote = ClusterClient::new(bootstrap, ClusterClient::TIMEOUT);
     let mut metadata = remote.metadata(None)?;
-    survey.voters = remote.quorum().map(|(_, voters)| voters).unwrap_or_default();
-    features(survey, &mut remote)?;
+    description.voters = remote.quorum().map(|(_, voters)| voters).unwrap_or_default();
+    features(description, &mut remote)?;
     if let Some(name) =
         wanted.iter().find(|name| !metadata.topics.iter().any(|topic| name_of(topic) == *name))
     {
-        return Err(RemoteError::Refused(
+        return Err(RemoteError::Rejected(
             format!("--topic {name}"),
             "it has no such topic; omit --topic to include all topics".into(),
         ));
@@ -57,60 +57,66 @@ pub fn from_cluster(
     for one in
         metadata.topics.iter().filter(|one| !one.is_internal && (wanted.is_empty() || place(one).is_some()))
     {
-        topic(survey, &mut remote, one)?;
+        topic(description, &mut remote, one)?;
     }
     sort_by_key(&mut metadata.brokers, |broker| broker.node_id);
-    let has_controller_file = !survey.controller.is_empty();
+    let has_controller_file = !description.controller.is_empty();
     for broker in &metadata.brokers {
-        let mut itself = Remote::new(vec![address_of(broker)], Remote::TIMEOUT);
-        let mut config = broker_config(survey, &mut itself, broker.node_id.0)?;
-        config.extend(metadata.topics.iter().filter_map(as_created).flatten());
-        survey
+        let mut broker_client = ClusterClient::new(vec![address_of(broker)], ClusterClient::TIMEOUT);
+        let mut config = broker_config(description, &mut broker_client, broker.node_id.0)?;
+        config.extend(metadata.topics.iter().filter_map(internal_topic_configs).flatten());
+        description
             .brokers
             .insert(broker.node_id.0, Broker { rack: broker.rack.as_ref().map(ToString::to_string), config });
-        if let Err(error) = groups(survey, &mut itself) {
-            survey.note(format!("groups may be missing: {error}"));
+        if let Err(error) = groups(description, &mut broker_client) {
+            description.note(format!("groups may be missing: {error}"));
         }
     }
-    sort_by(&mut survey.groups, |a, b| a.id.cmp(&b.id));
-    add_absent_brokers(survey);
-    if !survey.is_combined() && !has_controller_file {
-        survey
+    sort_by(&mut description.groups, |a, b| a.id.cmp(&b.id));
+    add_absent_brokers(description);
+    if !description.is_combined() && !has_controller_file {
+        description
             .note("brokers do not report the controllers' static configs: add --from controller.properties");
     }
     Ok(())
 }
 
-fn features(survey: &mut Survey, remote: &mut Remote) -> Result<(), RemoteError> {
+fn features(description: &mut ClusterDescription, remote: &mut ClusterClient) -> Result<(), RemoteError> {
     let levels = remote.features()?;
     let counts =
         |name: &str| [ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, "transaction.version"].contains(&name);
     for (name, known) in LANGUAGE.features.iter().filter(|(name, _)| counts(name)) {
         match levels.get(*name).copied().unwrap_or(0) {
-            level if known.contains(&level) => _ = survey.features.insert((*name).to_owned(), level),
-            _ => survey.leave_out("not simulated", name),
+            level if known.contains(&level) => _ = description.features.insert((*name).to_owned(), level),
+            _ => description.skip("not simulated", name),
         }
     }
     Ok(())
 }
 
-fn topic(survey: &mut Survey, remote: &mut Remote, topic: &MetadataResponseTopic) -> Result<(), RemoteError> {
+fn topic(
+    description: &mut ClusterDescription,
+    remote: &mut ClusterClient,
+    topic: &MetadataResponseTopic,
+) -> Result<(), RemoteError> {
     let name = name_of(topic).to_owned();
-    let own =
-        remote.configs(Resource::Topic, &name)?.into_iter().filter(|entry| entry.config_source == OF_TOPIC);
+    let own = remote
+        .configs(Resource::Topic, &name)?
+        .into_iter()
+        .filter(|entry| entry.config_source == DYNAMIC_TOPIC_CONFIG);
     let own = own.map(|entry| (entry.name.to_string(), entry.value.unwrap_or_default().to_string()));
-    let config = survey.take_over(Section::Topic, own.collect());
+    let config = description.import_configs(Section::Topic, own.collect());
     let mut partitions = Vec::from_iter(&topic.partitions);
     sort_by_key(&mut partitions, |partition| partition.partition_index);
     let replication_factor = partitions.iter().map(|one| one.replica_nodes.len()).min().unwrap_or(0);
     if partitions.iter().any(|one| one.replica_nodes.len() > replication_factor) {
-        survey.note(format!(
+        description.note(format!(
             "the partitions of {name} have different replication factors: the lowest is used for all"
         ));
     }
     let assignment =
         partitions.iter().map(|one| one.replica_nodes[..replication_factor].iter().map(|id| id.0).collect());
-    survey.topics.push(Topic {
+    description.topics.push(Topic {
         name,
         partitions: partitions.len(),
         replication_factor,
@@ -122,7 +128,7 @@ fn topic(survey: &mut Survey, remote: &mut Remote, topic: &MetadataResponseTopic
 
 /// Returns the configs with which an internal topic was created. Later changes to the broker configs do not
 /// affect it.
-fn as_created(topic: &MetadataResponseTopic) -> Option<[(String, String); 2]> {
+fn internal_topic_configs(topic: &MetadataResponseTopic) -> Option<[(String, String); 2]> {
     let family = match name_of(topic) {
         OFFSETS_TOPIC => "offsets.topic",
         TRANSACTION_STATE_TOPIC => "transaction.state.log",
@@ -135,10 +141,14 @@ fn as_created(topic: &MetadataResponseTopic) -> Option<[(String, String); 2]> {
 
 /// Returns a broker's configs that are set explicitly or whose default differs from that of the simulated
 /// Kafka version.
-fn broker_config(survey: &mut Survey, itself: &mut Remote, id: i32) -> Result<ConfigMap, RemoteError> {
+fn broker_config(
+    description: &mut ClusterDescription,
+    broker_client: &mut ClusterClient,
+    id: i32,
+) -> Result<ConfigMap, RemoteError> {
     let mut settings = ConfigMap::new();
-    for entry in itself.configs(Resource::Broker, &id.to_string())? {
-        let (name, is_set) = (entry.name.to_string(), entry.config_source != DEFAULT);
+    for entry in broker_client.configs(Resource::Broker, &id.to_string())? {
+        let (name, is_set) = (entry.name.to_string(), entry.config_source != DEFAULT_CONFIG);
         let is_layout = ["node.id", "broker.id", "broker.rack", "process.roles", "controller.quorum.voters"]
             .contains(&&*name);
         // A config that is set through a synonym with another unit has a source but no value.
@@ -146,45 +156,51 @@ fn broker_config(survey: &mut Survey, itself: &mut Remote, id: i32) -> Result<Co
             continue;
         }
         let value = entry.value.unwrap_or_default().to_string();
-        let taken = understood(Section::Broker, &name, &value).ok();
-        if let Some(taken) = taken.as_ref().filter(|_| entry.config_source == OF_CLUSTER) {
-            if name == MIN_ISR || LANGUAGE.configs.reader(&name) != Reader::Brokers {
-                survey.controller.insert(name.clone(), taken.clone());
+        let imported = import_value(Section::Broker, &name, &value).ok();
+        if let Some(imported) =
+            imported.as_ref().filter(|_| entry.config_source == DYNAMIC_DEFAULT_BROKER_CONFIG)
+        {
+            if name == MIN_ISR || LANGUAGE.configs.role(&name) != ConfigRole::Brokers {
+                description.controller.insert(name.clone(), imported.clone());
             }
-            let in_file = entry.synonyms.iter().find(|one| one.source == OF_FILE && one.name == entry.name);
+            let in_file = entry
+                .synonyms
+                .iter()
+                .find(|one| one.source == STATIC_BROKER_CONFIG && one.name == entry.name);
             let in_file =
-                in_file.and_then(|one| understood(Section::Broker, &name, one.value.as_deref()?).ok());
-            if let Some(in_file) = in_file.filter(|in_file| in_file != taken) {
-                survey.note(format!("{name}={in_file} in a broker's file has NO EFFECT: the cluster-wide dynamic config {taken} overrides it"));
+                in_file.and_then(|one| import_value(Section::Broker, &name, one.value.as_deref()?).ok());
+            if let Some(in_file) = in_file.filter(|in_file| in_file != imported) {
+                description.note(format!("{name}={in_file} in a broker's file has NO EFFECT: the cluster-wide dynamic config {imported} overrides it"));
             }
         }
         if is_set
-            || taken.is_some_and(|taken| LANGUAGE.configs.default(Section::Broker, &name) != Some(&taken))
+            || imported
+                .is_some_and(|imported| LANGUAGE.configs.default(Section::Broker, &name) != Some(&imported))
         {
             settings.insert(name, value);
         }
     }
-    Ok(survey.take_over(Section::Broker, settings))
+    Ok(description.import_configs(Section::Broker, settings))
 }
 
-fn add_absent_brokers(survey: &mut Survey) {
-    let holders = survey.topics.iter().flat_map(|topic| topic.assignment.concat());
-    let absent: BTreeSet<i32> = holders.filter(|id| !survey.brokers.contains_key(id)).collect();
-    let config = survey.brokers.values().next().map(|first| first.config.clone()).unwrap_or_default();
+fn add_absent_brokers(description: &mut ClusterDescription) {
+    let holders = description.topics.iter().flat_map(|topic| topic.assignment.concat());
+    let absent: BTreeSet<i32> = holders.filter(|id| !description.brokers.contains_key(id)).collect();
+    let config = description.brokers.values().next().map(|first| first.config.clone()).unwrap_or_default();
     for id in absent {
-        survey
+        description
             .note(format!("broker {id} has replicas but is not running: in the scenario it runs, with the first broker's configs"));
-        survey.brokers.insert(id, Broker { rack: None, config: config.clone() });
+        description.brokers.insert(id, Broker { rack: None, config: config.clone() });
     }
 }
 
 /// Adds the groups that a broker coordinates. Configs from a member's properties file take precedence.
-fn groups(survey: &mut Survey, coordinator: &mut Remote) -> Result<(), RemoteError> {
-    let Response::ListGroups(list) = coordinator.ask(ListGroupsRequest::default())? else { return Ok(()) };
-    refusal("to list them", list.error_code, None)?;
+fn groups(description: &mut ClusterDescription, coordinator: &mut ClusterClient) -> Result<(), RemoteError> {
+    let Response::ListGroups(list) = coordinator.send(ListGroupsRequest::default())? else { return Ok(()) };
+    check_error_code("to list them", list.error_code, None)?;
     for listed in list.groups {
         if !["consumer", ""].contains(&&*listed.protocol_type) {
-            survey.leave_out("groups that are not consumer groups", &listed.group_id);
+            description.skip("groups that are not consumer groups", &listed.group_id);
             continue;
         }
         let mut group =
@@ -192,57 +208,57 @@ fn groups(survey: &mut Survey, coordinator: &mut Remote) -> Result<(), RemoteErr
         if group.topics.is_empty() {
             group.topics = committed_topics(coordinator, listed.group_id)?;
         }
-        group.topics.retain(|name| survey.topics.iter().any(|topic| topic.name == *name));
+        group.topics.retain(|name| description.topics.iter().any(|topic| topic.name == *name));
         if group.topics.is_empty() {
-            survey.leave_out("groups that read none of these topics", &group.id);
+            description.skip("groups that read none of these topics", &group.id);
             continue;
         }
-        group.config = survey.take_over(Section::Consumer, group.config);
-        match survey.groups.iter().position(|known| known.id == group.id) {
-            Some(at) => group.config.extend(survey.groups.remove(at).config),
+        group.config = description.import_configs(Section::Consumer, group.config);
+        match description.groups.iter().position(|known| known.id == group.id) {
+            Some(at) => group.config.extend(description.groups.remove(at).config),
             None => {
                 // The group has committed offsets in the real cluster but none in the simulation.
                 group.config.insert("auto.offset.reset".into(), "earliest".into());
-                survey.note("groups without a --from consumer.properties have the defaults of the Java client, and begin at `earliest`");
+                description.note("groups without a --from consumer.properties have the defaults of the Java client, and begin at `earliest`");
             }
         }
-        survey.groups.push(group);
+        description.groups.push(group);
     }
     Ok(())
 }
 
 fn members(
-    coordinator: &mut Remote,
+    coordinator: &mut ClusterClient,
     id: &GroupId,
     is_assigned_by_broker: bool,
 ) -> Result<Group, RemoteError> {
     let mut group = Group { id: id.to_string(), ..Group::default() };
-    let answer = match is_assigned_by_broker {
-        true => coordinator.ask(ConsumerGroupDescribeRequest::default().with_group_ids(vec![id.clone()]))?,
-        false => coordinator.ask(DescribeGroupsRequest::default().with_groups(vec![id.clone()]))?,
+    let response = match is_assigned_by_broker {
+        true => coordinator.send(ConsumerGroupDescribeRequest::default().with_group_ids(vec![id.clone()]))?,
+        false => coordinator.send(DescribeGroupsRequest::default().with_groups(vec![id.clone()]))?,
     };
-    let (setting, assignor) = match answer {
-        Response::ConsumerGroupDescribe(mut answer) => {
-            let told = answer.groups.pop().unwrap_or_default();
+    let (setting, assignor) = match response {
+        Response::ConsumerGroupDescribe(mut response) => {
+            let described = response.groups.pop().unwrap_or_default();
             group.config.insert("group.protocol".into(), "consumer".into());
-            group.members = told.members.len();
-            for member in told.members {
+            group.members = described.members.len();
+            for member in described.members {
                 group.is_static |= member.instance_id.is_some();
                 group.topics.extend(member.subscribed_topic_names.iter().map(|name| name.to_string()));
             }
-            ("group.remote.assignor", told.assignor_name)
+            ("group.remote.assignor", described.assignor_name)
         }
-        Response::DescribeGroups(mut answer) => {
-            let told = answer.groups.pop().unwrap_or_default();
-            group.members = told.members.len();
-            for member in told.members {
+        Response::DescribeGroups(mut response) => {
+            let described = response.groups.pop().unwrap_or_default();
+            group.members = described.members.len();
+            for member in described.members {
                 group.is_static |= member.group_instance_id.is_some();
                 let subscription = decode_versioned::<ConsumerProtocolSubscription>(member.member_metadata);
                 group
                     .topics
                     .extend(subscription.into_iter().flat_map(|one| one.topics).map(|name| name.to_string()));
             }
-            ("partition.assignment.strategy", told.protocol_data)
+            ("partition.assignment.strategy", described.protocol_data)
         }
         _ => return Ok(group),
     };
@@ -250,11 +266,11 @@ fn members(
     Ok(group)
 }
 
-fn committed_topics(coordinator: &mut Remote, id: GroupId) -> Result<BTreeSet<String>, RemoteError> {
+fn committed_topics(coordinator: &mut ClusterClient, id: GroupId) -> Result<BTreeSet<String>, RemoteError> {
     let all = OffsetFetchRequestGroup::default().with_group_id(id).with_topics(None);
-    Ok(match coordinator.ask(OffsetFetchRequest::default().with_groups(vec![all]))? {
-        Response::OffsetFetch(answer) => {
-            answer.groups.iter().flat_map(|one| &one.topics).map(|one| one.name.to_string()).collect()
+    Ok(match coordinator.send(OffsetFetchRequest::default().with_groups(vec![all]))? {
+        Response::OffsetFetch(response) => {
+            response.groups.iter().flat_map(|one| &one.topics).map(|one| one.name.to_string()).collect()
         }
         _ => BTreeSet::new(),
     })

@@ -7,8 +7,8 @@ use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use scenarios::catalogue::Section;
 use scenarios::model::ConfigMap;
 
+use super::description::{Broker, ClusterDescription, Group};
 use super::properties;
-use super::survey::{Broker, Group, Survey};
 use crate::language::LANGUAGE;
 
 /// What the nodes' files reveal about nodes that have no file.
@@ -58,30 +58,33 @@ pub enum FileError {
 /// # Errors
 ///
 /// Fails if a file is not understood, or the files describe more than `brokers` brokers.
-pub fn from_files(files: &[(String, String)], brokers: Option<usize>) -> Result<Survey, ImportError> {
-    let (mut survey, mut hints) = (Survey::default(), Hints::default());
+pub fn from_files(
+    files: &[(String, String)],
+    brokers: Option<usize>,
+) -> Result<ClusterDescription, ImportError> {
+    let (mut description, mut hints) = (ClusterDescription::default(), Hints::default());
     for (name, text) in files {
         let in_file = |error| ImportError::File { name: name.clone(), error };
         let settings = properties::parse(text);
-        match whose(name, &settings).map_err(in_file)? {
+        match classify(name, &settings).map_err(in_file)? {
             Section::Producer => {
-                let config = survey.take_over(Section::Producer, settings);
-                survey.producers.push(config);
+                let config = description.import_configs(Section::Producer, settings);
+                description.producers.push(config);
             }
-            Section::Consumer => consumer(&mut survey, settings),
-            _ => node(&mut survey, &mut hints, settings).map_err(in_file)?,
+            Section::Consumer => consumer(&mut description, settings),
+            _ => node(&mut description, &mut hints, settings).map_err(in_file)?,
         }
     }
-    add_unseen_nodes(&mut survey, &hints, brokers)?;
-    Ok(survey)
+    add_nodes_without_files(&mut description, &hints, brokers)?;
+    Ok(description)
 }
 
 /// Classifies a file by the section that knows most of its config names, or by its file name on a tie.
-fn whose(file: &str, settings: &ConfigMap) -> Result<Section, FileError> {
+fn classify(file: &str, settings: &ConfigMap) -> Result<Section, FileError> {
     let called = Path::new(file).file_name().unwrap_or_default().to_string_lossy();
     let mut ranks = [Section::Broker, Section::Producer, Section::Consumer].map(|section| {
         let known = settings.keys().filter(|name| LANGUAGE.configs.find(section, name).is_some()).count();
-        ((known, called.contains(section.word())), section)
+        ((known, called.contains(section.name())), section)
     });
     sort(&mut ranks);
     match ranks {
@@ -91,81 +94,94 @@ fn whose(file: &str, settings: &ConfigMap) -> Result<Section, FileError> {
     }
 }
 
-fn consumer(survey: &mut Survey, mut settings: ConfigMap) {
+fn consumer(description: &mut ClusterDescription, mut settings: ConfigMap) {
     let (id, is_static) = (settings.remove("group.id"), settings.remove("group.instance.id").is_some());
-    let config = survey.take_over(Section::Consumer, settings);
+    let config = description.import_configs(Section::Consumer, settings);
     match id {
-        Some(id) => survey.groups.push(Group { id, is_static, config, ..Group::default() }),
-        None => survey.consumers.push(config),
+        Some(id) => description.groups.push(Group { id, is_static, config, ..Group::default() }),
+        None => description.consumers.push(config),
     }
 }
 
-fn node(survey: &mut Survey, hints: &mut Hints, mut settings: ConfigMap) -> Result<(), FileError> {
+fn node(
+    description: &mut ClusterDescription,
+    hints: &mut Hints,
+    mut settings: ConfigMap,
+) -> Result<(), FileError> {
     let mut take = |name| settings.remove(name).filter(|value| !value.is_empty());
     let roles = take("process.roles").unwrap_or_else(|| "broker".into());
     let id = take("node.id").or(take("broker.id")).and_then(|id| id.parse().ok()).filter(|id| *id >= 0);
     for voter in take("controller.quorum.voters").iter().flat_map(|voters| voters.split(',')) {
         let id = voter.split_once('@').and_then(|(id, _)| id.trim().parse().ok());
-        survey.voters.insert(id.ok_or(FileError::Voters)?);
+        description.voters.insert(id.ok_or(FileError::Voters)?);
     }
     let servers = take("controller.quorum.bootstrap.servers").map_or(0, |servers| servers.split(',').count());
     hints.controllers = hints.controllers.max(servers);
     if take("zookeeper.connect").is_some() {
-        survey.features.insert(ELIGIBLE_LEADER_REPLICAS.into(), 0);
-        survey.note("ZooKeeper is not simulated: this is the cluster after a migration to KRaft");
+        description.features.insert(ELIGIBLE_LEADER_REPLICAS.into(), 0);
+        description.note("ZooKeeper is not simulated: this is the cluster after a migration to KRaft");
     }
     let rack = take("broker.rack");
-    let config = survey.take_over(Section::Broker, settings);
+    let config = description.import_configs(Section::Broker, settings);
     let (is_broker, is_controller) = (roles.contains("broker"), roles.contains("controller"));
-    let voter = survey.voters.iter().copied().find(|id| is_controller && !survey.brokers.contains_key(id));
-    let id = id.or(voter).unwrap_or_else(|| free_id(survey));
+    let voter =
+        description.voters.iter().copied().find(|id| is_controller && !description.brokers.contains_key(id));
+    let id = id.or(voter).unwrap_or_else(|| free_id(description));
     if is_controller {
-        survey.voters.insert(id);
+        description.voters.insert(id);
     }
     if is_broker {
         hints.has_combined_file |= is_controller;
-        if survey.brokers.insert(id, Broker { rack, config }).is_some() {
+        if description.brokers.insert(id, Broker { rack, config }).is_some() {
             return Err(FileError::DuplicateNodeId(id));
         }
     } else if !is_controller {
         return Err(FileError::Roles);
     } else if !std::mem::replace(&mut hints.has_controller_file, true) {
-        survey.controller = config;
-    } else if survey.controller != config {
-        survey.note("the controllers' files differ: the first one is used for all");
+        description.controller = config;
+    } else if description.controller != config {
+        description.note("the controllers' files differ: the first one is used for all");
     }
     Ok(())
 }
 
-fn free_id(survey: &Survey) -> i32 {
-    let is_free = |id: &i32| !survey.brokers.contains_key(id) && !survey.voters.contains(id);
-    let first = survey.brokers.keys().next().copied().unwrap_or(0);
+fn free_id(description: &ClusterDescription) -> i32 {
+    let is_free = |id: &i32| !description.brokers.contains_key(id) && !description.voters.contains(id);
+    let first = description.brokers.keys().next().copied().unwrap_or(0);
     (first..i32::MAX).chain(0..first).find(is_free).expect("there are more ids than nodes")
 }
 
-fn add_unseen_nodes(survey: &mut Survey, hints: &Hints, told: Option<usize>) -> Result<(), ImportError> {
-    let Some(first) = survey.brokers.values().next() else { return Ok(()) };
-    let (like, files) = (Broker { rack: None, ..first.clone() }, survey.brokers.len());
-    while survey.voters.len() < hints.controllers {
-        survey.voters.insert(free_id(survey));
+fn add_nodes_without_files(
+    description: &mut ClusterDescription,
+    hints: &Hints,
+    requested_brokers: Option<usize>,
+) -> Result<(), ImportError> {
+    let Some(first) = description.brokers.values().next() else { return Ok(()) };
+    let (template, files) = (Broker { rack: None, ..first.clone() }, description.brokers.len());
+    while description.voters.len() < hints.controllers {
+        description.voters.insert(free_id(description));
     }
     if hints.has_combined_file && !hints.has_controller_file {
-        survey.voters.iter().for_each(|id| _ = survey.brokers.entry(*id).or_insert_with(|| like.clone()));
+        description
+            .voters
+            .iter()
+            .for_each(|id| _ = description.brokers.entry(*id).or_insert_with(|| template.clone()));
     } else if !hints.has_controller_file {
-        survey.note("the controllers have Kafka's defaults: add --from controller.properties");
+        description.note("the controllers have Kafka's defaults: add --from controller.properties");
     }
-    let known = survey.brokers.len();
+    let known = description.brokers.len();
     let usual = if files == 1 && !hints.has_combined_file { 3 } else { known };
-    let count =
-        told.unwrap_or_else(|| usual.max(survey.highest("default.replication.factor").unwrap_or(0).min(100)));
+    let count = requested_brokers.unwrap_or_else(|| {
+        usual.max(description.highest("default.replication.factor").unwrap_or(0).min(100))
+    });
     if count < known {
         return Err(ImportError::TooFewBrokers(known));
     }
     for _ in known..count {
-        survey.brokers.insert(free_id(survey), like.clone());
+        description.brokers.insert(free_id(description), template.clone());
     }
     if count > files {
-        survey.note(format!(
+        description.note(format!(
             "{count} brokers are assumed (--brokers); those without a file get the first broker's configs"
         ));
     }

@@ -5,31 +5,31 @@ use std::collections::{BTreeMap, BTreeSet};
 use scenarios::model::ConfigMap;
 use serde_json::json;
 
-use super::{Survey, questions};
+use super::{ClusterDescription, fault_variants};
 use crate::remote::in_scenario_order;
 
 /// Returns the text of a scenario file that models the described real cluster.
-pub fn scenario(survey: &Survey, name: &str) -> String {
-    let ids = in_scenario_order(survey.brokers.keys().copied(), &survey.voters);
+pub fn scenario(description: &ClusterDescription, name: &str) -> String {
+    let ids = in_scenario_order(description.brokers.keys().copied(), &description.voters);
     let mut out =
         "# Written by `kafkasim init`. The scenario has no faults; each variant adds a failure.\n".to_owned();
-    out.extend(survey.remarks().iter().map(|remark| format!("# - {remark}\n")));
-    out += &format!("format = 1\nname = \"{}\"\ntime_limit = \"1h\"\n", word(name));
+    out.extend(description.remarks().iter().map(|remark| format!("# - {remark}\n")));
+    out += &format!("format = 1\nname = \"{}\"\ntime_limit = \"1h\"\n", sanitize(name));
     out += "# The variant slow-followers deliberately keeps the followers in the ISR.\n";
     out += "allow = [\"partition_shorter_than_lag\"]\n";
-    out += &(cluster(survey, &ids) + &topics(survey, &ids) + &clients(survey));
-    for question in questions(survey) {
-        let faults: String = question.faults.iter().map(|fault| format!("  {{ {fault} }},\n")).collect();
+    out += &(cluster(description, &ids) + &topics(description, &ids) + &clients(description));
+    for variant in fault_variants(description) {
+        let faults: String = variant.faults.iter().map(|fault| format!("  {{ {fault} }},\n")).collect();
         out += &format!(
             "\n# {}\n[[variant]]\nname = \"{}\"\nset.fault = [\n{faults}]\n",
-            question.asks, question.name
+            variant.title, variant.name
         );
     }
     out
 }
 
 /// Sanitises a name so that it can be used in targets and `--set` paths.
-pub(super) fn word(name: &str) -> String {
+pub(super) fn sanitize(name: &str) -> String {
     name.replace(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c), "-")
 }
 
@@ -49,17 +49,17 @@ fn table(title: &str, settings: impl IntoIterator<Item = (impl ToString, impl To
     if settings.is_empty() { String::new() } else { format!("\n[{title}]\n{}", lines.collect::<String>()) }
 }
 
-fn cluster(survey: &Survey, ids: &[i32]) -> String {
-    let brokers = || ids.iter().map(|id| &survey.brokers[id]).enumerate();
-    let mode = if survey.is_combined() { "combined" } else { "isolated" };
+fn cluster(description: &ClusterDescription, ids: &[i32]) -> String {
+    let brokers = || ids.iter().map(|id| &description.brokers[id]).enumerate();
+    let mode = if description.is_combined() { "combined" } else { "isolated" };
     let mut out = format!("\n[cluster]\nbrokers = {}  # counted from 0; their node.id: {ids:?}\n", ids.len());
-    out += &format!("controllers = {}\nmode = \"{mode}\"\n", survey.voters.len());
+    out += &format!("controllers = {}\nmode = \"{mode}\"\n", description.voters.len());
     let mut racks: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (number, broker) in brokers() {
-        broker.rack.iter().for_each(|rack| racks.entry(word(rack)).or_default().push(number));
+        broker.rack.iter().for_each(|rack| racks.entry(sanitize(rack)).or_default().push(number));
     }
     out.extend(racks.iter().map(|(rack, numbers)| format!("racks.{rack} = {numbers:?}\n")));
-    out += &table("cluster.features", &survey.features);
+    out += &table("cluster.features", &description.features);
     let is_common =
         |(name, value): &(&String, &String)| brokers().all(|(_, one)| one.config.get(*name) == Some(*value));
     out += &table("broker.config", brokers().take(1).flat_map(|(_, first)| &first.config).filter(is_common));
@@ -69,15 +69,15 @@ fn cluster(survey: &Survey, ids: &[i32]) -> String {
             out += &format!("\n[[broker.override]]\nbrokers = [{number}]{own}");
         }
     }
-    out + &table("controller.config", survey.controller.iter().filter(|_| !survey.is_combined()))
+    out + &table("controller.config", description.controller.iter().filter(|_| !description.is_combined()))
 }
 
-fn topics(survey: &Survey, ids: &[i32]) -> String {
+fn topics(description: &ClusterDescription, ids: &[i32]) -> String {
     let numbers = |replicas: &Vec<i32>| {
         Vec::from_iter(replicas.iter().filter_map(|id| ids.iter().position(|one| one == id)))
     };
     let mut out = String::new();
-    for topic in &survey.topics {
+    for topic in &description.topics {
         out += &format!("\n[[topic]]\nname = {}\n", json!(topic.name));
         if topic.assignment.is_empty() {
             out += &format!(
@@ -92,27 +92,27 @@ fn topics(survey: &Survey, ids: &[i32]) -> String {
     out
 }
 
-fn clients(survey: &Survey) -> String {
-    let (mut out, topic) = (String::new(), json!(survey.topics[0].name));
+fn clients(description: &ClusterDescription) -> String {
+    let (mut out, topic) = (String::new(), json!(description.topics[0].name));
     let of_reader = |title, config: &ConfigMap| {
         let settings = config
             .iter()
-            .map(|(name, value)| (name, if name == "client.rack" { word(value) } else { value.clone() }));
+            .map(|(name, value)| (name, if name == "client.rack" { sanitize(value) } else { value.clone() }));
         table(title, settings).trim_start().to_owned()
     };
-    for config in &survey.producers {
+    for config in &description.producers {
         // With keys, every partition receives records continuously.
         out += &format!(
             "\n[[producer]]\ntopic = {topic}\nrate = \"50/s\"\nkeys = {{ dist = \"uniform\", n = 1000 }}\n"
         );
         out += table("producer.config", config).trim_start();
     }
-    for config in &survey.consumers {
+    for config in &description.consumers {
         out += &format!("\n[[consumer]]\ntopic = {topic}\n{}", of_reader("consumer.config", config));
     }
     let mut taken = BTreeSet::new();
-    for group in &survey.groups {
-        let mut id = word(&group.id);
+    for group in &description.groups {
+        let mut id = sanitize(&group.id);
         while !taken.insert(id.clone()) {
             id.push('_');
         }

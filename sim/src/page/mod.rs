@@ -5,7 +5,7 @@
 
 use broker::collections::VecMap;
 use broker::ids::{LogId, NodeId, TopicPartition};
-use broker::trace::{Election, MetadataFact, Observation, PartitionFact};
+use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot};
 use reports::page::{
     Consumer, Machine, Partition, PartitionState, Recording, Replica, State, TimeAxis, TraceLine, Track,
 };
@@ -14,7 +14,7 @@ use scenarios::model::NodeState;
 use crate::history::{HistoryEvent, InFlightRecords, Value};
 use crate::nemesis::ClusterView;
 use crate::plan::{HostId, HostKind, Plan, PlannedHost};
-use crate::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
+use crate::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
 /// Builds the recording of a run. `line` returns the trace line for an event, or `None` to omit it.
 pub fn record(
@@ -34,7 +34,7 @@ pub fn record(
 
 struct Recorder {
     view: ClusterView,
-    moments: TimeAxis,
+    timeline: TimeAxis,
     machines: Vec<Machine>,
     in_flight: Vec<InFlightRecords>,
     controller: Track,
@@ -56,7 +56,7 @@ impl Recorder {
     fn new(plan: &Plan) -> Recorder {
         Recorder {
             view: ClusterView::new(plan),
-            moments: TimeAxis::default(),
+            timeline: TimeAxis::default(),
             machines: plan.hosts.iter().map(machine).collect(),
             in_flight: vec![InFlightRecords::default(); plan.hosts.len()],
             controller: Track::default(),
@@ -66,33 +66,35 @@ impl Recorder {
     }
 
     fn observe(&mut self, event: &TraceEvent) {
-        self.view.observe(event.host, &event.fact);
-        match (&event.fact, event.host) {
-            (Fact::Node(Observation::MetadataCommitted { fact, .. }), _) => {
-                self.metadata(event, fact);
+        self.view.observe(event.host, &event.data);
+        match (&event.data, event.host) {
+            (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) => {
+                self.metadata(event, data);
                 self.machines(event);
             }
-            (Fact::Node(Observation::ControllerActive { .. }), _) => self.machines(event),
-            (Fact::Node(observation), Some(host)) => {
+            (EventData::Node(Observation::ControllerActive { .. }), _) => self.machines(event),
+            (EventData::Node(observation), Some(host)) => {
                 if let Some(log) = log_of(observation) {
-                    let is_gone = matches!(observation, Observation::LogDeleted { .. });
-                    self.log(event, host, log, is_gone);
+                    let is_deleted = matches!(observation, Observation::LogDeleted { .. });
+                    self.log(event, host, log, is_deleted);
                 }
             }
-            (Fact::Client(history), Some(host)) => self.client(event, host, history),
-            (Fact::World(fact), host) => {
-                if let (WorldFact::Stopped { .. }, Some(host)) = (fact, host) {
+            (EventData::Client(history), Some(host)) => self.client(event, host, history),
+            (EventData::World(data), host) => {
+                if let (WorldEvent::Stopped { .. }, Some(host)) = (data, host) {
                     self.in_flight[host.0 as usize] = InFlightRecords::default();
-                    let (moments, machine) = (&mut self.moments, &mut self.machines[host.0 as usize]);
-                    machine.in_flight.set(0, || moments.record(event.event, event.at.0));
+                    let (timeline, machine) = (&mut self.timeline, &mut self.machines[host.0 as usize]);
+                    machine.in_flight.set(0, || timeline.record(event.event, event.at.0));
                 }
-                if let (WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) }, Some(host)) =
-                    (fact, host)
+                if let (WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Wipe) }, Some(host)) =
+                    (data, host)
                 {
-                    self.wiped(event, host, |_| true);
+                    self.on_wiped(event, host, |_| true);
                 }
-                if let (WorldFact::LogDirWiped { logs }, Some(host)) = (fact, host) {
-                    self.wiped(event, host, |partition| logs.iter().any(|log| log.partition == *partition));
+                if let (WorldEvent::LogDirWiped { logs }, Some(host)) = (data, host) {
+                    self.on_wiped(event, host, |partition| {
+                        logs.iter().any(|log| log.partition == *partition)
+                    });
                 }
                 self.machines(event);
             }
@@ -101,12 +103,12 @@ impl Recorder {
     }
 
     /// Marks the logs on a replaced disk as absent immediately, without waiting for the broker to restart.
-    fn wiped(&mut self, event: &TraceEvent, host: HostId, is_gone: impl Fn(&TopicPartition) -> bool) {
-        let at = self.moments.record(event.event, event.at.0);
+    fn on_wiped(&mut self, event: &TraceEvent, host: HostId, is_deleted: impl Fn(&TopicPartition) -> bool) {
+        let at = self.timeline.record(event.event, event.at.0);
         let replicas = self
             .partitions
             .iter_mut()
-            .filter(|(name, _)| is_gone(name))
+            .filter(|(name, _)| is_deleted(name))
             .flat_map(|(_, partition)| &mut partition.replicas);
         for replica in replicas.filter(|replica| replica.machine == host.0) {
             replica.end.set(-1, || at);
@@ -116,7 +118,7 @@ impl Recorder {
 
     /// Records the state of every machine, and the active controller.
     fn machines(&mut self, event: &TraceEvent) {
-        let moments = &mut self.moments;
+        let timeline = &mut self.timeline;
         for (host, machine) in (0..).map(HostId).zip(&mut self.machines) {
             let state = match self.view.state(host) {
                 NodeState::Down => State::Down,
@@ -124,11 +126,11 @@ impl Recorder {
                 NodeState::Fenced => State::Fenced,
                 NodeState::Running => State::Running,
             };
-            machine.state.set(state as i64, || moments.record(event.event, event.at.0));
+            machine.state.set(state as i64, || timeline.record(event.event, event.at.0));
         }
         let controller = self.view.active_controller().and_then(|node| self.view.host_of(node));
         let place = controller.map_or(-1, |host| i64::from(host.0));
-        self.controller.set(place, || moments.record(event.event, event.at.0));
+        self.controller.set(place, || timeline.record(event.event, event.at.0));
     }
 
     fn partition(&mut self, partition: &TopicPartition) -> &mut Partition {
@@ -140,18 +142,18 @@ impl Recorder {
         self.partitions.get_mut(partition).expect("inserted above")
     }
 
-    fn metadata(&mut self, event: &TraceEvent, fact: &MetadataFact) {
-        match fact {
-            MetadataFact::PartitionChanged { log, election, .. } => {
+    fn metadata(&mut self, event: &TraceEvent, data: &MetadataEvent) {
+        match data {
+            MetadataEvent::PartitionChanged { log, election, .. } => {
                 // Each controller reports the same record in turn, so take the latest state from the view.
                 let Some(state) = self.view.partition(&log.partition).cloned() else { return };
                 self.commit(event, &log.partition, &state, *election == Election::Unclean);
             }
-            MetadataFact::TopicDeleted { topic, .. } => {
+            MetadataEvent::TopicDeleted { topic, .. } => {
                 let of_it = |partition: &&TopicPartition| *partition.topic == **topic;
-                let gone: Vec<TopicPartition> = self.partitions.keys().filter(of_it).cloned().collect();
-                for partition in gone.iter().filter(|partition| self.view.partition(partition).is_none()) {
-                    let at = self.moments.record(event.event, event.at.0);
+                let deleted: Vec<TopicPartition> = self.partitions.keys().filter(of_it).cloned().collect();
+                for partition in deleted.iter().filter(|partition| self.view.partition(partition).is_none()) {
+                    let at = self.timeline.record(event.event, event.at.0);
                     let one = self.partitions.get_mut(partition).expect("just found");
                     if one.committed.last().is_some_and(|last| !last.replicas.is_empty()) {
                         one.committed.push(PartitionState { at, ..PartitionState::default() });
@@ -167,7 +169,7 @@ impl Recorder {
         &mut self,
         event: &TraceEvent,
         partition: &TopicPartition,
-        state: &PartitionFact,
+        state: &PartitionSnapshot,
         is_unclean: bool,
     ) {
         let known = self.partition(partition).committed.last();
@@ -180,7 +182,7 @@ impl Recorder {
         }
         let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect();
         let committed = PartitionState {
-            at: self.moments.record(event.event, event.at.0),
+            at: self.timeline.record(event.event, event.at.0),
             leader: state.leader.map(|node| node.0),
             leader_epoch: state.leader_epoch,
             partition_epoch: state.partition_epoch,
@@ -193,21 +195,21 @@ impl Recorder {
     }
 
     /// Records the log end offset and the high watermark of a replica.
-    fn log(&mut self, event: &TraceEvent, host: HostId, log: &LogId, is_gone: bool) {
+    fn log(&mut self, event: &TraceEvent, host: HostId, log: &LogId, is_deleted: bool) {
         let partition = &log.partition;
         let end = self.view.log_end(partition, Some(host)).unwrap_or(0);
         let high_watermark = self.view.high_watermark(partition, Some(host)).unwrap_or(0);
         // The deleted log may already have been replaced by the log of a re-created topic.
-        let (end, high_watermark) = if is_gone && end == 0 { (-1, -1) } else { (end, high_watermark) };
+        let (end, high_watermark) = if is_deleted && end == 0 { (-1, -1) } else { (end, high_watermark) };
         self.partition(partition);
-        let (moments, one) = (&mut self.moments, self.partitions.get_mut(partition).expect("made above"));
+        let (timeline, one) = (&mut self.timeline, self.partitions.get_mut(partition).expect("made above"));
         let place = one.replicas.iter().position(|replica| replica.machine == host.0).unwrap_or_else(|| {
             one.replicas.push(Replica { machine: host.0, ..Replica::default() });
             one.replicas.len() - 1
         });
         let replica = &mut one.replicas[place];
-        replica.end.set(end, || moments.record(event.event, event.at.0));
-        replica.high_watermark.set(high_watermark, || moments.record(event.event, event.at.0));
+        replica.end.set(end, || timeline.record(event.event, event.at.0));
+        replica.high_watermark.set(high_watermark, || timeline.record(event.event, event.at.0));
     }
 
     fn client(&mut self, event: &TraceEvent, host: HostId, history: &HistoryEvent) {
@@ -216,10 +218,10 @@ impl Recorder {
                 self.in_flight[host.0 as usize].insert(*value, event.at);
                 self.add_in_flight(event, host, 1);
             }
-            HistoryEvent::Failed { values, .. } => self.completed(event, host, values),
+            HistoryEvent::Failed { values, .. } => self.on_completed(event, host, values),
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
-                self.completed(event, host, values);
-                let (at, count) = (self.moments.record(event.event, event.at.0), values.len() as i64);
+                self.on_completed(event, host, values);
+                let (at, count) = (self.timeline.record(event.event, event.at.0), values.len() as i64);
                 self.machines[host.0 as usize].acked.add(count, || at);
                 if let Some(base) = base_offset {
                     let acked = &mut self.partition(partition).acked;
@@ -227,31 +229,39 @@ impl Recorder {
                 }
             }
             HistoryEvent::Polled { partition, records } => {
-                let at = self.moments.record(event.event, event.at.0);
+                let at = self.timeline.record(event.event, event.at.0);
                 self.machines[host.0 as usize].read.add(records.len() as i64, || at);
                 if let Some((last, _)) = records.last() {
-                    self.reads(event, host, partition, last + 1);
+                    self.record_position(event, host, partition, last + 1);
                 }
             }
-            HistoryEvent::Positioned { partition, offset, .. } => self.reads(event, host, partition, *offset),
+            HistoryEvent::Positioned { partition, offset, .. } => {
+                self.record_position(event, host, partition, *offset)
+            }
             _ => {}
         }
     }
 
     /// Removes acknowledged or failed records from the client's in-flight count.
-    fn completed(&mut self, event: &TraceEvent, host: HostId, values: &[Value]) {
+    fn on_completed(&mut self, event: &TraceEvent, host: HostId, values: &[Value]) {
         let in_flight = &mut self.in_flight[host.0 as usize];
         let known = values.iter().filter(|value| in_flight.remove(**value).is_some()).count();
         self.add_in_flight(event, host, -(known as i64));
     }
 
     fn add_in_flight(&mut self, event: &TraceEvent, host: HostId, more: i64) {
-        let (moments, machine) = (&mut self.moments, &mut self.machines[host.0 as usize]);
-        machine.in_flight.add(more, || moments.record(event.event, event.at.0));
+        let (timeline, machine) = (&mut self.timeline, &mut self.machines[host.0 as usize]);
+        machine.in_flight.add(more, || timeline.record(event.event, event.at.0));
     }
 
-    fn reads(&mut self, event: &TraceEvent, host: HostId, partition: &TopicPartition, position: i64) {
-        let at = self.moments.record(event.event, event.at.0);
+    fn record_position(
+        &mut self,
+        event: &TraceEvent,
+        host: HostId,
+        partition: &TopicPartition,
+        position: i64,
+    ) {
+        let at = self.timeline.record(event.event, event.at.0);
         let readers = &mut self.partition(partition).consumers;
         let place = readers.iter().position(|reader| reader.machine == host.0).unwrap_or_else(|| {
             readers.push(Consumer { machine: host.0, ..Consumer::default() });
@@ -261,13 +271,13 @@ impl Recorder {
     }
 
     fn line(&mut self, event: &TraceEvent, what: String) {
-        let at = self.moments.record(event.event, event.at.0);
+        let at = self.timeline.record(event.event, event.at.0);
         self.lines.push(TraceLine { at, machine: event.host.map(|host| host.0), description: what });
     }
 
     fn finish(self) -> Recording {
         Recording {
-            time_axis: self.moments,
+            time_axis: self.timeline,
             machines: self.machines,
             controller: self.controller,
             partitions: self.partitions.into_values().collect(),

@@ -20,10 +20,10 @@ mod storage;
 
 use broker::collections::VecSet;
 use reports::model::{FailureMode, Guarantee};
-use scenarios::model::Verb;
+use scenarios::model::FaultAction;
 
 use crate::plan::{Plan, PlannedTopic};
-use rules::Broken;
+use rules::BrokenRule;
 use settings::{Group, Log, Quorum, Writer};
 use storage::Storage;
 
@@ -32,7 +32,7 @@ pub fn promises(plan: &Plan) -> Vec<Guarantee> {
     let mut all = of_initial_config(plan);
     let mut changed = plan.clone();
     for fault in &plan.faults {
-        let Verb::Operate { operation, refused: None } = &fault.verb else { continue };
+        let FaultAction::Operate { operation, refused: None } = &fault.action else { continue };
         if !operator::apply(&mut changed, operation) {
             continue;
         }
@@ -57,17 +57,18 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
         let transactions = member.transactional_id().is_some().then(|| Log::of_transactions(plan));
         let logs: Vec<Log> = std::iter::once(Log::of_offsets(plan)).chain(transactions).collect();
         let subject = format!("group {}", member.group);
-        let modes = FailureMode::ALL.into_iter().filter(|ordeal| {
-            *ordeal != FailureMode::ProducerRetry && !storage::FAILURE_MODES.contains(ordeal)
+        let modes = FailureMode::ALL.into_iter().filter(|failure_mode| {
+            *failure_mode != FailureMode::ProducerRetry && !storage::FAILURE_MODES.contains(failure_mode)
         });
-        all.extend(modes.map(|ordeal| {
-            let of_logs = logs.iter().flat_map(|log| rules::broken(rules::LOGS, log, ordeal));
-            let of_group = rules::broken(rules::GROUPS, &group, ordeal);
-            promise(&subject, ordeal, of_logs.chain(of_group).collect())
+        all.extend(modes.map(|failure_mode| {
+            let of_logs = logs.iter().flat_map(|log| rules::broken(rules::LOGS, log, failure_mode));
+            let of_group = rules::broken(rules::GROUPS, &group, failure_mode);
+            promise(&subject, failure_mode, of_logs.chain(of_group).collect())
         }));
     }
-    let of_quorum =
-        |ordeal| promise("cluster", ordeal, rules::broken(rules::QUORUM, &Quorum::of(plan), ordeal));
+    let of_quorum = |failure_mode| {
+        promise("cluster", failure_mode, rules::broken(rules::QUORUM, &Quorum::of(plan), failure_mode))
+    };
     all.extend([FailureMode::DiskLoss, FailureMode::NodeOutage].map(of_quorum));
     all
 }
@@ -82,7 +83,7 @@ fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Guarantee> {
     let mut kinds: Vec<(Vec<String>, Vec<Guarantee>)> = Vec::new();
     for writer in writers {
         let name = writer.name.clone();
-        let promises = to_writer(plan, topic, writer);
+        let promises = of_writer(plan, topic, writer);
         match kinds.iter_mut().find(|(_, known)| *known == promises) {
             Some((names, _)) => names.push(name),
             None => kinds.push((vec![name], promises)),
@@ -100,40 +101,43 @@ fn of_topic(plan: &Plan, topic: &PlannedTopic) -> Vec<Guarantee> {
     kinds.into_iter().flat_map(named).collect()
 }
 
-fn to_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee> {
+fn of_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee> {
     let (topic_storage, log) = (Storage::of(plan, topic, &writer), Log::of_topic(plan, topic, writer));
-    let modes = FailureMode::ALL.into_iter().filter(|ordeal| {
-        *ordeal != FailureMode::Rebalance && topic_storage.is_exposed_to(*ordeal, &log.writer)
+    let modes = FailureMode::ALL.into_iter().filter(|failure_mode| {
+        *failure_mode != FailureMode::Rebalance && topic_storage.is_exposed_to(*failure_mode, &log.writer)
     });
-    let broken = |ordeal| {
-        [rules::broken(rules::LOGS, &log, ordeal), rules::broken(storage::RULES, &topic_storage, ordeal)]
-            .concat()
+    let broken = |failure_mode| {
+        [
+            rules::broken(rules::LOGS, &log, failure_mode),
+            rules::broken(storage::RULES, &topic_storage, failure_mode),
+        ]
+        .concat()
     };
-    modes.map(|ordeal| promise(&topic.name, ordeal, broken(ordeal))).collect()
+    modes.map(|failure_mode| promise(&topic.name, failure_mode, broken(failure_mode))).collect()
 }
 
 /// Builds a guarantee from the rules that it breaks. All of them are named, because all their remedies are
 /// needed.
-fn promise(subject: &str, ordeal: FailureMode, broken: Vec<Broken>) -> Guarantee {
-    let joined = |part: fn(&Broken) -> &str, glue: &str| {
+fn promise(subject: &str, failure_mode: FailureMode, broken: Vec<BrokenRule>) -> Guarantee {
+    let joined = |part: fn(&BrokenRule) -> &str, separator: &str| {
         let mut parts: Vec<&str> = Vec::new();
         for text in broken.iter().map(part) {
             if !parts.contains(&text) {
                 parts.push(text);
             }
         }
-        (!parts.is_empty()).then(|| parts.join(glue))
+        (!parts.is_empty()).then(|| parts.join(separator))
     };
     Guarantee {
         subject: subject.to_owned(),
-        failure_mode: ordeal,
+        failure_mode,
         holds: broken.is_empty(),
-        risk: joined(|rule| &rule.otherwise, "; "),
+        risk: joined(|rule| &rule.effect, "; "),
         reason: joined(|rule| &rule.because, " and "),
         remedy: joined(|rule| &rule.remedy, " and "),
         causes: broken
             .iter()
-            .flat_map(|rule| rule.allows)
+            .flat_map(|rule| rule.causes)
             .copied()
             .collect::<VecSet<_>>()
             .into_iter()

@@ -16,31 +16,31 @@ use reports::model::Guarantee;
 use super::settings::{Group, Log, Quorum};
 use crate::client::{Assignor, ProducerConfig};
 use crate::history::{Acks, STAYS_PAUSED};
-use crate::plan::KeptBy;
+use crate::plan::ReplicationKeys;
 
 /// The setting responsible for a risk, and its remedy.
 pub(super) type Setting = (String, String);
 
 /// A rule: if `setting` finds an unsafe setting, each of the failure modes in `modes` may have the effect
-/// `otherwise`.
+/// `effect`.
 pub(super) struct Rule<F> {
     pub modes: &'static [FailureMode],
     /// The effect, as the rest of a sentence that starts with [`Settings::records`].
-    pub otherwise: &'static str,
+    pub effect: &'static str,
     pub setting: fn(&F) -> Option<Setting>,
     /// The causes with which the checker explains the resulting anomalies.
-    pub allows: &'static [CauseKind],
+    pub causes: &'static [CauseKind],
     pub source: &'static str,
 }
 
 /// A risk in a configuration: its possible effect, the setting responsible and the remedy.
 #[derive(Debug, Clone)]
-pub(super) struct Broken {
-    pub otherwise: String,
+pub(super) struct BrokenRule {
+    pub effect: String,
     pub because: String,
     pub remedy: String,
     /// The causes with which the checker explains the resulting anomalies.
-    pub allows: &'static [CauseKind],
+    pub causes: &'static [CauseKind],
     pub source: &'static str,
 }
 
@@ -70,12 +70,16 @@ impl Settings for Quorum {
 
 /// Returns the risks that the settings have under one failure mode, one for each rule that finds an unsafe
 /// setting.
-pub(super) fn broken<F: Settings>(rules: &[Rule<F>], settings: &F, ordeal: FailureMode) -> Vec<Broken> {
-    let applicable = rules.iter().filter(|rule| rule.modes.contains(&ordeal));
+pub(super) fn broken<F: Settings>(
+    rules: &[Rule<F>],
+    settings: &F,
+    failure_mode: FailureMode,
+) -> Vec<BrokenRule> {
+    let applicable = rules.iter().filter(|rule| rule.modes.contains(&failure_mode));
     let broken = applicable.filter_map(|rule| {
         let (because, remedy) = (rule.setting)(settings)?;
-        let otherwise = format!("{} {}", settings.records(), rule.otherwise);
-        Some(Broken { otherwise, because, remedy, allows: rule.allows, source: rule.source })
+        let effect = format!("{} {}", settings.records(), rule.effect);
+        Some(BrokenRule { effect, because, remedy, causes: rule.causes, source: rule.source })
     });
     broken.collect()
 }
@@ -98,119 +102,119 @@ pub(super) const LOGS: &[Rule<Log>] = &[
             DiskLoss,
             ProducerRetry,
         ],
-        otherwise: "may be lost without an error to the producer",
-        setting: |log| (log.writer.config.acks == Acks::None).then(|| named("acks=0", "acks=all")),
-        allows: &[WeakAck],
+        effect: "may be lost without an error to the producer",
+        setting: |log| (log.writer.config.acks == Acks::None).then(|| with_remedy("acks=0", "acks=all")),
+        causes: &[WeakAck],
         source: "recipe P02",
     },
     Rule {
         modes: CRASHES,
-        otherwise: "may be lost",
+        effect: "may be lost",
         setting: |log| {
             let is_alone = log.writer.config.acks == Acks::Leader && log.replicas > 1;
-            is_alone.then(|| named("acks=1", "acks=all"))
+            is_alone.then(|| with_remedy("acks=1", "acks=all"))
         },
-        allows: &[WeakAck],
+        causes: &[WeakAck],
         source: "KAFKA-4793",
     },
     Rule {
         modes: ONE_MACHINE,
-        otherwise: "may be lost",
+        effect: "may be lost",
         // With a minimum ISR of 2 and ELR, the controller knows another replica that has all committed
         // records.
         setting: |log| unclean(log).filter(|_| log.min_isr < 2 || !log.has_elr),
-        allows: &[CommittedSuffixLost],
+        causes: &[CommittedSuffixLost],
         source: "KIP-106, KIP-966",
     },
     Rule {
         modes: &[MultipleBrokerCrashes, ClusterPowerLoss],
-        otherwise: "may be lost",
+        effect: "may be lost",
         setting: unclean,
-        allows: &[CommittedSuffixLost],
+        causes: &[CommittedSuffixLost],
         source: "KIP-106",
     },
     Rule {
         modes: &[BrokerPowerLoss],
-        otherwise: "may be lost",
-        setting: |log| one_copy(log).filter(|_| unsynced(log).is_some()),
-        allows: &[CommittedSuffixLost],
+        effect: "may be lost",
+        setting: |log| single_copy(log).filter(|_| unsynced(log).is_some()),
+        causes: &[CommittedSuffixLost],
         source: "KIP-966",
     },
     Rule {
         modes: &[DiskLoss],
-        otherwise: "may be lost",
-        setting: one_copy,
-        allows: &[CommittedSuffixLost],
+        effect: "may be lost",
+        setting: single_copy,
+        causes: &[CommittedSuffixLost],
         source: "KIP-966",
     },
     Rule {
         modes: &[BrokerPowerLoss],
-        otherwise: "may be lost",
-        setting: |log| last_in_sync(log).filter(|_| unsynced(log).is_some()),
-        allows: &[CommittedSuffixLost],
+        effect: "may be lost",
+        setting: |log| elr_disabled(log).filter(|_| unsynced(log).is_some()),
+        causes: &[CommittedSuffixLost],
         source: "KIP-966, KAFKA-15332",
     },
     Rule {
         modes: &[DiskLoss],
-        otherwise: "may be lost",
-        setting: last_in_sync,
-        allows: &[CommittedSuffixLost],
+        effect: "may be lost",
+        setting: elr_disabled,
+        causes: &[CommittedSuffixLost],
         source: "KIP-966, KAFKA-15332",
     },
     Rule {
         modes: &[ClusterPowerLoss],
-        otherwise: "may be lost",
+        effect: "may be lost",
         setting: unsynced,
-        allows: &[CommittedSuffixLost],
+        causes: &[CommittedSuffixLost],
         source: "KIP-966",
     },
     Rule {
         modes: &[ProducerRetry],
-        otherwise: "may be duplicated or reordered",
+        effect: "may be duplicated or reordered",
         setting: |log| without_idempotence(&log.writer.config),
-        allows: &[ClientSetting],
+        causes: &[ClientSetting],
         source: "KIP-98, KAFKA-13598",
     },
     Rule {
         modes: &[ProducerRetry],
-        otherwise: "may be duplicated",
+        effect: "may be duplicated",
         setting: resent_after_timeout,
-        allows: &[ClientSetting, SendFailed],
+        causes: &[ClientSetting, SendFailed],
         source: "KIP-91",
     },
     Rule {
         modes: &[ProducerRetry],
-        otherwise: "may be rejected with RECORD_LIST_TOO_LARGE, and others duplicated",
+        effect: "may be rejected with RECORD_LIST_TOO_LARGE, and others duplicated",
         setting: |log| {
             let batch = log.writer.config.batch_size;
             let is_refused = log.writer.config.enable_idempotence && i64::from(batch) > log.segment_bytes;
             let because = format!("batch.size={batch} above segment.bytes={}", log.segment_bytes);
             is_refused.then(|| (because, format!("segment.bytes of at least {batch}")))
         },
-        allows: &[SendFailed, SequenceReset],
+        causes: &[SendFailed, SequenceReset],
         source: "KIP-360",
     },
     Rule {
         modes: &[NodeOutage],
-        otherwise: "cannot be written until the broker is back",
+        effect: "cannot be written until the broker is back",
         setting: |log| {
-            let name = log.kept_by.factor;
+            let name = log.replication_keys.factor;
             (log.replicas == 1).then(|| (format!("{name}=1"), format!("{name}=3")))
         },
-        allows: &[],
+        causes: &[],
         source: "recipe P08",
     },
     Rule {
         modes: &[NodeOutage],
-        otherwise: "cannot be written until the broker is back",
+        effect: "cannot be written until the broker is back",
         setting: |log| {
             let needs_all =
                 log.writer.config.acks == Acks::All && log.replicas > 1 && log.min_isr == log.replicas;
-            let KeptBy { factor, min_isr } = log.kept_by;
+            let ReplicationKeys { factor, min_isr } = log.replication_keys;
             let remedy = if log.replicas > 2 { format!("{min_isr}=2") } else { format!("{factor}=3") };
             needs_all.then(|| (format!("{min_isr}={0} of {0} replicas", log.replicas), remedy))
         },
-        allows: &[],
+        causes: &[],
         source: "recipe P20",
     },
 ];
@@ -219,81 +223,88 @@ pub(super) const LOGS: &[Rule<Log>] = &[
 pub(super) const GROUPS: &[Rule<Group>] = &[
     Rule {
         modes: &[Rebalance],
-        otherwise: "are never fully processed, even without a fault",
-        setting: |group| group.obstacle.clone(),
-        allows: &[Blocked],
+        effect: "are never fully processed, even without a fault",
+        setting: |group| group.blocking_setting.clone(),
+        causes: &[Blocked],
         source: "KIP-62, KIP-98",
     },
     Rule {
         modes: CRASHES,
-        otherwise: "may stay unconsumed: a static member that restarts at that time may fail with FENCED_INSTANCE_ID",
+        effect: "may stay unconsumed: a static member that restarts at that time may fail with FENCED_INSTANCE_ID",
         setting: |group| {
             let is_at_risk = group.is_static && !group.config.is_assigned_by_broker();
-            is_at_risk.then(|| named("group.instance.id", "members without group.instance.id"))
+            is_at_risk.then(|| with_remedy("group.instance.id", "members without group.instance.id"))
         },
-        allows: &[StaleAuthority],
+        causes: &[StaleAuthority],
         source: "KIP-345, recipe P24",
     },
     Rule {
         modes: &[Rebalance],
-        otherwise: "may stay unconsumed",
+        effect: "may stay unconsumed",
         setting: |group| {
             let is_cooperative = group.config.assignors.first() == Some(&Assignor::CooperativeSticky);
             let is_at_risk = group.is_static && is_cooperative && !group.config.is_assigned_by_broker();
             is_at_risk.then(|| {
-                named("group.instance.id with cooperative-sticky", "members without group.instance.id")
+                with_remedy("group.instance.id with cooperative-sticky", "members without group.instance.id")
             })
         },
-        allows: &[Blocked],
+        causes: &[Blocked],
         source: "KIP-345, KIP-429",
     },
     Rule {
         modes: &[Rebalance],
-        otherwise: "that are still being processed may be lost",
+        effect: "that are still being processed may be lost",
         setting: |group| {
-            let is_early = group.works_in_background && group.config.enable_auto_commit && !group.transforms;
+            let is_early =
+                group.works_in_background && group.config.enable_auto_commit && !group.is_transactional;
             is_early.then(|| {
-                named("enable.auto.commit=true with background processing", "enable.auto.commit=false")
+                with_remedy("enable.auto.commit=true with background processing", "enable.auto.commit=false")
             })
         },
-        allows: &[ClientSetting],
+        causes: &[ClientSetting],
         source: "KIP-62",
     },
     Rule {
         modes: &[Rebalance],
-        otherwise: "may stay unconsumed",
-        setting: |group| group.keeps_pauses.then(|| named(STAYS_PAUSED.0, STAYS_PAUSED.1)),
-        allows: &[Blocked],
+        effect: "may stay unconsumed",
+        setting: |group| group.keeps_pauses.then(|| with_remedy(STAYS_PAUSED.0, STAYS_PAUSED.1)),
+        causes: &[Blocked],
         source: "rd_kafka_pause_partitions",
     },
     Rule {
         modes: &[Rebalance],
-        otherwise: "may be skipped",
-        setting: |group| group.config.skips().map(|setting| named(&setting, "auto.offset.reset=earliest")),
-        allows: &[ClientSetting],
+        effect: "may be skipped",
+        setting: |group| {
+            group
+                .config
+                .skipping_reset_policy()
+                .map(|setting| with_remedy(&setting, "auto.offset.reset=earliest"))
+        },
+        causes: &[ClientSetting],
         source: "KAFKA-12261, KIP-1327",
     },
     Rule {
         modes: &[Rebalance],
-        otherwise: "may be skipped or consumed again after the committed offsets expire",
+        effect: "may be skipped or consumed again after the committed offsets expire",
         setting: |group| {
             let minutes = group.offsets_retention.as_micros() / 60_000_000;
-            let is_short = group.offsets_retention < group.longest_absence;
+            let is_short = group.offsets_retention < group.max_downtime;
             is_short.then(|| {
                 (format!("offsets.retention.minutes={minutes}"), "offsets.retention.minutes=10080".to_owned())
             })
         },
-        allows: &[StateExpired, ClientSetting],
+        causes: &[StateExpired, ClientSetting],
         source: "KIP-186, KIP-211",
     },
     Rule {
         modes: &[Rebalance],
-        otherwise: "of aborted transactions are consumed",
+        effect: "of aborted transactions are consumed",
         setting: |group| {
             let is_dirty = group.reads_transactions && !group.config.is_read_committed;
-            is_dirty.then(|| named("isolation.level=read_uncommitted", "isolation.level=read_committed"))
+            is_dirty
+                .then(|| with_remedy("isolation.level=read_uncommitted", "isolation.level=read_committed"))
         },
-        allows: &[ClientSetting],
+        causes: &[ClientSetting],
         source: "KIP-98",
     },
 ];
@@ -302,31 +313,33 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
 pub(super) const QUORUM: &[Rule<Quorum>] = &[
     Rule {
         modes: &[DiskLoss],
-        otherwise: "is lost with the controller's disk, and all topics with it",
-        setting: |quorum| (quorum.voters == 1).then(|| named("1 controller", "3 controllers")),
-        allows: &[MetadataLost],
+        effect: "is lost with the controller's disk, and all topics with it",
+        setting: |quorum| (quorum.voters == 1).then(|| with_remedy("1 controller", "3 controllers")),
+        causes: &[MetadataLost],
         source: "KIP-853",
     },
     Rule {
         modes: &[NodeOutage],
-        otherwise: "cannot change while a controller is down, so no leader can be elected",
+        effect: "cannot change while a controller is down, so no leader can be elected",
         setting: |quorum| {
             let because = if quorum.voters == 1 { "1 controller" } else { "2 controllers" };
-            (quorum.voters <= 2).then(|| named(because, "3 controllers"))
+            (quorum.voters <= 2).then(|| with_remedy(because, "3 controllers"))
         },
-        allows: &[],
+        causes: &[],
         source: "KIP-595",
     },
 ];
 
-fn named(because: &str, remedy: &str) -> Setting {
+fn with_remedy(because: &str, remedy: &str) -> Setting {
     (because.to_owned(), remedy.to_owned())
 }
 
 fn unsynced(log: &Log) -> Option<Setting> {
     match (log.is_synced, log.ignores_fsync) {
-        (false, false) => Some(named(Guarantee::UNSYNCED, "flush.messages=1")),
-        (_, true) => Some(named("disks that ignore fsync", "flush.messages=1 on disks that honour fsync")),
+        (false, false) => Some(with_remedy(Guarantee::UNSYNCED, "flush.messages=1")),
+        (_, true) => {
+            Some(with_remedy("disks that ignore fsync", "flush.messages=1 on disks that honour fsync"))
+        }
         (true, false) => None,
     }
 }
@@ -338,8 +351,8 @@ fn unclean(log: &Log) -> Option<Setting> {
 }
 
 /// Returns the setting that lets a committed record exist on only one disk.
-fn one_copy(log: &Log) -> Option<Setting> {
-    let KeptBy { factor, min_isr } = log.kept_by;
+fn single_copy(log: &Log) -> Option<Setting> {
+    let ReplicationKeys { factor, min_isr } = log.replication_keys;
     match (log.replicas, log.min_isr) {
         (1, _) => Some((format!("{factor}=1"), format!("{factor}=3 and {min_isr}=2"))),
         (_, 1) => Some((format!("{min_isr}=1"), format!("{min_isr}=2"))),
@@ -349,7 +362,7 @@ fn one_copy(log: &Log) -> Option<Setting> {
 
 /// Returns the ELR feature level if it is disabled: the last ISR member then stays in the ISR even if it
 /// loses data.
-fn last_in_sync(log: &Log) -> Option<Setting> {
+fn elr_disabled(log: &Log) -> Option<Setting> {
     let is_stuck = !log.has_elr && log.replicas > 1;
     is_stuck.then(|| (format!("{ELIGIBLE_LEADER_REPLICAS}=0"), format!("{ELIGIBLE_LEADER_REPLICAS}=1")))
 }
@@ -362,9 +375,9 @@ fn without_idempotence(config: &ProducerConfig) -> Option<Setting> {
     }
     let in_flight = config.max_in_flight_requests_per_connection;
     if config.given.contains_key("enable.idempotence") {
-        Some(named("enable.idempotence=false", "enable.idempotence=true"))
+        Some(with_remedy("enable.idempotence=false", "enable.idempotence=true"))
     } else if config.acks == Acks::Leader {
-        Some(named("acks=1, which disables idempotence", "acks=all"))
+        Some(with_remedy("acks=1, which disables idempotence", "acks=all"))
     } else {
         let name = "max.in.flight.requests.per.connection";
         Some((format!("{name}={in_flight}, which disables idempotence"), format!("{name}=5")))

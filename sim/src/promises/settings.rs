@@ -5,12 +5,12 @@ use broker::group::OFFSETS_TOPIC;
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, find_feature};
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use scenarios::model::{ConfigMap, DiskMode, Verb};
+use scenarios::model::{ConfigMap, DiskMode, FaultAction};
 
 use crate::client::{ConsumerConfig, ProducerConfig};
-use crate::plan::{KeptBy, Plan, PlannedMember, PlannedTopic, apparent_age};
-use crate::run::topic_facts;
-use crate::workload::obstacle;
+use crate::plan::{Plan, PlannedMember, PlannedTopic, ReplicationKeys, max_timestamp_age};
+use crate::run::topic_spec;
+use crate::workload::group_misconfiguration;
 
 /// The settings of a client that writes to a topic.
 #[derive(Default)]
@@ -22,9 +22,9 @@ pub(super) struct Writer {
     /// Whether the application resends records whose delivery failed.
     pub resends: bool,
     /// How far record timestamps may lag behind the real time.
-    pub behind: Duration,
+    pub timestamps_behind: Duration,
     /// How far record timestamps may be ahead of the real time.
-    pub ahead: Duration,
+    pub timestamps_ahead: Duration,
 }
 
 impl Writer {
@@ -36,8 +36,10 @@ impl Writer {
                 // An invalid config is rejected when the client is created.
                 config: producer.config.typed().clone(),
                 resends: producer.resends,
-                behind: apparent_age(producer),
-                ahead: Duration::from_micros(producer.timestamps.as_ref().map_or(0, |shift| shift.ahead.0)),
+                timestamps_behind: max_timestamp_age(producer),
+                timestamps_ahead: Duration::from_micros(
+                    producer.timestamps.as_ref().map_or(0, |shift| shift.ahead.0),
+                ),
             });
         let writes_here = |member: &&PlannedMember| member.writes().any(|to| to == topic);
         let transforms = plan.members.iter().filter(writes_here).map(|member| Writer {
@@ -63,7 +65,7 @@ pub(super) struct Log {
     /// `min.insync.replicas`, capped at the replication factor.
     pub min_isr: u32,
     /// The names of the configs that set the replication factor and the minimum ISR.
-    pub kept_by: KeptBy,
+    pub replication_keys: ReplicationKeys,
     /// Whether `unclean.leader.election.enable` is set.
     pub is_unclean: bool,
     /// Whether every write is synced (`flush.messages=1`).
@@ -81,20 +83,20 @@ pub(super) struct Log {
 impl Log {
     /// Returns the settings of a scenario topic with one of its writers.
     pub fn of_topic(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Log {
-        let settings = topic_facts(plan, topic);
-        let config = TopicConfig::over(plan.first_broker(), &topic.config).unwrap_or_default();
+        let settings = topic_spec(plan, topic);
+        let config = TopicConfig::resolve(plan.first_broker_config(), &topic.config).unwrap_or_default();
         let level = plan.features.get(ELIGIBLE_LEADER_REPLICAS).copied();
         Log {
             records: "records",
             replicas: topic.replication_factor,
             min_isr: u32::try_from(settings.min_isr).unwrap_or(1).clamp(1, topic.replication_factor.max(1)),
-            kept_by: KeptBy::of(&topic.name),
+            replication_keys: ReplicationKeys::of(&topic.name),
             is_unclean: settings.unclean_elections,
             is_synced: config.flush_messages <= 1,
             ignores_fsync: plan
                 .faults
                 .iter()
-                .any(|fault| matches!(&fault.verb, Verb::Disk(disk) if disk.mode == DiskMode::Lost)),
+                .any(|fault| matches!(&fault.action, FaultAction::Disk(disk) if disk.mode == DiskMode::Lost)),
             has_elr: level.or(find_feature(ELIGIBLE_LEADER_REPLICAS).map(|known| known.initial)) > Some(0),
             segment_bytes: i64::from(config.segment_bytes),
             writer,
@@ -103,7 +105,7 @@ impl Log {
 
     /// Returns the settings of `__consumer_offsets`.
     pub fn of_offsets(plan: &Plan) -> Log {
-        let replicas = plan.first_broker().offsets_topic_replication_factor;
+        let replicas = plan.first_broker_config().offsets_topic_replication_factor;
         Log::internal(
             plan,
             OFFSETS_TOPIC,
@@ -115,7 +117,7 @@ impl Log {
 
     /// Returns the settings of `__transaction_state`.
     pub fn of_transactions(plan: &Plan) -> Log {
-        let broker = plan.first_broker();
+        let broker = plan.first_broker_config();
         let config = ConfigMap::from([
             ("min.insync.replicas".to_owned(), broker.transaction_topic_min_isr.to_string()),
             ("unclean.leader.election.enable".to_owned(), "false".to_owned()),
@@ -149,7 +151,7 @@ pub(super) struct Group {
     pub config: ConsumerConfig,
     /// The setting that keeps the members from ever finishing a record, such as a `max.poll.interval.ms`
     /// below the processing time, and its remedy.
-    pub obstacle: Option<(String, String)>,
+    pub blocking_setting: Option<(String, String)>,
     /// Whether the members have a `group.instance.id`.
     pub is_static: bool,
     /// Whether the consumer keeps polling while the application processes records.
@@ -157,14 +159,14 @@ pub(super) struct Group {
     /// Whether the members pause partitions that stay paused after a rebalance.
     pub keeps_pauses: bool,
     /// Whether the members commit offsets in the transaction that contains their output.
-    pub transforms: bool,
+    pub is_transactional: bool,
     /// Whether a transactional producer writes to a subscribed topic.
     pub reads_transactions: bool,
     /// `offsets.retention.minutes`.
     pub offsets_retention: Duration,
     /// The longest downtime to consider: the scenario's time limit, capped at Kafka's default offset
     /// retention.
-    pub longest_absence: Duration,
+    pub max_downtime: Duration,
 }
 
 impl Group {
@@ -179,15 +181,15 @@ impl Group {
         let time_limit = Duration::from_micros(plan.time_limit_us);
         Group {
             config: member.config.typed().consumer.clone(),
-            obstacle: obstacle(plan, &member.group),
+            blocking_setting: group_misconfiguration(plan, &member.group),
             is_static: member.is_static,
             works_in_background: member.works_in_background(),
             keeps_pauses: !member.client.is_java()
                 && member.processing.as_ref().is_some_and(|work| work.backlog.is_some()),
-            transforms: member.transactional_id().is_some(),
+            is_transactional: member.transactional_id().is_some(),
             reads_transactions: member.topics.iter().any(|topic| outputs.contains(&topic.as_str())),
-            offsets_retention: plan.first_broker().offsets_retention,
-            longest_absence: time_limit.min(BrokerConfig::default().offsets_retention),
+            offsets_retention: plan.first_broker_config().offsets_retention,
+            max_downtime: time_limit.min(BrokerConfig::default().offsets_retention),
         }
     }
 }

@@ -45,22 +45,22 @@ const RECIPES: &[(&str, &str, FailureMode, &str)] = &[
     ("P37-clock-set-back", "orders", ClockSkew, "message.timestamp.after.max.ms"),
 ];
 
-fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, ordeal: FailureMode) -> Guarantee {
+fn promise_of(recipe: &str, variant: Option<&str>, subject: &str, failure_mode: FailureMode) -> Guarantee {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/recipes/{recipe}.toml"));
     let overrides = Overrides { variant: variant.map(str::to_owned), ..Overrides::default() };
     let parsed = LANGUAGE.load_with(&path, &overrides).unwrap_or_else(|error| panic!("{error}"));
-    let all = promises(&Plan::draw(&parsed, Seed(1)).unwrap());
-    let found = all.iter().find(|promise| promise.subject == subject && promise.failure_mode == ordeal);
+    let all = promises(&Plan::build(&parsed, Seed(1)).unwrap());
+    let found = all.iter().find(|promise| promise.subject == subject && promise.failure_mode == failure_mode);
     found.cloned().unwrap_or_else(|| panic!("{recipe} has no such promise: {all:#?}"))
 }
 
 #[test]
 fn each_recipe_is_at_risk_and_its_safe_variant_is_not() {
-    for (recipe, subject, ordeal, setting) in RECIPES {
-        let bad = promise_of(recipe, None, subject, *ordeal);
+    for (recipe, subject, failure_mode, setting) in RECIPES {
+        let bad = promise_of(recipe, None, subject, *failure_mode);
         let because = bad.reason.clone().unwrap_or_default();
         assert!(!bad.holds && because.contains(setting), "{recipe}: {bad:?}");
-        let safe = promise_of(recipe, Some("safe"), subject, *ordeal);
+        let safe = promise_of(recipe, Some("safe"), subject, *failure_mode);
         assert!(safe.holds, "{recipe}@safe: {safe:?}");
     }
 }
@@ -77,7 +77,7 @@ fn every_shipped_recipe_is_covered() {
 fn plan(text: &str) -> Plan {
     let text = format!("format = 1\nname = \"a\"\n[cluster]\nbrokers = 3\n{text}");
     let parsed = LANGUAGE.parse("a.toml", &text).unwrap_or_else(|report| panic!("{report}"));
-    Plan::draw(&parsed, Seed(1)).unwrap()
+    Plan::build(&parsed, Seed(1)).unwrap()
 }
 
 const TOPIC: &str = "[[topic]]\nname = \"t\"\nreplication_factor = 3\n";
@@ -128,10 +128,10 @@ fn a_risk_to_an_internal_topic_names_that_topic() {
 
 #[test]
 fn process_crashes_lose_committed_records_only_with_unclean_elections() {
-    let because = |config: &str, ordeal: FailureMode| {
+    let because = |config: &str, failure_mode: FailureMode| {
         let all = promises(&plan(&format!("{TOPIC}config = {{ min.insync.replicas = 2{config} }}")));
         all.into_iter()
-            .find(|one| one.subject == "t" && one.failure_mode == ordeal)
+            .find(|one| one.subject == "t" && one.failure_mode == failure_mode)
             .and_then(|one| one.reason)
     };
     assert_eq!(because("", MultipleBrokerCrashes), None);
@@ -168,17 +168,17 @@ fn every_responsible_setting_and_remedy_is_named() {
 
 #[test]
 fn a_later_admin_operation_can_break_a_guarantee() {
-    let since = |action: &str, subject: &str, ordeal: FailureMode| {
+    let since = |action: &str, subject: &str, failure_mode: FailureMode| {
         let config = "config = { min.insync.replicas = 2 }\n[[producer]]\ntopic = \"t\"";
         let fault = format!("[[fault]]\nid = \"later\"\nat = \"9s\"\n{action}\n");
         let all =
             promises(&plan(&format!("{TOPIC}{config}\n{}", if action.is_empty() { "" } else { &fault })));
         all.into_iter()
-            .find(|one| one.subject == subject && one.failure_mode == ordeal)
+            .find(|one| one.subject == subject && one.failure_mode == failure_mode)
             .and_then(|one| one.reason)
     };
     let elr = "admin = { update_feature = { name = \"eligible.leader.replicas.version\", level = 0 } }";
-    for (action, subject, ordeal, because) in [
+    for (action, subject, failure_mode, because) in [
         ("", "t", DiskLoss, None),
         ("", "cluster", NodeOutage, None),
         (
@@ -202,7 +202,7 @@ fn a_later_admin_operation_can_break_a_guarantee() {
             Some("2 controllers after fault later"),
         ),
     ] {
-        assert_eq!(since(action, subject, ordeal).as_deref(), because, "{action}");
+        assert_eq!(since(action, subject, failure_mode).as_deref(), because, "{action}");
     }
 }
 
@@ -215,7 +215,7 @@ fn a_clock_jump_expires_tombstones_early() {
              [[producer]]\ntopic = 'orders'\nkeys = {{ dist = 'uniform', n = 3 }}\n\
              [[fault]]\nat = '1s'\nclock = {{ target = 'broker(0)', jump = '{jump}' }}\n"
         );
-        let all = promises(&Plan::draw(&LANGUAGE.parse("t.toml", &text).unwrap(), Seed(1)).unwrap());
+        let all = promises(&Plan::build(&LANGUAGE.parse("t.toml", &text).unwrap(), Seed(1)).unwrap());
         all.into_iter().find(|promise| promise.failure_mode == ClockSkew).unwrap().reason
     };
     assert!(because("11m").unwrap().contains("delete.retention.ms=600000"));

@@ -17,7 +17,7 @@ use broker::wire::messages::{
 };
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response, StrBytes};
 
-use super::{Link, RemoteError};
+use super::{BrokerConnection, RemoteError};
 
 /// The resource type in DescribeConfigs, with Kafka's numeric code.
 #[derive(Debug, Clone, Copy)]
@@ -29,40 +29,45 @@ pub enum Resource {
 }
 
 /// A client of a real cluster that uses whichever broker responds.
-pub struct Remote {
+pub struct ClusterClient {
     addresses: Vec<Address>,
     timeout: Duration,
-    link: Option<Link>,
+    connection: Option<BrokerConnection>,
 }
 
-impl Remote {
+impl ClusterClient {
     /// The default request timeout, ample for a healthy cluster. Source: ours.
     pub const TIMEOUT: Duration = Duration::from_secs(15);
 
     /// Creates a client without connecting. `addresses` must not be empty, and `timeout` is the timeout for
     /// each address.
-    pub fn new(addresses: Vec<Address>, timeout: Duration) -> Remote {
-        Remote { addresses, timeout, link: None }
+    pub fn new(addresses: Vec<Address>, timeout: Duration) -> ClusterClient {
+        ClusterClient { addresses, timeout, connection: None }
     }
 
     /// Sends a request to the broker that responded last, then to each other broker in turn until one
     /// responds.
-    pub fn ask(&mut self, request: impl Into<Request>) -> Result<Response, RemoteError> {
+    pub fn send(&mut self, request: impl Into<Request>) -> Result<Response, RemoteError> {
         let request = request.into();
-        let mut others = self.addresses.len() - usize::from(self.link.is_none());
+        let mut others = self.addresses.len() - usize::from(self.connection.is_none());
         loop {
-            let link = self.link.take().map_or_else(|| Link::open(&self.addresses[0], self.timeout), Ok);
-            match link.and_then(|mut link| link.ask(request.clone()).inspect(|_| self.link = Some(link))) {
-                Err(RemoteError::Silent { .. }) if others > 0 => others -= 1,
-                answer => return answer,
+            let connection = self
+                .connection
+                .take()
+                .map_or_else(|| BrokerConnection::open(&self.addresses[0], self.timeout), Ok);
+            match connection.and_then(|mut connection| {
+                connection.send(request.clone()).inspect(|_| self.connection = Some(connection))
+            }) {
+                Err(RemoteError::NoResponse { .. }) if others > 0 => others -= 1,
+                response => return response,
             }
             self.addresses.rotate_left(1);
         }
     }
 
     /// Switches to the next broker, since a partitioned broker would return stale metadata forever.
-    pub fn turn(&mut self) {
-        self.link = None;
+    pub fn next_broker(&mut self) {
+        self.connection = None;
         self.addresses.rotate_left(1);
     }
 
@@ -71,9 +76,9 @@ impl Remote {
         let topic = |name: &String| MetadataRequestTopic::default().with_name(Some(TopicName(text(name))));
         let request =
             MetadataRequest::default().with_topics(topics.map(|all| all.iter().map(topic).collect()));
-        match self.ask(request.with_allow_auto_topic_creation(false))? {
+        match self.send(request.with_allow_auto_topic_creation(false))? {
             Response::Metadata(metadata) if !metadata.brokers.is_empty() => Ok(*metadata),
-            _ => Err(RemoteError::Refused("to list brokers".into(), "wait until it has started".into())),
+            _ => Err(RemoteError::Rejected("to list brokers".into(), "wait until it has started".into())),
         }
     }
 
@@ -87,23 +92,23 @@ impl Remote {
             DescribeConfigsResource::default().with_resource_type(kind as i8).with_resource_name(text(name));
         let request =
             DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
-        let Response::DescribeConfigs(mut answer) = self.ask(request.with_include_synonyms(true))? else {
+        let Response::DescribeConfigs(mut response) = self.send(request.with_include_synonyms(true))? else {
             return Err(RemoteError::Unsupported(ApiKey::DescribeConfigs));
         };
-        let result = answer.results.pop().unwrap_or_default();
-        refusal(&format!("to describe {name}"), result.error_code, result.error_message)?;
+        let result = response.results.pop().unwrap_or_default();
+        check_error_code(&format!("to describe {name}"), result.error_code, result.error_message)?;
         Ok(result.configs)
     }
 
     /// Fetches the finalized feature levels (KIP-584). An absent feature has level 0.
     pub fn features(&mut self) -> Result<BTreeMap<String, i16>, RemoteError> {
         let request = ApiVersionsRequest::default().with_client_software_name(text("kafkasim"));
-        let Response::ApiVersions(answer) =
-            self.ask(request.with_client_software_version(text(env!("CARGO_PKG_VERSION"))))?
+        let Response::ApiVersions(response) =
+            self.send(request.with_client_software_version(text(env!("CARGO_PKG_VERSION"))))?
         else {
             return Err(RemoteError::Unsupported(ApiKey::ApiVersions));
         };
-        Ok(answer
+        Ok(response
             .finalized_features
             .iter()
             .map(|one| (one.name.to_string(), one.max_version_level))
@@ -116,19 +121,20 @@ impl Remote {
         let topic = TopicData::default().with_topic_name(TopicName(text(METADATA_TOPIC)));
         let request = DescribeQuorumRequest::default()
             .with_topics(vec![topic.with_partitions(vec![PartitionData::default()])]);
-        let Ok(Response::DescribeQuorum(answer)) = self.ask(request) else { return None };
-        let quorum = answer.topics.first()?.partitions.first().filter(|one| one.error_code == NO_ERROR)?;
+        let Ok(Response::DescribeQuorum(response)) = self.send(request) else { return None };
+        let quorum = response.topics.first()?.partitions.first().filter(|one| one.error_code == NO_ERROR)?;
         Some((quorum.leader_id.0, quorum.current_voters.iter().map(|voter| voter.replica_id.0).collect()))
     }
 
     /// Fetches the coordinator of a group or `transactional.id`, if one is available.
     pub fn coordinator(&mut self, key: &str, is_transaction: bool) -> Option<i32> {
         let request = FindCoordinatorRequest::default().with_key_type(is_transaction.into());
-        let Ok(Response::FindCoordinator(answer)) = self.ask(request.with_coordinator_keys(vec![text(key)]))
+        let Ok(Response::FindCoordinator(response)) =
+            self.send(request.with_coordinator_keys(vec![text(key)]))
         else {
             return None;
         };
-        answer.coordinators.first().filter(|one| one.error_code == NO_ERROR).map(|one| one.node_id.0)
+        response.coordinators.first().filter(|one| one.error_code == NO_ERROR).map(|one| one.node_id.0)
     }
 }
 
@@ -140,10 +146,10 @@ pub fn in_scenario_order(brokers: impl IntoIterator<Item = i32>, voters: &BTreeS
 }
 
 /// Converts a Kafka error code into a result. `what` completes the sentence "the cluster refused ...".
-pub fn refusal(what: &str, code: i16, message: Option<StrBytes>) -> Result<(), RemoteError> {
+pub fn check_error_code(what: &str, code: i16, message: Option<StrBytes>) -> Result<(), RemoteError> {
     let Some(error) = ErrorCode::try_from_code(code) else { return Ok(()) };
     let message = message.filter(|message| !message.is_empty());
-    Err(RemoteError::Refused(
+    Err(RemoteError::Rejected(
         what.to_owned(),
         message.map_or_else(|| error.to_string(), |message| message.to_string()),
     ))

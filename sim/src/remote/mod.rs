@@ -2,16 +2,16 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `link.rs` | [`Link`]: one connection, and the API versions that its broker supports |
-//! | `conversion.rs` | [`Dialect`]: converts messages for older brokers |
-//! | `cluster.rs` | [`Remote`]: requests that any broker can serve |
+//! | `connection.rs` | [`BrokerConnection`]: one connection, and the API versions that its broker supports |
+//! | `conversion.rs` | [`VersionConverter`]: converts messages for older brokers |
+//! | `cluster.rs` | [`ClusterClient`]: requests that any broker can serve |
 //!
 //! TLS and SASL are deliberately not supported.
 
 mod cluster;
-mod dialect;
-mod link;
+mod connection;
+mod conversion;
 
-pub use cluster::{Remote, Resource, address_of, in_scenario_order, name_of, refusal, text};
-pub use dialect::Dialect;
-pub use link::{AddressError, Link, RemoteError, parse_address, read_frame};
+pub use cluster::{ClusterClient, Resource, address_of, check_error_code, in_scenario_order, name_of, text};
+pub use connection::{AddressError, BrokerConnection, RemoteError, parse_address, read_frame};
+pub use conversion::VersionConverter;

@@ -69,18 +69,18 @@ pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
         event: step.event,
         t_us: step.at.0,
         node: node(plan, step.host),
-        description: step.what.clone(),
-        offset: step.facts.offset.map(Offset),
-        leader_epoch: step.facts.leader_epoch,
-        partition_epoch: step.facts.partition_epoch,
-        hw: step.facts.high_watermark.map(Offset),
-        leo: step.facts.log_end.map(Offset),
+        description: step.description.clone(),
+        offset: step.state.offset.map(Offset),
+        leader_epoch: step.state.leader_epoch,
+        partition_epoch: step.state.partition_epoch,
+        hw: step.state.high_watermark.map(Offset),
+        leo: step.state.log_end.map(Offset),
     }
 }
 
 /// Returns the events that explain a finding, if the trace was kept and includes the finding.
-fn explanation(outcome: &Outcome, question: &ExplainQuery<'_>) -> Option<Explanation> {
-    explain(&outcome.plan, outcome.trace.as_deref()?, question)
+fn explanation(outcome: &Outcome, query: &ExplainQuery<'_>) -> Option<Explanation> {
+    explain(&outcome.plan, outcome.trace.as_deref()?, query)
 }
 
 /// Returns the name of a host, or `world` for an event that belongs to no host.
@@ -110,7 +110,7 @@ fn permitted_loss(
         fault: cause.fault.clone(),
         event: cause.event,
         t_us: cause.at.0,
-        description: cause.what.clone(),
+        description: cause.description.clone(),
     });
     let explained = check
         .filter(|_| loss.has_explanation())
@@ -132,7 +132,7 @@ fn permitted_loss(
     m::PermittedAnomaly {
         anomaly: loss.anomaly,
         cause: Some(loss.cause),
-        partition: loss.place(),
+        partition: loss.partition_label(),
         offsets: [Offset(loss.offsets.0), Offset(loss.offsets.1)],
         count: loss.records,
         reason: loss.reason.clone(),
@@ -146,8 +146,8 @@ fn permitted_loss(
 fn cause(plan: &Plan, step: &EvidenceStep) -> m::ResponsibleEvent {
     let what = match &step.fault {
         // Strip the fault id, which has its own field.
-        Some(_) => step.what.rsplit_once(" (").map_or(&*step.what, |(what, _)| what).to_owned(),
-        None => format!("{}: {}", node(plan, step.host), step.what),
+        Some(_) => step.description.rsplit_once(" (").map_or(&*step.description, |(what, _)| what).to_owned(),
+        None => format!("{}: {}", node(plan, step.host), step.description),
     };
     m::ResponsibleEvent { fault: step.fault.clone(), event: step.event, t_us: step.at.0, description: what }
 }

@@ -5,10 +5,10 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `origin.rs` | [`Origin`]: the scenario file, its overrides, and the commands that reproduce the run |
+//! | `origin.rs` | [`ScenarioSource`]: the scenario file, its overrides, and the commands that reproduce the run |
 //! | `findings.rs` | checks with their witnesses, permitted losses and coverage |
 //! | `events.rs` | phases, elections and the fingerprint |
-//! | `trace.rs` | [`Printer`]: one line for each trace event |
+//! | `trace.rs` | [`TracePrinter`]: one line for each trace event |
 //! | `warnings.rs` | warnings for the user |
 
 mod events;
@@ -26,8 +26,8 @@ use scenarios::catalogue::Section;
 use scenarios::model::ExpectedVerdict;
 
 pub(crate) use findings::{node, step};
-pub use origin::Origin;
-pub use trace::{Printer, TraceLevel};
+pub use origin::ScenarioSource;
+pub use trace::{TraceLevel, TracePrinter};
 
 use crate::run::Outcome;
 
@@ -41,7 +41,7 @@ pub fn tool() -> Tool {
 }
 
 /// Builds the report of one run.
-pub fn report(outcome: &Outcome, origin: &Origin) -> Report {
+pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     let (plan, measured) = (&outcome.plan, &outcome.check_results.measurements);
     let seed = Seed(plan.seed.0);
     let mut report = Report::without_results(tool(), origin.scenario(), seed, expected(outcome));
@@ -54,13 +54,13 @@ pub fn report(outcome: &Outcome, origin: &Origin) -> Report {
     report.fingerprint = events::fingerprint(outcome);
     report.time = events::time(outcome);
     report.defects = plan.defects.clone();
-    report.faults = outcome.tally.faults.clone();
+    report.faults = outcome.stats.faults.clone();
     report.unfired_faults = outcome.unfired.clone();
     report.goals = outcome.reach.clone();
     report.checks = findings::checks(outcome);
     report.permitted_anomalies = findings::permitted_losses(outcome);
     report.guarantees = crate::promises::promises(plan);
-    report.panics = outcome.tally.panics.clone();
+    report.panics = outcome.stats.panics.clone();
     report.failovers = measured.failovers.clone();
     report.availability = measured.availability.clone();
     report.isr_changes = measured.isr_changes.clone();
@@ -73,7 +73,7 @@ pub fn report(outcome: &Outcome, origin: &Origin) -> Report {
     report.config = config(origin);
     report.warnings = warnings::of(outcome, origin);
     if !report.fingerprint.last.is_empty() {
-        report.reproduce = origin.reproduce(seed, moment(&report));
+        report.reproduce = origin.reproduce(seed, stop_event(&report));
     }
     report
 }
@@ -104,7 +104,7 @@ fn expected(outcome: &Outcome) -> Expected {
 
 /// Returns the event at which the suggested replay stops: the most important violation or an earlier panic,
 /// or else the last event responsible for a loss.
-fn moment(report: &Report) -> Option<u64> {
+fn stop_event(report: &Report) -> Option<u64> {
     let mut violated: Vec<&Check> = report.violated().collect();
     sort_by_key(&mut violated, |check| check.level);
     let seen = violated
@@ -118,7 +118,7 @@ fn moment(report: &Report) -> Option<u64> {
 }
 
 fn clients(outcome: &Outcome) -> Clients {
-    let tally = &outcome.tally;
+    let tally = &outcome.stats;
     Clients {
         produced: tally.produced,
         acked: tally.acked,
@@ -131,9 +131,9 @@ fn clients(outcome: &Outcome) -> Clients {
     }
 }
 
-fn config(origin: &Origin) -> Config {
+fn config(origin: &ScenarioSource) -> Config {
     let configs = &origin.parsed.language.configs;
-    let section = |section: Section| configs.of(section).iter().map(move |config| (section.word(), config));
+    let section = |section: Section| configs.of(section).iter().map(move |config| (section.name(), config));
     let all = Section::ALL.into_iter().flat_map(section);
     let defaults: BTreeMap<String, &str> =
         all.map(|(section, config)| (format!("{section}: {}", config.name), config.default)).collect();

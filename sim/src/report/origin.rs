@@ -7,7 +7,7 @@ use scenarios::Parsed;
 
 /// The scenario file of a run and the overrides applied to it.
 #[derive(Debug, Clone)]
-pub struct Origin {
+pub struct ScenarioSource {
     /// The parsed scenario, with its variant and overrides applied.
     pub parsed: Parsed,
     /// The path of the file, relative to the working directory, with `/` as separator.
@@ -16,12 +16,12 @@ pub struct Origin {
     pub until: Option<String>,
 }
 
-impl Origin {
+impl ScenarioSource {
     /// Pairs a parsed scenario with the path of its file. Its path is made relative to `directory`, so that
     /// no report contains an absolute path.
-    pub fn new(parsed: Parsed, directory: &Path) -> Origin {
+    pub fn new(parsed: Parsed, directory: &Path) -> ScenarioSource {
         let path = relative(Path::new(&parsed.file_name), directory);
-        Origin { parsed, path, until: None }
+        ScenarioSource { parsed, path, until: None }
     }
 
     pub(super) fn scenario(&self) -> Scenario {
@@ -42,19 +42,19 @@ impl Origin {
         format!("b3:{}", digest.split_once(':').map_or(digest.as_str(), |(_, hex)| hex))
     }
 
-    /// Returns the commands that reproduce the run. `moment` is the event at which the traced replay stops.
-    pub(super) fn reproduce(&self, seed: Seed, moment: Option<u64>) -> Reproduce {
-        let choice = self.choice(seed);
+    /// Returns the commands that reproduce the run. `stop_event` is the event at which the traced replay stops.
+    pub(super) fn reproduce(&self, seed: Seed, stop_event: Option<u64>) -> Reproduce {
+        let cli_args = self.cli_args(seed);
         let until =
             self.until.as_ref().map(|until| format!(" --until {}", quoted(until))).unwrap_or_default();
         // `--until` stops after the step that contains this event, so the event itself is shown.
         let trace_command =
-            moment.map(|event| format!("kafkasim replay {choice} --until {event} --trace debug"));
-        Reproduce { command: format!("kafkasim run {choice}{until}"), trace_command }
+            stop_event.map(|event| format!("kafkasim replay {cli_args} --until {event} --trace debug"));
+        Reproduce { command: format!("kafkasim run {cli_args}{until}"), trace_command }
     }
 
     /// Returns the command-line arguments that select this run: `PATH[@VARIANT]:SEED` and the overrides.
-    pub fn choice(&self, seed: Seed) -> String {
+    pub fn cli_args(&self, seed: Seed) -> String {
         let mut words = match self.parsed.scenario.variant.as_deref() {
             // After `@`, such a name would be read as part of the path.
             Some(variant)
@@ -102,10 +102,10 @@ mod tests {
     use super::*;
     use crate::language::LANGUAGE;
 
-    fn origin(file: &str) -> Origin {
+    fn origin(file: &str) -> ScenarioSource {
         let text = "format = 1\nname = \"a/b\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";
         let parsed = LANGUAGE.parse(file, text).unwrap_or_else(|report| panic!("{report}"));
-        Origin::new(parsed, Path::new("/home/me"))
+        ScenarioSource::new(parsed, Path::new("/home/me"))
     }
 
     #[test]
@@ -139,7 +139,7 @@ mod tests {
         let mut origin = origin("a.toml");
         for (variant, expected) in [("safe", "a.toml@safe:7"), ("acks/1", "a.toml:7 --variant acks/1")] {
             origin.parsed.scenario.variant = Some(variant.to_owned());
-            assert_eq!(origin.choice(Seed(7)), expected);
+            assert_eq!(origin.cli_args(Seed(7)), expected);
         }
     }
 

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use broker::ids::{NodeId, TopicPartition};
-use broker::trace::{BatchFact, Election, MemberFact, MetadataFact, Observation, PartitionFact, QuorumRole};
+use broker::trace::{
+    BatchSummary, Election, MemberSnapshot, MetadataEvent, Observation, PartitionSnapshot, QuorumRole,
+};
 use reports::model::Step;
 
 use crate::check::record_name;
 use crate::history::{Acks, HistoryEvent, PositionReason, StreamEvent, Value};
 use crate::plan::{HostId, Plan};
-use crate::trace::{Committed, CrashMode, Fact, StopKind, TraceEvent, WorldFact};
+use crate::trace::{CommittedMetadata, CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
 /// How much of a trace is printed.
 #[derive(std::fmt::Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
@@ -23,16 +25,16 @@ pub enum TraceLevel {
 }
 
 /// A formatter for the trace events of one run, which must be passed to it in order.
-pub struct Printer<'a> {
+pub struct TracePrinter<'a> {
     plan: &'a Plan,
     level: TraceLevel,
-    committed: Committed,
+    committed: CommittedMetadata,
 }
 
-impl<'a> Printer<'a> {
+impl<'a> TracePrinter<'a> {
     /// Creates a printer that shows the events up to the given level.
-    pub fn new(plan: &'a Plan, level: TraceLevel) -> Printer<'a> {
-        Printer { plan, level, committed: Committed::default() }
+    pub fn new(plan: &'a Plan, level: TraceLevel) -> TracePrinter<'a> {
+        TracePrinter { plan, level, committed: CommittedMetadata::default() }
     }
 
     /// Formats the next event as a line. Returns `None` if the trace level hides it.
@@ -43,19 +45,19 @@ impl<'a> Printer<'a> {
 
     /// Converts the next event to a report step. Returns `None` if the trace level hides it.
     pub fn step(&mut self, event: &TraceEvent) -> Option<Step> {
-        let what = self.words(event)?;
+        let what = self.describe(event)?;
         Some(Step::new(event.event, event.at.0, &super::node(self.plan, event.host), &what))
     }
 
     /// Describes the next event, without its id, time and node. Returns `None` if the trace level hides it.
-    pub fn words(&mut self, event: &TraceEvent) -> Option<String> {
-        let (mut from, what) = match &event.fact {
-            Fact::World(fact) => world(self.plan, fact),
-            Fact::Node(fact) => node(fact),
-            Fact::Client(fact) => client(self.plan, fact),
+    pub fn describe(&mut self, event: &TraceEvent) -> Option<String> {
+        let (mut from, what) = match &event.data {
+            EventData::World(data) => world(self.plan, data),
+            EventData::Node(data) => node(data),
+            EventData::Client(data) => client(self.plan, data),
         };
-        if let Fact::Node(Observation::MetadataCommitted { offset, .. }) = &event.fact
-            && !self.committed.is_news(*offset)
+        if let EventData::Node(Observation::MetadataCommitted { offset, .. }) = &event.data
+            && !self.committed.is_first_report(*offset)
         {
             from = Debug;
         }
@@ -65,57 +67,59 @@ impl<'a> Printer<'a> {
 
 use self::TraceLevel::{Debug, Info};
 
-fn world(plan: &Plan, fact: &WorldFact) -> (TraceLevel, String) {
+fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
     let names =
         |hosts: &[HostId]| hosts.iter().map(|host| plan.host_name(*host)).collect::<Vec<_>>().join(", ");
-    let what = match fact {
-        WorldFact::Started { incarnation: 0 } => return (Debug, "starts".to_owned()),
-        WorldFact::Started { incarnation } => format!("restarts (incarnation {incarnation})"),
-        WorldFact::Stopped { kind: StopKind::End } => {
+    let what = match data {
+        WorldEvent::Started { incarnation: 0 } => return (Debug, "starts".to_owned()),
+        WorldEvent::Started { incarnation } => format!("restarts (incarnation {incarnation})"),
+        WorldEvent::Stopped { kind: StopKind::End } => {
             return (Debug, "stops at the end of the run".to_owned());
         }
-        WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) } => "process crash".to_owned(),
-        WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Power) } => "power loss".to_owned(),
-        WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) } => "crash, disk replaced".to_owned(),
-        WorldFact::Stopped { kind: StopKind::Halt { reason } } => format!("halts: {reason}"),
-        WorldFact::Stopped { kind: StopKind::Panic { message } } => format!("PANIC: {message}"),
-        WorldFact::LogDirWiped { logs } => format!("a log directory with {} logs is replaced", logs.len()),
-        WorldFact::SyncsLost | WorldFact::SyncsLostOf { .. } => {
+        WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) } => "process crash".to_owned(),
+        WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Power) } => "power loss".to_owned(),
+        WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Wipe) } => "crash, disk replaced".to_owned(),
+        WorldEvent::Stopped { kind: StopKind::Halt { reason } } => format!("halts: {reason}"),
+        WorldEvent::Stopped { kind: StopKind::Panic { message } } => format!("PANIC: {message}"),
+        WorldEvent::LogDirWiped { logs } => format!("a log directory with {} logs is replaced", logs.len()),
+        WorldEvent::SyncsLost | WorldEvent::SyncsLostOf { .. } => {
             "the disk lost data that it had reported as synced".to_owned()
         }
-        WorldFact::BatchDamaged { log, batch, .. } => format!("{log} batch corrupted: {}", short(batch)),
-        WorldFact::DiskLost { bytes, entries } => {
+        WorldEvent::BatchDamaged { log, batch, .. } => {
+            format!("{log} batch corrupted: {}", describe_batch(batch))
+        }
+        WorldEvent::DiskLost { bytes, entries } => {
             format!("disk lost {bytes} unsynced bytes and {entries} directory entries")
         }
-        WorldFact::Paused => "paused".to_owned(),
-        WorldFact::Resumed => "resumed".to_owned(),
-        WorldFact::FaultFired { id, n, what, targets, .. } if targets.is_empty() => {
+        WorldEvent::Paused => "paused".to_owned(),
+        WorldEvent::Resumed => "resumed".to_owned(),
+        WorldEvent::FaultFired { id, n, what, targets, .. } if targets.is_empty() => {
             format!("FAULT {id}#{n}: {what}")
         }
-        WorldFact::FaultFired { id, n, what, targets, .. } => {
+        WorldEvent::FaultFired { id, n, what, targets, .. } => {
             format!("FAULT {id}#{n}: {what} [{}]", names(targets))
         }
-        WorldFact::MessageHeld { fault, message, from, to } => {
+        WorldEvent::MessageHeld { fault, message, from, to } => {
             format!("fault {fault} delays: {message}, {} -> {}", plan.host_name(*from), plan.host_name(*to))
         }
-        WorldFact::MessageDropped { fault, message, from, to } => {
+        WorldEvent::MessageDropped { fault, message, from, to } => {
             format!("fault {fault} drops: {message}, {} -> {}", plan.host_name(*from), plan.host_name(*to))
         }
-        WorldFact::FaultHealed { id, n } => format!("fault {id}#{n} ends"),
-        WorldFact::PhaseStarted { name } => format!("phase {name}"),
+        WorldEvent::FaultHealed { id, n } => format!("fault {id}#{n} ends"),
+        WorldEvent::PhaseStarted { name } => format!("phase {name}"),
     };
     (Info, what)
 }
 
-fn node(fact: &Observation) -> (TraceLevel, String) {
-    match fact {
+fn node(data: &Observation) -> (TraceLevel, String) {
+    match data {
         Observation::LogOpened { log, log_start, log_end, high_watermark, .. } => {
             (Debug, format!("{log} opened: {log_start}..{log_end} hw {high_watermark}"))
         }
         Observation::LogCreated { log } => (Debug, format!("{log} created")),
         Observation::LogDeleted { log } => (Debug, format!("{log} deleted")),
         Observation::Appended { log, role, batch } => {
-            (Debug, format!("{log} append {role:?} {}", short(batch)))
+            (Debug, format!("{log} append {role:?} {}", describe_batch(batch)))
         }
         Observation::Truncated { log, from, to, reason } => {
             (Info, format!("{log} truncated {from} -> {to} ({reason:?})"))
@@ -171,8 +175,9 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
         Observation::QuorumRoleChanged { epoch, role, leader } => {
             let leader = leader.map_or(String::new(), |NodeId(id)| format!(", leader {id}"));
             // Only the role changes that affect the quorum's leadership are shown at the info level.
-            let is_news = matches!(role, QuorumRole::Candidate | QuorumRole::Leader | QuorumRole::Resigned);
-            let level = if is_news { Info } else { Debug };
+            let is_notable =
+                matches!(role, QuorumRole::Candidate | QuorumRole::Leader | QuorumRole::Resigned);
+            let level = if is_notable { Info } else { Debug };
             (level, format!("quorum: {role:?} epoch {epoch}{leader}"))
         }
         Observation::QuorumStatePersisted { epoch, voted_for, .. } => {
@@ -207,7 +212,7 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
             Info,
             format!("controller {} epoch {epoch}", if *active { "active" } else { "no longer active" }),
         ),
-        Observation::MetadataCommitted { offset, fact } => metadata(*offset, fact),
+        Observation::MetadataCommitted { offset, record: data } => metadata(*offset, data),
         Observation::FetchSessionPartitions { peer, session_id, session_epoch, is_leader, partitions } => {
             let side = if *is_leader { "Fetch from" } else { "Fetch to" };
             let internal = partitions.iter().filter(|one| one.log.partition.topic.starts_with("__")).count();
@@ -245,7 +250,7 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
             format!("group {group} epoch {group_epoch} target assignment: {}", assignments(assignment)),
         ),
         Observation::GroupMembers { group, members, .. } => {
-            let member = |member: &MemberFact| match member.epoch {
+            let member = |member: &MemberSnapshot| match member.epoch {
                 Some(epoch) => {
                     let assigned: Vec<_> =
                         member.partitions.iter().map(|log| log.partition.clone()).collect();
@@ -296,22 +301,22 @@ fn node(fact: &Observation) -> (TraceLevel, String) {
 }
 
 /// Describes a committed metadata record, prefixed with its offset in the metadata log.
-fn metadata(offset: i64, fact: &MetadataFact) -> (TraceLevel, String) {
-    let what = match fact {
-        MetadataFact::BrokerRegistered { broker, broker_epoch } => {
+fn metadata(offset: i64, data: &MetadataEvent) -> (TraceLevel, String) {
+    let what = match data {
+        MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
             return (Debug, format!("@{offset} broker {broker} registered, epoch {broker_epoch}"));
         }
-        MetadataFact::BrokerUnregistered { broker } => format!("broker {broker} unregistered"),
-        MetadataFact::BrokerFenced { broker } => format!("broker {broker} fenced"),
-        MetadataFact::BrokerUnfenced { broker } => format!("broker {broker} unfenced"),
-        MetadataFact::BrokerShuttingDown { broker } => format!("broker {broker} is in controlled shutdown"),
-        MetadataFact::ConfigChanged { resource, name, value } => {
+        MetadataEvent::BrokerUnregistered { broker } => format!("broker {broker} unregistered"),
+        MetadataEvent::BrokerFenced { broker } => format!("broker {broker} fenced"),
+        MetadataEvent::BrokerUnfenced { broker } => format!("broker {broker} unfenced"),
+        MetadataEvent::BrokerShuttingDown { broker } => format!("broker {broker} is in controlled shutdown"),
+        MetadataEvent::ConfigChanged { resource, name, value } => {
             format!("{resource}: {name} = {}", value.as_deref().unwrap_or("(default)"))
         }
-        MetadataFact::FeatureChanged { name, level } => format!("feature {name} at level {level}"),
-        MetadataFact::TopicCreated { topic, .. } => format!("topic {topic} created"),
-        MetadataFact::TopicDeleted { topic, .. } => format!("topic {topic} deleted"),
-        MetadataFact::PartitionChanged { log, election, state } => {
+        MetadataEvent::FeatureChanged { name, level } => format!("feature {name} at level {level}"),
+        MetadataEvent::TopicCreated { topic, .. } => format!("topic {topic} created"),
+        MetadataEvent::TopicDeleted { topic, .. } => format!("topic {topic} deleted"),
+        MetadataEvent::PartitionChanged { log, election, state } => {
             let word = match election {
                 Election::None => "",
                 Election::Clean => "elected ",
@@ -319,14 +324,14 @@ fn metadata(offset: i64, fact: &MetadataFact) -> (TraceLevel, String) {
             };
             format!("{log} {word}{}", partition(state))
         }
-        MetadataFact::ProducerIdsAllocated { broker, first, size } => {
+        MetadataEvent::ProducerIdsAllocated { broker, first, size } => {
             return (Debug, format!("@{offset} producer ids {first}+{size} for broker {broker}"));
         }
     };
     (Info, format!("@{offset} {what}"))
 }
 
-fn partition(state: &PartitionFact) -> String {
+fn partition(state: &PartitionSnapshot) -> String {
     let leader = state.leader.map_or("none".to_owned(), |NodeId(id)| id.to_string());
     let (epoch, version) = (state.leader_epoch, state.partition_epoch);
     let mut text = format!("leader {leader} epoch {epoch} ISR {} partition epoch {version}", ids(&state.isr));
@@ -343,8 +348,8 @@ fn partition(state: &PartitionFact) -> String {
     text
 }
 
-fn client(plan: &Plan, fact: &HistoryEvent) -> (TraceLevel, String) {
-    match fact {
+fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
+    match data {
         HistoryEvent::Sent { partition, value } => {
             (Debug, format!("{partition} sends {}", record_name(plan, *value)))
         }
@@ -398,7 +403,7 @@ fn client(plan: &Plan, fact: &HistoryEvent) -> (TraceLevel, String) {
         HistoryEvent::TopicReplaced { topic, topic_id } => {
             (Info, format!("detects that topic {topic} was re-created ({topic_id})"))
         }
-        HistoryEvent::SentAgain { value, given_up } => {
+        HistoryEvent::SentAgain { value, original: given_up } => {
             (Debug, format!("resends record {} as {}", given_up.n(), value.n()))
         }
         HistoryEvent::Processed { partition, offsets: (from, end) } => {
@@ -436,7 +441,7 @@ fn client(plan: &Plan, fact: &HistoryEvent) -> (TraceLevel, String) {
                 offsets.iter().map(|(one, offset)| format!("{one} at {}", word(offset))).collect();
             (Info, format!("group {group} OffsetFetch returns {}", offsets.join(", ")))
         }
-        HistoryEvent::Operated { fault, n, refused, words } => {
+        HistoryEvent::Operated { fault, n, refused, message: words } => {
             let words = words.as_ref().map(|words| format!(" ({words})")).unwrap_or_default();
             let outcome =
                 refused.as_ref().map_or("done".to_owned(), |error| format!("rejected: {error}{words}"));
@@ -470,7 +475,7 @@ fn records(plan: &Plan, values: &[Value]) -> String {
     }
 }
 
-fn short(batch: &BatchFact) -> String {
+fn describe_batch(batch: &BatchSummary) -> String {
     let kind = if batch.is_control { " control" } else { "" };
     let producer = match batch.producer_id {
         -1 => String::new(),
@@ -506,19 +511,19 @@ mod tests {
     fn a_line_has_event_id_time_node_and_description() {
         let text = "format = 1\nname = \"a\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";
         let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
-        let plan = Plan::draw(&parsed, crate::seed::Seed(1)).unwrap();
-        let fact = Fact::World(WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Power) });
-        let event = TraceEvent { event: 41, at: Instant(1_500_000), host: Some(HostId(0)), fact };
+        let plan = Plan::build(&parsed, crate::seed::Seed(1)).unwrap();
+        let data = EventData::World(WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Power) });
+        let event = TraceEvent { event: 41, at: Instant(1_500_000), host: Some(HostId(0)), data };
         let wanted = "       41      1.500s  broker-0       power loss\n";
-        assert_eq!(Printer::new(&plan, Info).line(&event).as_deref(), Some(wanted));
-        assert_eq!(Printer::new(&plan, TraceLevel::Off).line(&event), None);
+        assert_eq!(TracePrinter::new(&plan, Info).line(&event).as_deref(), Some(wanted));
+        assert_eq!(TracePrinter::new(&plan, TraceLevel::Off).line(&event), None);
     }
 
     #[test]
     fn lines_use_kafka_terms_and_error_names() {
         let text = "format = 1\nname = \"a\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";
         let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
-        let plan = Plan::draw(&parsed, crate::seed::Seed(1)).unwrap();
+        let plan = Plan::build(&parsed, crate::seed::Seed(1)).unwrap();
         let unknown = HistoryEvent::TransactionEnded { is_committed: None };
         assert!(client(&plan, &unknown).1.contains("unknown outcome"));
         assert!(node(&Observation::BrokerReplaced).1.starts_with("STALE_BROKER_EPOCH"));
@@ -528,14 +533,14 @@ mod tests {
     fn a_metadata_record_is_shown_once_at_the_info_level() {
         let text = "format = 1\nname = \"a\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";
         let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
-        let plan = Plan::draw(&parsed, crate::seed::Seed(1)).unwrap();
-        let fact = MetadataFact::BrokerFenced { broker: NodeId(0) };
-        let fact = Fact::Node(Observation::MetadataCommitted { offset: 7, fact });
-        let event = TraceEvent { event: 41, at: Instant(1_500_000), host: Some(HostId(0)), fact };
-        let mut printer = Printer::new(&plan, Info);
+        let plan = Plan::build(&parsed, crate::seed::Seed(1)).unwrap();
+        let data = MetadataEvent::BrokerFenced { broker: NodeId(0) };
+        let data = EventData::Node(Observation::MetadataCommitted { offset: 7, record: data });
+        let event = TraceEvent { event: 41, at: Instant(1_500_000), host: Some(HostId(0)), data };
+        let mut printer = TracePrinter::new(&plan, Info);
         assert!(printer.line(&event).is_some_and(|line| line.contains("broker 0 fenced")));
         assert_eq!(printer.line(&event), None);
-        let mut printer = Printer::new(&plan, Debug);
+        let mut printer = TracePrinter::new(&plan, Debug);
         assert!(printer.line(&event).is_some() && printer.line(&event).is_some());
     }
 }

@@ -1,9 +1,9 @@
 //! Collects the warnings of a run, one sentence each.
 
-use super::Origin;
+use super::ScenarioSource;
 use crate::run::Outcome;
 
-pub(super) fn of(outcome: &Outcome, origin: &Origin) -> Vec<String> {
+pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
     let findings = &origin.parsed.warnings;
     let of_file = findings.diagnostics.iter().map(|finding| {
         let (line, _) = findings.position(finding.start());
@@ -12,7 +12,7 @@ pub(super) fn of(outcome: &Outcome, origin: &Origin) -> Vec<String> {
     let mut warnings: Vec<String> = of_file.collect();
     warnings.extend(outcome.warnings.iter().cloned());
     warnings.extend(outcome.failure.clone());
-    for (host, at, reason) in &outcome.tally.halts {
+    for (host, at, reason) in &outcome.stats.halts {
         warnings.push(format!("{host} halted at {}: {reason}", reports::time::seconds(at.0)));
     }
     for phase in outcome.phases.iter().filter(|phase| phase.end.is_some() && !phase.is_met) {

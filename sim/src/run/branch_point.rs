@@ -1,6 +1,6 @@
 //! Branch points: a run that repeats another up to an event and then diverges.
 
-use crate::nemesis::LeftOut;
+use crate::nemesis::SuppressedFaults;
 use crate::seed::Seed;
 
 /// A branch point: the event at which a run diverges from its plan, and how it continues.
@@ -12,5 +12,5 @@ pub struct BranchPoint {
     /// their random streams.
     pub seed: Seed,
     /// The faults that are disabled from the branch point on. A single fault is disabled for the whole run.
-    pub left_out: LeftOut,
+    pub left_out: SuppressedFaults,
 }

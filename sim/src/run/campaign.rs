@@ -1,7 +1,7 @@
 //! Measures how many random seeds it takes to find a failing run.
 
 use super::Outcome;
-use super::simulate::{RunOptions, Stage, simulate};
+use super::simulate::{RunOptions, RunSetup, simulate};
 use crate::check::{CheckResults, Finding};
 use crate::plan::Plan;
 use broker::collections::sort_by_key;
@@ -14,20 +14,20 @@ pub struct Campaign {
     /// The number of simulated events, as a measure of effort.
     pub events: u64,
     /// The first check that was violated, or `None` if every seed up to the limit passed.
-    pub red_by: Option<String>,
+    pub failed_check: Option<String>,
 }
 
 /// Runs the plans in order until one violates a check of level `error`. That run stops soon after the
 /// violation.
-pub fn campaign(plans: impl Iterator<Item = Plan>, stage: &Stage<'_>) -> Campaign {
-    let mut campaign = Campaign { seeds: 0, events: 0, red_by: None };
+pub fn campaign(plans: impl Iterator<Item = Plan>, setup: &RunSetup<'_>) -> Campaign {
+    let mut campaign = Campaign { seeds: 0, events: 0, failed_check: None };
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
     for plan in plans {
-        let outcome = simulate(&plan, stage, options);
+        let outcome = simulate(&plan, setup, options);
         campaign.seeds += 1;
         campaign.events += outcome.events;
-        campaign.red_by = red_by(&outcome);
-        if campaign.red_by.is_some() {
+        campaign.failed_check = failed_check(&outcome);
+        if campaign.failed_check.is_some() {
             break;
         }
     }
@@ -35,9 +35,9 @@ pub fn campaign(plans: impl Iterator<Item = Plan>, stage: &Stage<'_>) -> Campaig
 }
 
 /// Returns the first violated check of a failing run, or `panic` if a broker broke one of its own invariants.
-fn red_by(outcome: &Outcome) -> Option<String> {
+fn failed_check(outcome: &Outcome) -> Option<String> {
     let violated = first_violated(&outcome.check_results);
-    violated.or_else(|| outcome.tally.panics.first().map(|_| "panic".to_owned()))
+    violated.or_else(|| outcome.stats.panics.first().map(|_| "panic".to_owned()))
 }
 
 /// Returns the check of level `error` with the earliest violation. On a tie, the check that comes first in

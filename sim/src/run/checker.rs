@@ -2,26 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use broker::collections::{VecMap, tree};
+use broker::collections::{VecMap, btree_map};
 use broker::config::{BrokerConfig, TopicConfig};
 use broker::group::OFFSETS_TOPIC;
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
-use scenarios::model::{Bound, ConfigMap, Operation, PartitionIndex, Verb};
+use scenarios::model::{Bound, ConfigMap, FaultAction, Operation, PartitionIndex};
 
-use super::checking::{Ending, RunChecker};
+use super::checking::{FinalState, RunChecker};
 use super::factory::transaction_version;
-use super::pace;
+use super::network_limits;
 use super::producers::producers;
 use crate::check::{
     CheckResults, Checker, CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, PlannedSettings,
-    RecordsDeletion, StreamFacts, TopicSpec,
+    RecordsDeletion, StreamSpec, TopicSpec,
 };
 use crate::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
 use crate::plan::{Plan, PlannedTopic, clock_errors, clock_errors_of, deploy, usual_range};
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
-use crate::workload::{obstacle, quorum_obstacle, reader_obstacle};
+use crate::workload::{consumer_misconfiguration, group_misconfiguration, quorum_misconfiguration};
 
 /// [`CheckerConfig::recent_records`]. It bounds the checker's memory at a few megabytes for each busy partition.
 const RECENT_RECORDS: i64 = 10_000;
@@ -46,9 +46,9 @@ impl KafkaChecker {
     }
 
     /// Creates a checker for a run with external clients.
-    pub fn of_open(plan: &Plan) -> KafkaChecker {
+    pub fn with_external_clients(plan: &Plan) -> KafkaChecker {
         KafkaChecker::adjusted(plan, |config| CheckerConfig {
-            is_open: true,
+            has_external_clients: true,
             has_compaction: true,
             recent_records: None,
             ..config
@@ -69,7 +69,7 @@ impl RunChecker for KafkaChecker {
         }
     }
 
-    fn follow(&mut self, plan: &Plan) {
+    fn update_plan(&mut self, plan: &Plan) {
         if let Some(checker) = &mut self.checker {
             checker.reconfigure((self.adjust)(checker_config(plan)));
         }
@@ -83,7 +83,7 @@ impl RunChecker for KafkaChecker {
         self.checker.as_ref().map(Checker::blocked).unwrap_or_default()
     }
 
-    fn finish(&mut self, ending: &Ending) -> CheckResults {
+    fn finish(&mut self, ending: &FinalState) -> CheckResults {
         let Some(checker) = self.checker.take() else { return CheckResults::default() };
         checker.finish(&EndOfRun {
             event: self.last_event,
@@ -109,46 +109,46 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
             topic: consumer.topic.clone(),
             partitions: consumer.partitions.clone(),
             is_read_committed: config.is_read_committed,
-            begins_at_end: config.skips().is_some(),
-            obstacle: reader_obstacle(plan, consumer.host, config),
+            resets_to_latest: config.skipping_reset_policy().is_some(),
+            blocking_setting: consumer_misconfiguration(plan, consumer.host, config),
         }
     });
-    let decides = plan.first_controller();
+    let controller = plan.first_controller_config();
     let clocks = clock_errors(plan);
     CheckerConfig {
         hosts: plan.hosts.iter().map(|host| host.kind.clone()).collect(),
         names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
         levels: plan.checks.clone(),
-        topics: tree(plan.topics.iter().map(|topic| (topic.name.clone(), topic_facts(plan, topic)))),
+        topics: btree_map(plan.topics.iter().map(|topic| (topic.name.clone(), topic_spec(plan, topic)))),
         producers: producers(plan),
         consumers: consumers.collect(),
         groups: groups(plan),
         streams: streams(plan),
-        deletions: operations(plan, |operation| operation.deleted_topic().map(str::to_owned)),
-        growths: operations(plan, |operation| operation.grown_topic().map(str::to_owned)),
+        topic_deletions: operations(plan, |operation| operation.deleted_topic().map(str::to_owned)),
+        partition_additions: operations(plan, |operation| operation.expanded_topic().map(str::to_owned)),
         records_deletions: operations(plan, deleted_records),
         quotas: operations(plan, quota),
-        is_open: false,
+        has_external_clients: false,
         settings: settings(plan),
-        clocks_apart: clocks.apart,
-        clocks_gain: clocks.gain,
-        clocks_lose: clocks.loss,
+        max_clock_skew: clocks.max_skew,
+        max_clock_gain: clocks.gain,
+        max_clock_loss: clocks.loss,
         clock_faults: clock_faults(plan),
         has_compaction: has_compaction(plan),
         has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
             || plan.members.iter().any(|member| member.stream.is_some()),
-        unclean_by_default: TopicConfig::over(&decides, &ConfigMap::new())
+        unclean_by_default: TopicConfig::resolve(&controller, &ConfigMap::new())
             .is_ok_and(|config| config.unclean_leader_election),
-        unclean_requests: operations(plan, |operation| operation.forced_topic().map(str::to_owned)),
-        quorum_fetch_timeout: decides.quorum_fetch_timeout,
-        quorum_obstacle: quorum_obstacle(plan),
-        replica_lag_time: plan.first_broker().replica_lag_time_max,
-        has_steady_network: pace::is_steady(plan),
-        round_trip: pace::round_trip(plan),
-        has_lossy_network: pace::is_lossy(plan),
-        producer_id_expiration: plan.first_broker().producer_id_expiration,
-        broker_session_timeout: decides.session_timeout,
-        offsets_retention: plan.first_broker().offsets_retention,
+        unclean_requests: operations(plan, |operation| operation.unclean_election_topic().map(str::to_owned)),
+        quorum_fetch_timeout: controller.quorum_fetch_timeout,
+        quorum_blocking_setting: quorum_misconfiguration(plan),
+        replica_lag_time: plan.first_broker_config().replica_lag_time_max,
+        has_steady_network: network_limits::is_steady(plan),
+        round_trip: network_limits::round_trip(plan),
+        has_lossy_network: network_limits::is_lossy(plan),
+        producer_id_expiration: plan.first_broker_config().producer_id_expiration,
+        broker_session_timeout: controller.session_timeout,
+        offsets_retention: plan.first_broker_config().offsets_retention,
         time_limit: Duration::from_micros(plan.time_limit_us),
         recent_records: Some(RECENT_RECORDS),
         bounds: bounds(plan),
@@ -158,27 +158,28 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
 /// Returns whether any topic is compacted, from the start or after a config change. The coordinators'
 /// internal topics are.
 fn has_compaction(plan: &Plan) -> bool {
-    let broker = plan.first_broker();
-    let compacts =
-        |own: &ConfigMap| TopicConfig::over(&broker, own).is_ok_and(|config| config.cleanup_policy.compacts);
-    let is_altered = |verb: &Verb| matches!(verb, Verb::Operate { operation: Operation::Alter { config, .. }, .. } if compacts(config));
+    let broker = plan.first_broker_config();
+    let compacts = |own: &ConfigMap| {
+        TopicConfig::resolve(&broker, own).is_ok_and(|config| config.cleanup_policy.compacts)
+    };
+    let is_altered = |action: &FaultAction| matches!(action, FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } if compacts(config));
     !plan.members.is_empty()
         || plan.topics.iter().any(|topic| compacts(&topic.config))
-        || plan.faults.iter().any(|fault| is_altered(&fault.verb))
+        || plan.faults.iter().any(|fault| is_altered(&fault.action))
 }
 
 fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
-    let broker = plan.first_broker();
+    let broker = plan.first_broker_config();
     let mut groups: BTreeMap<String, GroupSpec> = BTreeMap::new();
     for member in &plan.members {
         let group = groups.entry(member.group.clone()).or_default();
         group.add_member(member.host, &member.topics);
         group.is_static = member.is_static;
         // A transform has processed a record only once its transaction commits.
-        group.takes_time = member.processing.is_some() && member.transform.is_none();
-        group.transforms_to = member.transform.as_ref().map(|transform| transform.to.clone());
+        group.has_processing_time = member.processing.is_some() && member.transform.is_none();
+        group.output_topic = member.transform.as_ref().map(|transform| transform.to.clone());
         group.exits_when_fenced = !member.client.is_java();
-        group.works_in_background = member.works_in_background();
+        group.processes_in_background = member.works_in_background();
         // An invalid config was already rejected when the member's program was created.
         let config = &member.config.typed().consumer;
         group.feature = group.feature.or(config.protocol.feature());
@@ -191,33 +192,33 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.auto_commits = config.enable_auto_commit;
         group.commit_interval =
             if config.enable_auto_commit { config.auto_commit_interval } else { Duration::ZERO };
-        group.skips = config.skips();
+        group.skipping_reset_policy = config.skipping_reset_policy();
         if let OffsetReset::ByDuration(age) = config.auto_offset_reset {
             group.reset_duration = Some(age);
         }
         group.is_read_committed = config.is_read_committed;
-        group.session = session(&broker, &config);
-        let shortest = group.session.1.saturating_sub(heartbeat_interval(&broker, &config) * 2);
-        group.shortest_session =
-            if group.members.len() == 1 { shortest } else { shortest.min(group.shortest_session) };
-        group.rejoin = config.max_poll_interval;
-        group.notices_partitions =
+        group.session_timeout = session(&broker, &config);
+        let shortest = group.session_timeout.1.saturating_sub(heartbeat_interval(&broker, &config) * 2);
+        group.min_session_duration =
+            if group.members.len() == 1 { shortest } else { shortest.min(group.min_session_duration) };
+        group.rebalance_timeout = config.max_poll_interval;
+        group.partition_discovery_time =
             if config.is_assigned_by_broker() { Duration::ZERO } else { config.metadata_max_age };
         let work = member.processing.as_ref().map_or(0, |processing| usual_range(&processing.time).1);
-        group.work = Duration::from_micros(work);
+        group.max_processing_time = Duration::from_micros(work);
     }
-    groups.iter_mut().for_each(|(id, group)| group.obstacle = obstacle(plan, id));
+    groups.iter_mut().for_each(|(id, group)| group.blocking_setting = group_misconfiguration(plan, id));
     groups
 }
 
-fn streams(plan: &Plan) -> BTreeMap<String, StreamFacts> {
+fn streams(plan: &Plan) -> BTreeMap<String, StreamSpec> {
     let members: VecMap<_, _> = plan.members.iter().map(|member| (&member.group, member)).collect();
     let streams = members.into_iter().filter_map(|(name, member)| {
         let (topology, _) = deploy(name, &member.stream.as_ref()?.sql, &plan.topics).ok()?;
         let StreamsConfig { is_exactly_once, probing_interval, .. } = member.config.typed().streams;
-        Some((name.clone(), StreamFacts { topology, is_exactly_once, probing_interval }))
+        Some((name.clone(), StreamSpec { topology, is_exactly_once, probing_interval }))
     });
-    tree(streams)
+    btree_map(streams)
 }
 
 /// Returns the name and value of a member's session timeout. With the consumer and streams protocols it is a
@@ -247,18 +248,18 @@ fn bounds(plan: &Plan) -> BTreeMap<String, BTreeMap<String, u64>> {
         Bound::Duration(time) => time.0,
     };
     let of_one = |bounds: &BTreeMap<String, Bound>| {
-        tree(bounds.iter().map(|(name, bound)| (name.clone(), number(bound))))
+        btree_map(bounds.iter().map(|(name, bound)| (name.clone(), number(bound))))
     };
-    tree(plan.bounds.iter().map(|(check, bounds)| (check.clone(), of_one(bounds))))
+    btree_map(plan.bounds.iter().map(|(check, bounds)| (check.clone(), of_one(bounds))))
 }
 
 /// Maps the id of each admin fault to the value that `about` extracts from its operation, if any.
 fn operations<T>(plan: &Plan, about: impl Fn(&Operation) -> Option<T>) -> BTreeMap<String, T> {
-    let faults = plan.faults.iter().filter_map(|fault| match &fault.verb {
-        Verb::Operate { operation, .. } => Some((fault.id.clone(), about(operation)?)),
+    let faults = plan.faults.iter().filter_map(|fault| match &fault.action {
+        FaultAction::Operate { operation, .. } => Some((fault.id.clone(), about(operation)?)),
         _ => None,
     });
-    tree(faults)
+    btree_map(faults)
 }
 
 /// Returns the client (`None` for the default quota) and the rates that a quota operation sets.
@@ -279,8 +280,8 @@ fn deleted_records(operation: &Operation) -> Option<RecordsDeletion> {
 }
 
 /// Returns a topic's effective settings: its own configs over the defaults of the first controller.
-pub(crate) fn topic_facts(plan: &Plan, topic: &PlannedTopic) -> TopicSpec {
-    let config = TopicConfig::over(plan.first_controller(), &topic.config).unwrap_or_default();
+pub(crate) fn topic_spec(plan: &Plan, topic: &PlannedTopic) -> TopicSpec {
+    let config = TopicConfig::resolve(plan.first_controller_config(), &topic.config).unwrap_or_default();
     TopicSpec {
         unclean_elections: config.unclean_leader_election,
         min_isr: config.min_insync_replicas,
@@ -291,8 +292,8 @@ pub(crate) fn topic_facts(plan: &Plan, topic: &PlannedTopic) -> TopicSpec {
 
 /// Returns what each clock fault can do to its targets, by fault id.
 fn clock_faults(plan: &Plan) -> BTreeMap<String, ClockFault> {
-    tree(plan.faults.iter().filter_map(|fault| {
-        let scenarios::model::Verb::Clock(clock) = &fault.verb else { return None };
+    btree_map(plan.faults.iter().filter_map(|fault| {
+        let scenarios::model::FaultAction::Clock(clock) = &fault.action else { return None };
         let errors = clock_errors_of(plan, std::slice::from_ref(fault));
         let is_gradual = clock.speed().is_some_and(|speed| speed.0 != 1_000);
         Some((fault.id.clone(), ClockFault { gain: errors.gain, loss: errors.loss, is_gradual }))
@@ -310,8 +311,10 @@ fn settings(plan: &Plan) -> PlannedSettings {
     let nodes: Vec<BrokerConfig> = files.into_iter().map(|file| file.typed().clone()).collect();
     let compacted = || ConfigMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
     let mut transactions = compacted();
-    transactions
-        .insert("min.insync.replicas".to_owned(), plan.first_broker().transaction_topic_min_isr.to_string());
+    transactions.insert(
+        "min.insync.replicas".to_owned(),
+        plan.first_broker_config().transaction_topic_min_isr.to_string(),
+    );
     let internal =
         [(OFFSETS_TOPIC.to_owned(), compacted()), (TRANSACTION_STATE_TOPIC.to_owned(), transactions)];
     let planned = plan.topics.iter().map(|topic| (topic.name.clone(), topic.config.clone()));
@@ -319,7 +322,7 @@ fn settings(plan: &Plan) -> PlannedSettings {
         Operation::Alter { whose, config } => Some((whose.clone(), config.clone())),
         _ => None,
     });
-    PlannedSettings { nodes, topics: tree(internal.into_iter().chain(planned)), changes }
+    PlannedSettings { nodes, topics: btree_map(internal.into_iter().chain(planned)), changes }
 }
 
 #[cfg(test)]
@@ -331,9 +334,9 @@ mod tests {
     #[test]
     fn a_served_cluster_still_expects_external_clients_after_a_plan_update() {
         let text = include_str!("../../../scenarios/failover/leader-crash.toml");
-        let plan = Plan::draw(&LANGUAGE.parse("plan.toml", text).unwrap(), Seed(1)).unwrap();
-        let mut checker = KafkaChecker::of_open(&plan);
-        checker.follow(&plan);
-        assert!(checker.checker.unwrap().model().config().is_open);
+        let plan = Plan::build(&LANGUAGE.parse("plan.toml", text).unwrap(), Seed(1)).unwrap();
+        let mut checker = KafkaChecker::with_external_clients(&plan);
+        checker.update_plan(&plan);
+        assert!(checker.checker.unwrap().model().config().has_external_clients);
     }
 }

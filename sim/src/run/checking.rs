@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker::time::Instant;
 
-use crate::check::{CheckResults, HeldLogs};
+use crate::check::{CheckResults, FinalLogs};
 use crate::plan::Plan;
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
@@ -14,7 +14,7 @@ pub trait RunChecker: Send {
     /// Observes one event.
     fn observe(&mut self, event: &TraceEvent);
     /// Switches to an updated plan, which may contain more admin operations than the previous one.
-    fn follow(&mut self, _plan: &Plan) {}
+    fn update_plan(&mut self, _plan: &Plan) {}
     /// Returns whether a check of level `error` has been violated so far.
     fn has_violation(&self) -> bool {
         false
@@ -26,12 +26,12 @@ pub trait RunChecker: Send {
     }
 
     /// Runs the end-of-run checks and returns the results.
-    fn finish(&mut self, ending: &Ending) -> CheckResults;
+    fn finish(&mut self, ending: &FinalState) -> CheckResults;
 }
 
 /// How the run ended, for the checks that run at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ending {
+pub struct FinalState {
     /// Whether the cluster recovered and the clients caught up within the run's final (settle) phase.
     pub is_settled: bool,
     /// Whether a failure to recover by the end of the run is explained: by a cause that the configuration
@@ -47,9 +47,9 @@ pub struct Ending {
     /// A description of what kept the cluster from recovering, or else of why the run ended.
     pub reason: String,
     /// The records in the leaders' logs.
-    pub logs: Arc<HeldLogs>,
+    pub logs: Arc<FinalLogs>,
     /// The records of the stream applications' topics, with their keys and values.
-    pub contents: Arc<crate::check::Contents>,
+    pub contents: Arc<crate::check::StreamContents>,
 }
 
 /// A checker that checks nothing, so its runs are always inconclusive.
@@ -58,7 +58,7 @@ pub struct NoChecker;
 
 impl RunChecker for NoChecker {
     fn observe(&mut self, _event: &TraceEvent) {}
-    fn finish(&mut self, _ending: &Ending) -> CheckResults {
+    fn finish(&mut self, _ending: &FinalState) -> CheckResults {
         CheckResults::default()
     }
 }

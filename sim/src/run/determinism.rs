@@ -2,7 +2,7 @@
 
 use super::outcome::Outcome;
 use super::recorder::EventLine;
-use super::simulate::{RunOptions, Stage, replay};
+use super::simulate::{RunOptions, RunSetup, replay};
 use crate::plan::Plan;
 use crate::trace::{Checkpoint, Fingerprint};
 
@@ -29,14 +29,14 @@ pub struct Divergence {
 
 /// Runs the plan twice, concurrently on two threads. If the runs differ, runs it twice more to find the first
 /// differing event.
-pub fn check(plan: &Plan, stage: &Stage<'_>, options: RunOptions) -> Comparison {
-    let [(one, _), (other, _)] = twice(plan, stage, options, None);
+pub fn check(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Comparison {
+    let [(one, _), (other, _)] = run_twice(plan, setup, options, None);
     if is_same(&one, &other) {
         return Comparison::Same { fingerprint: one.fingerprint };
     }
-    let agree_up_to = agreement(&one.checkpoints, &other.checkpoints);
+    let agree_up_to = last_common_event(&one.checkpoints, &other.checkpoints);
     let window = (agree_up_to + 1, agree_up_to + Fingerprint::INTERVAL);
-    let [(_, one_lines), (_, other_lines)] = twice(plan, stage, options, Some(window));
+    let [(_, one_lines), (_, other_lines)] = run_twice(plan, setup, options, Some(window));
     let fingerprints = [one.fingerprint, other.fingerprint];
     let first = first_difference(&one_lines, &other_lines);
     Comparison::Differs(Box::new(Divergence { fingerprints, agree_up_to, first }))
@@ -49,19 +49,24 @@ fn is_same(one: &Outcome, other: &Outcome) -> bool {
         && one.check_results == other.check_results
 }
 
-type Played = (Outcome, Vec<EventLine>);
+type RecordedRun = (Outcome, Vec<EventLine>);
 
-fn twice(plan: &Plan, stage: &Stage<'_>, options: RunOptions, lines: Option<(u64, u64)>) -> [Played; 2] {
+fn run_twice(
+    plan: &Plan,
+    setup: &RunSetup<'_>,
+    options: RunOptions,
+    lines: Option<(u64, u64)>,
+) -> [RecordedRun; 2] {
     std::thread::scope(|scope| {
-        let other = scope.spawn(|| replay(plan, stage, options, lines));
-        let one = replay(plan, stage, options, lines);
+        let other = scope.spawn(|| replay(plan, setup, options, lines));
+        let one = replay(plan, setup, options, lines);
         let other = other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         [one, other]
     })
 }
 
 /// Returns the number of the last event up to which both runs have the same checkpoints.
-fn agreement(one: &[Checkpoint], other: &[Checkpoint]) -> u64 {
+fn last_common_event(one: &[Checkpoint], other: &[Checkpoint]) -> u64 {
     let same = one.iter().zip(other).take_while(|(a, b)| a == b);
     same.last().map_or(0, |(checkpoint, _)| checkpoint.event)
 }
@@ -95,7 +100,7 @@ mod tests {
     fn checkpoints_narrow_the_search() {
         let at = |event: u64, hash: &str| Checkpoint { event, at: Instant(event), hash: hash.into() };
         let one = [at(65_536, "x"), at(131_072, "y")];
-        assert_eq!(agreement(&one, &[at(65_536, "x"), at(131_072, "z")]), 65_536);
-        assert_eq!(agreement(&one, &[at(65_536, "w"), at(131_072, "y")]), 0);
+        assert_eq!(last_common_event(&one, &[at(65_536, "x"), at(131_072, "z")]), 65_536);
+        assert_eq!(last_common_event(&one, &[at(65_536, "w"), at(131_072, "y")]), 0);
     }
 }

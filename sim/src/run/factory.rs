@@ -88,7 +88,7 @@ fn setup(plan: &Plan) -> Setup {
         name: plan.host_name(plan.setup).to_owned(),
         bootstrap: bootstrap(plan),
         config: AdminConfig::default(),
-        brokers: plan.first_broker_count(),
+        brokers: plan.initial_broker_count(),
         topics: plan.topics.iter().map(new_topic).collect(),
         gauge: Gauge::default(),
     }
@@ -163,7 +163,8 @@ fn group_member(plan: &Plan, member: &PlannedMember) -> GroupMember {
         pattern: member.pattern.as_deref().map(Arc::from),
         client_id: name,
         library: member.client,
-        may_outlive_offsets: plan.first_broker().offsets_retention.as_micros() <= plan.time_limit_us.into(),
+        may_outlive_offsets: plan.first_broker_config().offsets_retention.as_micros()
+            <= plan.time_limit_us.into(),
         defects: plan.defect_set(),
     }
 }

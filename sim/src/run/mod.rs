@@ -16,7 +16,7 @@
 //! | `producers.rs` | the producers' settings, as the checker needs them |
 //! | `final_logs.rs` | reads the leaders' logs at the end of the run |
 //! | `network_limits.rs` | whether the network is fast enough for the cluster's timeouts |
-//! | `statistics.rs` | [`Tally`]: statistics on faults, panics and clients |
+//! | `statistics.rs` | [`RunStats`]: statistics on faults, panics and clients |
 //! | `outcome.rs` | [`Outcome`]: all the data that a report is built from |
 //! | `verdict.rs` | [`check_run`]: compares results with expectations; exit codes |
 //! | `world_spec.rs` | builds the simulated world for a plan |
@@ -32,17 +32,17 @@ mod checker;
 mod checking;
 pub mod determinism;
 mod factory;
+mod final_logs;
+mod network_limits;
 mod outcome;
-mod pace;
 mod producers;
 mod programs;
 mod recorder;
-mod remains;
 mod serve;
 mod simulate;
+mod statistics;
 mod strategy;
 pub mod suite;
-mod tally;
 mod verdict;
 #[cfg(test)]
 mod verdict_tests;
@@ -51,14 +51,14 @@ mod world_spec;
 pub use branch_point::BranchPoint;
 pub use campaign::{Campaign, campaign, median};
 pub use checker::KafkaChecker;
-pub(crate) use checker::topic_facts;
-pub use checking::{Ending, NoChecker, RunChecker};
+pub(crate) use checker::topic_spec;
+pub use checking::{FinalState, NoChecker, RunChecker};
 pub use factory::{KafkaPrograms, ProgramFactory, RunError};
 pub use outcome::Outcome;
 pub use programs::node_program;
 pub use recorder::{EventLine, Until};
 pub use serve::{ExternalIo, serve};
-pub use simulate::{RunOptions, Stage, replay, simulate, simulate_and_explain, simulate_with_strategy};
+pub use simulate::{RunOptions, RunSetup, replay, simulate, simulate_and_explain, simulate_with_strategy};
+pub use statistics::RunStats;
 pub use strategy::{PlanUpdate, RunState, SearchStrategy};
-pub use tally::Tally;
 pub use verdict::{Conclusion, Evidence, check_run, exit_code, worst_exit_code};

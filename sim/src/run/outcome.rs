@@ -4,7 +4,7 @@ use broker::time::Instant;
 use reports::model::{EndReason, Goal, UnfiredFault};
 use scenarios::model::Level;
 
-use super::{Conclusion, Tally};
+use super::{Conclusion, RunStats};
 use crate::check::{CheckResults, PermittedLoss};
 use crate::nemesis::PhaseRecord;
 use crate::plan::Plan;
@@ -44,7 +44,7 @@ pub struct Outcome {
     /// The number of random faults that were skipped because they would have exceeded the plan's limits.
     pub skipped_faults: u64,
     /// Statistics on fired faults, panics and clients.
-    pub tally: Tally,
+    pub stats: RunStats,
     /// The checker's results.
     pub check_results: CheckResults,
     /// The coverage goals of the scenario, and whether each was reached.
@@ -58,7 +58,7 @@ pub struct Outcome {
 }
 
 /// The checks that count records lost by producers. With `acks=0` they know no offsets.
-const OF_PRODUCERS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
+const PRODUCER_LOSS_CHECKS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
 
 impl Outcome {
     /// Returns the anomalies that the configuration permits, as found by checks of level `error`,
@@ -76,7 +76,7 @@ impl Outcome {
             all.iter().any(|(check, loss)| {
                 let (from, to) = loss.offsets;
                 let overlaps = from < 0 || (from <= lacked.offsets.1 && lacked.offsets.0 <= to);
-                OF_PRODUCERS.contains(check) && is_alike(loss, lacked) && overlaps
+                PRODUCER_LOSS_CHECKS.contains(check) && is_alike(loss, lacked) && overlaps
             })
         };
         let mut losses: Vec<(&str, &PermittedLoss)> = Vec::new();

@@ -6,7 +6,7 @@ use scenarios::model::Keys;
 use crate::check::{NotIdempotent, ProducerSpec, SendLimits};
 use crate::client::ProducerConfig;
 use crate::history::Acks;
-use crate::plan::{HostId, Plan, PlannedMember, PlannedProducer, apparent_age, clock_errors};
+use crate::plan::{HostId, Plan, PlannedMember, PlannedProducer, clock_errors, max_timestamp_age};
 
 /// An upper bound, in bytes, on the batch header, the key and the framing around one value.
 const RECORD_OVERHEAD: u64 = 256;
@@ -24,33 +24,33 @@ pub(super) fn producers(plan: &Plan) -> Vec<ProducerSpec> {
 
 fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerSpec {
     let has_keys = producer.keys != Keys::None;
-    let mut facts = configured(
+    let mut spec = configured(
         plan,
         (producer.number, producer.host),
         &producer.topic,
         producer.config.typed(),
         has_keys,
     );
-    facts.resends = producer.resends;
-    facts.limits.largest_record +=
+    spec.resends = producer.resends;
+    spec.limits.max_record_bytes +=
         if producer.values.is_some() { LARGEST_ROW } else { producer.value_bytes.max.into() };
-    shift_timestamps(&mut facts.limits, [producer]);
-    facts
+    shift_timestamps(&mut spec.limits, [producer]);
+    spec
 }
 
 fn of_member(plan: &Plan, member: &PlannedMember, topic: &str) -> Option<ProducerSpec> {
     let keys = member.transform.as_ref().and_then(|transform| transform.keys.as_ref());
     let has_keys = keys.is_some_and(|keys| *keys != Keys::None);
-    let mut facts =
+    let mut spec =
         configured(plan, (member.number()?, member.host), topic, &member.config.typed().producer, has_keys);
-    facts.transactional_id = member.transactional_id().map(str::to_owned);
+    spec.transactional_id = member.transactional_id().map(str::to_owned);
     if member.stream.is_some() {
         // Its rows carry the timestamps of its input, however long ago that was written.
-        facts.limits.largest_record += LARGEST_ROW;
-        facts.limits.timestamps_behind += Duration::from_micros(plan.time_limit_us);
-        shift_timestamps(&mut facts.limits, &plan.producers);
+        spec.limits.max_record_bytes += LARGEST_ROW;
+        spec.limits.timestamps_behind += Duration::from_micros(plan.time_limit_us);
+        shift_timestamps(&mut spec.limits, &plan.producers);
     }
-    Some(facts)
+    Some(spec)
 }
 
 /// Adds the most by which these producers shift their timestamps.
@@ -59,7 +59,7 @@ fn shift_timestamps<'a>(
     producers: impl IntoIterator<Item = &'a PlannedProducer> + Copy,
 ) {
     let ahead = producers.into_iter().filter_map(|one| Some(one.timestamps.as_ref()?.ahead.0)).max();
-    limits.timestamps_behind += producers.into_iter().map(apparent_age).max().unwrap_or_default();
+    limits.timestamps_behind += producers.into_iter().map(max_timestamp_age).max().unwrap_or_default();
     limits.timestamps_ahead += Duration::from_micros(ahead.unwrap_or(0));
 }
 
@@ -71,7 +71,7 @@ fn configured(
     config: &ProducerConfig,
     has_keys: bool,
 ) -> ProducerSpec {
-    let apart = clock_errors(plan).apart;
+    let apart = clock_errors(plan).max_skew;
     ProducerSpec {
         number,
         host,
@@ -85,12 +85,12 @@ fn configured(
             delivery_timeout: config.delivery_timeout,
             max_block: config.max_block,
             request_timeout: config.request_timeout,
-            recovery: recovery(config),
+            max_recovery_time: recovery(config),
             retries: config.retries,
             batch_size: config.batch_size.into(),
             max_request_size: config.max_request_size.into(),
             buffer_memory: config.buffer_memory,
-            largest_record: RECORD_OVERHEAD,
+            max_record_bytes: RECORD_OVERHEAD,
             has_keys,
             timestamps_behind: apart,
             timestamps_ahead: apart,

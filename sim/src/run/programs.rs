@@ -32,8 +32,8 @@ impl Machine for NodeMachine {
         self.0.step(now, input, disk, &mut out.effects);
     }
 
-    fn set_date_behind(&mut self, behind: Duration) {
-        self.0.set_date_behind(behind);
+    fn set_wall_clock_lag(&mut self, behind: Duration) {
+        self.0.set_wall_clock_lag(behind);
     }
 
     fn next_deadline(&self) -> Option<Instant> {

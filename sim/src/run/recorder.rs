@@ -6,11 +6,11 @@ use scenarios::model::PhaseKind;
 
 use super::branch_point::BranchPoint;
 use super::checking::RunChecker;
+use super::statistics::RunStats;
 use super::strategy::{RunState, SearchStrategy};
-use super::tally::Tally;
-use crate::nemesis::{Change, ClusterView, Director, LeftOut};
+use crate::nemesis::{Change, ClusterView, Director, SuppressedFaults};
 use crate::plan::{HostId, Plan};
-use crate::trace::{Fact, Fingerprint, TraceEvent, WorldFact};
+use crate::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
 use crate::world::{Control, Observer};
 
 /// The point at which a run is stopped early.
@@ -37,7 +37,7 @@ pub struct EventLine {
 
 /// What the recorder keeps in addition to the fingerprint, and when it stops the run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Keep {
+pub(super) struct RecorderOptions {
     /// Keeps a trace of all events up to this number.
     pub trace_until: Option<u64>,
     /// Keeps a line of text for every input and event with a number in this range.
@@ -53,24 +53,24 @@ pub(super) struct Recorder {
     pub plan: Plan,
     pub fingerprint: Fingerprint,
     pub view: ClusterView,
-    pub director: Director,
+    pub nemesis: Director,
     pub checker: Box<dyn RunChecker>,
-    pub tally: Tally,
+    pub stats: RunStats,
     pub trace: Vec<TraceEvent>,
     pub lines: Vec<EventLine>,
     /// Whether the run was stopped early on request.
-    pub was_cut: bool,
+    pub stopped_early: bool,
     /// The branch point that has not been reached yet.
     branch_point: Option<BranchPoint>,
     /// Events that have not been passed to the checker yet.
     pending: Vec<TraceEvent>,
     /// The batch of events in which the checker was last polled for a violation.
-    asked_in: u64,
+    last_polled_batch: u64,
     /// The time at which the checker is next polled for what is blocked.
     next_blocked: Instant,
     /// Whether anything was blocked permanently at the last poll.
     is_any_blocked: bool,
-    keep: Keep,
+    options: RecorderOptions,
     strategy: Option<Box<dyn SearchStrategy>>,
 }
 
@@ -82,22 +82,27 @@ impl Recorder {
     /// blocked.
     const BLOCKED_INTERVAL: Duration = Duration::from_secs(1);
 
-    pub fn new(plan: Plan, is_inert: bool, checker: Box<dyn RunChecker>, keep: Keep) -> Recorder {
+    pub fn new(
+        plan: Plan,
+        is_inert: bool,
+        checker: Box<dyn RunChecker>,
+        options: RecorderOptions,
+    ) -> Recorder {
         Recorder {
             fingerprint: Fingerprint::default(),
             view: ClusterView::new(&plan),
-            director: Director::new(&plan, is_inert),
+            nemesis: Director::new(&plan, is_inert),
             checker,
-            tally: Tally::default(),
+            stats: RunStats::default(),
             trace: Vec::new(),
             lines: Vec::new(),
-            was_cut: false,
+            stopped_early: false,
             branch_point: None,
             pending: Vec::new(),
-            asked_in: 0,
+            last_polled_batch: 0,
             next_blocked: Instant::ZERO,
             is_any_blocked: false,
-            keep,
+            options,
             strategy: None,
             plan,
         }
@@ -110,30 +115,30 @@ impl Recorder {
 
     /// Sets the event after which the run continues with another seed or fewer faults. A single omitted fault
     /// is disabled from the start, because it may be due in the same step as the branch point's event.
-    pub fn taking(mut self, branch_point: Option<BranchPoint>) -> Recorder {
-        if let Some(BranchPoint { left_out: one @ LeftOut::Fault(_), .. }) = branch_point {
-            self.director.left_out = one;
+    pub fn with_branch_point(mut self, branch_point: Option<BranchPoint>) -> Recorder {
+        if let Some(BranchPoint { left_out: one @ SuppressedFaults::Fault(_), .. }) = branch_point {
+            self.nemesis.suppressed = one;
         }
         Recorder { branch_point, ..self }
     }
 
     fn line(&mut self, event: u64, at: Instant, host: Option<HostId>, what: impl FnOnce() -> String) {
-        if self.keep.lines.is_some_and(|(from, to)| (from..=to).contains(&event)) {
+        if self.options.lines.is_some_and(|(from, to)| (from..=to).contains(&event)) {
             let host = host.map_or("", |host| self.plan.host_name(host)).to_owned();
             self.lines.push(EventLine { event, at, host, what: what() });
         }
     }
 
-    fn record(&mut self, at: Instant, host: Option<HostId>, fact: Fact) {
-        let number = self.fingerprint.fact(at, host, &fact);
-        self.line(number, at, host, || format!("{fact:?}"));
-        self.view.observe(host, &fact);
-        self.director.observe(&self.view, host, &fact);
+    fn record(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+        let number = self.fingerprint.event(at, host, &data);
+        self.line(number, at, host, || format!("{data:?}"));
+        self.view.observe(host, &data);
+        self.nemesis.observe(&self.view, host, &data);
         if let Some(mut strategy) = self.strategy.take() {
-            strategy.observe(&self.run_state(at), host, &fact);
+            strategy.observe(&self.run_state(at), host, &data);
             self.strategy = Some(strategy);
         }
-        self.pending.push(TraceEvent { event: number, at, host, fact });
+        self.pending.push(TraceEvent { event: number, at, host, data });
         if self.pending.len() == Self::EVENT_BATCH {
             self.check_pending();
         }
@@ -142,9 +147,9 @@ impl Recorder {
     /// Passes the pending events to the checker, the statistics and the trace.
     pub fn check_pending(&mut self) {
         for event in self.pending.drain(..) {
-            self.tally.observe(&self.plan, &event);
+            self.stats.observe(&self.plan, &event);
             self.checker.observe(&event);
-            if self.keep.trace_until.is_some_and(|until| event.event <= until) {
+            if self.options.trace_until.is_some_and(|until| event.event <= until) {
                 self.trace.push(event);
             }
         }
@@ -155,7 +160,7 @@ impl Recorder {
         // A block can end, as when a deleted topic is re-created. The run must not count as drained because
         // of a stale one.
         let is_settling =
-            || self.director.phases().last().is_some_and(|phase| phase.kind == PhaseKind::Settle);
+            || self.nemesis.phases().last().is_some_and(|phase| phase.kind == PhaseKind::Settle);
         let is_relied_on =
             self.is_any_blocked && is_settling() && !self.pending.is_empty() && self.view.drained();
         if now >= self.next_blocked || is_relied_on {
@@ -177,33 +182,33 @@ impl Recorder {
         let now = world.now();
         if let Some(plan_update) = strategy.steer(&self.run_state(now), world) {
             self.check_pending();
-            self.director.follow(&plan_update.plan, plan_update.due, now);
-            self.checker.follow(&plan_update.plan);
+            self.nemesis.update_plan(&plan_update.plan, plan_update.due, now);
+            self.checker.update_plan(&plan_update.plan);
             self.plan = plan_update.plan;
         }
-        self.director.wake_too(strategy.wake());
+        self.nemesis.set_extra_wake(strategy.next_deadline());
         self.strategy = Some(strategy);
     }
 
     /// Steps the nemesis until it produces no more events.
-    fn direct(&mut self, mut change: Change, control: &mut dyn Control) {
+    fn step_nemesis(&mut self, mut change: Change, control: &mut dyn Control) {
         self.steer(control);
         loop {
             if let Some(branch_point) =
                 self.branch_point.take_if(|branch_point| self.fingerprint.events() >= branch_point.after)
             {
                 control.reseed(branch_point.seed);
-                self.director.left_out = branch_point.left_out;
+                self.nemesis.suppressed = branch_point.left_out;
             }
-            let facts = self.director.step(&self.view, change, control);
-            if facts.is_empty() {
+            let events = self.nemesis.step(&self.view, change, control);
+            if events.is_empty() {
                 return;
             }
             let at = control.now();
-            for fact in facts {
-                self.record(at, fact_host(&fact), Fact::World(fact));
+            for data in events {
+                self.record(at, event_host(&data), EventData::World(data));
             }
-            self.view.look_at_hosts(control);
+            self.view.refresh_host_states(control);
             change = self.view.take_change();
         }
     }
@@ -211,24 +216,24 @@ impl Recorder {
     /// Returns whether the checker has found a violation. Polls it only once per batch of events.
     fn has_violation(&mut self) -> bool {
         let round = self.fingerprint.events() / Self::EVENT_BATCH as u64;
-        if std::mem::replace(&mut self.asked_in, round) == round {
+        if std::mem::replace(&mut self.last_polled_batch, round) == round {
             return false;
         }
         self.check_pending();
         self.checker.has_violation()
     }
 
-    fn cut_if_asked(&mut self, control: &mut dyn Control) {
-        let is_there = match self.keep.until {
+    fn stop_if_requested(&mut self, control: &mut dyn Control) {
+        let should_stop = match self.options.until {
             None => false,
             Some(Until::Event(event)) => self.fingerprint.events() >= event,
             Some(Until::Time(at)) => control.now() >= at,
         };
-        let is_there = is_there
+        let should_stop = should_stop
             || self.strategy.as_ref().is_some_and(|strategy| strategy.is_done())
-            || (self.keep.until_violation && self.has_violation());
-        if is_there && !self.was_cut {
-            self.was_cut = true;
+            || (self.options.until_violation && self.has_violation());
+        if should_stop && !self.stopped_early {
+            self.stopped_early = true;
             control.end_run();
         }
     }
@@ -246,9 +251,9 @@ fn describe(input: &Input) -> String {
 }
 
 /// Returns the host that a fault event is attributed to, if the fault has exactly one target.
-fn fact_host(fact: &WorldFact) -> Option<HostId> {
-    match fact {
-        WorldFact::FaultFired { targets, .. } if targets.len() == 1 => targets.first().copied(),
+fn event_host(data: &WorldEvent) -> Option<HostId> {
+    match data {
+        WorldEvent::FaultFired { targets, .. } if targets.len() == 1 => targets.first().copied(),
         _ => None,
     }
 }
@@ -259,20 +264,20 @@ impl Observer for Recorder {
         self.line(number, at, Some(host), || describe(input));
     }
 
-    fn fact(&mut self, at: Instant, host: Option<HostId>, fact: Fact) {
-        self.record(at, host, fact);
+    fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+        self.record(at, host, data);
     }
 
     fn after_step(&mut self, control: &mut dyn Control) {
         self.update_blocked(control.now());
         let change = self.view.take_change();
-        self.direct(change, control);
-        self.cut_if_asked(control);
+        self.step_nemesis(change, control);
+        self.stop_if_requested(control);
     }
 
     fn alarm(&mut self, control: &mut dyn Control) {
-        let change = self.view.take_change().and(Change::TIME);
-        self.direct(change, control);
-        self.cut_if_asked(control);
+        let change = self.view.take_change().union(Change::TIME);
+        self.step_nemesis(change, control);
+        self.stop_if_requested(control);
     }
 }

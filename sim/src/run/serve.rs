@@ -9,11 +9,11 @@ use broker::time::START_UNIX_MS;
 use super::RunError;
 use super::outcome::Outcome;
 use super::programs::node_program;
-use super::recorder::{Keep, Recorder};
-use super::simulate::{End, conclude};
+use super::recorder::{Recorder, RecorderOptions};
+use super::simulate::{SimulationEnd, build_outcome};
 use super::world_spec::world_spec;
 use super::{KafkaChecker, KafkaPrograms, ProgramFactory, RunOptions};
-use crate::host::{self, Arrival, KeptDisk};
+use crate::host::{self, ExternalInput, PersistentDisk};
 use crate::plan::{HostId, Plan};
 use crate::seed::Seed;
 use crate::trace::Fingerprint;
@@ -24,9 +24,9 @@ pub struct ExternalIo<'a> {
     /// The address that each broker advertises to clients.
     pub advertised: BTreeMap<HostId, Address>,
     /// The disks that persist beyond the process. All other disks are in memory.
-    pub disks: Vec<KeptDisk>,
+    pub disks: Vec<PersistentDisk>,
     /// The channel on which client connections, requests and disk completions arrive.
-    pub arrivals: &'a Receiver<Arrival>,
+    pub arrivals: &'a Receiver<ExternalInput>,
     /// The wall-clock time at the start, in milliseconds since 1970. Brokers use it for record timestamps.
     pub unix_ms: i64,
     /// The seed for the nodes' randomness, such as the ids they generate. It must differ on each start, since
@@ -55,8 +55,13 @@ pub fn serve(plan: &Plan, outside: HostId, external: ExternalIo<'_>) -> Result<O
         host.starts |= host.id == outside;
         host.clock.offset_us = (external.unix_ms - START_UNIX_MS) * 1_000;
     }
-    let checker = Box::new(KafkaChecker::of_open(plan));
-    let mut recorder = Recorder::new(plan.clone(), false, checker, Keep { trace_until, ..Keep::default() });
+    let checker = Box::new(KafkaChecker::with_external_clients(plan));
+    let mut recorder = Recorder::new(
+        plan.clone(),
+        false,
+        checker,
+        RecorderOptions { trace_until, ..RecorderOptions::default() },
+    );
     recorder.fingerprint = Fingerprint::counting();
     let run = host::live(
         spec,
@@ -66,7 +71,7 @@ pub fn serve(plan: &Plan, outside: HostId, external: ExternalIo<'_>) -> Result<O
         external.disks,
         external.arrivals,
     );
-    let end = End {
+    let end = SimulationEnd {
         reason: run.reason.clone(),
         at: run.at,
         inputs: run.inputs,
@@ -75,7 +80,7 @@ pub fn serve(plan: &Plan, outside: HostId, external: ExternalIo<'_>) -> Result<O
         disks: Vec::new(),
     };
     let recorder = run.observer_as::<Recorder>().ok_or(RunError::NoRecorder)?;
-    Ok(conclude(*recorder, end, options).0)
+    Ok(build_outcome(*recorder, end, options).0)
 }
 
 /// A program factory whose nodes advertise external addresses.

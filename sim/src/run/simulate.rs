@@ -7,12 +7,12 @@ use broker::time::{Duration, Instant};
 use reports::model::{EndReason, Goal};
 use scenarios::model::PhaseKind;
 
-use super::checking::{Ending, RunChecker};
+use super::checking::{FinalState, RunChecker};
+use super::final_logs;
 use super::outcome::Outcome;
-use super::recorder::{EventLine, Keep, Recorder, Until};
-use super::remains;
+use super::recorder::{EventLine, Recorder, RecorderOptions, Until};
 use super::verdict::{Evidence, check_run};
-use super::world_spec::{approximated, world_spec};
+use super::world_spec::{approximation_warnings, world_spec};
 use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, SearchStrategy};
 use crate::check::{CheckResults, Finding};
 use crate::host;
@@ -52,33 +52,33 @@ impl Default for RunOptions {
 }
 
 /// The pluggable parts of a run: its program factory and its checker.
-pub struct Stage<'a> {
+pub struct RunSetup<'a> {
     /// The factory that creates the program for each host.
     pub factory: &'a dyn ProgramFactory,
     /// The function that creates the checker for a plan.
     pub checker: &'a (dyn Fn(&Plan) -> Box<dyn RunChecker> + Sync),
 }
 
-impl Stage<'_> {
+impl RunSetup<'_> {
     /// Returns the standard setup: Kafka nodes and clients, with all checks.
-    pub fn kafka() -> Stage<'static> {
-        Stage { factory: &KafkaPrograms, checker: &KafkaChecker::boxed }
+    pub fn kafka() -> RunSetup<'static> {
+        RunSetup { factory: &KafkaPrograms, checker: &KafkaChecker::boxed }
     }
 }
 
 /// Simulates and checks a plan (a scenario with its random values sampled) to its end, or to where the
 /// options stop it.
-pub fn simulate(plan: &Plan, stage: &Stage<'_>, options: RunOptions) -> Outcome {
-    replay(plan, stage, options, None).0
+pub fn simulate(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Outcome {
+    replay(plan, setup, options, None).0
 }
 
 /// Like [`simulate`], but repeats a run that has a violation to record a trace up to the last event that the
 /// evidence needs. Adds a warning if the second run differs from the first.
-pub fn simulate_and_explain(plan: &Plan, stage: &Stage<'_>, options: RunOptions) -> Outcome {
-    let outcome = simulate(plan, stage, options);
+pub fn simulate_and_explain(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Outcome {
+    let outcome = simulate(plan, setup, options);
     let last = outcome.check_results.findings.iter().filter_map(Finding::last_event).max();
     let Some(last) = last.filter(|_| options.trace_until.is_none()) else { return outcome };
-    let mut again = simulate(plan, stage, RunOptions { trace_until: Some(last), ..options });
+    let mut again = simulate(plan, setup, RunOptions { trace_until: Some(last), ..options });
     if again.fingerprint != outcome.fingerprint {
         again.warnings.push("two runs of this plan differ: the witness is from the second one".to_owned());
         again.conclusion.exit_code = super::worst_exit_code([again.conclusion.exit_code, 3]);
@@ -89,33 +89,33 @@ pub fn simulate_and_explain(plan: &Plan, stage: &Stage<'_>, options: RunOptions)
 /// Runs a plan, and also returns a line of text for every input and event with a number in the range `lines`.
 pub fn replay(
     plan: &Plan,
-    stage: &Stage<'_>,
+    setup: &RunSetup<'_>,
     options: RunOptions,
     lines: Option<(u64, u64)>,
 ) -> (Outcome, Vec<EventLine>) {
-    let keep = Keep {
+    let keep = RecorderOptions {
         trace_until: options.trace_until,
         lines,
         until: options.until,
         until_violation: options.until_violation,
     };
-    let recorder = Recorder::new(plan.clone(), options.inert_faults, (stage.checker)(plan), keep)
-        .taking(options.branch_point);
-    run_recorded(recorder, stage, options, host::run)
+    let recorder = Recorder::new(plan.clone(), options.inert_faults, (setup.checker)(plan), keep)
+        .with_branch_point(options.branch_point);
+    run_recorded(recorder, setup, options, host::run)
 }
 
 fn run_recorded(
     recorder: Recorder,
-    stage: &Stage<'_>,
+    setup: &RunSetup<'_>,
     options: RunOptions,
     run: fn(WorldSpec, Box<dyn Observer>) -> host::RunEnd,
 ) -> (Outcome, Vec<EventLine>) {
     let plan = recorder.plan.clone();
-    let spec = match world_spec(&plan, stage.factory, options.wall_watchdog) {
+    let spec = match world_spec(&plan, setup.factory, options.wall_watchdog) {
         Ok(spec) => spec,
         Err(error) => {
             let reason = host::EndReason::Failed { message: error.to_string() };
-            let end = End {
+            let end = SimulationEnd {
                 reason,
                 at: Instant::ZERO,
                 inputs: 0,
@@ -123,19 +123,24 @@ fn run_recorded(
                 traffic: Vec::new(),
                 disks: Vec::new(),
             };
-            return conclude(recorder, end, options);
+            return build_outcome(recorder, end, options);
         }
     };
     let mut run = run(spec, Box::new(recorder));
     let (reason, disks) = (run.reason.clone(), std::mem::take(&mut run.disks));
     let traffic = std::mem::take(&mut run.traffic);
-    let end = End { reason, at: run.at, inputs: run.inputs, frames: run.frames, traffic, disks };
+    let end = SimulationEnd { reason, at: run.at, inputs: run.inputs, frames: run.frames, traffic, disks };
     match run.observer_as::<Recorder>() {
-        Some(recorder) => conclude(*recorder, end, options),
+        Some(recorder) => build_outcome(*recorder, end, options),
         None => {
             let message = "the simulation did not return the recorder".to_owned();
-            let recorder = Recorder::new(plan.clone(), false, (stage.checker)(&plan), Keep::default());
-            conclude(recorder, End { reason: host::EndReason::Failed { message }, ..end }, options)
+            let recorder =
+                Recorder::new(plan.clone(), false, (setup.checker)(&plan), RecorderOptions::default());
+            build_outcome(
+                recorder,
+                SimulationEnd { reason: host::EndReason::Failed { message }, ..end },
+                options,
+            )
         }
     }
 }
@@ -144,17 +149,17 @@ fn run_recorded(
 /// run and may fork the process.
 pub fn simulate_with_strategy(
     plan: &Plan,
-    stage: &Stage<'_>,
+    setup: &RunSetup<'_>,
     options: RunOptions,
     strategy: Box<dyn SearchStrategy>,
 ) -> Outcome {
-    let keep = Keep { until_violation: options.until_violation, ..Keep::default() };
-    let recorder = Recorder::new(plan.clone(), false, (stage.checker)(plan), keep).with_strategy(strategy);
-    run_recorded(recorder, stage, options, host::run_here).0
+    let keep = RecorderOptions { until_violation: options.until_violation, ..RecorderOptions::default() };
+    let recorder = Recorder::new(plan.clone(), false, (setup.checker)(plan), keep).with_strategy(strategy);
+    run_recorded(recorder, setup, options, host::run_on_current_thread).0
 }
 
 /// The final state of a simulation.
-pub(super) struct End {
+pub(super) struct SimulationEnd {
     pub reason: host::EndReason,
     pub at: Instant,
     pub inputs: u64,
@@ -166,8 +171,8 @@ pub(super) struct End {
 
 fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Option<String>) {
     match reason {
-        host::EndReason::Ended if recorder.director.hit_time_limit() => (EndReason::TimeLimit, None),
-        host::EndReason::Ended if recorder.was_cut => (EndReason::StopRequested, None),
+        host::EndReason::Ended if recorder.nemesis.hit_time_limit() => (EndReason::TimeLimit, None),
+        host::EndReason::Ended if recorder.stopped_early => (EndReason::StopRequested, None),
         host::EndReason::Ended => (EndReason::Settled, None),
         host::EndReason::Quiet => (EndReason::Fatal, Some("the event queue is empty".to_owned())),
         host::EndReason::EventBudget => (EndReason::EventBudget, None),
@@ -177,32 +182,36 @@ fn end_reason(recorder: &Recorder, reason: &host::EndReason) -> (EndReason, Opti
 }
 
 /// Builds the outcome of a finished run.
-pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) -> (Outcome, Vec<EventLine>) {
+pub(super) fn build_outcome(
+    mut recorder: Recorder,
+    end: SimulationEnd,
+    options: RunOptions,
+) -> (Outcome, Vec<EventLine>) {
     recorder.check_pending();
     let (end_reason, failure) = end_reason(&recorder, &end.reason);
-    let (logs, contents) = remains::logs(&recorder.plan, &recorder.view, end.disks);
-    recorder.tally.close(&logs);
-    let phases = recorder.director.phases().to_vec();
+    let (logs, contents) = final_logs::logs(&recorder.plan, &recorder.view, end.disks);
+    recorder.stats.finish(&logs);
+    let phases = recorder.nemesis.phases().to_vec();
     let settle = phases.iter().find(|phase| phase.kind == PhaseKind::Settle);
-    let is_settled = recorder.director.is_settled();
-    let unsettled = recorder.director.unsettled(&recorder.view);
-    let is_cut_short = recorder.director.is_cut_short() || end_reason == EndReason::StopRequested;
-    let check_results = recorder.checker.finish(&Ending {
+    let is_settled = recorder.nemesis.is_settled();
+    let unsettled = recorder.nemesis.unsettled(&recorder.view);
+    let is_cut_short = recorder.nemesis.ended_while_progressing() || end_reason == EndReason::StopRequested;
+    let check_results = recorder.checker.finish(&FinalState {
         is_settled,
-        is_unsettled_by_cause: recorder.director.is_unsettled_by_cause(),
+        is_unsettled_by_cause: recorder.nemesis.is_unsettled_by_cause(),
         is_drained: end_reason == EndReason::Settled
-            && (is_settled || recorder.director.is_unsettled_by_cause())
-            && recorder.view.drained_at_last(),
+            && (is_settled || recorder.nemesis.is_unsettled_by_cause())
+            && recorder.view.drained_except_blocked(),
         settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
         at: end.at,
         reason: unsettled.first().cloned().unwrap_or_else(|| end_reason.to_string()),
         logs: Arc::new(logs),
         contents: Arc::new(contents),
     });
-    if let Some(event) = check_results.lost_metadata {
-        recorder.tally.cluster_lost(event);
+    if let Some(event) = check_results.metadata_lost_at {
+        recorder.stats.on_metadata_lost(event);
     }
-    let unfired = recorder.director.unfired(&recorder.view);
+    let unfired = recorder.nemesis.unfired(&recorder.view);
     let plan = recorder.plan;
     let reach: Vec<Goal> = goals(&plan, &check_results);
     let conclusion = check_run(&Evidence {
@@ -212,7 +221,7 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
         unfired: &unfired,
         reach: &reach,
         phases: &phases,
-        panics: &recorder.tally.panics,
+        panics: &recorder.stats.panics,
         end_reason,
         unsettled: unsettled.first().map(String::as_str),
         is_internal_error: matches!(end.reason, host::EndReason::Failed { .. }),
@@ -230,12 +239,12 @@ pub(super) fn conclude(mut recorder: Recorder, end: End, options: RunOptions) ->
         phases,
         unsettled,
         unfired,
-        skipped_faults: recorder.director.skipped(),
-        tally: recorder.tally,
+        skipped_faults: recorder.nemesis.skipped(),
+        stats: recorder.stats,
         check_results,
         reach,
         conclusion,
-        warnings: approximated(&plan),
+        warnings: approximation_warnings(&plan),
         trace: options.trace_until.map(|_| recorder.trace),
         plan,
     };

@@ -4,18 +4,18 @@ use broker::time::Instant;
 
 use crate::nemesis::ClusterView;
 use crate::plan::{HostId, Plan};
-use crate::trace::Fact;
+use crate::trace::EventData;
 use crate::world::Control;
 
 /// Observes a run and adds faults to it while it is in progress, in order to find failures.
 pub trait SearchStrategy: Send {
     /// Observes one event. The cluster view has already been updated with it.
-    fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, fact: &Fact);
+    fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, data: &EventData);
     /// Called after each event, before any fault fires. If it returns a plan update, the run continues as if
     /// it had followed the new plan from the start.
     fn steer(&mut self, run_state: &RunState<'_>, world: &dyn Control) -> Option<PlanUpdate>;
     /// Returns the time at which the strategy must be called even if no event occurs.
-    fn wake(&self) -> Option<Instant>;
+    fn next_deadline(&self) -> Option<Instant>;
     /// Returns whether the run should stop immediately.
     fn is_done(&self) -> bool {
         false

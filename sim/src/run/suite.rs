@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use super::outcome::Outcome;
-use super::simulate::{RunOptions, Stage, simulate_and_explain};
+use super::simulate::{RunOptions, RunSetup, simulate_and_explain};
 use crate::plan::Plan;
 
 /// Options for running a suite.
@@ -22,17 +22,17 @@ pub struct SuiteOptions<'a> {
 /// interruption prevented the run. Results do not depend on the number of workers.
 pub fn run<T: Send>(
     plans: &[Plan],
-    stage: &Stage<'_>,
+    setup: &RunSetup<'_>,
     options: &SuiteOptions<'_>,
     keep: impl Fn(usize, Outcome) -> T + Sync,
 ) -> Vec<Option<T>> {
-    let work = |index: usize| keep(index, simulate_and_explain(&plans[index], stage, options.run));
-    spread(plans.len(), options.workers, options.interrupted, work)
+    let work = |index: usize| keep(index, simulate_and_explain(&plans[index], setup, options.run));
+    parallel_map(plans.len(), options.workers, options.interrupted, work)
 }
 
 /// Calls `work` once for each index on `workers` threads, and returns the results in index order. A result is
 /// `None` if an interruption prevented the call.
-pub fn spread<T: Send>(
+pub fn parallel_map<T: Send>(
     count: usize,
     workers: usize,
     interrupted: &AtomicBool,
@@ -65,17 +65,17 @@ mod tests {
     fn results_come_in_order_whatever_the_workers_do() {
         let go = AtomicBool::new(false);
         for workers in [0, 1, 3, 50] {
-            let results = spread(20, workers, &go, |index| index * index);
+            let results = parallel_map(20, workers, &go, |index| index * index);
             let wanted: Vec<_> = (0..20).map(|index| Some(index * index)).collect();
             assert_eq!(results, wanted);
         }
-        assert_eq!(spread(0, 4, &go, |index| index), []);
+        assert_eq!(parallel_map(0, 4, &go, |index| index), []);
     }
 
     #[test]
     fn an_interruption_leaves_the_rest_undone() {
         let stop = AtomicBool::new(false);
-        let results = spread(5, 1, &stop, |index| {
+        let results = parallel_map(5, 1, &stop, |index| {
             stop.store(index == 1, Ordering::Relaxed);
             index
         });

@@ -44,7 +44,7 @@ pub struct Conclusion {
     pub reasons: Vec<String>,
     /// Whether the only problem is that the violation or loss that the scenario expects did not occur.
     /// Another seed may produce it.
-    pub is_absence: bool,
+    pub lacks_expected_finding: bool,
 }
 
 /// Exit code for an internal error, or a panic that was not raised by an invariant.
@@ -84,14 +84,14 @@ pub fn worst_exit_code(codes: impl IntoIterator<Item = u8>) -> u8 {
 /// A violation always counts, whatever evidence is missing. So does an unexpected permitted anomaly in a run
 /// that completed. Otherwise any missing evidence makes the run inconclusive, so that it cannot pass by luck.
 pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
-    let is_weighty = |finding: &&Finding| finding.level == Level::Error;
-    let weighty = || evidence.findings.iter().filter(is_weighty);
-    let violated: Vec<&Finding> = weighty().filter(|f| f.result == CheckResult::Violated).collect();
+    let is_error_level = |finding: &&Finding| finding.level == Level::Error;
+    let error_level = || evidence.findings.iter().filter(is_error_level);
+    let violated: Vec<&Finding> = error_level().filter(|f| f.result == CheckResult::Violated).collect();
     let is_accepted = |loss: &PermittedLoss| loss.is_accepted(&evidence.expect.accept);
     let is_permitted = |finding: &&Finding| {
         finding.result == CheckResult::PermittedLoss && !finding.permitted.iter().all(is_accepted)
     };
-    let permitted: Vec<&Finding> = weighty().filter(is_permitted).collect();
+    let permitted: Vec<&Finding> = error_level().filter(is_permitted).collect();
     let missing = missing(evidence);
     let mut reasons: Vec<String> = evidence
         .panics
@@ -99,12 +99,12 @@ pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
         .map(|panic| format!("{} panicked: {}", panic.node, panic.text().lines().next().unwrap_or_default()))
         .collect();
     reasons.extend(violated.iter().map(|finding| describe(finding, "is violated")));
-    let is_answered = !permitted.is_empty()
+    let is_conclusive = !permitted.is_empty()
         && evidence.expect.verdict == ExpectedVerdict::Pass
         && evidence.end_reason == EndReason::Settled;
     let verdict = if !reasons.is_empty() {
         Verdict::Violation
-    } else if !missing.is_empty() && !is_answered {
+    } else if !missing.is_empty() && !is_conclusive {
         Verdict::Inconclusive
     } else if !permitted.is_empty() {
         reasons.extend(permitted.iter().map(|finding| describe(finding, "found a permitted anomaly")));
@@ -113,10 +113,10 @@ pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
         Verdict::Pass
     };
     reasons.extend(missing);
-    let (outcome, is_absence) = compare(evidence, verdict, &violated, &permitted, &mut reasons);
+    let (outcome, lacks_expected_finding) = compare(evidence, verdict, &violated, &permitted, &mut reasons);
     let is_internal = evidence.is_internal_error || evidence.panics.iter().any(|panic| !panic.asserted);
     let exit_code = if is_internal { INTERNAL } else { exit_code(outcome) };
-    Conclusion { verdict, outcome, exit_code, reasons, is_absence }
+    Conclusion { verdict, outcome, exit_code, reasons, lacks_expected_finding }
 }
 
 fn describe(finding: &Finding, what: &str) -> String {
@@ -160,8 +160,8 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
         if evidence.findings.iter().any(is_idle) {
             missing.push("no record was written: no producer ever received a response".to_owned());
         }
-        let weighty = evidence.findings.iter().filter(|finding| finding.level == Level::Error);
-        missing.extend(weighty.flat_map(|finding| &finding.doubts).cloned());
+        let error_level = evidence.findings.iter().filter(|finding| finding.level == Level::Error);
+        missing.extend(error_level.flat_map(|finding| &finding.unverified).cloned());
     }
     for name in evidence.named_checks {
         if !evidence.findings.iter().any(|finding| finding.check == *name) {
@@ -199,8 +199,8 @@ fn compare(
             return (Outcome::Inconclusive, false);
         }
         reasons.push(format!("{wanted} was expected, but the verdict is {verdict}"));
-        let is_absence = verdict != Verdict::Violation && expect.verdict != ExpectedVerdict::Pass;
-        return (Outcome::Unexpected, is_absence);
+        let lacks_expected_finding = verdict != Verdict::Violation && expect.verdict != ExpectedVerdict::Pass;
+        return (Outcome::Unexpected, lacks_expected_finding);
     }
     let Some(check) = &expect.check else { return (Outcome::AsExpected, false) };
     let Some(named) = found.iter().find(|finding| finding.check == *check) else {
@@ -208,10 +208,10 @@ fn compare(
         return (Outcome::Unexpected, false);
     };
     // A panic is this check's own finding; for any other check it is an additional violation.
-    let is_panic_meant = named.check == "broker-invariants";
-    let is_panic_extra = !evidence.panics.is_empty() && !is_panic_meant;
-    let surplus = wanted == Verdict::Violation && (found.len() > 1 || is_panic_extra);
-    if surplus {
+    let is_panic_expected = named.check == "broker-invariants";
+    let is_panic_extra = !evidence.panics.is_empty() && !is_panic_expected;
+    let has_other_violations = wanted == Verdict::Violation && (found.len() > 1 || is_panic_extra);
+    if has_other_violations {
         reasons.push(format!("{check} is not the only violation"));
         return (Outcome::Unexpected, false);
     }

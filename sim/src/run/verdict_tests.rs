@@ -60,7 +60,7 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         explained: 3,
         causes: Default::default(),
         skipped: Default::default(),
-        doubts: Vec::new(),
+        unverified: Vec::new(),
     }
 }
 
@@ -272,11 +272,11 @@ fn any_missing_evidence_makes_a_run_inconclusive() {
 
 #[test]
 fn an_unfired_fault_hides_no_violation_and_makes_an_absent_one_inconclusive() {
-    let red = |seen: &mut Seen| {
+    let failing = |seen: &mut Seen| {
         violated(seen);
         seen.unfired = vec![unfired()];
     };
-    assert_verdict(red, Verdict::Violation, Outcome::Unexpected, 1);
+    assert_verdict(failing, Verdict::Violation, Outcome::Unexpected, 1);
     let absent = |seen: &mut Seen| {
         expects(seen, ExpectedVerdict::Violation);
         seen.unfired = vec![unfired()];
@@ -300,8 +300,8 @@ fn a_panic_is_a_violation_and_an_unasserted_one_an_internal_error() {
 fn only_an_absent_finding_can_be_supplied_by_another_seed() {
     let mut seen = good();
     expects(&mut seen, ExpectedVerdict::Violation);
-    assert!(conclude_seen(&seen).is_absence);
+    assert!(conclude_seen(&seen).lacks_expected_finding);
     violated(&mut seen);
     seen.findings[1].result = CheckResult::Violated;
-    assert!(!conclude_seen(&seen).is_absence);
+    assert!(!conclude_seen(&seen).lacks_expected_finding);
 }

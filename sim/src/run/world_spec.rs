@@ -62,7 +62,7 @@ fn net(plan: &Plan) -> NetSpec {
 }
 
 /// Returns warnings about latency distributions that the simulator only approximates.
-pub(super) fn approximated(plan: &Plan) -> Vec<String> {
+pub(super) fn approximation_warnings(plan: &Plan) -> Vec<String> {
     let disk = [("disk.write", &plan.disk.write), ("disk.fsync", &plan.disk.fsync)];
     let links = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
     let all = disk

@@ -6,13 +6,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::Sender;
 
-use scenarios::model::{CrashMode, RollingMode, Verb};
+use scenarios::model::{CrashMode, FaultAction, RollingMode};
 
 use super::ServeError;
-use super::files::Files;
-use crate::host::{Arrival, KeptDisk};
+use super::files::FileDisk;
+use crate::host::{ExternalInput, PersistentDisk};
 use crate::plan::{HostId, Plan};
-use crate::world::Kept;
+use crate::world::StoredFiles;
 
 /// The lock file, held by the process that uses the directory.
 const LOCK: &str = ".lock";
@@ -61,7 +61,11 @@ impl DataDir {
     /// # Errors
     ///
     /// Fails if a disk cannot be read.
-    pub fn disks(&self, plan: &Plan, arrivals: &Sender<Arrival>) -> Result<Vec<KeptDisk>, ServeError> {
+    pub fn disks(
+        &self,
+        plan: &Plan,
+        arrivals: &Sender<ExternalInput>,
+    ) -> Result<Vec<PersistentDisk>, ServeError> {
         let nodes = plan.hosts().filter(|(host, _)| plan.node_id(*host).is_some());
         let disks = nodes.map(|(host, _)| self.disk(plan, host, arrivals)).collect();
         // Synced files are durable only if their directory's own entry is.
@@ -70,12 +74,18 @@ impl DataDir {
         disks
     }
 
-    fn disk(&self, plan: &Plan, host: HostId, arrivals: &Sender<Arrival>) -> Result<KeptDisk, ServeError> {
+    fn disk(
+        &self,
+        plan: &Plan,
+        host: HostId,
+        arrivals: &Sender<ExternalInput>,
+    ) -> Result<PersistentDisk, ServeError> {
         let root = self.root.join(plan.host_name(host));
-        let read = fs::create_dir_all(&root)
-            .and_then(|()| Ok((held(&root, plan)?, Files::new(root.clone(), host, arrivals.clone())?)));
-        let (held, files) = read.map_err(ServeError::data_dir("read", &root))?;
-        Ok((host, Box::new(files), held))
+        let read = fs::create_dir_all(&root).and_then(|()| {
+            Ok((existing_files(&root, plan)?, FileDisk::new(root.clone(), host, arrivals.clone())?))
+        });
+        let (existing_files, files) = read.map_err(ServeError::data_dir("read", &root))?;
+        Ok((host, Box::new(files), existing_files))
     }
 }
 
@@ -90,24 +100,24 @@ fn describe(plan: &Plan) -> String {
 }
 
 /// Lists the files of a disk. Their contents are loaded only if the plan has a power loss or disk damage.
-fn held(root: &Path, plan: &Plan) -> io::Result<Kept> {
+fn existing_files(root: &Path, plan: &Plan) -> io::Result<StoredFiles> {
     let mut lengths = Vec::new();
     list_all(root, "", &mut lengths)?;
-    let is_power = |verb: &Verb| match verb {
-        Verb::Crash { mode, .. } => *mode == CrashMode::Power,
-        Verb::RollingRestart { mode, .. } => *mode == RollingMode::Power,
-        Verb::Disk(disk) => disk.mode.is_damage(),
+    let is_power = |action: &FaultAction| match action {
+        FaultAction::Crash { mode, .. } => *mode == CrashMode::Power,
+        FaultAction::RollingRestart { mode, .. } => *mode == RollingMode::Power,
+        FaultAction::Disk(disk) => disk.mode.is_damage(),
         _ => false,
     };
-    if !plan.faults.iter().any(|fault| is_power(&fault.verb)) {
-        return Ok(Kept::Lengths(lengths));
+    if !plan.faults.iter().any(|fault| is_power(&fault.action)) {
+        return Ok(StoredFiles::Lengths(lengths));
     }
     let contents =
         lengths.into_iter().map(|(path, _)| fs::read(root.join(&path)).map(|bytes| (path, bytes.into())));
-    contents.collect::<io::Result<_>>().map(Kept::Contents)
+    contents.collect::<io::Result<_>>().map(StoredFiles::Contents)
 }
 
-fn list_all(root: &Path, below: &str, held: &mut Vec<(String, u64)>) -> io::Result<()> {
+fn list_all(root: &Path, below: &str, existing_files: &mut Vec<(String, u64)>) -> io::Result<()> {
     for entry in fs::read_dir(root.join(below))? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
@@ -117,9 +127,9 @@ fn list_all(root: &Path, below: &str, held: &mut Vec<(String, u64)>) -> io::Resu
         }
         let path = if below.is_empty() { name } else { format!("{below}/{name}") };
         if entry.file_type()?.is_dir() {
-            list_all(root, &path, held)?;
+            list_all(root, &path, existing_files)?;
         } else {
-            held.push((path, entry.metadata()?.len()));
+            existing_files.push((path, entry.metadata()?.len()));
         }
     }
     Ok(())

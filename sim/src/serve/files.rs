@@ -13,7 +13,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::io::{DiskError, SyncToken};
 use bytes::Bytes;
 
-use crate::host::Arrival;
+use crate::host::ExternalInput;
 use crate::plan::HostId;
 use crate::world::DiskBackend;
 
@@ -36,11 +36,11 @@ enum Task {
         bytes: Bytes,
     },
     /// A barrier: signals the sender once all earlier tasks are done.
-    Tell(Sender<()>),
+    Barrier(Sender<()>),
 }
 
 /// One machine's files.
-pub struct Files {
+pub struct FileDisk {
     root: PathBuf,
     /// The files that are open for appending.
     open: VecMap<String, File>,
@@ -49,18 +49,18 @@ pub struct Files {
     tasks: Sender<Task>,
 }
 
-impl Files {
+impl FileDisk {
     /// Creates a disk for the files below `root`. Sync completions are sent to `arrivals`.
     ///
     /// # Errors
     ///
     /// Fails if the disk's thread cannot be spawned.
-    pub fn new(root: PathBuf, host: HostId, arrivals: Sender<Arrival>) -> io::Result<Files> {
+    pub fn new(root: PathBuf, host: HostId, arrivals: Sender<ExternalInput>) -> io::Result<FileDisk> {
         let (tasks, inbox) = channel();
         let below = root.clone();
         let name = format!("disk-{}", host.0);
-        std::thread::Builder::new().name(name).spawn(move || carry_out(&inbox, &below, host, &arrivals))?;
-        Ok(Files { root, open: VecMap::new(), replaced: VecSet::new(), tasks })
+        std::thread::Builder::new().name(name).spawn(move || run_tasks(&inbox, &below, host, &arrivals))?;
+        Ok(FileDisk { root, open: VecMap::new(), replaced: VecSet::new(), tasks })
     }
 
     /// Returns the open file. Waits for a pending replacement first, so that new writes go to the new file.
@@ -70,9 +70,9 @@ impl Files {
             if self.open.len() >= OPEN_MAX {
                 self.open.clear();
             }
-            let whole = self.root.join(path);
-            fs::create_dir_all(whole.parent().unwrap_or(&self.root))?;
-            let file = OpenOptions::new().create(true).read(true).append(true).open(whole)?;
+            let full_path = self.root.join(path);
+            fs::create_dir_all(full_path.parent().unwrap_or(&self.root))?;
+            let file = OpenOptions::new().create(true).read(true).append(true).open(full_path)?;
             self.open.insert(path.to_owned(), file);
         }
         Ok(&self.open[path])
@@ -88,18 +88,18 @@ impl Files {
     fn finish(&mut self) {
         let (done, is_done) = channel();
         // If the thread has exited there is nothing to wait for, and the next sync reports the error.
-        if self.tasks.send(Task::Tell(done)).is_ok() {
+        if self.tasks.send(Task::Barrier(done)).is_ok() {
             let _ = is_done.recv();
         }
         self.replaced.clear();
     }
 
-    fn ask(&self, path: &str, task: Task) -> Result<(), DiskError> {
+    fn submit(&self, path: &str, task: Task) -> Result<(), DiskError> {
         self.tasks.send(task).map_err(|_| DiskError::Io(format!("{path} (the sync thread has exited)")))
     }
 }
 
-impl Drop for Files {
+impl Drop for FileDisk {
     /// Finishes the queued tasks, so that a clean shutdown leaves nothing half done.
     fn drop(&mut self) {
         self.finish();
@@ -108,21 +108,23 @@ impl Drop for Files {
 
 /// The main loop of a disk's thread. After a failure it is unknown what is durable, so every later sync fails
 /// too.
-fn carry_out(tasks: &Receiver<Task>, root: &Path, host: HostId, arrivals: &Sender<Arrival>) {
+fn run_tasks(tasks: &Receiver<Task>, root: &Path, host: HostId, arrivals: &Sender<ExternalInput>) {
     let mut health = Ok(());
     for task in tasks {
         let (result, token) = match task {
-            Task::Sync { path, token } => (told(&path, sync_file(&root.join(&path))), Some(token)),
-            Task::SyncDirectory { path, token } => (told(&path, sync_directory(root, &path)), Some(token)),
+            Task::Sync { path, token } => (to_disk_result(&path, sync_file(&root.join(&path))), Some(token)),
+            Task::SyncDirectory { path, token } => {
+                (to_disk_result(&path, sync_directory(root, &path)), Some(token))
+            }
             Task::Replace { path, bytes } => (replace(root, &path, &bytes), None),
-            Task::Tell(done) => {
+            Task::Barrier(done) => {
                 let _ = done.send(()); // the waiter may be gone
                 continue;
             }
         };
         health = health.and(result);
         let Some(token) = token else { continue };
-        if arrivals.send(Arrival::Synced { host, token, result: health.clone() }).is_err() {
+        if arrivals.send(ExternalInput::Synced { host, token, result: health.clone() }).is_err() {
             return; // the run has ended
         }
     }
@@ -142,9 +144,9 @@ fn sync_directory(root: &Path, path: &str) -> io::Result<()> {
 }
 
 fn replace(root: &Path, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
-    let whole = root.join(path);
-    let name = whole.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    reports::write::write_atomically(whole.parent().unwrap_or(root), &name, bytes)
+    let full_path = root.join(path);
+    let name = full_path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    reports::write::write_atomically(full_path.parent().unwrap_or(root), &name, bytes)
         .map(|_| ())
         .map_err(|error| DiskError::Io(format!("{path} ({error})")))
 }
@@ -156,25 +158,25 @@ fn read(mut file: &File, at: u64, len: usize) -> io::Result<Bytes> {
     Ok(bytes.into())
 }
 
-fn told<T>(path: &str, result: io::Result<T>) -> Result<T, DiskError> {
+fn to_disk_result<T>(path: &str, result: io::Result<T>) -> Result<T, DiskError> {
     result.map_err(|error| match error.kind() {
         io::ErrorKind::StorageFull => DiskError::Full,
         _ => DiskError::Io(format!("{path} ({error})")),
     })
 }
 
-impl DiskBackend for Files {
+impl DiskBackend for FileDisk {
     fn append(&mut self, path: &str, bytes: &[u8]) -> Result<(), DiskError> {
         let written = self.file(path).and_then(|mut file| {
             let end = file.seek(SeekFrom::End(0))?;
             // Undo a partial write, which would shift all later data.
             file.write_all(bytes).or_else(|error| file.set_len(end).and(Err(error)))
         });
-        told(path, written)
+        to_disk_result(path, written)
     }
 
     fn read(&self, path: &str, at: u64, len: usize) -> Result<Bytes, DiskError> {
-        told(
+        to_disk_result(
             path,
             match self.open.get(path) {
                 Some(file) => read(file, at, len),
@@ -184,14 +186,14 @@ impl DiskBackend for Files {
     }
 
     fn truncate(&mut self, path: &str, len: u64) -> Result<(), DiskError> {
-        let cut = self.file(path).and_then(|file| file.set_len(len));
-        told(path, cut)
+        let truncated = self.file(path).and_then(|file| file.set_len(len));
+        to_disk_result(path, truncated)
     }
 
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
         self.await_replaced(path);
         self.open.remove(path);
-        told(path, fs::remove_file(self.root.join(path)))
+        to_disk_result(path, fs::remove_file(self.root.join(path)))
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
@@ -200,28 +202,28 @@ impl DiskBackend for Files {
         self.open.remove(to);
         self.open.extend(file.map(|file| (to.to_owned(), file)));
         let target = self.root.join(to);
-        let made = fs::create_dir_all(target.parent().unwrap_or(&self.root));
-        told(from, made.and_then(|()| fs::rename(self.root.join(from), target)))
+        let created = fs::create_dir_all(target.parent().unwrap_or(&self.root));
+        to_disk_result(from, created.and_then(|()| fs::rename(self.root.join(from), target)))
     }
 
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<(), DiskError> {
         self.open.remove(path);
         self.replaced.insert(path.to_owned());
-        self.ask(path, Task::Replace { path: path.to_owned(), bytes })
+        self.submit(path, Task::Replace { path: path.to_owned(), bytes })
     }
 
     fn sync(&mut self, path: &str, token: SyncToken) -> Result<(), DiskError> {
-        self.ask(path, Task::Sync { path: path.to_owned(), token })
+        self.submit(path, Task::Sync { path: path.to_owned(), token })
     }
 
     fn sync_dir(&mut self, dir: &str, token: SyncToken) -> Result<(), DiskError> {
-        self.ask(dir, Task::SyncDirectory { path: dir.to_owned(), token })
+        self.submit(dir, Task::SyncDirectory { path: dir.to_owned(), token })
     }
 
     fn clear(&mut self) -> Result<(), DiskError> {
         self.finish();
         self.open.clear();
-        told("", fs::remove_dir_all(&self.root).and_then(|()| fs::create_dir_all(&self.root)))
+        to_disk_result("", fs::remove_dir_all(&self.root).and_then(|()| fs::create_dir_all(&self.root)))
     }
 }
 
@@ -231,9 +233,9 @@ mod tests {
 
     use super::*;
 
-    fn synced(inbox: &Receiver<Arrival>) -> (SyncToken, Result<(), DiskError>) {
+    fn synced(inbox: &Receiver<ExternalInput>) -> (SyncToken, Result<(), DiskError>) {
         match inbox.recv_timeout(Duration::from_secs(30)) {
-            Ok(Arrival::Synced { token, result, .. }) => (token, result),
+            Ok(ExternalInput::Synced { token, result, .. }) => (token, result),
             _ => panic!("a sync comes back"),
         }
     }
@@ -242,7 +244,7 @@ mod tests {
     fn changes_to_one_file_are_applied_in_request_order() {
         let root = tempfile::tempdir().unwrap();
         let (arrivals, inbox) = channel();
-        let mut files = Files::new(root.path().to_owned(), HostId(0), arrivals).unwrap();
+        let mut files = FileDisk::new(root.path().to_owned(), HostId(0), arrivals).unwrap();
         let read = |path: &str| fs::read(root.path().join(path));
         files.append("t-0/log", b"old").unwrap();
         files.replace("t-0/log", Bytes::from_static(b"new")).unwrap();
@@ -260,7 +262,7 @@ mod tests {
     fn there_may_be_more_files_than_a_process_may_have_open() {
         let root = tempfile::tempdir().unwrap();
         let (arrivals, inbox) = channel();
-        let mut files = Files::new(root.path().to_owned(), HostId(0), arrivals).unwrap();
+        let mut files = FileDisk::new(root.path().to_owned(), HostId(0), arrivals).unwrap();
         let names: Vec<String> = (0..2 * OPEN_MAX).map(|n| format!("t-{n}/log")).collect();
         for text in [b"a", b"b"] {
             for name in &names {
@@ -279,7 +281,7 @@ mod tests {
     fn every_sync_after_a_failure_fails() {
         let root = tempfile::tempdir().unwrap();
         let (arrivals, inbox) = channel();
-        let mut files = Files::new(root.path().to_owned(), HostId(0), arrivals).unwrap();
+        let mut files = FileDisk::new(root.path().to_owned(), HostId(0), arrivals).unwrap();
         files.append("file", b"x").unwrap();
         files.replace("file/below", Bytes::new()).unwrap();
         files.sync("file", SyncToken(1)).unwrap();

@@ -29,18 +29,18 @@ use reports::write::WriteError;
 use scenarios::model::{Distribution, Micros};
 use tokio::runtime::Runtime;
 
-use crate::host::{Arrival, KeptDisk};
+use crate::host::{ExternalInput, PersistentDisk};
 use crate::plan::{HostId, Plan};
 use crate::run::{ExternalIo, Outcome, serve};
 use crate::seed::Seed;
 use data_dir::DataDir;
 
 /// The default scenario, used if none is given.
-pub const PLAIN: &str = include_str!("cluster.toml");
+pub const DEFAULT_SCENARIO: &str = include_str!("cluster.toml");
 
 /// Where a served cluster listens and stores its data.
 #[derive(Debug, Clone, Copy)]
-pub struct Place<'a> {
+pub struct ServeOptions<'a> {
     /// The address on which brokers listen.
     pub bind: &'a str,
     /// The port of the first broker; the others use the following ports. 0 selects any free ports.
@@ -56,7 +56,7 @@ pub struct Place<'a> {
 pub enum ServeError {
     /// The requested address or port is unusable for listening or connecting.
     #[error("{0}")]
-    Place(String),
+    InvalidAddress(String),
     /// A socket cannot be opened.
     #[error("{0}")]
     Socket(String),
@@ -93,9 +93,9 @@ pub struct Cluster {
     outside: HostId,
     advertised: BTreeMap<HostId, Address>,
     bound: Option<IpAddr>,
-    disks: Vec<KeptDisk>,
-    arrivals: Sender<Arrival>,
-    inbox: Receiver<Arrival>,
+    disks: Vec<PersistentDisk>,
+    arrivals: Sender<ExternalInput>,
+    inbox: Receiver<ExternalInput>,
     _sockets: Runtime,
     _data: Option<DataDir>,
 }
@@ -103,11 +103,11 @@ pub struct Cluster {
 impl Cluster {
     /// Binds the ports and locks the data directory. `outside` is the host through which external clients
     /// connect.
-    pub fn open(plan: Plan, outside: HostId, place: Place<'_>) -> Result<Cluster, ServeError> {
+    pub fn open(plan: Plan, outside: HostId, options: ServeOptions<'_>) -> Result<Cluster, ServeError> {
         let (arrivals, inbox) = channel();
-        let data = place.data_dir.map(|root| DataDir::open(root, &plan)).transpose()?;
+        let data = options.data_dir.map(|root| DataDir::open(root, &plan)).transpose()?;
         let disks = data.iter().map(|data| data.disks(&plan, &arrivals)).collect::<Result<Vec<_>, _>>()?;
-        let (endpoints, bound) = listen::listen(&plan, place)?;
+        let (endpoints, bound) = listen::listen(&plan, options)?;
         let advertised = plan
             .brokers()
             .into_iter()
@@ -134,7 +134,7 @@ impl Cluster {
     pub fn stopper(&self) -> impl Fn() + Send + 'static {
         let arrivals = self.arrivals.clone();
         // If the receiver is gone the run has already ended.
-        move || _ = arrivals.send(Arrival::Stop)
+        move || _ = arrivals.send(ExternalInput::Stop)
     }
 
     /// Runs the cluster until it is stopped. Brokers with persistent disks then shut down cleanly. With

@@ -25,10 +25,10 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{self, UnboundedReceiver, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::host::Arrival;
+use crate::host::ExternalInput;
 
 /// The minimum size of a read buffer, in bytes.
-const READ: usize = 65_536;
+const MIN_READ_BYTES: usize = 65_536;
 
 /// A broker's client listener.
 pub struct Endpoint {
@@ -48,7 +48,7 @@ struct Broker {
     memory: Option<Arc<Semaphore>>,
     /// The number of connections accepted so far by all brokers.
     clients: Arc<AtomicU64>,
-    arrivals: Sender<Arrival>,
+    arrivals: Sender<ExternalInput>,
 }
 
 /// The part of `queued.max.request.bytes` that a request holds.
@@ -59,7 +59,7 @@ type Memory = Option<OwnedSemaphorePermit>;
 /// # Errors
 ///
 /// Fails if the operating system cannot provide a thread or socket.
-pub fn open(endpoints: Vec<Endpoint>, arrivals: &Sender<Arrival>) -> io::Result<Runtime> {
+pub fn open(endpoints: Vec<Endpoint>, arrivals: &Sender<ExternalInput>) -> io::Result<Runtime> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let _here = runtime.enter();
     let clients = Arc::new(AtomicU64::new(0));
@@ -76,68 +76,68 @@ pub fn open(endpoints: Vec<Endpoint>, arrivals: &Sender<Arrival>) -> io::Result<
 /// Accepts connections. Those beyond `max.connections` wait in the backlog; those beyond
 /// `max.connections.per.ip` are closed. Source: `ConnectionQuotas`.
 async fn accept(listener: tokio::net::TcpListener, broker: Arc<Broker>) {
-    let seats = Arc::new(Semaphore::new(broker.limits.connections_max as usize));
-    let seats_per_ip = broker.limits.connections_per_ip_max as usize;
+    let permits = Arc::new(Semaphore::new(broker.limits.connections_max as usize));
+    let max_per_ip = broker.limits.connections_per_ip_max as usize;
     let mut of_ip: VecMap<IpAddr, Arc<Semaphore>> = VecMap::new();
-    while let Ok(seat) = seats.clone().acquire_owned().await {
+    while let Ok(permit) = permits.clone().acquire_owned().await {
         let Ok((stream, from)) = listener.accept().await else {
             // Usually out of file descriptors, which are freed when a client disconnects.
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
-        of_ip.retain(|_, seats| seats.available_permits() < seats_per_ip);
-        let own = of_ip.entry(from.ip()).or_insert_with(|| Arc::new(Semaphore::new(seats_per_ip)));
+        of_ip.retain(|_, permits| permits.available_permits() < max_per_ip);
+        let own = of_ip.entry(from.ip()).or_insert_with(|| Arc::new(Semaphore::new(max_per_ip)));
         let Ok(own) = own.clone().try_acquire_owned() else { continue };
         let broker = broker.clone();
         tokio::spawn(async move {
-            talk(stream, &broker).await;
-            drop((seat, own));
+            serve_connection(stream, &broker).await;
+            drop((permit, own));
         });
     }
 }
 
-async fn talk(mut stream: TcpStream, broker: &Broker) {
+async fn serve_connection(mut stream: TcpStream, broker: &Broker) {
     let client = broker.clients.fetch_add(1, Ordering::Relaxed);
-    let (answers, answered) = unbounded_channel();
-    let (to, answers) = (broker.address.clone(), Box::new(move |frame| _ = answers.send(frame)));
+    let (respond, responses) = unbounded_channel();
+    let (to, respond) = (broker.address.clone(), Box::new(move |frame| _ = respond.send(frame)));
     if stream.set_nodelay(true).is_err()
-        || broker.arrivals.send(Arrival::Connected { client, to, answers }).is_err()
+        || broker.arrivals.send(ExternalInput::Connected { client, to, respond }).is_err()
     {
         return;
     }
     let (reader, writer) = stream.split();
-    let (turns, in_flight) = mpsc::channel(1);
-    let requests = Requests { reader, received: BytesMut::new(), broker, turns };
+    let (slots, in_flight) = mpsc::channel(1);
+    let requests = RequestReader { reader, received: BytesMut::new(), broker, slots };
     // The connection ends when either direction ends.
     tokio::select! {
-        _ = requests.pass(client) => {}
-        _ = pass_answers(writer, answered, in_flight, broker.limits.idle_max) => {}
+        _ = requests.forward(client) => {}
+        _ = write_responses(writer, responses, in_flight, broker.limits.idle_max) => {}
     }
-    let _ = broker.arrivals.send(Arrival::Closed { client });
+    let _ = broker.arrivals.send(ExternalInput::Closed { client });
 }
 
 /// The reading half of a client connection.
-struct Requests<'a> {
+struct RequestReader<'a> {
     reader: ReadHalf<'a>,
     received: BytesMut,
     broker: &'a Broker,
     /// A channel with one slot, held by the request in progress.
-    turns: mpsc::Sender<Memory>,
+    slots: mpsc::Sender<Memory>,
 }
 
-impl Requests<'_> {
+impl RequestReader<'_> {
     /// Passes each request to the simulation once the previous one has its response.
-    async fn pass(mut self, client: u64) -> io::Result<()> {
+    async fn forward(mut self, client: u64) -> io::Result<()> {
         loop {
             let (frame, memory) = self.next().await?;
-            let turn = self.turns.clone().reserve_owned().await.map_err(|_| io::ErrorKind::BrokenPipe)?;
-            let taken: Option<Box<dyn Send>> = if has_answer(&frame) {
-                turn.send(memory);
+            let slot = self.slots.clone().reserve_owned().await.map_err(|_| io::ErrorKind::BrokenPipe)?;
+            let taken: Option<Box<dyn Send>> = if expects_response(&frame) {
+                slot.send(memory);
                 None
             } else {
-                Some(Box::new((turn, memory)))
+                Some(Box::new((slot, memory)))
             };
-            let sent = self.broker.arrivals.send(Arrival::Frame { client, frame, taken });
+            let sent = self.broker.arrivals.send(ExternalInput::Frame { client, frame, taken });
             sent.map_err(|_| io::ErrorKind::BrokenPipe)?;
         }
     }
@@ -164,12 +164,12 @@ impl Requests<'_> {
     /// over-allocated.
     async fn receive(&mut self, len: usize) -> io::Result<()> {
         if self.received.capacity() < len {
-            self.received.reserve((len - self.received.len()).max(READ));
+            self.received.reserve((len - self.received.len()).max(MIN_READ_BYTES));
         }
         while self.received.len() < len {
-            let is_waiting = || self.turns.capacity() == 0;
+            let is_waiting = || self.slots.capacity() == 0;
             let read = self.reader.read_buf(&mut self.received);
-            if in_time(self.broker.limits.idle_max, is_waiting, read).await? == 0 {
+            if with_idle_timeout(self.broker.limits.idle_max, is_waiting, read).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
         }
@@ -179,22 +179,22 @@ impl Requests<'_> {
 
 /// Returns whether the request gets a response. Produce with `acks=0` does not. An undecodable request closes
 /// the connection, which counts as a response.
-fn has_answer(frame: &Bytes) -> bool {
+fn expects_response(frame: &Bytes) -> bool {
     const PRODUCE: [u8; 2] = [0, 0];
     frame.get(4..6) != Some(&PRODUCE)
         || !matches!(decode_request(frame.clone()), Ok((_, Request::Produce(request))) if request.acks == 0)
 }
 
 /// Writes responses to the client as fast as it reads them.
-async fn pass_answers(
+async fn write_responses(
     mut writer: WriteHalf<'_>,
-    mut answered: UnboundedReceiver<Option<Bytes>>,
+    mut responses: UnboundedReceiver<Option<Bytes>>,
     mut in_flight: mpsc::Receiver<Memory>,
     idle_max: Option<Duration>,
 ) -> io::Result<()> {
-    while let Some(mut frame) = answered.recv().await.flatten() {
+    while let Some(mut frame) = responses.recv().await.flatten() {
         while frame.has_remaining() {
-            in_time(idle_max, || false, writer.write_buf(&mut frame)).await?;
+            with_idle_timeout(idle_max, || false, writer.write_buf(&mut frame)).await?;
         }
         drop(in_flight.recv().await);
     }
@@ -203,7 +203,7 @@ async fn pass_answers(
 
 /// Waits for the client for at most `connections.max.idle.ms`. Time in which the client waits for a response
 /// is not idle time.
-async fn in_time<T>(
+async fn with_idle_timeout<T>(
     idle_max: Option<Duration>,
     is_waiting: impl Fn() -> bool,
     act: impl Future<Output = io::Result<T>>,
@@ -229,17 +229,17 @@ mod tests {
     use std::sync::mpsc::{Receiver, channel};
 
     use super::*;
-    use crate::host::Answers;
+    use crate::host::ResponseCallback;
 
     /// Listeners without a cluster behind them: the test plays the brokers.
-    struct House {
+    struct TestServer {
         ports: Vec<u16>,
-        inbox: Receiver<Arrival>,
+        inbox: Receiver<ExternalInput>,
         _sockets: Runtime,
     }
 
-    impl House {
-        fn new(limits: &[(&str, &str)]) -> House {
+    impl TestServer {
+        fn new(limits: &[(&str, &str)]) -> TestServer {
             let limits =
                 limits.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
             let (arrivals, inbox) = channel();
@@ -250,31 +250,33 @@ mod tests {
             };
             let endpoints: Vec<Endpoint> = (0..2).map(endpoint).collect();
             let ports = endpoints.iter().map(|endpoint| endpoint.address.port).collect();
-            House { ports, inbox, _sockets: open(endpoints, &arrivals).unwrap() }
+            TestServer { ports, inbox, _sockets: open(endpoints, &arrivals).unwrap() }
         }
 
-        fn client(&self, endpoint: usize) -> (TcpStream, Answers) {
+        fn client(&self, endpoint: usize) -> (TcpStream, ResponseCallback) {
             let stream = TcpStream::connect(("127.0.0.1", self.ports[endpoint])).unwrap();
-            let Arrival::Connected { answers, .. } = self.next() else { panic!("expected a connection") };
-            (stream, answers)
+            let ExternalInput::Connected { respond, .. } = self.next() else {
+                panic!("expected a connection")
+            };
+            (stream, respond)
         }
 
-        fn next(&self) -> Arrival {
+        fn next(&self) -> ExternalInput {
             self.inbox.recv_timeout(Duration::from_secs(30)).expect("expected an arrival")
         }
 
         fn frame(&self) -> Bytes {
-            let Arrival::Frame { frame, .. } = self.next() else { panic!("expected a frame") };
+            let ExternalInput::Frame { frame, .. } = self.next() else { panic!("expected a frame") };
             frame
         }
 
         /// Asserts that a client of the other listener is served a thousand times and that nothing else
         /// arrives.
-        fn is_quiet(&self, (friend, answers): &mut (TcpStream, Answers)) {
+        fn is_quiet(&self, (friend, respond): &mut (TcpStream, ResponseCallback)) {
             for _ in 0..1_000 {
                 friend.write_all(&request(b"friend")).unwrap();
                 assert_eq!(self.frame(), request(b"friend"));
-                answers(Some(Bytes::from_static(b"x")));
+                respond(Some(Bytes::from_static(b"x")));
                 friend.read_exact(&mut [0]).unwrap();
             }
         }
@@ -286,47 +288,48 @@ mod tests {
 
     #[test]
     fn a_client_that_does_not_read_responses_is_muted_without_affecting_others() {
-        let house = House::new(&[]);
-        let mut friend = house.client(1);
-        let (mut greedy, answers) = house.client(0);
+        let server = TestServer::new(&[]);
+        let mut friend = server.client(1);
+        let (mut greedy, respond) = server.client(0);
         greedy.write_all(&[request(b"first"), request(b"second")].concat()).unwrap();
-        assert_eq!(house.frame(), request(b"first"));
-        house.is_quiet(&mut friend);
+        assert_eq!(server.frame(), request(b"first"));
+        server.is_quiet(&mut friend);
         // More than the socket buffers can hold.
-        let answer = vec![7; 50_000_000];
-        answers(Some(answer.clone().into()));
-        house.is_quiet(&mut friend);
-        let mut taken = vec![0; answer.len()];
+        let response = vec![7; 50_000_000];
+        respond(Some(response.clone().into()));
+        server.is_quiet(&mut friend);
+        let mut taken = vec![0; response.len()];
         greedy.read_exact(&mut taken).unwrap();
-        assert_eq!(house.frame(), request(b"second"));
+        assert_eq!(server.frame(), request(b"second"));
     }
 
     #[test]
     fn requests_beyond_queued_max_request_bytes_are_not_read_until_memory_is_free() {
-        let house = House::new(&[("socket.request.max.bytes", "1000"), ("queued.max.request.bytes", "1000")]);
-        let (mut friend, (mut large, answers)) = (house.client(1), house.client(0));
-        let (mut small, _answers) = house.client(0);
+        let server =
+            TestServer::new(&[("socket.request.max.bytes", "1000"), ("queued.max.request.bytes", "1000")]);
+        let (mut friend, (mut large, respond)) = (server.client(1), server.client(0));
+        let (mut small, _respond) = server.client(0);
         large.write_all(&request(&[1; 1000])).unwrap();
-        assert_eq!(house.frame(), request(&[1; 1000]));
+        assert_eq!(server.frame(), request(&[1; 1000]));
         small.write_all(&request(b"small")).unwrap();
-        house.is_quiet(&mut friend);
-        answers(Some(Bytes::from_static(b"x")));
-        assert_eq!(house.frame(), request(b"small"));
+        server.is_quiet(&mut friend);
+        respond(Some(Bytes::from_static(b"x")));
+        assert_eq!(server.frame(), request(b"small"));
     }
 
     #[test]
     fn acks_0_requests_are_read_as_fast_as_the_broker_handles_them() {
         use broker::wire::messages::ProduceRequest;
-        let house = House::new(&[]);
-        let mut friend = house.client(1);
-        let (mut careless, _answers) = house.client(0);
+        let server = TestServer::new(&[]);
+        let mut friend = server.client(1);
+        let (mut careless, _respond) = server.client(0);
         let produce = Request::from(ProduceRequest::default().with_acks(0));
         let client = broker::wire::StrBytes::from_static_str("c");
         let frame = broker::wire::encode_request(&produce, 9, 1, &client).unwrap();
         careless.write_all(&[&frame[..], &frame[..]].concat()).unwrap();
-        let Arrival::Frame { taken, .. } = house.next() else { panic!("expected a frame") };
-        house.is_quiet(&mut friend);
+        let ExternalInput::Frame { taken, .. } = server.next() else { panic!("expected a frame") };
+        server.is_quiet(&mut friend);
         drop(taken);
-        assert_eq!(house.frame(), frame);
+        assert_eq!(server.frame(), frame);
     }
 }

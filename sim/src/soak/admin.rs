@@ -1,6 +1,6 @@
 //! Generates random admin operations.
 
-use scenarios::model::{Configured, ElectionKind, Operation, Replicas, Target};
+use scenarios::model::{AlterTarget, ElectionKind, Operation, Replicas, Target};
 
 use super::script::FaultGenerator;
 
@@ -29,11 +29,11 @@ impl FaultGenerator<'_> {
 
     pub fn alter(&mut self) -> Operation {
         let whose = match self.rng.between(0, 3) {
-            0 => Configured::Brokers,
-            1 => Configured::Broker(self.rng.between(0, self.base.brokers - 1)),
-            _ => Configured::Topic(self.topic()),
+            0 => AlterTarget::Brokers,
+            1 => AlterTarget::Broker(self.rng.between(0, self.base.brokers - 1)),
+            _ => AlterTarget::Topic(self.topic()),
         };
-        let (is_topic, is_safe) = (matches!(whose, Configured::Topic(_)), self.base.is_safe());
+        let (is_topic, is_safe) = (matches!(whose, AlterTarget::Topic(_)), self.base.is_safe());
         let (name, value) = match self.rng.between(0, 3) {
             0 if is_topic => ("flush.messages", "1"),
             0 => ("log.flush.interval.messages", "1"),

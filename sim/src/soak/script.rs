@@ -2,7 +2,7 @@
 
 use reports::model::CauseKind;
 use scenarios::faults::admin;
-use scenarios::model::{Condition, CrashMode, Fault, Micros, Operation, Point, Trigger, Value, Verb};
+use scenarios::model::{Condition, CrashMode, Fault, FaultAction, Micros, Operation, Point, Trigger, Value};
 
 use super::Kind;
 use super::base::BaseScenario;
@@ -20,15 +20,15 @@ pub(super) struct FaultGenerator<'a> {
     clock_ms: u64,
 }
 
-type ActionGenerator = fn(&mut FaultGenerator<'_>) -> Verb;
+type ActionGenerator = fn(&mut FaultGenerator<'_>) -> FaultAction;
 
 /// The generator of each fault action, with its weight.
 const ACTIONS: [(ActionGenerator, u32); 20] = [
     (|s| s.crash(), 6),
-    (|s| Verb::Restart { target: s.nodes() }, 2),
-    (|s| Verb::Shutdown { target: s.any_host(), bind: s.bind() }, 4),
+    (|s| FaultAction::Restart { target: s.nodes() }, 2),
+    (|s| FaultAction::Shutdown { target: s.any_host(), bind: s.bind() }, 4),
     (|s| s.rolling_restart(), 1),
-    (|s| Verb::Pause { target: s.any_host(), bind: s.bind() }, 3),
+    (|s| FaultAction::Pause { target: s.any_host(), bind: s.bind() }, 3),
     (|s| s.partition_network(), 5),
     (|s| s.degrade_links(), 2),
     (|s| s.break_connections(), 2),
@@ -62,17 +62,17 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> (Vec<Fault>, St
 }
 
 /// Returns whether an action is a crash that loses unsynced data or the whole disk.
-pub(super) fn loses_data(action: &Verb) -> bool {
-    matches!(action, Verb::Crash { mode: CrashMode::Power | CrashMode::Wipe, .. })
+pub(super) fn loses_data(action: &FaultAction) -> bool {
+    matches!(action, FaultAction::Crash { mode: CrashMode::Power | CrashMode::Wipe, .. })
 }
 
 /// Returns the causes that a plan with these faults may show. A safe plan accepts only those that its own
 /// operations bring about, and those that no configuration of Kafka rules out.
 fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
     let has = |is_wanted: fn(&Operation) -> bool| {
-        faults
-            .iter()
-            .any(|fault| matches!(&fault.verb, Verb::Operate { operation, .. } if is_wanted(operation)))
+        faults.iter().any(
+            |fault| matches!(&fault.action, FaultAction::Operate { operation, .. } if is_wanted(operation)),
+        )
     };
     let recreates_topic = has(|operation| matches!(operation, Operation::RecreateTopic { .. }));
     let deletes_records = has(|operation| matches!(operation, Operation::DeleteRecords { .. }));
@@ -122,7 +122,7 @@ impl FaultGenerator<'_> {
     }
 
     /// Adds a fault with this action and a random trigger and duration.
-    fn schedule(&mut self, action: Verb) {
+    fn schedule(&mut self, action: FaultAction) {
         self.clock_ms += self.rng.pick(&[0, 20, 50, 100, 200, 500, 1_000, 2_500]);
         // Kafka guarantees to survive the loss of a replica's data only while the others are in sync.
         let needs_full_isr = self.base.is_safe() && loses_data(&action);

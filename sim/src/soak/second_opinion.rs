@@ -22,16 +22,16 @@ use anomaly::Anomaly;
 use broker::ids::Offset;
 use reports::model::{CauseKind, CheckResult, HistoryAnomaly, Severity};
 
-use super::Find;
+use super::Problem;
 use crate::check::CheckResults;
 use crate::plan::Plan;
-use crate::run::{Ending, KafkaChecker, Outcome, RunChecker, RunOptions, Stage, simulate};
+use crate::run::{FinalState, KafkaChecker, Outcome, RunChecker, RunOptions, RunSetup, simulate};
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 use collector::Collector;
 use keys::Key;
 
-/// The value of [`Find::check`] for a disagreement.
+/// The value of [`Problem::check`] for a disagreement.
 const CHECK: &str = "second-opinion";
 
 /// The check that reports acknowledged records which are not in the log.
@@ -51,7 +51,7 @@ struct Recorded {
 }
 
 /// Runs a plan under both checkers. Returns its outcome and their first disagreement, if there is one.
-pub(super) fn run(plan: &Plan) -> (Outcome, Option<Find>) {
+pub(super) fn run(plan: &Plan) -> (Outcome, Option<Problem>) {
     let (outcome, history) = record(plan);
     let find = disagreement(&history, &outcome.check_results);
     (outcome, find)
@@ -64,13 +64,13 @@ fn record(plan: &Plan) -> (Outcome, Recorded) {
         let (checker, collector) = (KafkaChecker::new(plan), Collector::new(plan));
         Box::new(Recording { checker, collector, history: sender.clone() })
     };
-    let outcome = simulate(plan, &Stage { checker: &checker, ..Stage::kafka() }, RunOptions::default());
+    let outcome = simulate(plan, &RunSetup { checker: &checker, ..RunSetup::kafka() }, RunOptions::default());
     (outcome, receiver.try_recv().expect("every run finishes its checker"))
 }
 
 /// Finds the first error in a history that none of its expected checks has reported.
-fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Find> {
-    let find = |summary| Find { check: CHECK.to_owned(), summary };
+fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Problem> {
+    let find = |summary| Problem { check: CHECK.to_owned(), summary };
     let report = match anomaly::read(history.lines.as_bytes(), true) {
         Ok(history) => anomaly::check_history(&history, CHECK),
         Err(error) => return Some(find(format!("the recorded history is malformed at line {error}"))),
@@ -185,8 +185,8 @@ impl RunChecker for Recording {
         self.collector.observe(event);
     }
 
-    fn follow(&mut self, plan: &Plan) {
-        self.checker.follow(plan);
+    fn update_plan(&mut self, plan: &Plan) {
+        self.checker.update_plan(plan);
     }
 
     fn has_violation(&self) -> bool {
@@ -197,10 +197,10 @@ impl RunChecker for Recording {
         self.checker.blocked()
     }
 
-    fn finish(&mut self, ending: &Ending) -> CheckResults {
+    fn finish(&mut self, ending: &FinalState) -> CheckResults {
         let check_results = self.checker.finish(ending);
         // No check applies to a cluster that has lost its metadata.
-        let lines = match check_results.lost_metadata {
+        let lines = match check_results.metadata_lost_at {
             Some(_) => String::new(),
             None => lines::write(&self.collector, ending),
         };

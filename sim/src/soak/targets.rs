@@ -1,12 +1,12 @@
 //! Generates random targets and conditions.
 
 use scenarios::model::{
-    Compare, Condition, Measure, Micros, NodeState, Operand, PartitionIndex, PartitionRef, Point, Target,
-    Verb,
+    Compare, Condition, FaultAction, Measure, Micros, NodeState, Operand, PartitionIndex, PartitionRef,
+    Point, Target,
 };
 
 use super::script::FaultGenerator;
-use crate::nemesis::{POINTS, TURNING_POINTS};
+use crate::nemesis::{POINTS, TRANSITION_POINTS};
 
 impl FaultGenerator<'_> {
     /// Samples a partition, such as `orders/0`.
@@ -144,10 +144,10 @@ impl FaultGenerator<'_> {
 
     /// Returns the ids of the earlier faults that a `caught` condition may refer to.
     fn ids_for_caught(&self) -> Vec<String> {
-        use Verb::{Clock, Disk, Drop, Fence, Hold, MetadataLag};
+        use FaultAction::{Clock, Disk, Drop, Fence, Hold, MetadataLag};
         let faults = self.faults.iter().filter(|fault| {
             matches!(
-                fault.verb,
+                fault.action,
                 Hold { .. } | Drop { .. } | MetadataLag { .. } | Fence { .. } | Disk(_) | Clock(_)
             )
         });
@@ -156,7 +156,8 @@ impl FaultGenerator<'_> {
 
     /// Samples an injection point, to be matched at its `nth` occurrence on `node`.
     pub fn point(&mut self, node: Option<Target>, nth: u32) -> Point {
-        let name = if self.rng.one_in(2) { self.rng.pick(TURNING_POINTS) } else { self.rng.pick(POINTS).0 };
+        let name =
+            if self.rng.one_in(2) { self.rng.pick(TRANSITION_POINTS) } else { self.rng.pick(POINTS).0 };
         Point { point: name.to_owned(), node, partition: None, nth }
     }
 

@@ -21,7 +21,7 @@ fn every_file_reproduces_its_plan_without_a_warning() {
             assert_eq!(parsed.warnings.to_string(), "", "{text}");
             let plan = trial::plan(kind, seed).unwrap_or_else(|error| panic!("{error}\n{text}"));
             let plan = Plan { source_digest: parsed.source_digest.clone(), ..plan };
-            assert_eq!(Plan::draw(&parsed, Seed(seed)).unwrap(), plan, "{text}");
+            assert_eq!(Plan::build(&parsed, Seed(seed)).unwrap(), plan, "{text}");
         }
     }
 }
@@ -34,7 +34,7 @@ fn every_fault_type_trigger_and_target_is_generated() {
     let faults: String =
         texts.iter().map(|text| text.split("[[phase]]").next().unwrap_or_default()).collect();
     let words: BTreeSet<&str> = faults.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
-    let keys = names::verbs().chain(names::triggers()).map(|(name, _)| name);
+    let keys = names::actions().chain(names::triggers()).map(|(name, _)| name);
     let missed: Vec<&str> = keys.chain(TASKS).chain(TARGETS).filter(|word| !words.contains(word)).collect();
     assert_eq!(missed, Vec::<&str>::new());
 }

@@ -21,16 +21,16 @@ pub struct Trial {
     pub exit_code: u8,
     /// The notable result, if any: a violation, a permitted anomaly that the plan does not accept, or an
     /// inconclusive run.
-    pub find: Option<Find>,
+    pub problem: Option<Problem>,
     /// Each distinct anomaly that a setting or an admin operation permits, with its reason.
     pub permitted: Vec<String>,
     /// The fingerprint of the run: a digest of all its events.
     pub fingerprint: String,
 }
 
-/// A problem found in a run. Two with the same [`Find::cause`] count as the same problem.
+/// A problem found in a run. Two with the same [`Problem::cause`] count as the same problem.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Find {
+pub struct Problem {
     /// The check that detected the problem first, or `panic`, `second-opinion`, `permitted` or
     /// `inconclusive`.
     pub check: String,
@@ -38,17 +38,17 @@ pub struct Find {
     pub summary: String,
 }
 
-impl Find {
+impl Problem {
     /// Returns the problem with this run, or `None` if it passed.
-    pub fn of(outcome: &Outcome) -> Option<Find> {
+    pub fn of(outcome: &Outcome) -> Option<Problem> {
         let reasons = || outcome.conclusion.reasons.join("; ");
         match outcome.conclusion.verdict {
             Verdict::Pass => None,
-            Verdict::Violation => {
-                Some(violated(outcome).unwrap_or_else(|| Find { check: "panic".into(), summary: reasons() }))
-            }
-            Verdict::PermittedLoss => Some(Find { check: "permitted".into(), summary: reasons() }),
-            Verdict::Inconclusive => Some(Find { check: "inconclusive".into(), summary: reasons() }),
+            Verdict::Violation => Some(
+                violated(outcome).unwrap_or_else(|| Problem { check: "panic".into(), summary: reasons() }),
+            ),
+            Verdict::PermittedLoss => Some(Problem { check: "permitted".into(), summary: reasons() }),
+            Verdict::Inconclusive => Some(Problem { check: "inconclusive".into(), summary: reasons() }),
         }
     }
 
@@ -88,17 +88,17 @@ pub(super) fn plan(kind: Kind, seed: u64) -> Result<Plan, TrialError> {
     let text = header + &footer;
     let mut parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), &text).map_err(TrialError::File)?;
     parsed.scenario.faults = faults;
-    Ok(Plan::draw(&parsed, Seed(seed))?)
+    Ok(Plan::build(&parsed, Seed(seed))?)
 }
 
 impl Trial {
     /// Generates the plan for this kind and seed, and runs it.
     pub fn run(kind: Kind, seed: u64) -> Result<Trial, TrialError> {
         let (outcome, disagreement) = second_opinion::run(&plan(kind, seed)?);
-        let (exit_code, find) = (outcome.conclusion.exit_code, Find::of(&outcome));
-        let find = find.clone().filter(Find::is_violation).or(disagreement).or(find);
+        let (exit_code, problem) = (outcome.conclusion.exit_code, Problem::of(&outcome));
+        let problem = problem.clone().filter(Problem::is_violation).or(disagreement).or(problem);
         let permitted = permitted(&outcome, |_| true);
-        Ok(Trial { kind, seed, exit_code, find, permitted, fingerprint: outcome.fingerprint })
+        Ok(Trial { kind, seed, exit_code, problem, permitted, fingerprint: outcome.fingerprint })
     }
 }
 
@@ -112,10 +112,10 @@ pub fn permitted(outcome: &Outcome, is_wanted: impl Fn(CauseKind) -> bool) -> Ve
 }
 
 /// Returns the earliest violation of any check; `None` if there is none, as when the run only had a panic.
-fn violated(outcome: &Outcome) -> Option<Find> {
+fn violated(outcome: &Outcome) -> Option<Problem> {
     let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_violated());
     let first = violated
         .filter_map(|finding| Some((finding.check, finding.violations.first()?)))
         .min_by_key(|(_, first)| first.event);
-    first.map(|(name, first)| Find { check: name.to_owned(), summary: first.summary.clone() })
+    first.map(|(name, first)| Problem { check: name.to_owned(), summary: first.summary.clone() })
 }

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use reports::digest;
 use reports::model::{Seed, Shard, SuiteItem};
 
-use super::{Head, SuiteError, Times, shard};
-use crate::report::{Origin, tool};
+use super::{SuiteError, SuiteHeader, Times, shard};
+use crate::report::{ScenarioSource, tool};
 
 /// One run of a suite: a scenario and a seed.
 #[derive(Debug, Clone)]
 pub struct Run {
     /// The run's scenario and variant.
-    pub origin: Arc<Origin>,
+    pub origin: Arc<ScenarioSource>,
     /// The run's seed.
     pub seed: u64,
     /// The run's key: `<scenario>[@variant]/seed-<N>`.
@@ -27,7 +27,7 @@ pub struct Run {
 #[derive(Debug, Clone)]
 pub struct ShardAssignment {
     /// The header that identifies the suite and the shard.
-    pub head: Head,
+    pub head: SuiteHeader,
     /// The assigned runs, longest first, so that workers finish at about the same time.
     pub runs: Vec<Run>,
 }
@@ -36,7 +36,7 @@ impl ShardAssignment {
     /// Computes the assignment for these scenarios and seeds. `build` is the result of [`build`], and
     /// `options` is a text form of all other options that affect a result.
     pub fn new(
-        scenarios: &[(Arc<Origin>, RangeInclusive<u64>)],
+        scenarios: &[(Arc<ScenarioSource>, RangeInclusive<u64>)],
         (build, options): (&str, &str),
         part: Option<Shard>,
         times: &Times,
@@ -58,12 +58,13 @@ impl ShardAssignment {
         all.sort_by_cached_key(|run| std::cmp::Reverse(times.expected_us(&run.key)));
         if let Some(part) = part {
             let work = all.iter().map(|run| times.expected_us(&run.key));
-            let mut owners = shard::deal(work, part.count).into_iter();
+            let mut owners = shard::assign(work, part.count).into_iter();
             all.retain(|_| owners.next() == Some(part.index));
         }
         let mut keys: Vec<String> = all.iter().map(|run| run.key.clone()).collect();
         keys.sort_unstable();
-        let head = Head { tool: tool(), build: build.to_owned(), inputs, plan_digest, shard: part, keys };
+        let head =
+            SuiteHeader { tool: tool(), build: build.to_owned(), inputs, plan_digest, shard: part, keys };
         ShardAssignment { head, runs: all }
     }
 }

@@ -6,7 +6,7 @@ use reports::model::{ItemKind, Outcome as Word, Report, SuiteItem, SuiteReport};
 use scenarios::Parsed;
 use scenarios::model::SeedQuantifier;
 
-use super::Head;
+use super::SuiteHeader;
 use crate::run::{Outcome, worst_exit_code};
 
 /// Builds the suite's summary of one run. `digest` is the digest of its `report.json`.
@@ -14,7 +14,7 @@ pub fn item(parsed: &Parsed, outcome: &Outcome, report: &Report, digest: String)
     let complaint = || Box::new(reports::render::failure_details(report, line(parsed, report)));
     SuiteItem {
         lacks_expected_finding: outcome.plan.expect.seeds == SeedQuantifier::Some
-            && outcome.conclusion.is_absence,
+            && outcome.conclusion.lacks_expected_finding,
         failure: (report.exit_code != 0).then(complaint),
         ..SuiteItem::of(report, digest)
     }
@@ -27,9 +27,9 @@ fn line(parsed: &Parsed, report: &Report) -> u64 {
     let unfired = report.unfired_faults.iter().find_map(|fault| scenario.fault(&fault.id));
     let variant = scenario.variants.iter().find(|variant| scenario.variant.as_ref() == Some(&variant.name));
     let place = (unfired.filter(|_| report.outcome == Word::Inconclusive).map(|fault| fault.trigger_span))
-        .or_else(|| parsed.place_of("expect"))
+        .or_else(|| parsed.span_of("expect"))
         .or(variant.map(|variant| variant.span))
-        .or_else(|| parsed.place_of("name"));
+        .or_else(|| parsed.span_of("name"));
     place.and_then(|place| place.line_in(&parsed.text)).unwrap_or(1)
 }
 
@@ -37,7 +37,7 @@ fn line(parsed: &Parsed, report: &Report) -> u64 {
 ///
 /// With `seeds = "some"`, a seed that does not show the expected finding is forgiven if another seed of the
 /// same scenario and variant shows it. A shard cannot know that, and leaves it to the merge.
-pub fn report(head: &Head, is_complete: bool, mut items: Vec<SuiteItem>) -> SuiteReport {
+pub fn report(head: &SuiteHeader, is_complete: bool, mut items: Vec<SuiteItem>) -> SuiteReport {
     let shown: BTreeSet<String> =
         items.iter().filter(|item| item.outcome == Word::AsExpected).map(SuiteItem::name).collect();
     let has_others = head.shard.is_some_and(|shard| shard.count > 1);
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn seeds_some_passes_only_if_a_seed_shows_the_finding() {
-        let code = |items: [SuiteItem; 2]| exit_code(&report(&Head::default(), true, items.into()));
+        let code = |items: [SuiteItem; 2]| exit_code(&report(&SuiteHeader::default(), true, items.into()));
         assert_eq!(code([lacks(true), shows("m")]), 0);
         assert_eq!(code([lacks(true), lacks(true)]), 1);
         assert_eq!(code([lacks(false), shows("m")]), 1);
@@ -86,16 +86,16 @@ mod tests {
 
     #[test]
     fn a_forgiven_seed_is_also_forgiven_in_the_rendered_report() {
-        let suite = report(&Head::default(), true, vec![lacks(true), shows("m")]);
+        let suite = report(&SuiteHeader::default(), true, vec![lacks(true), shows("m")]);
         let text = reports::render::suite(&suite, "out", &reports::render::Style::default());
         assert!(text.starts_with("PASS  2 runs") && text.contains("1 run did not show"), "{text}");
     }
 
     #[test]
     fn a_shard_leaves_seeds_some_to_the_merge() {
-        let head = Head { shard: Some(Shard { index: 1, count: 2 }), ..Head::default() };
+        let head = SuiteHeader { shard: Some(Shard { index: 1, count: 2 }), ..SuiteHeader::default() };
         let part = report(&head, true, vec![lacks(true)]);
         assert_eq!(exit_code(&part), 0);
-        assert_eq!(exit_code(&report(&Head::default(), true, part.items)), 1);
+        assert_eq!(exit_code(&report(&SuiteHeader::default(), true, part.items)), 1);
     }
 }

@@ -20,7 +20,7 @@ pub(super) const FILE_NAME: &str = "journal.jsonl";
 
 /// The journal's header, which identifies the suite and the shard.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Head {
+pub struct SuiteHeader {
     /// The name and version of the program.
     pub tool: Tool,
     /// The digest of the program's binary.
@@ -35,7 +35,7 @@ pub struct Head {
     pub keys: Vec<String>,
 }
 
-impl Head {
+impl SuiteHeader {
     /// Returns the directory that holds this shard's journal and `suite.json`.
     pub fn directory(&self, out: &Path) -> PathBuf {
         match self.shard {
@@ -59,7 +59,7 @@ pub struct Entry {
 enum Line {
     /// The tag has the schema version of [`SuiteItem`], so that `merge` rejects an older journal.
     #[serde(rename = "head_v2")]
-    Head(Head),
+    Head(SuiteHeader),
     Run(Box<Entry>),
     End,
 }
@@ -67,7 +67,7 @@ enum Line {
 /// The contents of a journal, up to its last complete line.
 #[derive(Default)]
 pub(super) struct Contents {
-    pub head: Option<Head>,
+    pub head: Option<SuiteHeader>,
     /// The entries by run key, so a repeated run counts once.
     pub entries: BTreeMap<String, Box<Entry>>,
     has_end: bool,
@@ -105,8 +105,8 @@ impl Journal {
     /// # Errors
     ///
     /// Fails if the journal cannot be removed.
-    pub fn retire(out: &Path, shard: Option<Shard>) -> Result<(), WriteError> {
-        let path = Head { shard, ..Head::default() }.directory(out).join(FILE_NAME);
+    pub fn remove_if_complete(out: &Path, shard: Option<Shard>) -> Result<(), WriteError> {
+        let path = SuiteHeader { shard, ..SuiteHeader::default() }.directory(out).join(FILE_NAME);
         match File::open(&path).and_then(|file| Contents::read(&file)) {
             Ok(old) if old.has_end => {
                 std::fs::remove_file(&path).map_err(|source| WriteError::File { path, source })
@@ -121,7 +121,10 @@ impl Journal {
     /// # Errors
     ///
     /// Fails if the journal cannot be written or another process has locked it.
-    pub fn open(out: &Path, head: &Head) -> Result<(Journal, BTreeMap<String, Box<Entry>>), SuiteError> {
+    pub fn open(
+        out: &Path,
+        head: &SuiteHeader,
+    ) -> Result<(Journal, BTreeMap<String, Box<Entry>>), SuiteError> {
         let dir = head.directory(out);
         let path = dir.join(FILE_NAME);
         std::fs::create_dir_all(&dir).map_err(|source| WriteError::Directory { dir, source })?;
@@ -192,7 +195,7 @@ mod tests {
     }
 
     /// Appends entries for these seeds and returns the number of entries that the journal had before.
-    fn go_on(out: &Path, head: &Head, seeds: &[u64]) -> usize {
+    fn resume(out: &Path, head: &SuiteHeader, seeds: &[u64]) -> usize {
         let (journal, entries) = Journal::open(out, head).unwrap();
         seeds.iter().for_each(|seed| journal.add(&entry(*seed)).unwrap());
         entries.len()
@@ -200,30 +203,30 @@ mod tests {
 
     #[test]
     fn a_journal_truncated_at_any_byte_keeps_complete_lines_without_duplicates() {
-        let (out, head) = (tempfile::tempdir().unwrap(), Head::default());
+        let (out, head) = (tempfile::tempdir().unwrap(), SuiteHeader::default());
         let path = out.path().join(FILE_NAME);
-        go_on(out.path(), &head, &[1, 2]);
+        resume(out.path(), &head, &[1, 2]);
         let whole = std::fs::read(&path).unwrap();
         for size in 0..=whole.len() {
             std::fs::write(&path, &whole[..size]).unwrap();
             let lines = whole[..size].iter().filter(|byte| **byte == b'\n').count();
-            assert_eq!(go_on(out.path(), &head, &[1, 2, 3]), lines.saturating_sub(1), "{size} bytes");
-            assert_eq!(go_on(out.path(), &head, &[]), 3, "{size} bytes");
+            assert_eq!(resume(out.path(), &head, &[1, 2, 3]), lines.saturating_sub(1), "{size} bytes");
+            assert_eq!(resume(out.path(), &head, &[]), 3, "{size} bytes");
         }
     }
 
     #[test]
     fn a_different_build_or_a_finished_suite_starts_a_new_journal() {
-        let (out, head) = (tempfile::tempdir().unwrap(), Head::default());
-        go_on(out.path(), &Head { build: "other".to_owned(), ..Head::default() }, &[1]);
-        assert_eq!(go_on(out.path(), &head, &[1]), 0);
+        let (out, head) = (tempfile::tempdir().unwrap(), SuiteHeader::default());
+        resume(out.path(), &SuiteHeader { build: "other".to_owned(), ..SuiteHeader::default() }, &[1]);
+        assert_eq!(resume(out.path(), &head, &[1]), 0);
         Journal::open(out.path(), &head).unwrap().0.end().unwrap();
-        assert_eq!(go_on(out.path(), &head, &[]), 0);
+        assert_eq!(resume(out.path(), &head, &[]), 0);
     }
 
     #[test]
     fn only_one_process_writes_a_journal_at_a_time() {
-        let (out, head) = (tempfile::tempdir().unwrap(), Head::default());
+        let (out, head) = (tempfile::tempdir().unwrap(), SuiteHeader::default());
         let _first = Journal::open(out.path(), &head).unwrap();
         assert!(Journal::open(out.path(), &head).unwrap_err().to_string().contains("another kafkasim"));
     }

@@ -8,27 +8,27 @@ use broker::collections::sort_by;
 use reports::model::Shard;
 use reports::render::counted;
 
-use super::earlier::{bring_report, has_report};
 use super::journal::{self, Contents};
-use super::{Entry, Head, SuiteError, keys_digest, shard};
+use super::previous::{copy_report, has_report};
+use super::{Entry, SuiteError, SuiteHeader, keys_digest, shard};
 
 /// The maximum number of problems, shards or runs that are listed by name. The rest are only counted.
-const NAMED: usize = 10;
+const MAX_LISTED: usize = 10;
 
 /// A complete suite, merged from its shards.
 #[derive(Debug)]
 pub struct Merged {
     /// The header that identifies the suite.
-    pub head: Head,
+    pub head: SuiteHeader,
     /// One entry for each run.
     pub entries: Vec<Entry>,
 }
 
 /// The output of one shard.
-struct Part {
+struct ShardOutput {
     dir: PathBuf,
     shard: Shard,
-    head: Head,
+    head: SuiteHeader,
     entries: BTreeMap<String, Box<Entry>>,
 }
 
@@ -36,28 +36,31 @@ struct Part {
 ///
 /// # Errors
 ///
-/// Returns [`SuiteError::Holes`], before anything is written, unless each run of one suite is present exactly
+/// Returns [`SuiteError::Incomplete`], before anything is written, unless each run of one suite is present exactly
 /// once. Also fails if a file cannot be read or written.
 pub fn merge(dirs: &[PathBuf], out: &Path) -> Result<Merged, SuiteError> {
     let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
     dirs.iter().try_for_each(|dir| find(dir, &mut seen, &mut found))?;
-    let mut parts = found.into_iter().map(Part::read).collect::<Result<Vec<_>, _>>()?;
+    let mut parts = found.into_iter().map(ShardOutput::read).collect::<Result<Vec<_>, _>>()?;
     sort_by(&mut parts, |a, b| (a.shard.index, &a.dir).cmp(&(b.shard.index, &b.dir)));
-    let Some(usual) = most_usual(&parts) else {
-        let dirs = some(dirs.iter().map(|dir| dir.display().to_string())).join(", ");
-        let sentence =
+    let Some(reference) = majority_shard(&parts) else {
+        let dirs = abbreviate(dirs.iter().map(|dir| dir.display().to_string())).join(", ");
+        let message =
             format!("there is no shard below {dirs}: name the --out of `kafkasim suite --shard M/N`");
-        return Err(SuiteError::Holes(vec![sentence]));
+        return Err(SuiteError::Incomplete(vec![message]));
     };
-    refuse(parts.iter().filter_map(|part| part.foreign_to(usual)))?;
-    refuse(uneven(&parts, usual.shard.count).chain(parts.iter().filter_map(Part::unfinished)))?;
-    refuse(cut_differently(&parts, usual).into_iter())?;
-    let head = Head { shard: None, keys: Vec::new(), ..usual.head.clone() };
+    fail_if_any(parts.iter().filter_map(|part| part.mismatch_with(reference)))?;
+    fail_if_any(
+        missing_or_duplicated(&parts, reference.shard.count)
+            .chain(parts.iter().filter_map(ShardOutput::unfinished)),
+    )?;
+    fail_if_any(assignment_conflict(&parts, reference).into_iter())?;
+    let head = SuiteHeader { shard: None, keys: Vec::new(), ..reference.head.clone() };
     let mut entries = Vec::with_capacity(parts.iter().map(|part| part.entries.len()).sum());
     for part in parts {
         let from = part.out();
         if from.canonicalize().ok() != out.canonicalize().ok() {
-            part.entries.values().try_for_each(|entry| bring_report(&entry.item, &from, out))?;
+            part.entries.values().try_for_each(|entry| copy_report(&entry.item, &from, out))?;
         }
         entries.extend(part.entries.into_values().map(|entry| *entry));
     }
@@ -87,8 +90,8 @@ fn find(dir: &Path, seen: &mut BTreeSet<PathBuf>, found: &mut Vec<PathBuf>) -> R
     Ok(())
 }
 
-impl Part {
-    fn read(dir: PathBuf) -> Result<Part, SuiteError> {
+impl ShardOutput {
+    fn read(dir: PathBuf) -> Result<ShardOutput, SuiteError> {
         let path = dir.join(journal::FILE_NAME);
         let contents = File::open(&path).and_then(|file| Contents::read(&file));
         let Contents { head, mut entries, .. } =
@@ -99,11 +102,11 @@ impl Part {
             |key: &String| Path::new(key).components().all(|part| matches!(part, Component::Normal(_)));
         let is_legal = |one: &Shard| (1..=one.count).contains(&one.index) && one.count <= shard::COUNT_MAX;
         let Some(shard) = head.shard.filter(|one| is_legal(one) && head.keys.iter().all(stays_inside)) else {
-            let sentence = format!("{}:1 is not a valid shard header: run that shard again", path.display());
-            return Err(SuiteError::Holes(vec![sentence]));
+            let message = format!("{}:1 is not a valid shard header: run that shard again", path.display());
+            return Err(SuiteError::Incomplete(vec![message]));
         };
         entries.retain(|key, _| head.keys.binary_search(key).is_ok());
-        Ok(Part { dir, shard, head, entries })
+        Ok(ShardOutput { dir, shard, head, entries })
     }
 
     /// Returns the directory that holds the shard's reports.
@@ -112,7 +115,7 @@ impl Part {
     }
 
     /// Returns the reason this shard does not belong to the same suite as `other`, if any.
-    fn foreign_to(&self, other: &Part) -> Option<String> {
+    fn mismatch_with(&self, other: &ShardOutput) -> Option<String> {
         const ONE_BINARY: &str = "build once, and give every shard that binary";
         let (own, its) = (&self.head, &other.head);
         let (what, remedy) = if own.tool != its.tool {
@@ -144,13 +147,13 @@ impl Part {
             self.head.keys.iter().filter(|key| !self.entries.contains_key(*key)).collect();
         if !lacking.is_empty() {
             let (runs, keys) =
-                (counted(lacking.len() as u64, "run"), some(lacking.into_iter().cloned()).join(", "));
+                (counted(lacking.len() as u64, "run"), abbreviate(lacking.into_iter().cloned()).join(", "));
             return Some(format!(
                 "shard {shard} in {dir} lacks {runs} ({keys}): run its command again to resume"
             ));
         }
-        let mut red = self.entries.values().map(|entry| &entry.item).filter(|item| item.exit_code != 0);
-        let key = &red.find(|item| !has_report(item, &self.out()))?.key;
+        let mut failing = self.entries.values().map(|entry| &entry.item).filter(|item| item.exit_code != 0);
+        let key = &failing.find(|item| !has_report(item, &self.out()))?.key;
         Some(format!(
             "shard {shard} in {dir} lacks the report of the failing run {key}: copy all of its --out"
         ))
@@ -158,8 +161,8 @@ impl Part {
 }
 
 /// Returns a shard from the largest group of matching shards, so that errors name the outlier.
-fn most_usual(parts: &[Part]) -> Option<&Part> {
-    let mut alike: BTreeMap<_, Vec<&Part>> = BTreeMap::new();
+fn majority_shard(parts: &[ShardOutput]) -> Option<&ShardOutput> {
+    let mut alike: BTreeMap<_, Vec<&ShardOutput>> = BTreeMap::new();
     for part in parts {
         alike
             .entry((&part.head.tool.version, &part.head.build, &part.head.inputs, part.shard.count))
@@ -170,7 +173,7 @@ fn most_usual(parts: &[Part]) -> Option<&Part> {
 }
 
 /// Returns a message for each shard that is missing or duplicated. `parts` must be sorted.
-fn uneven(parts: &[Part], count: u32) -> impl Iterator<Item = String> {
+fn missing_or_duplicated(parts: &[ShardOutput], count: u32) -> impl Iterator<Item = String> {
     let is_missing = |index: &u32| parts.binary_search_by_key(index, |part| part.shard.index).is_err();
     let missing = (1..=count).filter(is_missing).map(move |index| {
         format!("shard {index}/{count} is missing: run the suite with --shard {index}/{count}, or name its directory")
@@ -183,7 +186,7 @@ fn uneven(parts: &[Part], count: u32) -> impl Iterator<Item = String> {
 }
 
 /// Returns a message if the shards disagree on the assignment of runs to shards.
-fn cut_differently(parts: &[Part], usual: &Part) -> Option<String> {
+fn assignment_conflict(parts: &[ShardOutput], reference: &ShardOutput) -> Option<String> {
     const WHY: &str = "the shards were assigned from different timings; run all of them with the same times.json, or without one";
     let mut owners: BTreeMap<&str, Shard> = BTreeMap::new();
     for part in parts {
@@ -193,18 +196,18 @@ fn cut_differently(parts: &[Part], usual: &Part) -> Option<String> {
             }
         }
     }
-    (keys_digest(owners.into_keys()) != usual.head.plan_digest)
+    (keys_digest(owners.into_keys()) != reference.head.plan_digest)
         .then(|| format!("some runs are in no shard: {WHY}"))
 }
 
-fn refuse(holes: impl Iterator<Item = String>) -> Result<(), SuiteError> {
-    let holes = some(holes);
-    if holes.is_empty() { Ok(()) } else { Err(SuiteError::Holes(holes)) }
+fn fail_if_any(problems: impl Iterator<Item = String>) -> Result<(), SuiteError> {
+    let problems = abbreviate(problems);
+    if problems.is_empty() { Ok(()) } else { Err(SuiteError::Incomplete(problems)) }
 }
 
 /// Returns the first few items, followed by a count of the rest.
-fn some(mut all: impl Iterator<Item = String>) -> Vec<String> {
-    let mut named: Vec<String> = all.by_ref().take(NAMED).collect();
+fn abbreviate(mut all: impl Iterator<Item = String>) -> Vec<String> {
+    let mut named: Vec<String> = all.by_ref().take(MAX_LISTED).collect();
     named.extend(Some(all.count()).filter(|rest| *rest > 0).map(|rest| format!("and {rest} more")));
     named
 }

@@ -17,25 +17,25 @@
 //! | `shard.rs` | parses `3/16` from the command line or a job scheduler; balances work across shards |
 //! | `times.rs` | [`Times`]: how long each scenario took last time |
 //! | `journal.rs` | [`Journal`]: the finished runs; survives `kill -9` |
-//! | `previous.rs` | [`Earlier`]: reusable results of an earlier run of the suite |
+//! | `previous.rs` | [`PreviousResults`]: reusable results of an earlier run of the suite |
 //! | `item.rs` | the summary of each run, and the suite's verdict |
 //! | `merge.rs` | [`merge`](fn@merge): merges shards, or reports what is missing |
 
 mod assignment;
-mod earlier;
 mod item;
 mod journal;
 mod merge;
+mod previous;
 pub mod shard;
 mod times;
 
 use std::path::{Path, PathBuf};
 
 pub use assignment::{Run, ShardAssignment, build, keys_digest};
-pub use earlier::Earlier;
 pub use item::{exit_code, item, report};
-pub use journal::{Entry, Head, Journal};
+pub use journal::{Entry, Journal, SuiteHeader};
 pub use merge::{Merged, merge};
+pub use previous::PreviousResults;
 pub use times::Times;
 
 /// The reason a suite cannot be run or merged.
@@ -56,7 +56,7 @@ pub enum SuiteError {
     Write(#[from] reports::write::WriteError),
     /// The shards do not form one complete suite. Holds a message for each reason.
     #[error("nothing is merged:\n  {}", .0.join("\n  "))]
-    Holes(Vec<String>),
+    Incomplete(Vec<String>),
 }
 
 impl SuiteError {

@@ -46,8 +46,8 @@ pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Sh
     if index != "auto" {
         return shard(index, 0).ok_or(ShardError::Syntax);
     }
-    let told = SCHEDULERS.iter().find_map(|(name, offset)| Some((name, variable(name)?, *offset)));
-    let Some((name, value, offset)) = told else {
+    let from_scheduler = SCHEDULERS.iter().find_map(|(name, offset)| Some((name, variable(name)?, *offset)));
+    let Some((name, value, offset)) = from_scheduler else {
         let names = SCHEDULERS.map(|(name, _)| name).join(", ");
         return Err(ShardError::NoScheduler { names, count });
     };
@@ -61,14 +61,14 @@ pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Sh
 
 /// Assigns each item of `work`, given longest first, to the least loaded shard (1-based). The slowest shard
 /// then takes at most 4/3 of the optimum. Source: Graham 1969, longest processing time first.
-pub(super) fn deal(work: impl Iterator<Item = u64>, count: u32) -> Vec<u32> {
+pub(super) fn assign(work: impl Iterator<Item = u64>, count: u32) -> Vec<u32> {
     let mut loads: BinaryHeap<_> = (1..=count).map(|index| Reverse((0u128, index))).collect();
-    let give = |piece: u64| {
+    let place = |cost: u64| {
         let mut least = loads.peek_mut().expect("there is at least one shard");
-        least.0.0 += u128::from(piece);
+        least.0.0 += u128::from(cost);
         least.0.1
     };
-    work.map(give).collect()
+    work.map(place).collect()
 }
 
 #[cfg(test)]
@@ -77,14 +77,13 @@ mod tests {
 
     #[test]
     fn shards_are_balanced_by_work_not_by_run_count() {
-        assert_eq!(deal([9, 3, 3, 2, 1].into_iter(), 2), [1, 2, 2, 2, 2]);
-        assert_eq!(deal([1; 5].into_iter(), 3), [1, 2, 3, 1, 2]);
+        assert_eq!(assign([9, 3, 3, 2, 1].into_iter(), 2), [1, 2, 2, 2, 2]);
+        assert_eq!(assign([1; 5].into_iter(), 3), [1, 2, 3, 1, 2]);
     }
 
     #[test]
     fn each_scheduler_has_its_own_first_index() {
-        let under =
-            |name: &str, value: &str| parse("auto/4", |asked| (asked == name).then(|| value.to_owned()));
+        let under = |name: &str, value: &str| parse("auto/4", |key| (key == name).then(|| value.to_owned()));
         for (name, value) in
             [("SLURM_ARRAY_TASK_ID", "4"), ("JOB_COMPLETION_INDEX", "3"), ("CI_NODE_INDEX", "4")]
         {

@@ -17,7 +17,7 @@ const FILE_NAME: &str = "times.json";
 pub struct Times {
     known: BTreeMap<String, u64>,
     /// The estimate for a new scenario: the median of the known ones.
-    usual_us: u64,
+    median_us: u64,
 }
 
 impl Times {
@@ -37,8 +37,8 @@ impl Times {
         let bytes = std::fs::read(file).map_err(|error| failed(error.to_string()))?;
         let known: BTreeMap<String, u64> =
             serde_json::from_slice(&bytes).map_err(|error| failed(error.to_string()))?;
-        let usual_us = crate::run::median(known.values().copied().map(Some)).unwrap_or(0);
-        Ok(Times { known, usual_us })
+        let median_us = crate::run::median(known.values().copied().map(Some)).unwrap_or(0);
+        Ok(Times { known, median_us })
     }
 
     /// Reads the scenario durations that the previous suite left in `out`, if any.
@@ -53,7 +53,7 @@ impl Times {
 
     /// Returns the expected duration of the run with this key, in microseconds; never 0.
     pub(super) fn expected_us(&self, key: &str) -> u64 {
-        self.known.get(scenario_of(key)).copied().unwrap_or(self.usual_us).max(1)
+        self.known.get(scenario_of(key)).copied().unwrap_or(self.median_us).max(1)
     }
 
     /// Updates each scenario's mean wall-clock duration from the entries that actually ran, and writes them
@@ -62,7 +62,7 @@ impl Times {
     /// # Errors
     ///
     /// Fails if the file cannot be written.
-    pub fn renew(mut self, entries: &[Entry], out: &Path) -> Result<(), SuiteError> {
+    pub fn update(mut self, entries: &[Entry], out: &Path) -> Result<(), SuiteError> {
         let mut sums: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
         for entry in entries {
             let Some(wall_us) = entry.wall_us else { continue };

@@ -13,7 +13,7 @@ use super::sample::{MEASURES, Sample};
 use super::{SweepError, pareto};
 use crate::check::CHECKS;
 use crate::plan::Plan;
-use crate::report::{Origin, tool};
+use crate::report::{ScenarioSource, tool};
 use crate::seed::Seed;
 
 /// The axis whose values are `[[variant]]` names, for settings that make sense only in combination.
@@ -34,7 +34,7 @@ pub struct Grid {
     /// Every combination of settings that the sweep compares, without measurements.
     cells: Vec<Cell>,
     /// The valid cells in shuffled order, each with its index in `cells`.
-    legal: Vec<(usize, Origin)>,
+    valid: Vec<(usize, ScenarioSource)>,
 }
 
 impl Grid {
@@ -44,7 +44,11 @@ impl Grid {
     /// # Errors
     ///
     /// Fails if the grid is too large, or a value is invalid in every combination.
-    pub fn new(base: &Origin, axes: Vec<Axis>, seeds: RangeInclusive<u64>) -> Result<Grid, SweepError> {
+    pub fn new(
+        base: &ScenarioSource,
+        axes: Vec<Axis>,
+        seeds: RangeInclusive<u64>,
+    ) -> Result<Grid, SweepError> {
         let size = axes.iter().fold(1u128, |size, axis| size.saturating_mul(axis.values.len() as u128));
         let rounds = u128::from(seeds.end() - seeds.start()) + 1;
         if size > CELLS_MAX || size * rounds > RUNS_MAX {
@@ -52,11 +56,11 @@ impl Grid {
                 "{size} cells of {rounds} seeds: a sweep has at most {CELLS_MAX} cells and {RUNS_MAX} runs; name fewer values or seeds"
             )));
         }
-        let (mut cells, mut legal, mut refused) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut cells, mut valid, mut refused) = (Vec::new(), Vec::new(), Vec::new());
         for (place, values) in combinations(&axes).into_iter().enumerate() {
             let mut cell = Cell { number: place as u64 + 1, values, ..Cell::default() };
             match configured(base, &axes, &cell.values, Seed(*seeds.start())) {
-                Ok(origin) => legal.push((place, origin)),
+                Ok(origin) => valid.push((place, origin)),
                 Err(report) => {
                     let first = report.diagnostics.iter().find(|one| one.severity == Severity::Error);
                     (cell.state, cell.reason) = (CellState::Invalid, first.map(|one| one.message.clone()));
@@ -66,46 +70,46 @@ impl Grid {
             cells.push(cell);
         }
         let values_of = |place: usize| cells[place].values.iter().enumerate();
-        let usable: VecSet<_> = legal.iter().flat_map(|(place, _)| values_of(*place)).collect();
+        let usable: VecSet<_> = valid.iter().flat_map(|(place, _)| values_of(*place)).collect();
         let is_mistake =
             |(place, _): &(usize, Report)| values_of(*place).any(|value| !usable.contains(&value));
         if let Some((_, report)) = refused.into_iter().find(is_mistake) {
             return Err(SweepError::Scenario(report));
         }
-        legal.shuffle(&mut Seed(*seeds.start()).stream("sweep/cells"));
-        Ok(Grid { name: base.parsed.scenario.name.clone(), axes, seeds: seeds.collect(), cells, legal })
+        valid.shuffle(&mut Seed(*seeds.start()).stream("sweep/cells"));
+        Ok(Grid { name: base.parsed.scenario.name.clone(), axes, seeds: seeds.collect(), cells, valid })
     }
 
     /// Returns the distinct scenario warnings of all cells. Without them, an ignored setting would look like
     /// one that makes no difference.
     pub fn warnings(&self) -> VecSet<&str> {
-        let all = self.legal.iter().flat_map(|(_, origin)| &origin.parsed.warnings.diagnostics);
+        let all = self.valid.iter().flat_map(|(_, origin)| &origin.parsed.warnings.diagnostics);
         all.map(|warning| warning.message.as_str()).collect()
     }
 
     /// Returns the total number of runs.
     pub fn runs(&self) -> usize {
-        self.legal.len() * self.seeds.len()
+        self.valid.len() * self.seeds.len()
     }
 
     /// Returns the number of the cell (combination of settings), the scenario and the seed of the run with
     /// this 0-based index.
-    pub fn run(&self, index: usize) -> (u64, &Origin, u64) {
-        let (place, origin) = &self.legal[index % self.legal.len()];
-        (self.cells[*place].number, origin, self.seeds[index / self.legal.len()])
+    pub fn run(&self, index: usize) -> (u64, &ScenarioSource, u64) {
+        let (place, origin) = &self.valid[index % self.valid.len()];
+        (self.cells[*place].number, origin, self.seeds[index / self.valid.len()])
     }
 
     /// Builds the report from the samples of the first runs. A seed that not every cell has run contributes
     /// no measurements, unless it is the only seed, but its violations still count.
     pub fn report(mut self, samples: &[Sample]) -> SweepReport {
-        let (width, complete) = (self.legal.len(), samples.len() == self.runs());
+        let (width, complete) = (self.valid.len(), samples.len() == self.runs());
         let rounds = (samples.len() / width).max(1).min(samples.len());
-        for (turn, (place, origin)) in self.legal.iter().enumerate() {
+        for (turn, (place, origin)) in self.valid.iter().enumerate() {
             let own: Vec<&Sample> = samples.iter().skip(turn).step_by(width).collect();
             fill(&mut self.cells[*place], origin, &own, rounds);
         }
         let measures: Vec<model::Measure> = MEASURES.iter().map(|row| row.measure()).collect();
-        pareto::mark(&mut self.cells, &measures);
+        pareto::mark_dominated(&mut self.cells, &measures);
         SweepReport {
             schema: SweepReport::SCHEMA.to_owned(),
             tool: tool(),
@@ -129,7 +133,12 @@ fn combinations(axes: &[Axis]) -> Vec<Vec<String>> {
 }
 
 /// Returns the scenario of one cell.
-fn configured(base: &Origin, axes: &[Axis], values: &[String], seed: Seed) -> Result<Origin, Report> {
+fn configured(
+    base: &ScenarioSource,
+    axes: &[Axis],
+    values: &[String],
+    seed: Seed,
+) -> Result<ScenarioSource, Report> {
     let (file, mut overrides) = (&base.parsed, base.parsed.overrides.clone());
     for (axis, value) in axes.iter().zip(values) {
         match axis.path.as_str() {
@@ -138,23 +147,23 @@ fn configured(base: &Origin, axes: &[Axis], values: &[String], seed: Seed) -> Re
         }
     }
     let mut parsed = file.language.parse_with(&file.file_name, &file.text, &overrides)?;
-    let plan = Plan::draw(&parsed, seed).map_err(|error| {
+    let plan = Plan::build(&parsed, seed).map_err(|error| {
         Report::new(&file.file_name, "", vec![Diagnostic::error("scn::bad_value", error.to_string())])
     })?;
     if CHECKS.iter().any(|check| plan.level(check.name) != Level::Error) {
         parsed = parsed.apply_set("checks", "{}")?;
     }
-    Ok(Origin { parsed, path: base.path.clone(), until: None })
+    Ok(ScenarioSource { parsed, path: base.path.clone(), until: None })
 }
 
 /// Fills in a cell's state from all its samples, and its measurements from the first `rounds` of them.
-fn fill(cell: &mut Cell, origin: &Origin, samples: &[&Sample], rounds: usize) {
+fn fill(cell: &mut Cell, origin: &ScenarioSource, samples: &[&Sample], rounds: usize) {
     // The values are ordered by severity, so comparing them finds the worst sample.
     let Some(worst) = samples.iter().rev().max_by_key(|sample| (sample.state, &sample.values)) else {
         return;
     };
     (cell.state, cell.reason) = (worst.state, worst.reason.clone());
-    cell.command = Some(format!("kafkasim run {}", origin.choice(model::Seed(worst.seed))));
+    cell.command = Some(format!("kafkasim run {}", origin.cli_args(model::Seed(worst.seed))));
     let not_promised: VecSet<&String> = samples.iter().flat_map(|sample| &sample.not_promised).collect();
     cell.at_risk = not_promised.into_iter().cloned().collect();
     for (place, row) in MEASURES.iter().enumerate() {
@@ -171,7 +180,7 @@ mod tests {
     #[test]
     fn stopped_after_any_run_all_cells_have_the_same_seeds_and_no_violation_is_lost() {
         let text = "format = 1\nname = \"a\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";
-        let base = Origin::new(LANGUAGE.parse("a.toml", text).unwrap(), ".".as_ref());
+        let base = ScenarioSource::new(LANGUAGE.parse("a.toml", text).unwrap(), ".".as_ref());
         let axes =
             crate::sweep::axes(&base.parsed.scenario, &[("cluster.brokers".into(), "1,2,3".into())]).unwrap();
         for (done, seeds, cells) in [(0, 0, 0), (2, 1, 2), (3, 1, 3), (5, 1, 3), (6, 2, 3)] {

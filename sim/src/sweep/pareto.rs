@@ -5,33 +5,38 @@ use reports::model::{Cell, CellState, Distribution, Measure, Unit};
 /// Measurements that differ by at most one part in this many count as equal, as do periods of unavailability
 /// that differ by at most a client's `retry.backoff.ms`. Counts of affected records are compared exactly.
 /// Source: ours.
-const SAME_PARTS: u64 = 20;
-const SAME_UNAVAILABLE_US: u64 = 100_000;
+const TOLERANCE_DIVISOR: u64 = 20;
+const UNAVAILABILITY_TOLERANCE_US: u64 = 100_000;
 
 /// Marks each Pareto-dominated configuration of a sweep with an undominated one that beats it. The latter
 /// must be undominated because comparison within a margin can form cycles.
-pub(super) fn mark(cells: &mut [Cell], measures: &[Measure]) {
+pub(super) fn mark_dominated(cells: &mut [Cell], measures: &[Measure]) {
     let measured = || cells.iter().filter(|cell| cell.state == CellState::Measured);
-    let front: Vec<Cell> =
-        measured().filter(|cell| !measured().any(|other| beats(other, cell, measures))).cloned().collect();
+    let front: Vec<Cell> = measured()
+        .filter(|cell| !measured().any(|other| dominates(other, cell, measures)))
+        .cloned()
+        .collect();
     for cell in cells.iter_mut().filter(|cell| cell.state == CellState::Measured) {
-        cell.dominated_by = front.iter().find(|other| beats(other, cell, measures)).map(|other| other.number);
+        cell.dominated_by =
+            front.iter().find(|other| dominates(other, cell, measures)).map(|other| other.number);
     }
 }
 
 /// Returns whether `one` is worse in no measure and significantly better in one. A cell with weaker
 /// guarantees never wins, because the faults may have been too mild to show it.
-fn beats(one: &Cell, other: &Cell, measures: &[Measure]) -> bool {
+fn dominates(one: &Cell, other: &Cell, measures: &[Measure]) -> bool {
     let mut is_better = false;
     for Measure { name, unit, .. } in measures {
         match (one.measurements.get(name), other.measurements.get(name)) {
             (None, Some(_)) => return false,
             (Some(own), Some(its)) if is_ahead(its, own, *unit) => return false,
-            (Some(own), Some(its)) => is_better |= is_ahead(own, its, *unit) && is_no_luck(own, its, *unit),
+            (Some(own), Some(its)) => {
+                is_better |= is_ahead(own, its, *unit) && is_significant(own, its, *unit)
+            }
             (_, None) => {}
         }
     }
-    is_better && one.at_risk.iter().all(|ordeal| other.at_risk.contains(ordeal))
+    is_better && one.at_risk.iter().all(|failure_mode| other.at_risk.contains(failure_mode))
 }
 
 fn is_ahead(one: &Distribution, other: &Distribution, unit: Unit) -> bool {
@@ -40,7 +45,7 @@ fn is_ahead(one: &Distribution, other: &Distribution, unit: Unit) -> bool {
 
 /// Returns whether `one` wins on more seeds than it loses, by two standard deviations of a fair coin (the
 /// sign test). This needs at least four seeds.
-fn is_no_luck(one: &Distribution, other: &Distribution, unit: Unit) -> bool {
+fn is_significant(one: &Distribution, other: &Distribution, unit: Unit) -> bool {
     let wins = |one: &Distribution, other: &Distribution| {
         let pairs = one.by_seed.iter().zip(&other.by_seed).filter_map(|(own, its)| own.zip(*its));
         pairs.filter(|(own, its)| is_better(*own, *its, unit)).count() as u64
@@ -50,10 +55,10 @@ fn is_no_luck(one: &Distribution, other: &Distribution, unit: Unit) -> bool {
 }
 
 fn is_better(one: u64, other: u64, unit: Unit) -> bool {
-    let margin = one.max(other) / SAME_PARTS;
+    let margin = one.max(other) / TOLERANCE_DIVISOR;
     match unit {
         Unit::Records => one < other,
-        Unit::UnavailableUs => one + margin.max(SAME_UNAVAILABLE_US) < other,
+        Unit::UnavailableUs => one + margin.max(UNAVAILABILITY_TOLERANCE_US) < other,
         Unit::LatencyUs | Unit::Count => one + margin < other,
         Unit::PerMinute => other + margin < one,
     }
@@ -74,7 +79,7 @@ mod tests {
 
     fn beaten<const N: usize>(mut cells: [Cell; N]) -> [Option<u64>; N] {
         cells.iter_mut().zip(1..).for_each(|(cell, number)| cell.number = number);
-        mark(&mut cells, &MEASURES.iter().map(|row| row.measure()).collect::<Vec<_>>());
+        mark_dominated(&mut cells, &MEASURES.iter().map(|row| row.measure()).collect::<Vec<_>>());
         cells.map(|cell| cell.dominated_by)
     }
 

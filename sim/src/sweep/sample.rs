@@ -6,8 +6,8 @@ use reports::render::is_about_records;
 use scenarios::model::Expect;
 
 use crate::plan::{HostId, Plan};
-use crate::report::{Origin, report};
-use crate::run::{Outcome, RunOptions, Stage, simulate};
+use crate::report::{ScenarioSource, report};
+use crate::run::{Outcome, RunOptions, RunSetup, simulate};
 use crate::seed::Seed;
 
 /// The measurements from running one seed with one of a sweep's combinations of settings.
@@ -25,15 +25,15 @@ pub struct Sample {
 
 impl Sample {
     /// Runs a scenario with a seed and takes the measurements.
-    pub fn take(origin: &Origin, seed: u64) -> Sample {
-        let mut plan = match Plan::draw(&origin.parsed, Seed(seed)) {
+    pub fn take(origin: &ScenarioSource, seed: u64) -> Sample {
+        let mut plan = match Plan::build(&origin.parsed, Seed(seed)) {
             Ok(plan) => plan,
             Err(error) => return Sample::without_plan(seed, error.to_string()),
         };
         let accept = Anomaly::ALL.iter().map(Anomaly::to_string).collect();
         plan.expect = Expect { accept, accepts_unfired: plan.expect.accepts_unfired, ..Expect::default() };
         plan.named_checks.clear();
-        let outcome = simulate(&plan, &Stage::kafka(), RunOptions::default());
+        let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
         let report = report(&outcome, origin);
         let state = match report.verdict {
             Verdict::Pass | Verdict::PermittedLoss => CellState::Measured,
@@ -195,7 +195,7 @@ pub(super) const MEASURES: &[Row] = &[
         title: "bytes across zones",
         definition: "bytes between different racks (of brokers, and client.rack of readers) for each acknowledged record",
         unit: Unit::Count,
-        value: across_zones,
+        value: cross_zone_bytes,
     },
     Row {
         name: "machines",
@@ -236,9 +236,10 @@ fn internal(report: &Report, _: &Outcome) -> Option<u64> {
 /// write ever succeeded.
 fn writes_unavailable(report: &Report, outcome: &Outcome) -> Option<u64> {
     let producers = &outcome.plan.producers;
-    let is_told = producers.iter().any(|producer| producer.config.get("acks").is_none_or(|acks| acks != "0"));
+    let has_acks =
+        producers.iter().any(|producer| producer.config.get("acks").is_none_or(|acks| acks != "0"));
     let windows = report.availability.values().flat_map(|partition| &partition.windows);
-    (is_told && report.clients.acked > 0)
+    (has_acks && report.clients.acked > 0)
         .then(|| windows.map(|window| window.to_us - window.from_us).max().unwrap_or(0))
 }
 
@@ -257,7 +258,7 @@ fn throughput(report: &Report, outcome: &Outcome) -> Option<u64> {
 
 /// Returns the cross-rack bytes per acknowledged record. Producers and dedicated controllers are left out,
 /// because a scenario cannot give them a rack.
-fn across_zones(report: &Report, outcome: &Outcome) -> Option<u64> {
+fn cross_zone_bytes(report: &Report, outcome: &Outcome) -> Option<u64> {
     let plan = &outcome.plan;
     let consumers = plan.consumers.iter().map(|one| (one.host, &*one.config));
     let readers = consumers.chain(plan.members.iter().map(|one| (one.host, &*one.config)));

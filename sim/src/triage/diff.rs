@@ -6,17 +6,17 @@ use reports::Report;
 use reports::json::Document;
 use reports::model::{Difference, RunDiff, Step};
 
-use super::{booted, substance};
-use crate::report::{Origin, Printer, TraceLevel};
+use super::{clients_start_event, without_labels};
+use crate::report::{ScenarioSource, TraceLevel, TracePrinter};
 use crate::run::Outcome;
 
-/// Compares two runs, each given as its scenario, its current outcome from [`traced`](super::traced), and its
+/// Compares two runs, each given as its scenario, its current outcome from [`run_traced`](super::run_traced), and its
 /// report. If a report does not match the replayed outcome, its events are unavailable and only the results
 /// are compared.
-pub fn diff(runs: [(&Origin, &Outcome, &Report); 2]) -> RunDiff {
+pub fn diff(runs: [(&ScenarioSource, &Outcome, &Report); 2]) -> RunDiff {
     let reports = runs.map(|(_, _, report)| report);
     let is_replayed = runs.iter().all(|(_, outcome, report)| outcome.fingerprint == report.fingerprint.last);
-    let parting = |steps: fn(&Outcome) -> Vec<Step>, is_same: fn(&Step, &Step) -> bool| {
+    let first_difference = |steps: fn(&Outcome) -> Vec<Step>, is_same: fn(&Step, &Step) -> bool| {
         let [one, other] = runs.map(|(_, outcome, _)| steps(outcome));
         let same = one.iter().zip(&other).take_while(|(one, other)| is_same(one, other)).count();
         let first = [one, other].map(|steps| steps.get(same).cloned());
@@ -27,38 +27,40 @@ pub fn diff(runs: [(&Origin, &Outcome, &Report); 2]) -> RunDiff {
         runs: reports.map(Report::key),
         has_same_events: reports[0].fingerprint == reports[1].fingerprint,
         is_replayed,
-        inputs: Difference::between(runs.map(|(origin, _, report)| given(origin, report, is_replayed))),
-        first_event: parting(
+        inputs: Difference::between(runs.map(|(origin, _, report)| inputs(origin, report, is_replayed))),
+        first_event: first_difference(
             |outcome| steps(outcome, TraceLevel::Debug),
             |a, b| (a.t_us, &a.node, &a.description) == (b.t_us, &b.node, &b.description),
         ),
-        first_major_event: parting(turns, |a, b| (&a.node, &a.description) == (&b.node, &b.description)),
+        first_major_event: first_difference(state_changes, |a, b| {
+            (&a.node, &a.description) == (&b.node, &b.description)
+        }),
         results: Difference::between(reports.map(Report::main_results)),
     }
 }
 
 /// Returns every input that determines a run, by path.
-fn given(origin: &Origin, report: &Report, is_replayed: bool) -> Vec<(String, String)> {
+fn inputs(origin: &ScenarioSource, report: &Report, is_replayed: bool) -> Vec<(String, String)> {
     let leaves =
-        substance(&origin.parsed).parts().into_iter().filter(|part| part.is_leaf && part.value != "[]");
-    let mut given: BTreeMap<String, String> = leaves.map(|part| (part.path, part.value)).collect();
-    given.insert("seed".to_owned(), report.seed.to_string());
-    given.insert("version of kafkasim".to_owned(), report.tool.build());
+        without_labels(&origin.parsed).parts().into_iter().filter(|part| part.is_leaf && part.value != "[]");
+    let mut inputs: BTreeMap<String, String> = leaves.map(|part| (part.path, part.value)).collect();
+    inputs.insert("seed".to_owned(), report.seed.to_string());
+    inputs.insert("version of kafkasim".to_owned(), report.tool.build());
     if !is_replayed {
-        given.insert("digest of the file".to_owned(), report.scenario.digest.chars().take(15).collect());
+        inputs.insert("digest of the file".to_owned(), report.scenario.digest.chars().take(15).collect());
     }
-    given.into_iter().collect()
+    inputs.into_iter().collect()
 }
 
 fn steps(outcome: &Outcome, level: TraceLevel) -> Vec<Step> {
-    let mut printer = Printer::new(&outcome.plan, level);
+    let mut printer = TracePrinter::new(&outcome.plan, level);
     outcome.trace.iter().flatten().filter_map(|event| printer.step(event)).collect()
 }
 
 /// Returns the info-level events of nodes after the cluster is up. The offset of a metadata record, and the
 /// node that saw it first, are removed as irrelevant.
-fn turns(outcome: &Outcome) -> Vec<Step> {
-    let begin = booted(outcome);
+fn state_changes(outcome: &Outcome) -> Vec<Step> {
+    let begin = clients_start_event(outcome);
     let plain = |step: Step| match step.description.strip_prefix('@').and_then(|rest| rest.split_once(' ')) {
         Some((_, what)) => Step::new(step.event, step.t_us, "controllers", what),
         None => step,

@@ -22,48 +22,49 @@ use scenarios::Parsed;
 use scenarios::draft::Draft;
 
 pub use diff::diff;
-pub use explain::{Effort, explain};
+pub use explain::{ExplainOptions, explain};
 pub use regression::{RegressionStatus, regression};
 pub use shrink::{Shrinker, Size};
 pub use symptom::Symptom;
 
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
-use crate::run::{Outcome, RunOptions, Stage, simulate};
+use crate::run::{Outcome, RunOptions, RunSetup, simulate};
 use crate::seed::Seed;
-use crate::trace::{Fact, WorldFact};
+use crate::trace::{EventData, WorldEvent};
 
 /// The top-level keys that describe a scenario or its expectations. They affect no event.
 const LABELS: [&str; 9] = ["about", "allow", "expect", "format", "name", "refs", "seed", "sweep", "tags"];
 
 /// Runs a plan and keeps a trace of all events.
-pub fn traced(plan: &Plan) -> Outcome {
-    simulate(plan, &Stage::kafka(), RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() })
+pub fn run_traced(plan: &Plan) -> Outcome {
+    simulate(plan, &RunSetup::kafka(), RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() })
 }
 
 fn run(plan: &Plan) -> Outcome {
-    simulate(plan, &Stage::kafka(), RunOptions::default())
+    simulate(plan, &RunSetup::kafka(), RunOptions::default())
 }
 
-/// Returns the number of the event in a [`traced`] run at which the cluster is up and the clients start; 0 if
+/// Returns the number of the event in a [`run_traced`] run at which the cluster is up and the clients start; 0 if
 /// they never do.
-fn booted(outcome: &Outcome) -> u64 {
-    let facts = outcome.trace.iter().flatten();
-    let mut phases = facts.filter(|event| matches!(event.fact, Fact::World(WorldFact::PhaseStarted { .. })));
+fn clients_start_event(outcome: &Outcome) -> u64 {
+    let events = outcome.trace.iter().flatten();
+    let mut phases =
+        events.filter(|event| matches!(event.data, EventData::World(WorldEvent::PhaseStarted { .. })));
     phases.nth(1).map_or(0, |event| event.event)
 }
 
 /// Returns a scenario without its [`LABELS`].
-fn substance(parsed: &Parsed) -> Draft {
+fn without_labels(parsed: &Parsed) -> Draft {
     let mut draft = Draft::of(parsed);
     LABELS.iter().for_each(|label| draft.remove(label));
     draft
 }
 
-/// Parses an edited [`substance`] and generates its plan. Returns `None` if it is no longer a valid scenario.
+/// Parses an edited [`without_labels`] and generates its plan. Returns `None` if it is no longer a valid scenario.
 fn read(draft: &Draft, seed: Seed) -> Option<(Parsed, Plan)> {
     let parsed = LANGUAGE.parse("draft.toml", &format!("format = 1\nname = \"draft\"\n{draft}")).ok()?;
-    let plan = Plan::draw(&parsed, seed).ok()?;
+    let plan = Plan::build(&parsed, seed).ok()?;
     Some((parsed, plan))
 }
 

@@ -18,7 +18,7 @@ pub fn regression(shrinker: &Shrinker, name: &str) -> String {
     let others = OTHER_SEEDS.filter_map(|seed| read(&case.draft, Seed(seed))).map(|(_, plan)| run(&plan));
     let outcomes: Vec<_> = others.chain([case.outcome.clone()]).collect();
     let (showing, rest): (Vec<_>, Vec<_>) =
-        outcomes.iter().partition(|one| case.symptom.again_in(one).is_some());
+        outcomes.iter().partition(|one| case.symptom.find_in(one).is_some());
     // One cause can violate several checks, but an expectation names only one.
     let violated =
         showing.iter().flat_map(|one| &one.check_results.findings).filter(|finding| finding.is_violated());
@@ -42,14 +42,14 @@ pub fn regression(shrinker: &Shrinker, name: &str) -> String {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RegressionStatus {
     /// The scenario expects no failure, and has none.
-    Holds,
+    Passes,
     /// The scenario reproduces its expected failure on its own seed.
-    Shows,
+    Reproduces,
     /// The scenario no longer reproduces its expected failure on its own seed, but does on this one.
-    Moved(Seed),
+    ReproducesOn(Seed),
     /// None of [`RegressionStatus::SEEDS`] seeds reproduces the expected failure and nothing is violated: the
     /// bug is fixed, or the scenario now misses it.
-    Gone,
+    NotReproduced,
     /// The scenario fails in another way or is inconclusive, for this reason.
     Broken(String),
 }
@@ -65,36 +65,36 @@ impl RegressionStatus {
     ///
     /// Fails if the scenario's values are inconsistent.
     pub fn of(parsed: &Parsed, own: Seed) -> Result<RegressionStatus, PlanError> {
-        let is_guard = !matches!(
+        let expects_no_failure = !matches!(
             parsed.scenario.expect.verdict,
             ExpectedVerdict::Violation | ExpectedVerdict::PermittedLoss
         );
-        let mut doubt = None;
+        let mut problem = None;
         for seed in [own].into_iter().chain((1..=Self::SEEDS).map(Seed).filter(|seed| *seed != own)) {
-            let outcome = run(&Plan::draw(parsed, seed)?);
+            let outcome = run(&Plan::build(parsed, seed)?);
             let why = format!("seed {seed}: {}", outcome.conclusion.reasons.join("; "));
             let is_expected = |one: &Symptom| parsed.scenario.expect.check.as_deref() == Some(one.check);
             match outcome.conclusion.outcome {
-                Word::AsExpected if is_guard => return Ok(RegressionStatus::Holds),
+                Word::AsExpected if expects_no_failure => return Ok(RegressionStatus::Passes),
                 Word::AsExpected if has_another_reason(&parsed.scenario, &outcome) => {
-                    doubt = doubt.or(Some(format!("not for the reason in `about`; {why}")));
+                    problem = problem.or(Some(format!("not for the reason in `about`; {why}")));
                 }
                 Word::AsExpected => {
                     return Ok(if seed == own {
-                        RegressionStatus::Shows
+                        RegressionStatus::Reproduces
                     } else {
-                        RegressionStatus::Moved(seed)
+                        RegressionStatus::ReproducesOn(seed)
                     });
                 }
-                _ if is_guard || outcome.conclusion.verdict == Verdict::Violation => {
+                _ if expects_no_failure || outcome.conclusion.verdict == Verdict::Violation => {
                     return Ok(RegressionStatus::Broken(why));
                 }
-                _ if Symptom::all(&outcome).iter().any(is_expected) => doubt = doubt.or(Some(why)),
+                _ if Symptom::all(&outcome).iter().any(is_expected) => problem = problem.or(Some(why)),
                 // A check that is only a warning here may still detect the cause.
-                _ => doubt = doubt.or_else(|| still_violated(&outcome)),
+                _ => problem = problem.or_else(|| still_violated(&outcome)),
             }
         }
-        Ok(doubt.map_or(RegressionStatus::Gone, RegressionStatus::Broken))
+        Ok(problem.map_or(RegressionStatus::NotReproduced, RegressionStatus::Broken))
     }
 }
 
@@ -110,5 +110,5 @@ fn still_violated(outcome: &Outcome) -> Option<String> {
 /// itself names only the check.
 fn has_another_reason(scenario: &Scenario, outcome: &Outcome) -> bool {
     let has_reason = scenario.about.split(':').next() == scenario.expect.check.as_deref();
-    has_reason && !Symptom::all(outcome).iter().any(|one| one.is_told_by(&scenario.about))
+    has_reason && !Symptom::all(outcome).iter().any(|one| one.is_described_by(&scenario.about))
 }

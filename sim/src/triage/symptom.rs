@@ -14,11 +14,11 @@ use crate::run::Outcome;
 pub struct Symptom {
     /// The id of the check that reported the violation or anomaly.
     pub check: &'static str,
-    pub(super) seen: Seen,
+    pub(super) seen: SymptomKind,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Seen {
+pub(super) enum SymptomKind {
     Violated(Violation),
     Permitted(PermittedLoss),
 }
@@ -32,7 +32,7 @@ impl Symptom {
         let mut all: Vec<Symptom> = deciding.flat_map(Symptom::of_finding).collect();
         sort_by_key(&mut all, |symptom| {
             let anomaly = symptom.anomaly();
-            let is_accepted = matches!(&symptom.seen, Seen::Permitted(loss) if loss.is_accepted(&outcome.plan.expect.accept));
+            let is_accepted = matches!(&symptom.seen, SymptomKind::Permitted(loss) if loss.is_accepted(&outcome.plan.expect.accept));
             (is_accepted, anomaly, !symptom.is_of(CheckKind::History), symptom.event())
         });
         all
@@ -42,44 +42,45 @@ impl Symptom {
     /// expected one, else the most significant.
     pub fn main(scenario: &Scenario, outcome: &Outcome) -> Option<Symptom> {
         let is_expected = |one: &Symptom| scenario.expect.check.as_deref() == Some(one.check);
-        let rank =
-            |one: &Symptom| (one.anomaly().is_some(), !one.is_told_by(&scenario.about), !is_expected(one));
+        let rank = |one: &Symptom| {
+            (one.anomaly().is_some(), !one.is_described_by(&scenario.about), !is_expected(one))
+        };
         Symptom::all(outcome).into_iter().min_by_key(rank)
     }
 
     /// Returns the description with which the `about` of a shrunk file begins.
     pub(super) fn about(&self) -> String {
-        format!("{}: {}.", self.check, self.sentence())
+        format!("{}: {}.", self.check, self.summary())
     }
 
     /// Returns whether this `about` text names the same check and reason.
-    pub(super) fn is_told_by(&self, about: &str) -> bool {
-        gist(about).starts_with(&gist(&self.about()))
+    pub(super) fn is_described_by(&self, about: &str) -> bool {
+        normalize(about).starts_with(&normalize(&self.about()))
     }
 
     /// Returns the remedy that prevents a permitted anomaly.
     pub(super) fn remedy(&self) -> Option<&str> {
         match &self.seen {
-            Seen::Violated(_) => None,
-            Seen::Permitted(loss) => loss.prevented_by.as_deref(),
+            SymptomKind::Violated(_) => None,
+            SymptomKind::Permitted(loss) => loss.prevented_by.as_deref(),
         }
     }
 
     pub(super) fn of_finding(finding: &Finding) -> impl Iterator<Item = Symptom> {
-        let violated = finding.violations.first().cloned().map(Seen::Violated);
-        let permitted = finding.permitted.iter().cloned().map(Seen::Permitted);
+        let violated = finding.violations.first().cloned().map(SymptomKind::Violated);
+        let permitted = finding.permitted.iter().cloned().map(SymptomKind::Permitted);
         violated.into_iter().chain(permitted).map(|seen| Symptom { check: finding.check, seen })
     }
 
     /// Returns the symptom with the same check and reason in another run. Hosts, partitions and counts may
     /// differ.
-    pub fn again_in(&self, outcome: &Outcome) -> Option<Symptom> {
+    pub fn find_in(&self, outcome: &Outcome) -> Option<Symptom> {
         Symptom::all(outcome).into_iter().find(|other| other.reason() == self.reason())
     }
 
     /// Returns whether another run has the same anomaly or violated check, for any reason. Records lost in
     /// another way are still lost.
-    pub(super) fn harms(&self, outcome: &Outcome) -> bool {
+    pub(super) fn has_same_effect_in(&self, outcome: &Outcome) -> bool {
         Symptom::all(outcome).iter().any(|other| match (self.anomaly(), other.anomaly()) {
             (Some(own), Some(others)) => own == others,
             _ => self.check == other.check,
@@ -92,12 +93,12 @@ impl Symptom {
     }
 
     /// Describes the symptom in one sentence.
-    pub fn sentence(&self) -> String {
+    pub fn summary(&self) -> String {
         match &self.seen {
-            Seen::Violated(violation) => violation.summary.clone(),
-            Seen::Permitted(loss) => {
+            SymptomKind::Violated(violation) => violation.summary.clone(),
+            SymptomKind::Permitted(loss) => {
                 let records = reports::render::counted(loss.records, "record");
-                format!("{records} {} in {}: {}", loss.anomaly, loss.place(), loss.reason)
+                format!("{records} {} in {}: {}", loss.anomaly, loss.partition_label(), loss.reason)
             }
         }
     }
@@ -105,24 +106,24 @@ impl Symptom {
     /// Returns the anomaly, if the symptom is a permitted one.
     pub(super) fn anomaly(&self) -> Option<Anomaly> {
         match &self.seen {
-            Seen::Violated(_) => None,
-            Seen::Permitted(loss) => Some(loss.anomaly),
+            SymptomKind::Violated(_) => None,
+            SymptomKind::Permitted(loss) => Some(loss.anomaly),
         }
     }
 
-    pub(super) fn question(&self) -> ExplainQuery<'_> {
+    pub(super) fn explain_query(&self) -> ExplainQuery<'_> {
         match &self.seen {
-            Seen::Violated(violation) => ExplainQuery::of_violation(self.check, violation),
-            Seen::Permitted(loss) => ExplainQuery::of_loss(self.check, loss),
+            SymptomKind::Violated(violation) => ExplainQuery::of_violation(self.check, violation),
+            SymptomKind::Permitted(loss) => ExplainQuery::of_loss(self.check, loss),
         }
     }
 
     pub(super) fn event(&self) -> u64 {
-        self.question().event
+        self.explain_query().event
     }
 
     pub(super) fn at(&self) -> Instant {
-        self.question().at
+        self.explain_query().at
     }
 
     pub(super) fn is_of(&self, kind: CheckKind) -> bool {
@@ -130,30 +131,30 @@ impl Symptom {
     }
 
     fn reason(&self) -> (&str, Option<Anomaly>, Vec<&str>) {
-        (self.check, self.anomaly(), gist(self.question().summary))
+        (self.check, self.anomaly(), normalize(self.explain_query().summary))
     }
 }
 
 /// Normalises a sentence by removing numbers, names that contain a digit, and words that inflect with a
 /// count. Settings keep their values.
-fn gist(sentence: &str) -> Vec<&str> {
+fn normalize(summary: &str) -> Vec<&str> {
     const INFLECTED: [&str; 12] =
         ["is", "are", "was", "were", "has", "have", "its", "their", "copy", "copies", "to", "and"];
     let words =
-        sentence.split([' ', ',', ':', ';']).filter(|word| !word.is_empty() && !INFLECTED.contains(word));
+        summary.split([' ', ',', ':', ';']).filter(|word| !word.is_empty() && !INFLECTED.contains(word));
     let general = words.filter(|word| word.contains('=') || !word.contains(|c: char| c.is_ascii_digit()));
     general.map(|word| word.trim_end_matches(['s', '.'])).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::gist;
+    use super::normalize;
 
     #[test]
     fn a_reason_does_not_depend_on_hosts_or_counts() {
-        let one = gist("1 acknowledged record is not in the log of broker-1: orders/0@100");
-        assert_eq!(one, gist("20 acknowledged records are not in the log of broker-0: t/3@1 to @20"));
-        assert_ne!(one, gist("1 acknowledged record is twice in the log of broker-1: orders/0@100"));
-        assert_ne!(gist("acks=0"), gist("acks=1"));
+        let one = normalize("1 acknowledged record is not in the log of broker-1: orders/0@100");
+        assert_eq!(one, normalize("20 acknowledged records are not in the log of broker-0: t/3@1 to @20"));
+        assert_ne!(one, normalize("1 acknowledged record is twice in the log of broker-1: orders/0@100"));
+        assert_ne!(normalize("acks=0"), normalize("acks=1"));
     }
 }

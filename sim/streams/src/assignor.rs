@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub type TaskId = (u32, u32);
 
 /// An instance's local state by task: the sum of the task's changelog offsets, or [`RUNNING`].
-pub type Progress = BTreeMap<TaskId, i64>;
+pub type TaskOffsetSums = BTreeMap<TaskId, i64>;
 
 /// The sentinel that an instance reports instead of a changelog offset sum for a task that it is running, and
 /// so has no lag for.
@@ -45,35 +45,35 @@ impl Assignor {
     pub fn assign(
         &self,
         tasks: &BTreeMap<TaskId, Option<i64>>,
-        instances: &[Progress],
+        instances: &[TaskOffsetSums],
     ) -> (Vec<InstanceTasks>, bool) {
         let (count, mut moves) = (instances.len(), 0);
-        let mut shares = vec![InstanceTasks::default(); count];
+        let mut assignments = vec![InstanceTasks::default(); count];
         let stateful = tasks.iter().filter_map(|(task, end)| Some((*task, (*end)?)));
-        for ((task, end), home) in stateful.zip((0..count).cycle()) {
+        for ((task, end), target) in stateful.zip((0..count).cycle()) {
             let lag = |n: usize| (end - instances[n].get(&task).unwrap_or(&0)).max(self.acceptable_lag);
             let runs = |n: usize| instances[n].get(&task) == Some(&RUNNING);
-            let rank = |n: &usize| (lag(*n), *n != home, shares[*n].active.len(), !runs(*n));
-            let owner = (0..count).min_by_key(rank).unwrap_or(home);
+            let rank = |n: &usize| (lag(*n), *n != target, assignments[*n].active.len(), !runs(*n));
+            let owner = (0..count).min_by_key(rank).unwrap_or(target);
             let mut standbys: Vec<usize> =
-                (1..count).map(|n| (home + n) % count).take(self.standbys).collect();
-            if owner != home {
+                (1..count).map(|n| (target + n) % count).take(self.standbys).collect();
+            if owner != target {
                 moves += 1;
                 match standbys.iter_mut().find(|n| **n == owner) {
-                    Some(place) => *place = home,
-                    None if moves <= self.warmups => standbys.push(home),
+                    Some(standby) => *standby = target,
+                    None if moves <= self.warmups => standbys.push(target),
                     None => {}
                 }
             }
-            shares[owner].active.insert(task);
-            standbys.into_iter().for_each(|n| _ = shares[n].standby.insert(task));
+            assignments[owner].active.insert(task);
+            standbys.into_iter().for_each(|n| _ = assignments[n].standby.insert(task));
         }
         for (task, _) in tasks.iter().filter(|(_, end)| end.is_none()) {
-            if let Some(least) = shares.iter_mut().min_by_key(|share| share.active.len()) {
+            if let Some(least) = assignments.iter_mut().min_by_key(|assignment| assignment.active.len()) {
                 least.active.insert(*task);
             }
         }
-        (shares, moves > 0)
+        (assignments, moves > 0)
     }
 }
 
@@ -85,12 +85,13 @@ mod tests {
     const TWO: TaskId = (0, 1);
 
     fn assign(standbys: usize, instances: &[&[(TaskId, i64)]]) -> (Vec<InstanceTasks>, bool) {
-        let instances: Vec<Progress> = instances.iter().map(|one| one.iter().copied().collect()).collect();
+        let instances: Vec<TaskOffsetSums> =
+            instances.iter().map(|one| one.iter().copied().collect()).collect();
         let tasks = [(ONE, Some(500)), (TWO, Some(500))].into();
         Assignor { standbys, warmups: 2, acceptable_lag: 100 }.assign(&tasks, &instances)
     }
 
-    fn share(active: &[TaskId], standby: &[TaskId]) -> InstanceTasks {
+    fn assignment(active: &[TaskId], standby: &[TaskId]) -> InstanceTasks {
         InstanceTasks { active: active.iter().copied().collect(), standby: standby.iter().copied().collect() }
     }
 
@@ -99,14 +100,17 @@ mod tests {
         let old = [(ONE, RUNNING), (TWO, RUNNING)];
         assert_eq!(
             assign(0, &[&old, &[(TWO, 399)]]),
-            (vec![share(&[ONE, TWO], &[]), share(&[], &[TWO])], true)
+            (vec![assignment(&[ONE, TWO], &[]), assignment(&[], &[TWO])], true)
         );
-        assert_eq!(assign(0, &[&old, &[(TWO, 400)]]), (vec![share(&[ONE], &[]), share(&[TWO], &[])], false));
+        assert_eq!(
+            assign(0, &[&old, &[(TWO, 400)]]),
+            (vec![assignment(&[ONE], &[]), assignment(&[TWO], &[])], false)
+        );
     }
 
     #[test]
     fn the_task_of_a_lost_instance_goes_to_its_standby() {
-        let (shares, _) = assign(1, &[&[], &[(ONE, 490), (TWO, RUNNING)]]);
-        assert_eq!(shares, [share(&[], &[ONE, TWO]), share(&[ONE, TWO], &[])]);
+        let (assignments, _) = assign(1, &[&[], &[(ONE, 490), (TWO, RUNNING)]]);
+        assert_eq!(assignments, [assignment(&[], &[ONE, TWO]), assignment(&[ONE, TWO], &[])]);
     }
 }

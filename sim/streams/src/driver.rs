@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-use crate::format::Raw;
+use crate::format::RawRecord;
 use crate::task::Task;
 use crate::topology::{TopicId, Topology};
 use crate::value::{Millis, Record};
@@ -25,7 +25,7 @@ impl<'a> Driver<'a> {
     /// Writes a record to a topic and processes it. Returns that record and all records that it caused in any
     /// topic, decoded as a consumer would see them. Returns nothing if the record does not match the topic's
     /// schema.
-    pub fn pipe(&mut self, topic: TopicId, raw: Raw) -> Vec<(TopicId, Record)> {
+    pub fn pipe(&mut self, topic: TopicId, raw: RawRecord) -> Vec<(TopicId, Record)> {
         self.now += 1_000;
         let codec = |topic: TopicId| &self.topology.topics[topic].codec;
         let (mut waiting, mut written) = (VecDeque::from([(topic, raw)]), Vec::new());

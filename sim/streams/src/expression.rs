@@ -38,7 +38,7 @@ impl Expr {
     }
 
     /// Returns whether the row is not null and the expression is true for it.
-    pub fn holds(&self, key: &Key, row: &Value) -> bool {
+    pub fn is_true(&self, key: &Key, row: &Value) -> bool {
         !row.is_null() && self.eval(key, row) == TRUE
     }
 }
@@ -68,12 +68,12 @@ pub fn key_of(columns: &[Expr], key: &Key, row: &Value) -> Value {
 
 /// The type of a function's parameter or result.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Slot {
+pub enum ParamType {
     Is(Type),
     /// Any type, as long as all parameters and results declared this way have the same one. Integers mixed
     /// with doubles are converted to doubles.
     Same,
-    /// Like [`Slot::Same`], but the type must be numeric.
+    /// Like [`ParamType::Same`], but the type must be numeric.
     Number,
     /// Any number of further arguments of the preceding parameter's type.
     More,
@@ -83,8 +83,8 @@ pub enum Slot {
 #[derive(Debug)]
 pub struct Function {
     pub name: &'static str,
-    pub takes: &'static [Slot],
-    pub gives: Slot,
+    pub takes: &'static [ParamType],
+    pub gives: ParamType,
     eval: fn(&[Value]) -> Option<Value>,
 }
 
@@ -94,13 +94,13 @@ impl PartialEq for Function {
     }
 }
 
-use Slot::{More, Number, Same};
+use ParamType::{More, Number, Same};
 const TRUE: Value = Value::Bool(true);
-const ARRAY: Slot = Slot::Is(Type::Array);
-const BOOL: Slot = Slot::Is(Type::Boolean);
-const DOUBLE: Slot = Slot::Is(Type::Double);
-const INT: Slot = Slot::Is(Type::Bigint);
-const TEXT: Slot = Slot::Is(Type::Varchar);
+const ARRAY: ParamType = ParamType::Is(Type::Array);
+const BOOL: ParamType = ParamType::Is(Type::Boolean);
+const DOUBLE: ParamType = ParamType::Is(Type::Double);
+const INT: ParamType = ParamType::Is(Type::Bigint);
+const TEXT: ParamType = ParamType::Is(Type::Varchar);
 
 macro_rules! functions {
     ($($name:literal $takes:tt -> $gives:expr, $eval:expr;)+) => {
@@ -191,8 +191,8 @@ fn binary(
     }
 }
 
-fn compared(values: &[Value], holds: bool) -> Option<Value> {
-    Some(Value::Bool(holds && !values.contains(&Value::Null)))
+fn compared(values: &[Value], is_true: bool) -> Option<Value> {
+    Some(Value::Bool(is_true && !values.contains(&Value::Null)))
 }
 
 fn known(values: &[Value]) -> impl Iterator<Item = Value> {

@@ -39,7 +39,7 @@ pub struct Schema {
 
 /// A serialized record, as stored in Kafka.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Raw {
+pub struct RawRecord {
     pub key: Option<Vec<u8>>,
     pub value: Option<Vec<u8>>,
     pub timestamp: Millis,
@@ -47,7 +47,7 @@ pub struct Raw {
 
 /// The limit from which timestamps (beyond the year 10000) are treated as invalid, so that window arithmetic
 /// cannot overflow. Source: this project's choice.
-pub const END_OF_TIME: Millis = 1 << 48;
+pub const MAX_TIMESTAMP: Millis = 1 << 48;
 
 /// The serialization of one topic's records.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,16 +62,16 @@ pub enum Codec {
 
 impl Codec {
     /// Serializes a record.
-    pub fn encode(&self, record: &Record) -> Raw {
+    pub fn encode(&self, record: &Record) -> RawRecord {
         let Record { key, value, old, timestamp } = record;
-        let there = (!value.is_null()).then_some(value);
+        let non_null = (!value.is_null()).then_some(value);
         let (key, value) = match self {
             Codec::Declared(schema) => {
                 let mut bytes = key_bytes(&key.value);
                 if let (Some(bytes), Some((start, end))) = (&mut bytes, key.window) {
                     bytes.extend(format!("@{start}/{end}").bytes());
                 }
-                (bytes, there.and_then(|row| schema.write(row)))
+                (bytes, non_null.and_then(|row| schema.write(row)))
             }
             Codec::Repartition => (key_bytes(&key.value), Some(pack(&[&key.value, value, old]))),
             Codec::Changelog => {
@@ -79,15 +79,15 @@ impl Codec {
                     Some((start, end)) => pack(&[&key.value, &Value::Int(start), &Value::Int(end)]),
                     None => pack(&[&key.value]),
                 };
-                (Some(key), there.map(|row| pack(&[row])))
+                (Some(key), non_null.map(|row| pack(&[row])))
             }
         };
-        Raw { key, value, timestamp: *timestamp }
+        RawRecord { key, value, timestamp: *timestamp }
     }
 
     /// Deserializes a record. Returns `None` if it is malformed or has no valid timestamp. ksqlDB skips such
     /// records.
-    pub fn decode(&self, raw: &Raw) -> Option<Record> {
+    pub fn decode(&self, raw: &RawRecord) -> Option<Record> {
         let (key, value, timestamp) = (raw.key.as_deref(), raw.value.as_deref(), raw.timestamp);
         match self {
             Codec::Declared(schema) => {
@@ -95,7 +95,7 @@ impl Codec {
                 let row = value.map_or(Some(Value::Null), |value| schema.read(value))?;
                 let column = schema.timestamp.filter(|_| !row.is_null());
                 let timestamp = column.map_or(Some(timestamp), |column| row.field(column).int())?;
-                (0..END_OF_TIME).contains(&timestamp).then(|| Record::new(key, row, timestamp))
+                (0..MAX_TIMESTAMP).contains(&timestamp).then(|| Record::new(key, row, timestamp))
             }
             Codec::Repartition => {
                 let rest = &mut value?;

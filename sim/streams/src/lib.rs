@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  SQL ──sql──▶ Script ──topology──▶ Topology ──task──▶ records of repartition, changelog and sink topics
-//!                  └───────plain───▶ the expected contents of the sink topics
+//!                  └─────reference─▶ the expected contents of the sink topics
 //! ```
 //!
 //! | module | purpose |
@@ -21,7 +21,7 @@
 //! | [`task`] | runs one partition of a sub-topology: aggregations, windows, joins |
 //! | [`driver`] | runs a whole topology without a cluster |
 //! | [`assignor`] | assigns tasks to instances |
-//! | [`plain`] | the checker's reference evaluator, which uses no processors and no stores |
+//! | [`reference`] | the checker's reference evaluator, which uses no processors and no stores |
 //!
 //! # Example
 //!
@@ -44,8 +44,8 @@ pub mod assignor;
 pub mod driver;
 pub mod expression;
 pub mod format;
-pub mod plain;
 pub mod query;
+pub mod reference;
 pub mod sql;
 pub mod store;
 pub mod task;

@@ -12,7 +12,7 @@ use crate::value::{Key, Millis, Record, Value};
 pub struct Script {
     pub relations: Vec<Relation>,
     pub queries: Vec<Query>,
-    pub pulls: Vec<Pull>,
+    pub pulls: Vec<PullQuery>,
 }
 
 /// A stream or a table: a topic with a schema.
@@ -62,7 +62,7 @@ pub struct Join {
     /// The number of fields in each side's rows.
     pub widths: [usize; 2],
     /// The join window. It is set exactly for stream-stream joins.
-    pub within: Option<Within>,
+    pub within: Option<JoinWindow>,
 }
 
 impl Join {
@@ -79,7 +79,7 @@ impl Join {
 /// The window of a stream-stream join (`JoinWindows`): the right record is at most `before` earlier and at
 /// most `after` later than the left one.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Within {
+pub struct JoinWindow {
     pub before: Millis,
     pub after: Millis,
     pub grace: Millis,
@@ -133,7 +133,7 @@ pub enum Windows {
 
 /// A pull query: a `SELECT` without `EMIT`, which reads a table's current contents.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Pull {
+pub struct PullQuery {
     /// The query's source text.
     pub text: String,
     pub from: usize,
@@ -142,13 +142,13 @@ pub struct Pull {
     pub select: Vec<Expr>,
 }
 
-impl Pull {
+impl PullQuery {
     /// Evaluates the query on the table that results from `changes`, and returns the rows in key order.
-    pub fn answer(&self, script: &Script, changes: impl IntoIterator<Item = Record>) -> Vec<Value> {
+    pub fn evaluate(&self, script: &Script, changes: impl IntoIterator<Item = Record>) -> Vec<Value> {
         let schema = &script.relations[self.from].schema;
         let rows = table(changes.into_iter().map(|record| schema.widen(record)));
         let rows =
-            rows.iter().filter(|(key, row)| self.filter.as_ref().is_none_or(|one| one.holds(key, row)));
+            rows.iter().filter(|(key, row)| self.filter.as_ref().is_none_or(|one| one.is_true(key, row)));
         rows.map(|(key, row)| project(&self.select, key, row)).collect()
     }
 }

@@ -8,23 +8,23 @@ use std::hash::{Hash, Hasher};
 use crate::value::{Key, Millis, Record, Value, Window};
 
 /// A row with the timestamp of its last change (KIP-258).
-pub type Stamped = (Value, Millis);
+pub type ValueAndTimestamp = (Value, Millis);
 
 /// One state store of one task.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Store {
-    rows: BTreeMap<Key, Stamped>,
+    rows: BTreeMap<Key, ValueAndTimestamp>,
     /// The largest start and largest end of any window written, from which retention is measured.
     pub(crate) latest: Window,
     /// The cached changes not yet sent to the changelog or the next processor, each with the sequence number
     /// of its last update (`NamedCache`).
     dirty: BTreeMap<Key, (u64, Record)>,
-    turns: u64,
+    last_sequence: u64,
 }
 
 impl Store {
     /// Returns a key's row and timestamp, or null and -1 if there is none.
-    pub fn get(&self, key: &Key) -> Stamped {
+    pub fn get(&self, key: &Key) -> ValueAndTimestamp {
         self.rows.get(key).cloned().unwrap_or((Value::Null, -1))
     }
 
@@ -53,41 +53,42 @@ impl Store {
     }
 
     /// Returns a key's windows whose start is between `from` and `to` inclusive, in order.
-    pub(crate) fn windows(&self, key: &Key, from: Millis, to: Millis) -> Vec<(Window, Stamped)> {
-        let last = key.within((to, Millis::MAX));
-        let rows = self.rows.range(key.within((from, Millis::MIN))..).take_while(|(key, _)| **key <= last);
+    pub(crate) fn windows(&self, key: &Key, from: Millis, to: Millis) -> Vec<(Window, ValueAndTimestamp)> {
+        let last = key.with_window((to, Millis::MAX));
+        let rows =
+            self.rows.range(key.with_window((from, Millis::MIN))..).take_while(|(key, _)| **key <= last);
         rows.filter_map(|(key, row)| Some((key.window?, row.clone()))).collect()
     }
 
     /// Returns the earliest window start that is still within retention.
-    pub(crate) fn kept_from(&self, retention: Millis) -> Millis {
+    pub(crate) fn retention_start(&self, retention: Millis) -> Millis {
         self.latest.0 - retention + 1
     }
 
     /// Caches a change, merging it with any cached change of the same key. Returns the number of cached keys.
-    pub(crate) fn hold(&mut self, change: Record) -> usize {
-        self.turns += 1;
+    pub(crate) fn cache(&mut self, change: Record) -> usize {
+        self.last_sequence += 1;
         match self.dirty.get_mut(&change.key) {
-            Some((turn, held)) => {
-                (*turn, held.value, held.timestamp) = (self.turns, change.value, change.timestamp)
+            Some((sequence, held)) => {
+                (*sequence, held.value, held.timestamp) = (self.last_sequence, change.value, change.timestamp)
             }
-            None => _ = self.dirty.insert(change.key.clone(), (self.turns, change)),
+            None => _ = self.dirty.insert(change.key.clone(), (self.last_sequence, change)),
         }
         self.dirty.len()
     }
 
     /// Flushes the cache and returns its changes, least recently updated first. Omits rows that were inserted
     /// and deleted again.
-    pub(crate) fn release(&mut self) -> Vec<Record> {
+    pub(crate) fn flush_cache(&mut self) -> Vec<Record> {
         let mut changes: Vec<_> = std::mem::take(&mut self.dirty).into_values().collect();
-        changes.sort_by_key(|(turn, _)| *turn);
+        changes.sort_by_key(|(sequence, _)| *sequence);
         let changes = changes.into_iter().map(|(_, change)| change);
         changes.filter(|change| !change.value.is_null() || !change.old.is_null()).collect()
     }
 }
 
 /// Hashes a value with FNV-1a, because the standard library's hash is not guaranteed to be stable.
-pub(crate) fn digest(thing: &impl Hash) -> u64 {
+pub(crate) fn digest(value: &impl Hash) -> u64 {
     struct Fnv(u64);
     impl Hasher for Fnv {
         fn write(&mut self, bytes: &[u8]) {
@@ -100,6 +101,6 @@ pub(crate) fn digest(thing: &impl Hash) -> u64 {
         }
     }
     let mut hasher = Fnv(0xcbf2_9ce4_8422_2325);
-    thing.hash(&mut hasher);
+    value.hash(&mut hasher);
     hasher.finish()
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::expression::Expr;
 use crate::format::Codec;
-use crate::query::{Grouping, Join, Query, Script, Windows, Within};
+use crate::query::{Grouping, Join, JoinWindow, Query, Script, Windows};
 use crate::value::Millis;
 
 /// An index into [`Topology::topics`]. A relation has the same index in its script, and a store is identified
@@ -26,33 +26,69 @@ pub struct Topic {
     /// Whether the application writes to the topic.
     pub is_written: bool,
     /// An earlier topic whose partition count this topic inherits.
-    like: Option<TopicId>,
+    partitioned_like: Option<TopicId>,
 }
 
 /// The operation of one processor. In joins, side 0 is left and side 1 is right.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Step {
+pub(crate) enum Processor {
     Source(TopicId),
     Sink(TopicId),
     Filter(Expr),
     Explode(Expr),
     Project(Vec<Expr>),
-    SelectKey { by: Vec<Expr>, keeps_null: bool },
-    Materialize { store: TopicId, is_cached: bool },
-    Aggregate { store: TopicId, grouping: Grouping },
-    Suppress { store: TopicId, delay: Millis },
-    StreamJoin { join: Join, within: Within, side: usize, stores: [TopicId; 2], unmatched: Option<TopicId> },
-    Lookup { join: Join, table: TopicId },
-    TableJoin { join: Join, side: usize, other: TopicId },
-    Subscribe { by: Expr, is_outer: bool },
-    Subscribed { subscriptions: TopicId, table: TopicId },
-    Publish { subscriptions: TopicId },
-    Resolve { join: Join, table: TopicId },
+    SelectKey {
+        by: Vec<Expr>,
+        keeps_null: bool,
+    },
+    Materialize {
+        store: TopicId,
+        is_cached: bool,
+    },
+    Aggregate {
+        store: TopicId,
+        grouping: Grouping,
+    },
+    Suppress {
+        store: TopicId,
+        delay: Millis,
+    },
+    StreamJoin {
+        join: Join,
+        within: JoinWindow,
+        side: usize,
+        stores: [TopicId; 2],
+        unmatched: Option<TopicId>,
+    },
+    Lookup {
+        join: Join,
+        table: TopicId,
+    },
+    TableJoin {
+        join: Join,
+        side: usize,
+        other: TopicId,
+    },
+    Subscribe {
+        by: Expr,
+        is_outer: bool,
+    },
+    Subscribed {
+        subscriptions: TopicId,
+        table: TopicId,
+    },
+    Publish {
+        subscriptions: TopicId,
+    },
+    Resolve {
+        join: Join,
+        table: TopicId,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Node {
-    pub step: Step,
+    pub step: Processor,
     pub children: Vec<NodeId>,
 }
 
@@ -77,7 +113,7 @@ pub struct Aggregation {
 pub struct Topology {
     pub script: Script,
     pub topics: Vec<Topic>,
-    pub parts: Vec<SubTopology>,
+    pub subtopologies: Vec<SubTopology>,
     /// The aggregation of each query, if it has one.
     pub aggregations: Vec<Option<Aggregation>>,
     /// The processors, with parents before their children.
@@ -95,7 +131,7 @@ impl Topology {
             codec: Codec::Declared(relation.schema.clone()),
             is_compacted: relation.is_table,
             is_written: false,
-            like: None,
+            partitioned_like: None,
         }));
         for (n, query) in script.queries.iter().enumerate() {
             let is_first = !builder.built.topics[query.into].is_written;
@@ -112,8 +148,10 @@ impl Topology {
     }
 
     /// Returns the index of the sub-topology that reads a topic or uses it as a changelog.
-    pub fn part_of(&self, topic: TopicId) -> Option<usize> {
-        self.parts.iter().position(|part| part.sources.contains(&topic) || part.stores.contains(&topic))
+    pub fn subtopology_of(&self, topic: TopicId) -> Option<usize> {
+        self.subtopologies.iter().position(|subtopology| {
+            subtopology.sources.contains(&topic) || subtopology.stores.contains(&topic)
+        })
     }
 
     /// Returns the required partition count of each topic, given the counts of the topics that exist.
@@ -127,20 +165,24 @@ impl Topology {
         let mut counts: Vec<u32> = Vec::new();
         for (id, topic) in self.topics.iter().enumerate() {
             let own = self.script.relations.get(id).and_then(|one| existing(&one.topic).or(one.partitions));
-            let count = own.or(topic.like.map(|like| counts[like]));
+            let count = own.or(topic.partitioned_like.map(|partitioned_like| counts[partitioned_like]));
             counts.push(count.ok_or_else(|| (id, format!("topic {} does not exist", topic.name)))?);
         }
-        for part in &self.parts {
-            let tasks = part.tasks(&counts);
-            part.stores.iter().for_each(|store| counts[*store] = tasks);
+        for subtopology in &self.subtopologies {
+            let tasks = subtopology.tasks(&counts);
+            subtopology.stores.iter().for_each(|store| counts[*store] = tasks);
         }
-        let told = |id: TopicId| format!("{} ({})", self.topics[id].name, counts[id]);
+        let describe = |id: TopicId| format!("{} ({})", self.topics[id].name, counts[id]);
         if let Some(&[left, right]) =
             self.copartitioned.iter().find(|pair| counts[pair[0]] != counts[pair[1]])
         {
             return Err((
                 right,
-                format!("joined topics {} and {} have different partition counts", told(left), told(right)),
+                format!(
+                    "joined topics {} and {} have different partition counts",
+                    describe(left),
+                    describe(right)
+                ),
             ));
         }
         for (id, Topic { name, .. }) in self.topics.iter().enumerate() {
@@ -184,10 +226,10 @@ impl Builder {
             Some(join) => self.join_stream(query.from, join),
         };
         if let Some(filter) = &query.filter {
-            flow = self.then(&flow, Step::Filter(filter.clone()));
+            flow = self.then(&flow, Processor::Filter(filter.clone()));
         }
         if let Some(by) = query.new_key.clone() {
-            flow = self.then(&flow, Step::SelectKey { by, keeps_null: query.grouping.is_none() });
+            flow = self.then(&flow, Processor::SelectKey { by, keeps_null: query.grouping.is_none() });
         }
         let aggregation = query.grouping.as_ref().map(|grouping| {
             if query.new_key.is_some() {
@@ -197,76 +239,76 @@ impl Builder {
         });
         self.built.aggregations.push(aggregation);
         if let Some(array) = &query.explode {
-            flow = self.then(&flow, Step::Explode(array.clone()));
+            flow = self.then(&flow, Processor::Explode(array.clone()));
         }
-        flow = self.then(&flow, Step::Project(query.select.clone()));
-        self.then(&flow, Step::Sink(query.into));
+        flow = self.then(&flow, Processor::Project(query.select.clone()));
+        self.then(&flow, Processor::Sink(query.into));
         let sink = &mut self.built.topics[query.into];
         sink.is_written = true;
-        sink.like = sink.like.or((query.from < query.into).then_some(query.from));
+        sink.partitioned_like = sink.partitioned_like.or((query.from < query.into).then_some(query.from));
     }
 
     fn aggregate(&mut self, flow: &mut Flow, grouping: &Grouping) -> Aggregation {
         let store = self.store(flow, "aggregate");
-        *flow = self.then(flow, Step::Aggregate { store, grouping: grouping.clone() });
+        *flow = self.then(flow, Processor::Aggregate { store, grouping: grouping.clone() });
         if grouping.is_final {
             let gap = if let Some(Windows::Session { gap }) = grouping.windows { gap } else { 0 };
             let store = self.store(flow, "suppress");
-            *flow = self.then(flow, Step::Suppress { store, delay: grouping.grace + gap });
+            *flow = self.then(flow, Processor::Suppress { store, delay: grouping.grace + gap });
         }
         if let Some(having) = &grouping.having {
-            *flow = self.then(flow, Step::Filter(having.clone()));
+            *flow = self.then(flow, Processor::Filter(having.clone()));
         }
         Aggregation { input: flow.topic, store }
     }
 
     fn join_stream(&mut self, from: TopicId, join: &Join) -> Flow {
-        let like = if join.on[1].is_none() { join.with } else { from };
-        let left = self.keyed(from, join, 0, like);
+        let partitioned_like = if join.on[1].is_none() { join.with } else { from };
+        let left = self.keyed(from, join, 0, partitioned_like);
         let Some(within) = join.within else {
             let (right, table) = self.table(join.with, "right");
-            self.unite(&left, &right);
-            return self.then(&left, Step::Lookup { join: join.clone(), table });
+            self.merge_subtopologies(&left, &right);
+            return self.then(&left, Processor::Lookup { join: join.clone(), table });
         };
-        let right = self.keyed(join.with, join, 1, like);
+        let right = self.keyed(join.with, join, 1, partitioned_like);
         let stores = [self.store(&left, "left"), self.store(&right, "right")];
         let waits = join.is_outer.contains(&true) && !within.is_eager;
         let unmatched = waits.then(|| self.store(&left, "unmatched"));
-        let step = |side| Step::StreamJoin { join: join.clone(), within, side, stores, unmatched };
+        let step = |side| Processor::StreamJoin { join: join.clone(), within, side, stores, unmatched };
         self.merge([(&left, step(0)), (&right, step(1))])
     }
 
     /// Builds one side of a join, repartitioned by its join expression if it has one.
-    fn keyed(&mut self, topic: TopicId, join: &Join, side: usize, like: TopicId) -> Flow {
+    fn keyed(&mut self, topic: TopicId, join: &Join, side: usize, partitioned_like: TopicId) -> Flow {
         let flow = self.source(topic);
         let Some(by) = join.on[side].clone() else { return flow };
         let keeps_null = join.is_outer.contains(&true);
-        let flow = self.then(&flow, Step::SelectKey { by: vec![by], keeps_null });
-        self.repartition(&flow, ["left", "right"][side], like)
+        let flow = self.then(&flow, Processor::SelectKey { by: vec![by], keeps_null });
+        self.repartition(&flow, ["left", "right"][side], partitioned_like)
     }
 
     fn join_tables(&mut self, from: TopicId, join: &Join) -> Flow {
         let ((left, lefts), (right, rights)) = (self.table(from, "left"), self.table(join.with, "right"));
         let joined = match join.on[0].clone() {
             None => {
-                let step = |side, other| Step::TableJoin { join: join.clone(), side, other };
+                let step = |side, other| Processor::TableJoin { join: join.clone(), side, other };
                 self.merge([(&left, step(0, rights)), (&right, step(1, lefts))])
             }
             Some(by) => {
-                let asked = self.then(&left, Step::Subscribe { by, is_outer: join.is_outer[0] });
-                let asked = self.repartition(&asked, "subscription", right.topic);
+                let requests = self.then(&left, Processor::Subscribe { by, is_outer: join.is_outer[0] });
+                let requests = self.repartition(&requests, "subscription", right.topic);
                 let subscriptions = self.store(&right, "subscription");
-                let answers = self.merge([
-                    (&asked, Step::Subscribed { subscriptions, table: rights }),
-                    (&right, Step::Publish { subscriptions }),
+                let responses = self.merge([
+                    (&requests, Processor::Subscribed { subscriptions, table: rights }),
+                    (&right, Processor::Publish { subscriptions }),
                 ]);
-                let answers = self.repartition(&answers, "response", left.topic);
-                self.unite(&left, &answers);
-                self.then(&answers, Step::Resolve { join: join.clone(), table: lefts })
+                let responses = self.repartition(&responses, "response", left.topic);
+                self.merge_subtopologies(&left, &responses);
+                self.then(&responses, Processor::Resolve { join: join.clone(), table: lefts })
             }
         };
         let store = self.store(&joined, "join");
-        self.then(&joined, Step::Materialize { store, is_cached: true })
+        self.then(&joined, Processor::Materialize { store, is_cached: true })
     }
 
     /// Materializes a source topic as a table, and returns its flow and store.
@@ -276,62 +318,68 @@ impl Builder {
     fn table(&mut self, topic: TopicId, name: &str) -> (Flow, TopicId) {
         let flow = self.source(topic);
         let store = self.store(&flow, name);
-        (self.then(&flow, Step::Materialize { store, is_cached: false }), store)
+        (self.then(&flow, Processor::Materialize { store, is_cached: false }), store)
     }
 
     fn source(&mut self, topic: TopicId) -> Flow {
-        if let Some(node) = self.built.nodes.iter().position(|node| node.step == Step::Source(topic)) {
+        if let Some(node) = self.built.nodes.iter().position(|node| node.step == Processor::Source(topic)) {
             return Flow { nodes: vec![node], topic };
         }
-        self.built.parts.push(SubTopology { sources: vec![topic], stores: Vec::new() });
-        self.then(&Flow { nodes: Vec::new(), topic }, Step::Source(topic))
+        self.built.subtopologies.push(SubTopology { sources: vec![topic], stores: Vec::new() });
+        self.then(&Flow { nodes: Vec::new(), topic }, Processor::Source(topic))
     }
 
-    fn then(&mut self, flow: &Flow, step: Step) -> Flow {
+    fn then(&mut self, flow: &Flow, step: Processor) -> Flow {
         let node = self.built.nodes.len();
         self.built.nodes.push(Node { step, children: Vec::new() });
         flow.nodes.iter().for_each(|parent| self.built.nodes[*parent].children.push(node));
         Flow { nodes: vec![node], topic: flow.topic }
     }
 
-    fn merge(&mut self, sides: [(&Flow, Step); 2]) -> Flow {
-        self.unite(sides[0].0, sides[1].0);
+    fn merge(&mut self, sides: [(&Flow, Processor); 2]) -> Flow {
+        self.merge_subtopologies(sides[0].0, sides[1].0);
         let [left, right] = sides.map(|(flow, step)| self.then(flow, step));
         Flow { nodes: [left.nodes, right.nodes].concat(), topic: left.topic }
     }
 
     /// Merges the sub-topologies of two flows, so that the same task reads both.
-    fn unite(&mut self, left: &Flow, right: &Flow) {
+    fn merge_subtopologies(&mut self, left: &Flow, right: &Flow) {
         self.built.copartitioned.push([left.topic, right.topic]);
-        let (one, other) = (self.part(left), self.part(right));
+        let (one, other) = (self.subtopology(left), self.subtopology(right));
         if one != other {
-            let gone = self.built.parts.remove(one.max(other));
-            let kept = &mut self.built.parts[one.min(other)];
-            kept.sources.extend(gone.sources);
-            kept.stores.extend(gone.stores);
+            let removed = self.built.subtopologies.remove(one.max(other));
+            let kept = &mut self.built.subtopologies[one.min(other)];
+            kept.sources.extend(removed.sources);
+            kept.stores.extend(removed.stores);
         }
     }
 
-    fn part(&self, flow: &Flow) -> usize {
-        self.built.part_of(flow.topic).expect("every flow begins at a source")
+    fn subtopology(&self, flow: &Flow) -> usize {
+        self.built.subtopology_of(flow.topic).expect("every flow begins at a source")
     }
 
-    fn repartition(&mut self, flow: &Flow, name: &str, like: TopicId) -> Flow {
-        let topic = self.internal(&format!("{name}-repartition"), Codec::Repartition, like);
-        self.then(flow, Step::Sink(topic));
+    fn repartition(&mut self, flow: &Flow, name: &str, partitioned_like: TopicId) -> Flow {
+        let topic = self.internal(&format!("{name}-repartition"), Codec::Repartition, partitioned_like);
+        self.then(flow, Processor::Sink(topic));
         self.source(topic)
     }
 
     fn store(&mut self, flow: &Flow, name: &str) -> TopicId {
         let store = self.internal(&format!("{name}-changelog"), Codec::Changelog, flow.topic);
-        let part = self.part(flow);
-        self.built.parts[part].stores.push(store);
+        let subtopology = self.subtopology(flow);
+        self.built.subtopologies[subtopology].stores.push(store);
         store
     }
 
-    fn internal(&mut self, name: &str, codec: Codec, like: TopicId) -> TopicId {
+    fn internal(&mut self, name: &str, codec: Codec, partitioned_like: TopicId) -> TopicId {
         let (name, is_compacted) = (format!("{}-{name}", self.prefix).into(), codec == Codec::Changelog);
-        self.built.topics.push(Topic { name, codec, is_compacted, is_written: true, like: Some(like) });
+        self.built.topics.push(Topic {
+            name,
+            codec,
+            is_compacted,
+            is_written: true,
+            partitioned_like: Some(partitioned_like),
+        });
         self.built.topics.len() - 1
     }
 }

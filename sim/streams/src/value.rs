@@ -147,7 +147,7 @@ pub struct Key {
 
 impl Key {
     /// Returns the same key with the given window.
-    pub fn within(&self, window: Window) -> Key {
+    pub fn with_window(&self, window: Window) -> Key {
         Key { value: self.value.clone(), window: Some(window) }
     }
 }

@@ -4,15 +4,15 @@
 use reports::model::Verdict;
 use sim::language::LANGUAGE;
 use sim::plan::Plan;
-use sim::run::{Outcome, RunOptions, Stage, simulate};
+use sim::run::{Outcome, RunOptions, RunSetup, simulate};
 use sim::seed::Seed;
 
 const SECOND: u64 = 1_000_000;
 
 fn run(text: &str, seed: u64) -> Outcome {
     let parsed = LANGUAGE.parse("test.toml", &format!("format = 1\nname = \"test\"\n{text}"));
-    let plan = Plan::draw(&parsed.unwrap_or_else(|report| panic!("{report}")), Seed(seed)).unwrap();
-    simulate(&plan, &Stage::kafka(), RunOptions::default())
+    let plan = Plan::build(&parsed.unwrap_or_else(|report| panic!("{report}")), Seed(seed)).unwrap();
+    simulate(&plan, &RunSetup::kafka(), RunOptions::default())
 }
 
 /// Runs a failover in which broker 0 is the leader and the fault fires after five seconds.
@@ -75,7 +75,7 @@ fn librdkafka_accepts_records_in_an_outage_where_java_blocks() {
             fault = [{{ at = "5s", for = "20s", crash = "broker(0)" }}]
             phase = [{{ name = "run", for = "40s" }}]"#
         );
-        run(&text, 1).tally.acked
+        run(&text, 1).stats.acked
     };
     assert!(acked("librdkafka") >= 395);
     assert!(acked("java") < 250);
@@ -98,7 +98,7 @@ fn a_transaction_timeout_is_fatal_for_librdkafka() {
         );
         let outcome = run(&text, 1);
         let is_fatal = |(_, _, reason): &&(_, _, String)| reason.contains("_FENCED");
-        assert_eq!(outcome.tally.halts.iter().filter(is_fatal).count(), deaths, "{client}");
+        assert_eq!(outcome.stats.halts.iter().filter(is_fatal).count(), deaths, "{client}");
         assert_ne!(outcome.conclusion.verdict, Verdict::Violation, "{client}");
     }
 }

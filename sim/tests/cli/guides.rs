@@ -7,11 +7,11 @@ use clap::Parser;
 use tempfile::TempDir;
 
 use super::suite::{ends, failing};
-use super::support::{Ended, TINY, directory, read, root};
+use super::support::{CommandOutput, TINY, directory, read, root};
 
 /// Runs the commands of a page in an empty directory. Each must exit with 0, unless its line ends with
 /// `# exit code N`.
-pub fn follow(page: &str) -> (TempDir, Vec<Ended>) {
+pub fn follow(page: &str) -> (TempDir, Vec<CommandOutput>) {
     let dir = directory(&[]);
     let run = |line: &str| {
         let (line, code) = line.split_once("# exit code ").unwrap_or((line, "0"));
@@ -23,7 +23,7 @@ pub fn follow(page: &str) -> (TempDir, Vec<Ended>) {
 }
 
 /// Runs a script with kafkasim and the files of `docs/guides/ci/` on its path.
-fn bash(dir: &Path, script: &str) -> Ended {
+fn bash(dir: &Path, script: &str) -> CommandOutput {
     let binary = Path::new(env!("CARGO_BIN_EXE_kafkasim")).parent().unwrap();
     let path = format!(
         "{}:{}/docs/guides/ci:{}",

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use super::support::{Ended, TINY, directory, kafkasim, read, root};
+use super::support::{CommandOutput, TINY, directory, kafkasim, read, root};
 
 /// The pages whose commands run here. The other guides have tests of their own.
 const PAGES: [&str; 9] = [
@@ -44,7 +44,7 @@ impl Shell {
         command
     }
 
-    fn run(&self, line: &str) -> Ended {
+    fn run(&self, line: &str) -> CommandOutput {
         self.command(line).output().unwrap().into()
     }
 

@@ -6,9 +6,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use crate::serve::client::{SHORT_SESSIONS, Served, name};
-use crate::support::{Ended, TINY, command, directory, kafkasim, read, root};
+use crate::support::{CommandOutput, TINY, command, directory, kafkasim, read, root};
 
-fn run_line(dir: &Path, line: &str) -> Ended {
+fn run_line(dir: &Path, line: &str) -> CommandOutput {
     kafkasim(dir, &Vec::from_iter(line.split(' ')))
 }
 
@@ -33,7 +33,7 @@ fn the_commands_of_the_real_clusters_guide_work() {
     let page = read(&root(), "docs/guides/real-clusters.md").replace("localhost:9092", &address);
     for example in page.split("$ kafkasim ").skip(1) {
         let (line, shown) = example.split("```").next().unwrap().split_once('\n').unwrap();
-        let ended: Ended =
+        let ended: CommandOutput =
             command(dir, &Vec::from_iter(line.split(' '))).env("PATH", &path).output().unwrap().into();
         if line.contains("--on-fault") {
             // The fake `docker` kills no broker, which `drive` must detect.
@@ -84,7 +84,7 @@ fn every_variant_of_init_gives_a_verdict_for_any_layout() {
         let questions = Vec::from_iter(ended.out.lines().filter_map(|line| line.strip_prefix("  kafkasim ")));
         assert_eq!(questions.len(), 5);
         for question in questions {
-            let Ended { out, err, .. } = run_line(dir.path(), question);
+            let CommandOutput { out, err, .. } = run_line(dir.path(), question);
             assert!(
                 out.starts_with("PASS") || out.starts_with("PERMITTED"),
                 "{files}: {question}\n{out}{err}"
@@ -142,7 +142,8 @@ fn drive_detects_lost_records() {
     let dir = directory(&[("losing.toml", losing), ("load.toml", load)]);
     let (_served, address) =
         cluster(&[&[dir.path().join("losing.toml").to_str().unwrap()], &SHORT_SESSIONS[..]].concat());
-    let Ended { code, out, err } = run_line(dir.path(), &format!("drive load.toml --bootstrap {address}"));
+    let CommandOutput { code, out, err } =
+        run_line(dir.path(), &format!("drive load.toml --bootstrap {address}"));
     assert!(
         code == Some(1)
             && out.contains("inconsistent-offsets (permitted)")
@@ -201,7 +202,7 @@ fn invalid_input_is_reported_with_a_remedy_and_writes_nothing() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let stranger = listener.local_addr().unwrap().to_string();
     std::thread::spawn(move || listener.incoming().for_each(drop));
-    for (line, code, said) in [
+    for (line, code, message) in [
         ("check cut.edn", 65, "cut.edn:2: the history is cut off"),
         ("check absent", 74, "failed to read absent"),
         ("check cut.edn --tolerate unsen", 64, "unseen"),
@@ -216,7 +217,7 @@ fn invalid_input_is_reported_with_a_remedy_and_writes_nothing() {
         ("drive inside.toml --bootstrap STRANGER", 65, "fault stop: clients see only"),
     ] {
         let ended = run_line(dir.path(), &line.replace("STRANGER", &stranger));
-        assert!(ended.code == Some(code) && ended.err.contains(said), "{line}: {ended:?}");
+        assert!(ended.code == Some(code) && ended.err.contains(message), "{line}: {ended:?}");
     }
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), files.len());
 }

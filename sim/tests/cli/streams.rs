@@ -119,7 +119,7 @@ fn late_skipped_or_uncheckable_records_neither_pass_nor_fail() {
         ),
     ] {
         let ended = kafkasim(directory(&[("s.toml", &text)]).path(), &["run", "s.toml"]);
-        let said = ended.out.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(said.starts_with(word) && said.contains(why), "{ended:?}");
+        let output = ended.out.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(output.starts_with(word) && output.contains(why), "{ended:?}");
     }
 }

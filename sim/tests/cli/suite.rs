@@ -6,11 +6,11 @@ use std::process::Stdio;
 
 use reports::{SuiteReport, json};
 
-use super::support::{Ended, TINY, command, directory, kafkasim, read};
+use super::support::{CommandOutput, TINY, command, directory, kafkasim, read};
 
 /// Runs a command line and asserts its exit code.
 #[track_caller]
-pub fn ends(dir: &Path, line: &str, code: i32) -> Ended {
+pub fn ends(dir: &Path, line: &str, code: i32) -> CommandOutput {
     let ended = kafkasim(dir, &line.split_whitespace().collect::<Vec<_>>());
     assert_eq!(ended.code, Some(code), "{line}: {ended:?}");
     ended
@@ -179,7 +179,7 @@ fn ci_outputs_have_the_location_and_replay_command_of_each_failure() {
     ]);
     let dir = dir.path();
     let mut suite = command(dir, &["suite", "s", "--junit", "junit.xml", "--github"]);
-    let ended: Ended = suite.env("GITHUB_STEP_SUMMARY", "step.md").output().unwrap().into();
+    let ended: CommandOutput = suite.env("GITHUB_STEP_SUMMARY", "step.md").output().unwrap().into();
     let line = |text: &str, start: &str| text.lines().position(|line| line.starts_with(start)).unwrap() + 1;
     for (name, line) in [("failing", line(&failing(), "[expect]")), ("idle", line(&idle, "when"))] {
         assert!(ended.out.contains(&format!("\n::error file=s/{name}.toml,line={line},")), "{ended:?}");

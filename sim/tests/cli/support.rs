@@ -35,16 +35,16 @@ for   = "1s"
 
 /// The exit code and the output of a command.
 #[derive(Debug)]
-pub struct Ended {
+pub struct CommandOutput {
     pub code: Option<i32>,
     pub out: String,
     pub err: String,
 }
 
-impl From<Output> for Ended {
-    fn from(output: Output) -> Ended {
+impl From<Output> for CommandOutput {
+    fn from(output: Output) -> CommandOutput {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("the binary prints UTF-8");
-        Ended { code: output.status.code(), out: text(&output.stdout), err: text(&output.stderr) }
+        CommandOutput { code: output.status.code(), out: text(&output.stdout), err: text(&output.stderr) }
     }
 }
 
@@ -64,7 +64,7 @@ pub fn command(directory: &Path, arguments: &[&str]) -> Command {
 }
 
 /// Runs the binary and waits for it to exit.
-pub fn kafkasim(directory: &Path, arguments: &[&str]) -> Ended {
+pub fn kafkasim(directory: &Path, arguments: &[&str]) -> CommandOutput {
     command(directory, arguments).output().expect("the binary starts").into()
 }
 

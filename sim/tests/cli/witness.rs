@@ -7,11 +7,11 @@ use std::sync::OnceLock;
 use reports::model::Witness;
 use reports::{Report, json};
 
-use super::support::{Ended, directory, kafkasim, read, root};
+use super::support::{CommandOutput, directory, kafkasim, read, root};
 
 const R01: &str = "scenarios/museum/R01-truncate-to-high-watermark.toml";
 
-fn run(arguments: &[&str]) -> (Ended, String) {
+fn run(arguments: &[&str]) -> (CommandOutput, String) {
     let dir = directory(&[]);
     let out = dir.path().display().to_string();
     let ended = kafkasim(&root(), &[arguments, &["--out", &out]].concat());
@@ -20,8 +20,8 @@ fn run(arguments: &[&str]) -> (Ended, String) {
     (ended, report)
 }
 
-fn r01() -> &'static (Ended, String) {
-    static R01_RUN: OnceLock<(Ended, String)> = OnceLock::new();
+fn r01() -> &'static (CommandOutput, String) {
+    static R01_RUN: OnceLock<(CommandOutput, String)> = OnceLock::new();
     R01_RUN.get_or_init(|| run(&["run", R01, "--seed", "1"]))
 }
 

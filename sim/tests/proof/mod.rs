@@ -6,15 +6,15 @@ use std::sync::atomic::AtomicBool;
 use scenarios::{Overrides, Parsed};
 use sim::language::LANGUAGE;
 use sim::plan::Plan;
-use sim::report::Origin;
+use sim::report::ScenarioSource;
 use sim::run::suite::{self, SuiteOptions};
-use sim::run::{Outcome, RunOptions, Stage};
+use sim::run::{Outcome, RunOptions, RunSetup};
 use sim::seed::Seed;
 
 /// A scenario file with its overrides, and its plan for one seed.
 pub struct PlannedRun {
     pub plan: Plan,
-    pub origin: Origin,
+    pub origin: ScenarioSource,
 }
 
 /// Returns the workspace root, from which the README's commands are run.
@@ -31,8 +31,8 @@ pub fn scenario(file: &str, overrides: &Overrides) -> Parsed {
 /// Returns one plan per seed.
 pub fn planned_runs(parsed: &Parsed, seeds: impl IntoIterator<Item = u64>) -> Vec<PlannedRun> {
     let planned = |seed| PlannedRun {
-        plan: Plan::draw(parsed, Seed(seed)).unwrap_or_else(|error| panic!("seed {seed}: {error}")),
-        origin: Origin::new(parsed.clone(), &root()),
+        plan: Plan::build(parsed, Seed(seed)).unwrap_or_else(|error| panic!("seed {seed}: {error}")),
+        origin: ScenarioSource::new(parsed.clone(), &root()),
     };
     seeds.into_iter().map(planned).collect()
 }
@@ -48,6 +48,6 @@ pub fn run_all<T: Send>(
     let never = AtomicBool::new(false);
     let options = SuiteOptions { workers, run, interrupted: &never };
     let keep = |index: usize, outcome: Outcome| keep(&planned_runs[index], &outcome);
-    let results = suite::run(&plans, &Stage::kafka(), &options, keep);
+    let results = suite::run(&plans, &RunSetup::kafka(), &options, keep);
     results.into_iter().map(|result| result.expect("the runs are not interrupted")).collect()
 }

@@ -88,7 +88,7 @@ fn a_moved_deadline_fires_once() {
                 _ => {}
             })],
         ),
-        Recorder::default().at(MS, |control| control.tell(HostId(0), Input::ShutdownRequested)),
+        Recorder::default().at(MS, |control| control.deliver(HostId(0), Input::ShutdownRequested)),
     );
     assert_eq!(recorder.times(0, "TimerDue"), [2 * S]);
 }
@@ -186,7 +186,7 @@ fn inputs_of_a_dead_incarnation_are_dropped() {
         }
     });
     let recorder = Recorder::default().at(MS, |control| {
-        control.tell(HostId(0), Input::ShutdownRequested);
+        control.deliver(HostId(0), Input::ShutdownRequested);
         assert!(control.crash(HostId(0), CrashMode::Process) && !control.crash(HostId(0), CrashMode::Power));
         assert!(control.start(HostId(0)));
     });
@@ -252,8 +252,8 @@ fn an_observer_can_inject_a_fault_right_after_a_step_with_frames_in_flight() {
         fn input(&mut self, at: Instant, host: HostId, input: &Input) {
             self.0.input(at, host, input);
         }
-        fn fact(&mut self, at: Instant, host: Option<HostId>, fact: sim::trace::Fact) {
-            self.0.fact(at, host, fact);
+        fn event(&mut self, at: Instant, host: Option<HostId>, data: sim::trace::EventData) {
+            self.0.event(at, host, data);
         }
         fn after_step(&mut self, control: &mut dyn sim::world::Control) {
             let hit =

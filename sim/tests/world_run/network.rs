@@ -3,12 +3,12 @@
 use broker::io::{ConnectionId, Effect, Input};
 use sim::plan::HostId;
 use sim::trace::CrashMode;
-use sim::world::{Cut, Intercept, InterceptAction, LatencyDist, TrafficClass};
+use sim::world::{Intercept, InterceptAction, LatencyDist, NetworkPartition, TrafficClass};
 
 use crate::support::*;
 
-fn one_way(from: u32, to: u32) -> Cut {
-    Cut { from: vec![HostId(from)], to: vec![HostId(to)], classes: Vec::new() }
+fn one_way(from: u32, to: u32) -> NetworkPartition {
+    NetworkPartition { from: vec![HostId(from)], to: vec![HostId(to)], classes: Vec::new() }
 }
 
 /// Returns a host that connects to `peer` on `port` at boot and does nothing else.
@@ -63,7 +63,7 @@ fn a_refused_connection_takes_a_round_trip_and_a_timeout_ten_seconds() {
     assert!(
         near(
             &silent(|control| {
-                control.cut(one_way(0, 1));
+                control.partition(one_way(0, 1));
             }),
             11 * S
         ),
@@ -88,18 +88,18 @@ fn a_one_way_partition_blocks_one_direction_and_class_and_healing_delivers_late(
     let cut_to = |classes: Vec<TrafficClass>| {
         let recorder = Recorder::default()
             .at(100 * MS, move |control| {
-                let id = control.cut(Cut { classes: classes.clone(), ..one_way(0, 1) });
+                let id = control.partition(NetworkPartition { classes: classes.clone(), ..one_way(0, 1) });
                 assert_eq!(id.0, 1);
             })
-            .at(5 * S, |control| assert!(control.heal(sim::world::CutId(1))));
+            .at(5 * S, |control| assert!(control.heal(sim::world::EffectId(1))));
         run(world(1, vec![echo(0), sender(1, "h0", 10 * MS, 100)]), recorder).0
     };
     let recorder = cut_to(vec![]);
     assert!(recorder.times(0, "frame").iter().all(|at| *at < 1_100 * MS), "requests go on arriving");
     assert_eq!(recorder.frames(1), (0..100).collect::<Vec<_>>(), "nothing is lost");
-    let answers = recorder.times(1, "frame");
-    assert!(answers.iter().all(|at| *at < 100 * MS || (5 * S..12 * S).contains(at)), "{answers:?}");
-    assert!(answers.iter().filter(|at| **at >= 5 * S).count() > 80);
+    let responses = recorder.times(1, "frame");
+    assert!(responses.iter().all(|at| *at < 100 * MS || (5 * S..12 * S).contains(at)), "{responses:?}");
+    assert!(responses.iter().filter(|at| **at >= 5 * S).count() > 80);
 
     let recorder = cut_to(vec![TrafficClass::Replication]);
     assert!(
@@ -111,7 +111,7 @@ fn a_one_way_partition_blocks_one_direction_and_class_and_healing_delivers_late(
 #[test]
 fn frames_in_flight_at_a_partition_are_held() {
     let recorder = Recorder::default().at(3_500, |control| {
-        control.cut(one_way(1, 0));
+        control.partition(one_way(1, 0));
     });
     let (recorder, _) = run(world(1, vec![echo(0), sender(1, "h0", S, 1)]), recorder);
     // Opened at 2 ms, sent at once, in flight until 3 ms: the frame is through, but at latency 4 ms it would not be.
@@ -120,9 +120,9 @@ fn frames_in_flight_at_a_partition_are_held() {
     spec.net.latency = LatencyDist::Constant(4 * MS);
     let recorder = Recorder::default()
         .at(9 * MS, |control| {
-            control.cut(one_way(1, 0));
+            control.partition(one_way(1, 0));
         })
-        .at(S, |control| assert!(control.heal(sim::world::CutId(1))));
+        .at(S, |control| assert!(control.heal(sim::world::EffectId(1))));
     let (recorder, _) = run(spec, recorder);
     assert!(recorder.times(0, "frame")[0] > S);
 }
@@ -130,7 +130,7 @@ fn frames_in_flight_at_a_partition_are_held() {
 #[test]
 fn a_connection_that_delivers_nothing_for_a_minute_times_out() {
     let recorder = Recorder::default().at(50 * MS, |control| {
-        control.cut(one_way(1, 0));
+        control.partition(one_way(1, 0));
     });
     let (recorder, _) = run(world(1, vec![echo(0), sender(1, "h0", 10 * MS, 50)]), recorder);
     let closed = recorder.times(1, "ConnectionClosed");
@@ -161,10 +161,10 @@ fn a_dead_process_resets_and_a_dead_machine_is_silent_until_it_is_back() {
 fn a_reset_does_not_cross_a_partition() {
     let recorder = Recorder::default()
         .at(50 * MS, |control| {
-            control.cut(one_way(0, 1));
+            control.partition(one_way(0, 1));
             assert!(control.crash(HostId(0), CrashMode::Process));
         })
-        .at(10 * S, |control| assert!(control.start(HostId(0)) && control.heal(sim::world::CutId(1))));
+        .at(10 * S, |control| assert!(control.start(HostId(0)) && control.heal(sim::world::EffectId(1))));
     let (recorder, _) =
         run(world(1, vec![echo(0), sender(1, "h0", 10 * MS, 20), caller(2, "h0", 9092)]), recorder);
     let closed = recorder.times(1, "ConnectionClosed");
@@ -220,7 +220,7 @@ fn request(api_key: i16, n: u16) -> Vec<u8> {
 
 /// Returns a host that sends requests 0, 1, 2, ... every 10 ms, alternating API keys 1 and 63. It reconnects
 /// after a reset.
-fn asker(id: u32) -> sim::world::HostSpec {
+fn requester(id: u32) -> sim::world::HostSpec {
     const CLOSED: u64 = 1_000;
     const OPENED: u64 = 1_001;
     host(id, |turn, input| {
@@ -255,13 +255,13 @@ fn asker(id: u32) -> sim::world::HostSpec {
 }
 
 /// Returns a host that responds to every request with its correlation id.
-fn answerer(id: u32) -> sim::world::HostSpec {
+fn responder(id: u32) -> sim::world::HostSpec {
     host(id, |turn, input| {
         if let Some(Input::FrameReceived { connection, frame }) = input {
-            let mut answer = vec![0, 0, 0, 8];
-            answer.extend(&frame[8..12]);
-            answer.extend([0; 4]);
-            turn.out.effects.push(Effect::Send { connection, frame: answer.into() });
+            let mut response = vec![0, 0, 0, 8];
+            response.extend(&frame[8..12]);
+            response.extend([0; 4]);
+            turn.out.effects.push(Effect::Send { connection, frame: response.into() });
         }
     })
 }
@@ -276,15 +276,15 @@ fn catch(api_key: i16, is_response: bool, nth: Option<u32>, fate: InterceptActio
         to: None,
         class: None,
         nth,
-        fate,
+        action: fate,
     }
 }
 
-fn asked(recorder: &Recorder) -> Vec<u64> {
+fn received_requests(recorder: &Recorder) -> Vec<u64> {
     recorder.frames(0).iter().map(|frame| frame & 0xffff).collect()
 }
 
-fn answered(recorder: &Recorder) -> Vec<u64> {
+fn received_responses(recorder: &Recorder) -> Vec<u64> {
     recorder.frames(1).iter().map(|frame| frame & 0xffff).collect()
 }
 
@@ -295,17 +295,17 @@ fn all() -> Vec<u64> {
 #[test]
 fn a_message_is_in_flight_until_it_arrives() {
     let recorder = Recorder::default()
-        .at(45 * MS, |control| _ = control.intercept(catch(63, true, Some(1), InterceptAction::Held)))
+        .at(45 * MS, |control| _ = control.intercept(catch(63, true, Some(1), InterceptAction::Hold)))
         .at(S, |control| {
-            let passing = control.passing();
+            let passing = control.in_flight_messages();
             assert!(passing.iter().any(|one| one.api_key == 63), "{passing:?}");
             assert!(
                 passing.iter().all(|one| one.is_response && (one.from, one.to) == (HostId(0), HostId(1)))
             );
-            control.heal(sim::world::CutId(1));
+            control.heal(sim::world::EffectId(1));
         })
-        .at(2 * S, |control| assert_eq!(control.passing(), []));
-    assert_eq!(answered(&run(world(1, vec![answerer(0), asker(1)]), recorder).0), all());
+        .at(2 * S, |control| assert_eq!(control.in_flight_messages(), []));
+    assert_eq!(received_responses(&run(world(1, vec![responder(0), requester(1)]), recorder).0), all());
 }
 
 #[test]
@@ -313,11 +313,11 @@ fn a_held_message_holds_back_what_follows_and_all_arrive_in_order() {
     for is_response in [false, true] {
         let recorder = Recorder::default()
             .at(45 * MS, move |control| {
-                control.intercept(catch(63, is_response, Some(1), InterceptAction::Held));
+                control.intercept(catch(63, is_response, Some(1), InterceptAction::Hold));
             })
-            .at(S, |control| assert!(control.heal(sim::world::CutId(1))));
-        let (recorder, _) = run(world(1, vec![answerer(0), asker(1)]), recorder);
-        assert_eq!((asked(&recorder), answered(&recorder)), (all(), all()));
+            .at(S, |control| assert!(control.heal(sim::world::EffectId(1))));
+        let (recorder, _) = run(world(1, vec![responder(0), requester(1)]), recorder);
+        assert_eq!((received_requests(&recorder), received_responses(&recorder)), (all(), all()));
         let arrivals = recorder.times(u32::from(is_response), "frame");
         let late = arrivals.iter().filter(|at| **at > S).count();
         assert!((10..20).contains(&late), "{late} came late");
@@ -329,13 +329,13 @@ fn a_held_message_holds_back_what_follows_and_all_arrive_in_order() {
 fn two_rules_hold_one_message_until_both_are_gone() {
     let recorder = Recorder::default()
         .at(MS, |control| {
-            control.intercept(catch(1, false, None, InterceptAction::Held));
-            control.intercept(catch(1, false, None, InterceptAction::Held));
+            control.intercept(catch(1, false, None, InterceptAction::Hold));
+            control.intercept(catch(1, false, None, InterceptAction::Hold));
         })
-        .at(S, |control| assert!(control.heal(sim::world::CutId(1))))
-        .at(2 * S, |control| assert!(control.heal(sim::world::CutId(2))));
-    let (recorder, _) = run(world(1, vec![answerer(0), asker(1)]), recorder);
-    assert_eq!(asked(&recorder), all());
+        .at(S, |control| assert!(control.heal(sim::world::EffectId(1))))
+        .at(2 * S, |control| assert!(control.heal(sim::world::EffectId(2))));
+    let (recorder, _) = run(world(1, vec![responder(0), requester(1)]), recorder);
+    assert_eq!(received_requests(&recorder), all());
     assert!(recorder.times(0, "frame")[0] > 2 * S);
     assert_eq!(recorder.times(0, "MessageHeld").len(), 2, "each rule saw the first of them once");
 }
@@ -345,23 +345,23 @@ fn a_dropped_message_takes_its_connection_with_it() {
     let recorder = Recorder::default().at(45 * MS, |control| {
         control.intercept(catch(1, true, Some(1), InterceptAction::Reset));
     });
-    let (recorder, _) = run(world(1, vec![answerer(0), asker(1)]), recorder);
-    let (was_asked, was_answered) = (asked(&recorder), answered(&recorder));
-    let lost: Vec<u64> = was_asked.iter().copied().filter(|n| !was_answered.contains(n)).collect();
+    let (recorder, _) = run(world(1, vec![responder(0), requester(1)]), recorder);
+    let (requests, responses) = (received_requests(&recorder), received_responses(&recorder));
+    let lost: Vec<u64> = requests.iter().copied().filter(|n| !responses.contains(n)).collect();
     assert!(!lost.is_empty() && lost[0].is_multiple_of(2), "handled without a response: {lost:?}");
     for host in [0, 1] {
         assert_eq!(recorder.times(host, "ConnectionClosed").len(), 1);
     }
-    assert_eq!(was_asked.last(), Some(&19), "and a new connection goes on");
+    assert_eq!(requests.last(), Some(&19), "and a new connection goes on");
 }
 
 #[test]
 fn a_swallowed_message_is_the_only_one_missing() {
     let recorder = Recorder::default().at(MS, |control| {
-        control.intercept(catch(63, false, None, InterceptAction::Swallowed));
+        control.intercept(catch(63, false, None, InterceptAction::Drop));
     });
-    let (recorder, _) = run(world(1, vec![answerer(0), asker(1)]), recorder);
-    assert_eq!(asked(&recorder), (0..20).step_by(2).collect::<Vec<u64>>());
+    let (recorder, _) = run(world(1, vec![responder(0), requester(1)]), recorder);
+    assert_eq!(received_requests(&recorder), (0..20).step_by(2).collect::<Vec<u64>>());
     assert_eq!(recorder.times(0, "MessageDropped").len(), 10);
     assert!(recorder.times(1, "ConnectionClosed").is_empty());
 }
@@ -370,11 +370,11 @@ fn a_swallowed_message_is_the_only_one_missing() {
 fn a_held_message_outlives_its_sender_but_unsent_ones_do_not() {
     let recorder = Recorder::default()
         .at(45 * MS, |control| {
-            control.intercept(catch(63, false, Some(1), InterceptAction::Held));
+            control.intercept(catch(63, false, Some(1), InterceptAction::Hold));
         })
         .at(100 * MS, |control| assert!(control.crash(HostId(1), CrashMode::Process)))
-        .at(S, |control| assert!(control.heal(sim::world::CutId(1))));
-    let (recorder, _) = run(world(1, vec![answerer(0), asker(1)]), recorder);
+        .at(S, |control| assert!(control.heal(sim::world::EffectId(1))));
+    let (recorder, _) = run(world(1, vec![responder(0), requester(1)]), recorder);
     let late: Vec<u64> = recorder.times(0, "frame").into_iter().filter(|at| *at > S).collect();
     assert_eq!(late.len(), 1, "the zombie's message arrives");
     assert_eq!(recorder.times(0, "ConnectionClosed").len(), 1, "and then the reset");
@@ -383,15 +383,19 @@ fn a_held_message_outlives_its_sender_but_unsent_ones_do_not() {
 #[test]
 fn a_reset_reaches_both_ends_and_a_half_open_connection_fails_only_on_send() {
     let spec = || world(1, vec![echo(0), sender(1, "h0", 10 * MS, 20), caller(2, "h0", 9092)]);
-    for is_told in [true, false] {
+    for is_notified in [true, false] {
         let recorder = Recorder::default().at(S, move |control| {
-            assert_eq!(control.reset(&[HostId(0)], &[HostId(1), HostId(2)], is_told), 2);
+            assert_eq!(control.reset(&[HostId(0)], &[HostId(1), HostId(2)], is_notified), 2);
         });
         let (recorder, _) = run(spec(), recorder);
         assert_eq!(recorder.times(0, "ConnectionClosed"), [S, S]);
-        let told = usize::from(is_told);
-        assert_eq!(recorder.times(1, "ConnectionClosed").len(), told, "it had sent everything before");
-        assert_eq!(recorder.times(2, "ConnectionClosed").len(), told);
+        let notifications = usize::from(is_notified);
+        assert_eq!(
+            recorder.times(1, "ConnectionClosed").len(),
+            notifications,
+            "it had sent everything before"
+        );
+        assert_eq!(recorder.times(2, "ConnectionClosed").len(), notifications);
     }
     let recorder = Recorder::default().at(55 * MS, |control| {
         control.reset(&[HostId(0)], &[HostId(1)], false);

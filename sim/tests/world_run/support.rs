@@ -9,7 +9,7 @@ use bytes::Bytes;
 use sim::host::{Boot, Machine, Outputs, Program, RunEnd};
 use sim::plan::HostId;
 use sim::seed::Seed;
-use sim::trace::{Fact, WorldFact};
+use sim::trace::{EventData, WorldEvent};
 use sim::world::{
     ClockSpec, Control, DiskSpec, HostSpec, LatencyDist, NetSpec, Observer, StartError, WorldSpec,
 };
@@ -110,7 +110,7 @@ impl Recorder {
     }
 
     /// Sets the alarm for the next action, since a simulation has only one alarm.
-    fn ask_next(&self, control: &mut dyn Control) {
+    fn schedule_next(&self, control: &mut dyn Control) {
         let next = self.alarms.iter().map(|(at, _)| *at).min();
         next.into_iter().for_each(|at| control.wake_at(Instant(at)));
     }
@@ -140,15 +140,15 @@ impl Observer for Recorder {
         self.lines.push((at.0, Some(host.0), line));
     }
 
-    fn fact(&mut self, at: Instant, host: Option<HostId>, fact: Fact) {
-        if !matches!(fact, Fact::World(WorldFact::Stopped { kind: sim::trace::StopKind::End })) {
-            self.lines.push((at.0, host.map(|host| host.0), format!("{fact:?}")));
+    fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+        if !matches!(data, EventData::World(WorldEvent::Stopped { kind: sim::trace::StopKind::End })) {
+            self.lines.push((at.0, host.map(|host| host.0), format!("{data:?}")));
         }
     }
 
     fn after_step(&mut self, control: &mut dyn Control) {
         if !std::mem::replace(&mut self.is_started, true) {
-            self.ask_next(control);
+            self.schedule_next(control);
         }
     }
 
@@ -157,7 +157,7 @@ impl Observer for Recorder {
         while let Some(due) = self.alarms.iter().position(|(at, _)| *at <= now) {
             (self.alarms.remove(due).1)(control);
         }
-        self.ask_next(control);
+        self.schedule_next(control);
     }
 }
 
@@ -186,13 +186,13 @@ pub fn world(seed: u64, hosts: Vec<HostSpec>) -> WorldSpec {
 }
 
 /// Runs the simulation and returns the recorder and how the run ended.
-pub fn run(spec: WorldSpec, recorder: Recorder) -> (Box<Recorder>, RunEndFacts) {
+pub fn run(spec: WorldSpec, recorder: Recorder) -> (Box<Recorder>, RunSummary) {
     let end = sim::host::run(spec, Box::new(recorder));
-    let facts = RunEndFacts { reason: end.reason.clone(), at: end.at.0, inputs: end.inputs };
-    (observer(end), facts)
+    let events = RunSummary { reason: end.reason.clone(), at: end.at.0, inputs: end.inputs };
+    (observer(end), events)
 }
 
-pub struct RunEndFacts {
+pub struct RunSummary {
     pub reason: sim::host::EndReason,
     pub at: u64,
     pub inputs: u64,

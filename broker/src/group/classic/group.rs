@@ -67,16 +67,16 @@ pub struct GroupContext<'a> {
 /// The reason, if any, to persist a group after an operation. See [`ClassicGroup::to_stored`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
-pub enum Store {
+pub enum Persist {
     /// The group's metadata need not be written to `__consumer_offsets`.
     No,
     /// The group became empty. No request waits for the write.
     State,
     /// A static member rejoined with member id `id`, replacing `before`. It gets its response once the write
-    /// is committed. See [`ClassicGroup::returned`].
-    Return { id: Arc<str>, before: Arc<str> },
+    /// is committed. See [`ClassicGroup::complete_static_rejoin`].
+    StaticRejoin { id: Arc<str>, before: Arc<str> },
     /// The leader sent the assignment. The members receive it once the write is committed. See
-    /// [`ClassicGroup::assigned`].
+    /// [`ClassicGroup::complete_sync`].
     Assignment,
 }
 
@@ -92,12 +92,12 @@ pub struct ClassicGroup {
     pub(super) leader: Option<Arc<str>>,
     pub(super) members: VecMap<Arc<str>, Member>,
     /// Pending members: member ids that were issued but not yet used to join (KIP-394).
-    pub(super) expected: VecSet<Arc<str>>,
+    pub(super) pending_members: VecSet<Arc<str>>,
     /// During the initial join phase of an empty group, the remaining time by which new members can extend
     /// the phase.
-    pub(super) extension: Option<Duration>,
+    pub(super) initial_delay_remaining: Option<Duration>,
     /// Whether a member has joined since the initial join phase was last extended.
-    pub(super) has_newcomer: bool,
+    pub(super) new_member_added: bool,
 }
 
 impl ClassicGroup {
@@ -111,24 +111,24 @@ impl ClassicGroup {
             protocol: None,
             leader: None,
             members: VecMap::new(),
-            expected: VecSet::new(),
-            extension: None,
-            has_newcomer: false,
+            pending_members: VecSet::new(),
+            initial_delay_remaining: None,
+            new_member_added: false,
         }
     }
 
     /// Creates a classic group from a downgraded consumer group, in the given generation. It has no leader,
-    /// and no session timers run until [`ClassicGroup::wake`] is called.
-    pub fn of_consumers(id: Arc<str>, generation: i32, members: VecMap<Arc<str>, Member>) -> Self {
+    /// and no session timers run until [`ClassicGroup::activate`] is called.
+    pub fn from_consumer_group(id: Arc<str>, generation: i32, members: VecMap<Arc<str>, Member>) -> Self {
         let mut group = ClassicGroup::new(id);
         (group.generation, group.members) = (generation, members);
         group.protocol_type = Arc::from(CONSUMER);
-        group.protocol = group.choose_protocol();
+        group.protocol = group.select_protocol();
         group
     }
 
     /// Restores a group from the state that an earlier coordinator persisted.
-    pub fn of_stored(id: Arc<str>, stored: &StoredGroup, turn: &mut GroupContext<'_>) -> Self {
+    pub fn from_stored(id: Arc<str>, stored: &StoredGroup, context: &mut GroupContext<'_>) -> Self {
         let mut group = ClassicGroup::new(id);
         group.generation = stored.generation;
         group.protocol_type = stored.protocol_type.clone();
@@ -136,9 +136,9 @@ impl ClassicGroup {
         group.leader = stored.leader.clone();
         let protocol = stored.protocol.clone().unwrap_or_else(|| Arc::from(""));
         for member in &stored.members {
-            group.members.insert(member.member_id.clone(), Member::of_stored(member, &protocol));
+            group.members.insert(member.member_id.clone(), Member::from_stored(member, &protocol));
         }
-        group.wake(turn);
+        group.activate(context);
         group
     }
 
@@ -148,17 +148,17 @@ impl ClassicGroup {
     /// Differs from Kafka: Kafka persists a downgraded group with a leader. A coordinator that takes over
     /// before the rebalance completes then loads the group as stable, and the partitions of the last
     /// consumer-protocol member stay unassigned.
-    pub fn wake(&mut self, turn: &mut GroupContext<'_>) {
+    pub fn activate(&mut self, context: &mut GroupContext<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
-        ids.iter().for_each(|id| self.expect_heartbeat(id, turn));
+        ids.iter().for_each(|id| self.reschedule_session_timeout(id, context));
         if ids.is_empty() {
             return;
         }
         self.state = GroupState::Stable;
         if self.leader.is_none() {
-            let store = self.rebalance(turn);
+            let store = self.prepare_rebalance(context);
             crate::invariant!(
-                store == Store::No,
+                store == Persist::No,
                 "group {} produced an assignment before any member joined",
                 self.id
             );
@@ -169,7 +169,9 @@ impl ClassicGroup {
     pub fn to_stored(&self, now: Instant) -> StoredGroup {
         let protocol = self.protocol.as_deref().unwrap_or("");
         let is_new = self.state == GroupState::CompletingRebalance;
-        let part = |member: &Member| if is_new { member.offered.clone() } else { member.assignment.clone() };
+        let assignment_of = |member: &Member| {
+            if is_new { member.pending_assignment.clone() } else { member.assignment.clone() }
+        };
         let members = self.members.iter();
         StoredGroup {
             protocol_type: self.protocol_type.clone(),
@@ -177,7 +179,9 @@ impl ClassicGroup {
             protocol: self.protocol.clone(),
             leader: self.leader.clone(),
             state_timestamp_ms: now.as_unix_ms(),
-            members: members.map(|(id, member)| member.to_stored(id, protocol, part(member))).collect(),
+            members: members
+                .map(|(id, member)| member.to_stored(id, protocol, assignment_of(member)))
+                .collect(),
         }
     }
 
@@ -212,23 +216,24 @@ impl ClassicGroup {
         let protocol = self.protocol.as_deref().unwrap_or("");
         let mut topics = VecSet::new();
         for member in self.members.values() {
-            let told: ConsumerProtocolSubscription = decode_versioned(member.metadata(protocol)).ok()?;
-            topics.extend(told.topics.iter().map(|topic| Arc::from(topic.as_str())));
+            let subscription: ConsumerProtocolSubscription =
+                decode_versioned(member.metadata(protocol)).ok()?;
+            topics.extend(subscription.topics.iter().map(|topic| Arc::from(topic.as_str())));
         }
         (&*self.protocol_type == CONSUMER).then_some(topics)
     }
 
-    /// Unloads the group: cancels its timers and fails its pending requests with the error `why`.
-    pub fn close(mut self, why: ErrorCode, turn: &mut GroupContext<'_>) {
+    /// Unloads the group: cancels its timers and fails its pending requests with the error `error`.
+    pub fn close(mut self, error: ErrorCode, context: &mut GroupContext<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
-            self.forget(&id, why, turn);
+            self.remove_member(&id, error, context);
         }
-        for id in std::mem::take(&mut self.expected) {
-            turn.timers.cancel(&GroupTimer::Session(self.id.clone(), id));
+        for id in std::mem::take(&mut self.pending_members) {
+            context.timers.cancel(&GroupTimer::Session(self.id.clone(), id));
         }
-        turn.timers.cancel(&GroupTimer::Join(self.id.clone()));
-        turn.timers.cancel(&GroupTimer::Sync(self.id.clone()));
+        context.timers.cancel(&GroupTimer::Join(self.id.clone()));
+        context.timers.cancel(&GroupTimer::Sync(self.id.clone()));
     }
 
     /// Returns the member that a request identifies (CG-3, CG-4).
@@ -236,7 +241,7 @@ impl ClassicGroup {
     /// # Errors
     ///
     /// UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member id now holds the instance id.
-    pub(super) fn member_of(&self, id: &str, instance: Option<&str>) -> Result<&Member, ErrorCode> {
+    pub(super) fn validate_member(&self, id: &str, instance: Option<&str>) -> Result<&Member, ErrorCode> {
         if let Some(instance) = instance {
             match self.static_member(instance) {
                 None => return Err(ErrorCode::UnknownMemberId),
@@ -249,8 +254,8 @@ impl ClassicGroup {
 
     /// Returns the current `member.id` of a static member.
     pub(super) fn static_member(&self, instance: &str) -> Option<&Arc<str>> {
-        let is_it = |member: &Member| member.instance_id.as_deref() == Some(instance);
-        self.members.iter().find(|(_, member)| is_it(member)).map(|(id, _)| id)
+        let matches_instance = |member: &Member| member.instance_id.as_deref() == Some(instance);
+        self.members.iter().find(|(_, member)| matches_instance(member)).map(|(id, _)| id)
     }
 
     /// Checks that a client may commit offsets (OFF-1). A non-member may commit only while the group is
@@ -264,7 +269,7 @@ impl ClassicGroup {
         if generation < 0 && self.state == GroupState::Empty {
             return Ok(());
         }
-        self.member_of(id, instance)?;
+        self.validate_member(id, instance)?;
         if generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
@@ -275,10 +280,10 @@ impl ClassicGroup {
     }
 
     /// Restarts a member's session timer.
-    pub fn expect_heartbeat(&self, id: &Arc<str>, turn: &mut GroupContext<'_>) {
+    pub fn reschedule_session_timeout(&self, id: &Arc<str>, context: &mut GroupContext<'_>) {
         if let Some(member) = self.members.get(id) {
             let timer = GroupTimer::Session(self.id.clone(), id.clone());
-            turn.timers.schedule(timer, turn.now + member.session_timeout);
+            context.timers.schedule(timer, context.now + member.session_timeout);
         }
     }
 
@@ -298,7 +303,7 @@ impl ClassicGroup {
 
     /// Selects the group's protocol. Each member votes for its most preferred common protocol, and ties go to
     /// the name that sorts first.
-    pub(super) fn choose_protocol(&self) -> Option<Arc<str>> {
+    pub(super) fn select_protocol(&self) -> Option<Arc<str>> {
         let common = self.common_protocols();
         let vote = |member: &Member| {
             member.protocols.iter().map(|(name, _)| name).find(|name| common.contains(name)).cloned()

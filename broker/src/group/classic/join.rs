@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::group::{ClassicGroup, GroupContext, GroupState, GroupTimer, Store};
+use super::group::{ClassicGroup, GroupContext, GroupState, GroupTimer, Persist};
 use super::member::{Member, from_millis};
 use crate::defects::Defect;
 use crate::rpc::ReplyTo;
@@ -25,7 +25,7 @@ pub(super) fn text(value: &str) -> StrBytes {
 }
 
 /// Builds a JoinGroup error response.
-pub(in crate::group) fn refused(to: &ReplyTo, member_id: &str, error: ErrorCode) -> JoinGroupResponse {
+pub(in crate::group) fn join_error(to: &ReplyTo, member_id: &str, error: ErrorCode) -> JoinGroupResponse {
     JoinGroupResponse::default()
         .with_error_code(error.code())
         .with_generation_id(-1)
@@ -34,21 +34,21 @@ pub(in crate::group) fn refused(to: &ReplyTo, member_id: &str, error: ErrorCode)
 }
 
 impl ClassicGroup {
-    /// Handles a JoinGroup request from a new or existing member. `fresh_id` is the `member.id` to give to a
+    /// Handles a JoinGroup request from a new or existing member. `new_id` is the `member.id` to give to a
     /// new member.
     pub fn join(
         &mut self,
         to: ReplyTo,
         request: &JoinGroupRequest,
         client_id: &str,
-        fresh_id: Arc<str>,
-        turn: &mut GroupContext<'_>,
-    ) -> Store {
-        match self.admit(&to, request, client_id, fresh_id, turn) {
+        new_id: Arc<str>,
+        context: &mut GroupContext<'_>,
+    ) -> Persist {
+        match self.admit(&to, request, client_id, new_id, context) {
             Ok(store) => store,
             Err((id, error)) => {
-                turn.out.reply(to, refused(&to, &id, error));
-                Store::No
+                context.out.reply(to, join_error(&to, &id, error));
+                Persist::No
             }
         }
     }
@@ -58,10 +58,10 @@ impl ClassicGroup {
         to: &ReplyTo,
         request: &JoinGroupRequest,
         client_id: &str,
-        fresh_id: Arc<str>,
-        turn: &mut GroupContext<'_>,
-    ) -> Result<Store, (Arc<str>, ErrorCode)> {
-        let asked: Arc<str> = Arc::from(request.member_id.as_str());
+        new_id: Arc<str>,
+        context: &mut GroupContext<'_>,
+    ) -> Result<Persist, (Arc<str>, ErrorCode)> {
+        let member_id: Arc<str> = Arc::from(request.member_id.as_str());
         let instance = request.group_instance_id.as_ref().map(|id| Arc::from(id.as_str()));
         let protocols = request.protocols.iter();
         let protocols = protocols.map(|p| (Arc::from(p.name.as_str()), p.metadata.clone())).collect();
@@ -70,44 +70,45 @@ impl ClassicGroup {
             client_id: Arc::from(client_id),
             session_timeout: from_millis(request.session_timeout_ms),
             rebalance_timeout: from_millis(request.rebalance_timeout_ms.max(request.session_timeout_ms)),
-            joining: Some(*to),
+            awaiting_join: Some(*to),
             ..Member::new(protocols)
         };
-        if !self.fits(&request.protocol_type, &member) {
-            return Err((asked, ErrorCode::InconsistentGroupProtocol));
+        if !self.supports_protocols(&request.protocol_type, &member) {
+            return Err((member_id, ErrorCode::InconsistentGroupProtocol));
         }
-        if !asked.is_empty() {
-            if self.expected.remove(&asked) {
-                turn.timers.cancel(&GroupTimer::Session(self.id.clone(), asked.clone()));
-                return Ok(self.add(asked, member, &request.protocol_type, turn));
+        if !member_id.is_empty() {
+            if self.pending_members.remove(&member_id) {
+                context.timers.cancel(&GroupTimer::Session(self.id.clone(), member_id.clone()));
+                return Ok(self.add(member_id, member, &request.protocol_type, context));
             }
-            self.member_of(&asked, instance.as_deref()).map_err(|error| (asked.clone(), error))?;
-            return Ok(self.rejoin(asked, member, turn));
+            self.validate_member(&member_id, instance.as_deref())
+                .map_err(|error| (member_id.clone(), error))?;
+            return Ok(self.rejoin(member_id, member, context));
         }
         let before = instance.as_deref().and_then(|instance| self.static_member(instance)).cloned();
-        let is_replaced = self.state == GroupState::Stable || !turn.defects.has(Defect::StaticMemberTwice);
+        let is_replaced = self.state == GroupState::Stable || !context.defects.has(Defect::StaticMemberTwice);
         if let Some(before) = before.filter(|_| is_replaced) {
-            return Ok(self.replace(before, fresh_id, member, turn));
+            return Ok(self.replace_static_member(before, new_id, member, context));
         }
         if instance.is_none() && to.api_version >= ID_REQUIRED_VERSION {
-            let timer = GroupTimer::Session(self.id.clone(), fresh_id.clone());
-            turn.timers.schedule(timer, turn.now + member.session_timeout);
-            self.expected.insert(fresh_id.clone());
-            return Err((fresh_id, ErrorCode::MemberIdRequired));
+            let timer = GroupTimer::Session(self.id.clone(), new_id.clone());
+            context.timers.schedule(timer, context.now + member.session_timeout);
+            self.pending_members.insert(new_id.clone());
+            return Err((new_id, ErrorCode::MemberIdRequired));
         }
-        Ok(self.add(fresh_id, member, &request.protocol_type, turn))
+        Ok(self.add(new_id, member, &request.protocol_type, context))
     }
 
     /// Returns whether a joining member has the group's protocol type and supports a protocol that all
     /// members support.
-    fn fits(&self, protocol_type: &str, newcomer: &Member) -> bool {
-        if protocol_type.is_empty() || newcomer.protocols.is_empty() {
+    fn supports_protocols(&self, protocol_type: &str, new_member: &Member) -> bool {
+        if protocol_type.is_empty() || new_member.protocols.is_empty() {
             return false;
         }
         let common = self.common_protocols();
         self.members.is_empty()
             || (*self.protocol_type == *protocol_type
-                && newcomer.protocols.iter().any(|(name, _)| common.contains(name)))
+                && new_member.protocols.iter().any(|(name, _)| common.contains(name)))
     }
 
     fn add(
@@ -115,188 +116,194 @@ impl ClassicGroup {
         id: Arc<str>,
         member: Member,
         protocol_type: &str,
-        turn: &mut GroupContext<'_>,
-    ) -> Store {
+        context: &mut GroupContext<'_>,
+    ) -> Persist {
         if self.members.is_empty() {
             self.protocol_type = Arc::from(protocol_type);
         }
         self.leader.get_or_insert_with(|| id.clone());
         self.members.insert(id, member);
-        self.has_newcomer = true;
-        self.rebalance(turn)
+        self.new_member_added = true;
+        self.prepare_rebalance(context)
     }
 
     /// Handles a JoinGroup from a known member, which rejoins because it was told to, its subscription
     /// changed, or it missed the response.
-    fn rejoin(&mut self, id: Arc<str>, new: Member, turn: &mut GroupContext<'_>) -> Store {
+    fn rejoin(&mut self, id: Arc<str>, new: Member, context: &mut GroupContext<'_>) -> Persist {
         let is_leader = self.leader.as_ref() == Some(&id);
-        let Some(member) = self.members.get_mut(&id) else { return Store::No };
+        let Some(member) = self.members.get_mut(&id) else { return Persist::No };
         let is_same = member.protocols == new.protocols;
         let needs_no_rebalance = match self.state {
             GroupState::CompletingRebalance => is_same,
             GroupState::Stable => is_same && !is_leader,
             GroupState::Empty | GroupState::PreparingRebalance => false,
         };
-        let (assignment, offered) = (member.assignment.clone(), member.offered.clone());
-        if let Some(to) = member.joining.take() {
+        let (assignment, offered) = (member.assignment.clone(), member.pending_assignment.clone());
+        if let Some(to) = member.awaiting_join.take() {
             // The client has abandoned its earlier request and will ignore this response.
-            turn.out.reply(to, refused(&to, &id, ErrorCode::RebalanceInProgress));
+            context.out.reply(to, join_error(&to, &id, ErrorCode::RebalanceInProgress));
         }
         let instance_id = member.instance_id.take();
         *member = Member {
             instance_id,
             assignment,
-            offered,
-            owes_sync: member.owes_sync,
-            syncing: member.syncing,
+            pending_assignment: offered,
+            must_sync: member.must_sync,
+            awaiting_sync: member.awaiting_sync,
             ..new
         };
         if needs_no_rebalance {
-            self.send_join_response(&id, false, turn);
-            return Store::No;
+            self.send_join_response(&id, false, context);
+            return Persist::No;
         }
-        self.rebalance(turn)
+        self.prepare_rebalance(context)
     }
 
     /// Replaces a static member's id with a new one and fences the old id (KIP-345). A stable group
     /// rebalances only if the selected protocol would change.
-    fn replace(
+    fn replace_static_member(
         &mut self,
         before: Arc<str>,
         id: Arc<str>,
         mut new: Member,
-        turn: &mut GroupContext<'_>,
-    ) -> Store {
-        let Some(mut old) = self.members.remove(&before) else { return Store::No };
-        old.refuse(&before, ErrorCode::FencedInstanceId, turn);
-        turn.timers.cancel(&GroupTimer::Session(self.id.clone(), before.clone()));
+        context: &mut GroupContext<'_>,
+    ) -> Persist {
+        let Some(mut old) = self.members.remove(&before) else { return Persist::No };
+        old.fail_pending(&before, ErrorCode::FencedInstanceId, context);
+        context.timers.cancel(&GroupTimer::Session(self.id.clone(), before.clone()));
         if self.leader.as_ref() == Some(&before) {
             self.leader = Some(id.clone());
         }
         new.assignment = old.assignment;
         self.members.insert(id.clone(), new);
-        if self.state == GroupState::Stable && self.choose_protocol() == self.protocol {
-            return Store::Return { id, before };
+        if self.state == GroupState::Stable && self.select_protocol() == self.protocol {
+            return Persist::StaticRejoin { id, before };
         }
-        self.rebalance(turn)
+        self.prepare_rebalance(context)
     }
 
     /// Completes a static member's rejoin once the write of its new id has been committed or has failed. On
     /// failure the member gets the error and the old id is restored
     /// (`updateStaticMemberThenRebalanceOrCompleteJoin`). Does nothing if a rebalance has started in the
     /// meantime, since the member then takes part in it.
-    pub fn returned(
+    pub fn complete_static_rejoin(
         &mut self,
         id: &Arc<str>,
         before: Arc<str>,
         result: Result<(), ErrorCode>,
-        turn: &mut GroupContext<'_>,
-    ) -> Store {
-        let is_waiting = self.members.get(id).is_some_and(|member| member.joining.is_some());
+        context: &mut GroupContext<'_>,
+    ) -> Persist {
+        let is_waiting = self.members.get(id).is_some_and(|member| member.awaiting_join.is_some());
         if self.state != GroupState::Stable || !is_waiting {
-            return Store::No;
+            return Persist::No;
         }
         let is_leader = self.leader.as_ref() == Some(id);
         let Err(error) = result else {
             if is_leader {
                 let (group, assignment) = (self.id.clone(), self.assignment());
-                turn.out.fact(Observation::AssignmentStands { group, assignment });
+                context.out.emit(Observation::AssignmentStands { group, assignment });
             }
-            self.send_join_response(id, is_leader, turn);
-            return Store::No;
+            self.send_join_response(id, is_leader, context);
+            return Persist::No;
         };
-        let Some(mut member) = self.members.remove(id) else { return Store::No };
-        member.refuse("", error, turn);
+        let Some(mut member) = self.members.remove(id) else { return Persist::No };
+        member.fail_pending("", error, context);
         if is_leader {
             self.leader = Some(before.clone());
         }
         self.members.insert(before.clone(), member);
-        self.expect_heartbeat(&before, turn);
-        Store::No
+        self.reschedule_session_timeout(&before, context);
+        Persist::No
     }
 
     /// Starts a rebalance, in which all members must rejoin (`prepareRebalance`). The first join phase of an
     /// empty group is delayed, so that members that start together do not each cause a rebalance.
-    pub(super) fn rebalance(&mut self, turn: &mut GroupContext<'_>) -> Store {
+    pub(super) fn prepare_rebalance(&mut self, context: &mut GroupContext<'_>) -> Persist {
         let timer = GroupTimer::Join(self.id.clone());
         match self.state {
-            GroupState::PreparingRebalance => return self.end_join_if_complete(turn),
+            GroupState::PreparingRebalance => return self.try_complete_join(context),
             GroupState::Empty => {
-                self.extension = Some(self.rebalance_timeout().saturating_sub(turn.initial_delay));
-                self.has_newcomer = false;
-                turn.timers.schedule(timer, turn.now + turn.initial_delay);
+                self.initial_delay_remaining =
+                    Some(self.rebalance_timeout().saturating_sub(context.initial_delay));
+                self.new_member_added = false;
+                context.timers.schedule(timer, context.now + context.initial_delay);
             }
             GroupState::CompletingRebalance | GroupState::Stable => {
-                self.refuse_syncing(ErrorCode::RebalanceInProgress, turn);
-                turn.timers.cancel(&GroupTimer::Sync(self.id.clone()));
-                turn.timers.schedule(timer, turn.now + self.rebalance_timeout());
+                self.fail_pending_syncs(ErrorCode::RebalanceInProgress, context);
+                context.timers.cancel(&GroupTimer::Sync(self.id.clone()));
+                context.timers.schedule(timer, context.now + self.rebalance_timeout());
             }
         }
         self.state = GroupState::PreparingRebalance;
-        self.end_join_if_complete(turn)
+        self.try_complete_join(context)
     }
 
     /// Completes the join phase if all members, including pending ones, have joined.
-    pub(super) fn end_join_if_complete(&mut self, turn: &mut GroupContext<'_>) -> Store {
-        let is_complete = self.expected.is_empty() && self.members.values().all(|m| m.joining.is_some());
-        if self.state != GroupState::PreparingRebalance || self.extension.is_some() || !is_complete {
-            return Store::No;
+    pub(super) fn try_complete_join(&mut self, context: &mut GroupContext<'_>) -> Persist {
+        let is_complete =
+            self.pending_members.is_empty() && self.members.values().all(|m| m.awaiting_join.is_some());
+        if self.state != GroupState::PreparingRebalance
+            || self.initial_delay_remaining.is_some()
+            || !is_complete
+        {
+            return Persist::No;
         }
-        self.end_join(turn)
+        self.complete_join(context)
     }
 
     /// Handles the join phase timeout. The initial join phase is extended while new members keep joining.
-    pub fn join_due(&mut self, turn: &mut GroupContext<'_>) -> Store {
+    pub fn on_join_timeout(&mut self, context: &mut GroupContext<'_>) -> Persist {
         if self.state != GroupState::PreparingRebalance {
-            return Store::No;
+            return Persist::No;
         }
-        let left = self.extension.unwrap_or(Duration::ZERO);
-        if std::mem::take(&mut self.has_newcomer) && !left.is_zero() {
-            let delay = turn.initial_delay.min(left);
-            self.extension = Some(left - delay);
-            turn.timers.schedule(GroupTimer::Join(self.id.clone()), turn.now + delay);
-            return Store::No;
+        let left = self.initial_delay_remaining.unwrap_or(Duration::ZERO);
+        if std::mem::take(&mut self.new_member_added) && !left.is_zero() {
+            let delay = context.initial_delay.min(left);
+            self.initial_delay_remaining = Some(left - delay);
+            context.timers.schedule(GroupTimer::Join(self.id.clone()), context.now + delay);
+            return Persist::No;
         }
-        self.end_join(turn)
+        self.complete_join(context)
     }
 
     /// Starts the next generation and removes the dynamic members that have not rejoined (`onCompleteJoin`).
-    fn end_join(&mut self, turn: &mut GroupContext<'_>) -> Store {
-        self.extension = None;
-        let is_out = |member: &Member| member.joining.is_none() && member.instance_id.is_none();
+    fn complete_join(&mut self, context: &mut GroupContext<'_>) -> Persist {
+        self.initial_delay_remaining = None;
+        let is_out = |member: &Member| member.awaiting_join.is_none() && member.instance_id.is_none();
         let out: Vec<Arc<str>> =
             self.members.iter().filter(|(_, member)| is_out(member)).map(|(id, _)| id.clone()).collect();
         for id in out {
-            self.forget(&id, ErrorCode::UnknownMemberId, turn);
+            self.remove_member(&id, ErrorCode::UnknownMemberId, context);
         }
         let join_timer = GroupTimer::Join(self.id.clone());
-        if !self.members.is_empty() && !self.has_joined_leader() {
+        if !self.members.is_empty() && !self.elect_joined_leader() {
             // Only static members that have not rejoined remain, so keep waiting for them.
-            turn.timers.schedule(join_timer, turn.now + self.rebalance_timeout());
-            return Store::No;
+            context.timers.schedule(join_timer, context.now + self.rebalance_timeout());
+            return Persist::No;
         }
-        turn.timers.cancel(&join_timer);
+        context.timers.cancel(&join_timer);
         self.generation += 1;
-        self.protocol = self.choose_protocol();
+        self.protocol = self.select_protocol();
         if self.members.is_empty() {
             self.state = GroupState::Empty;
             self.leader = None;
-            turn.out.fact(Observation::GroupEmpty { group: self.id.clone() });
-            return Store::State;
+            context.out.emit(Observation::GroupEmpty { group: self.id.clone() });
+            return Persist::State;
         }
         self.state = GroupState::CompletingRebalance;
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
-            self.send_join_response(&id, false, turn);
+            self.send_join_response(&id, false, context);
         }
-        turn.timers.schedule(GroupTimer::Sync(self.id.clone()), turn.now + self.rebalance_timeout());
-        Store::No
+        context.timers.schedule(GroupTimer::Sync(self.id.clone()), context.now + self.rebalance_timeout());
+        Persist::No
     }
 
     /// Picks a new leader if the current one has not rejoined. Returns whether the group has a leader that
     /// has joined.
-    fn has_joined_leader(&mut self) -> bool {
-        let has_joined = |id: &Arc<str>| self.members.get(id).is_some_and(|member| member.joining.is_some());
+    fn elect_joined_leader(&mut self) -> bool {
+        let has_joined =
+            |id: &Arc<str>| self.members.get(id).is_some_and(|member| member.awaiting_join.is_some());
         if !self.leader.as_ref().is_some_and(has_joined) {
             self.leader = self.members.keys().find(|id| has_joined(id)).cloned();
         }
@@ -304,7 +311,7 @@ impl ClassicGroup {
     }
 
     /// Responds to a member's pending JoinGroup with the generation and, for the leader, the member list.
-    fn send_join_response(&mut self, id: &Arc<str>, skips_assignment: bool, turn: &mut GroupContext<'_>) {
+    fn send_join_response(&mut self, id: &Arc<str>, skips_assignment: bool, context: &mut GroupContext<'_>) {
         let protocol = self.protocol.clone().unwrap_or_else(|| Arc::from(""));
         let is_leader = self.leader.as_ref() == Some(id);
         let listed = |(id, member): (&Arc<str>, &Member)| {
@@ -315,10 +322,10 @@ impl ClassicGroup {
         };
         let members = if is_leader { self.members.iter().map(listed).collect() } else { Vec::new() };
         let Some(member) = self.members.get_mut(id) else { return };
-        let Some(to) = member.joining.take() else { return };
+        let Some(to) = member.awaiting_join.take() else { return };
         // A member that rejoins a stable group must still send this generation's SyncGroup
         // (`pendingSyncMembers`).
-        member.owes_sync |= self.state == GroupState::CompletingRebalance;
+        member.must_sync |= self.state == GroupState::CompletingRebalance;
         let skips = skips_assignment && to.api_version >= SKIP_ASSIGNMENT_VERSION;
         let response = JoinGroupResponse::default()
             .with_error_code(NO_ERROR)
@@ -329,7 +336,7 @@ impl ClassicGroup {
             .with_skip_assignment(skips)
             .with_member_id(text(id))
             .with_members(members);
-        turn.out.reply(to, response);
-        self.expect_heartbeat(id, turn);
+        context.out.reply(to, response);
+        self.reschedule_session_timeout(id, context);
     }
 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::group::{ClassicGroup, GroupContext, GroupState, GroupTimer, Store};
-use super::join::refused;
+use super::group::{ClassicGroup, GroupContext, GroupState, GroupTimer, Persist};
+use super::join::join_error;
 use super::member::Member;
 use crate::defects::Defect;
 use crate::trace::Observation;
@@ -12,12 +12,12 @@ use crate::wire::messages::{HeartbeatRequest, SyncGroupResponse};
 
 impl Member {
     /// Fails the member's pending JoinGroup and SyncGroup requests with `error`.
-    pub(super) fn refuse(&mut self, id: &str, error: ErrorCode, turn: &mut GroupContext<'_>) {
-        if let Some(to) = self.joining.take() {
-            turn.out.reply(to, refused(&to, id, error));
+    pub(super) fn fail_pending(&mut self, id: &str, error: ErrorCode, context: &mut GroupContext<'_>) {
+        if let Some(to) = self.awaiting_join.take() {
+            context.out.reply(to, join_error(&to, id, error));
         }
-        if let Some(to) = self.syncing.take() {
-            turn.out.reply(to, SyncGroupResponse::default().with_error_code(error.code()));
+        if let Some(to) = self.awaiting_sync.take() {
+            context.out.reply(to, SyncGroupResponse::default().with_error_code(error.code()));
         }
     }
 }
@@ -32,14 +32,14 @@ impl ClassicGroup {
     pub fn heartbeat(
         &mut self,
         request: &HeartbeatRequest,
-        turn: &mut GroupContext<'_>,
+        context: &mut GroupContext<'_>,
     ) -> Result<(), ErrorCode> {
         let id: Arc<str> = Arc::from(request.member_id.as_str());
-        self.member_of(&id, request.group_instance_id.as_deref())?;
+        self.validate_member(&id, request.group_instance_id.as_deref())?;
         if request.generation_id != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
-        self.expect_heartbeat(&id, turn);
+        self.reschedule_session_timeout(&id, context);
         match self.state {
             GroupState::PreparingRebalance => Err(ErrorCode::RebalanceInProgress),
             _ => Ok(()),
@@ -55,50 +55,50 @@ impl ClassicGroup {
         &mut self,
         id: &str,
         instance: Option<&str>,
-        turn: &mut GroupContext<'_>,
-    ) -> Result<Store, ErrorCode> {
-        if let Some(expected) = self.expected.take(id) {
-            turn.timers.cancel(&GroupTimer::Session(self.id.clone(), expected));
+        context: &mut GroupContext<'_>,
+    ) -> Result<Persist, ErrorCode> {
+        if let Some(expected) = self.pending_members.take(id) {
+            context.timers.cancel(&GroupTimer::Session(self.id.clone(), expected));
             // As in Kafka 4, this starts a rebalance although the pending member never joined.
-            return Ok(self.remove(&Arc::from(id), turn));
+            return Ok(self.remove_and_rebalance(&Arc::from(id), context));
         }
         let named = match instance.filter(|_| id.is_empty()) {
             Some(instance) => self.static_member(instance).cloned().ok_or(ErrorCode::UnknownMemberId)?,
             None => Arc::from(id),
         };
-        self.member_of(&named, instance)?;
-        Ok(self.remove(&named, turn))
+        self.validate_member(&named, instance)?;
+        Ok(self.remove_and_rebalance(&named, context))
     }
 
     /// Handles the expiry of a member's session timer.
-    pub fn session_due(&mut self, id: &Arc<str>, turn: &mut GroupContext<'_>) -> Store {
-        if self.expected.remove(id) {
-            return self.end_join_if_complete(turn);
+    pub fn on_session_timeout(&mut self, id: &Arc<str>, context: &mut GroupContext<'_>) -> Persist {
+        if self.pending_members.remove(id) {
+            return self.try_complete_join(context);
         }
         // A member with a pending request sends no heartbeats. Its session restarts with the response.
         match self.members.get(id) {
-            Some(_) if turn.defects.has(Defect::SessionNeverExpires) => Store::No,
+            Some(_) if context.defects.has(Defect::SessionNeverExpires) => Persist::No,
             Some(member) if !member.is_waiting() => {
-                turn.out.fact(Observation::SessionExpired { group: self.id.clone() });
-                self.remove(id, turn)
+                context.out.emit(Observation::SessionExpired { group: self.id.clone() });
+                self.remove_and_rebalance(id, context)
             }
-            _ => Store::No,
+            _ => Persist::No,
         }
     }
 
-    fn remove(&mut self, id: &Arc<str>, turn: &mut GroupContext<'_>) -> Store {
-        self.forget(id, ErrorCode::UnknownMemberId, turn);
+    fn remove_and_rebalance(&mut self, id: &Arc<str>, context: &mut GroupContext<'_>) -> Persist {
+        self.remove_member(id, ErrorCode::UnknownMemberId, context);
         match self.state {
-            GroupState::Empty => Store::No,
-            _ => self.rebalance(turn),
+            GroupState::Empty => Persist::No,
+            _ => self.prepare_rebalance(context),
         }
     }
 
     /// Removes a member and fails its pending requests. The caller must start a rebalance if one is needed.
-    pub(super) fn forget(&mut self, id: &Arc<str>, error: ErrorCode, turn: &mut GroupContext<'_>) {
+    pub(super) fn remove_member(&mut self, id: &Arc<str>, error: ErrorCode, context: &mut GroupContext<'_>) {
         let Some(mut member) = self.members.remove(id) else { return };
-        member.refuse(id, error, turn);
-        turn.timers.cancel(&GroupTimer::Session(self.id.clone(), id.clone()));
+        member.fail_pending(id, error, context);
+        context.timers.cancel(&GroupTimer::Session(self.id.clone(), id.clone()));
         if self.leader.as_ref() == Some(id) {
             self.leader = self.members.keys().next().cloned();
         }

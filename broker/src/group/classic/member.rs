@@ -24,13 +24,13 @@ pub struct Member {
     /// The member's assignment in the last generation whose assignment is committed.
     pub assignment: Bytes,
     /// The member's assignment in this generation, which is sent to it once committed.
-    pub offered: Bytes,
+    pub pending_assignment: Bytes,
     /// The member's pending JoinGroup request, which waits for the other members.
-    pub joining: Option<ReplyTo>,
+    pub awaiting_join: Option<ReplyTo>,
     /// The member's pending SyncGroup request, which waits for the assignment.
-    pub syncing: Option<ReplyTo>,
+    pub awaiting_sync: Option<ReplyTo>,
     /// Whether the member has received its JoinGroup response but has not yet sent SyncGroup.
-    pub owes_sync: bool,
+    pub must_sync: bool,
 }
 
 impl Member {
@@ -43,17 +43,17 @@ impl Member {
             rebalance_timeout: Duration::ZERO,
             protocols,
             assignment: Bytes::new(),
-            offered: Bytes::new(),
-            joining: None,
-            syncing: None,
-            owes_sync: false,
+            pending_assignment: Bytes::new(),
+            awaiting_join: None,
+            awaiting_sync: None,
+            must_sync: false,
         }
     }
 
     /// Returns whether the member has a pending JoinGroup or SyncGroup, in which case no heartbeats are
     /// expected from it.
     pub fn is_waiting(&self) -> bool {
-        self.joining.is_some() || self.syncing.is_some()
+        self.awaiting_join.is_some() || self.awaiting_sync.is_some()
     }
 
     /// Returns the member's metadata for a protocol, or empty bytes if it does not support that protocol.
@@ -62,8 +62,8 @@ impl Member {
         known.map(|(_, metadata)| metadata.clone()).unwrap_or_default()
     }
 
-    /// Returns the member's persisted form, with its metadata for `protocol` and the assignment `part`.
-    pub fn to_stored(&self, id: &Arc<str>, protocol: &str, part: Bytes) -> StoredMember {
+    /// Returns the member's persisted form, with its metadata for `protocol` and the assignment `assignment`.
+    pub fn to_stored(&self, id: &Arc<str>, protocol: &str, assignment: Bytes) -> StoredMember {
         StoredMember {
             member_id: id.clone(),
             instance_id: self.instance_id.clone(),
@@ -71,12 +71,12 @@ impl Member {
             rebalance_timeout_ms: millis(self.rebalance_timeout),
             session_timeout_ms: millis(self.session_timeout),
             subscription: self.metadata(protocol),
-            assignment: part,
+            assignment,
         }
     }
 
     /// Restores a member from the state that an earlier coordinator persisted.
-    pub fn of_stored(stored: &StoredMember, protocol: &Arc<str>) -> Self {
+    pub fn from_stored(stored: &StoredMember, protocol: &Arc<str>) -> Self {
         Member {
             instance_id: stored.instance_id.clone(),
             client_id: stored.client_id.clone(),

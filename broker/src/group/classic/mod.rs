@@ -31,6 +31,6 @@ mod sync;
 #[cfg(test)]
 mod tests;
 
-pub use group::{CONSUMER, ClassicGroup, GroupContext, GroupState, GroupTimer, Store};
-pub(super) use join::refused as refused_join;
+pub use group::{CONSUMER, ClassicGroup, GroupContext, GroupState, GroupTimer, Persist};
+pub(super) use join::join_error;
 pub use member::{Member, from_millis, millis};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::group::{ClassicGroup, GroupContext, GroupState, GroupTimer, Store};
+use super::group::{ClassicGroup, GroupContext, GroupState, GroupTimer, Persist};
 use super::join::text;
 use super::member::Member;
 use crate::ids::TopicPartition;
@@ -32,44 +32,51 @@ fn partitions_of(member: &Member) -> Vec<TopicPartition> {
 impl ClassicGroup {
     /// Handles a SyncGroup request, with which a member asks for its assignment. The leader's request carries
     /// the assignments of all members.
-    pub fn sync(&mut self, to: ReplyTo, request: &SyncGroupRequest, turn: &mut GroupContext<'_>) -> Store {
+    pub fn sync(
+        &mut self,
+        to: ReplyTo,
+        request: &SyncGroupRequest,
+        context: &mut GroupContext<'_>,
+    ) -> Persist {
         let id: Arc<str> = Arc::from(request.member_id.as_str());
         if let Err(error) = self.check_sync(&id, request) {
-            turn.out.reply(to, SyncGroupResponse::default().with_error_code(error.code()));
-            return Store::No;
+            context.out.reply(to, SyncGroupResponse::default().with_error_code(error.code()));
+            return Persist::No;
         }
         let is_leader = self.leader.as_ref() == Some(&id);
-        let Some(member) = self.members.get_mut(&id) else { return Store::No };
-        member.owes_sync = false;
-        if let Some(before) = member.syncing.replace(to) {
+        let Some(member) = self.members.get_mut(&id) else { return Persist::No };
+        member.must_sync = false;
+        if let Some(before) = member.awaiting_sync.replace(to) {
             let error = ErrorCode::RebalanceInProgress.code();
-            turn.out.reply(before, SyncGroupResponse::default().with_error_code(error));
+            context.out.reply(before, SyncGroupResponse::default().with_error_code(error));
         }
         if self.state == GroupState::Stable {
-            self.send_sync_response(&id, turn);
-            return Store::No;
+            self.send_sync_response(&id, context);
+            return Persist::No;
         }
         if !is_leader {
-            return Store::No;
+            return Persist::No;
         }
         for member in self.members.values_mut() {
-            member.offered = Bytes::new();
+            member.pending_assignment = Bytes::new();
         }
         for part in &request.assignments {
             if let Some(member) = self.members.get_mut(part.member_id.as_str()) {
-                member.offered = part.assignment.clone();
+                member.pending_assignment = part.assignment.clone();
             }
         }
-        Store::Assignment
+        Persist::Assignment
     }
 
     fn check_sync(&self, id: &str, request: &SyncGroupRequest) -> Result<(), ErrorCode> {
-        self.member_of(id, request.group_instance_id.as_deref())?;
+        self.validate_member(id, request.group_instance_id.as_deref())?;
         if request.generation_id != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
-        let is_same = |told: &Option<_>, mine: Option<&str>| {
-            told.as_ref().is_none_or(|told: &crate::wire::StrBytes| mine == Some(told.as_str()))
+        let is_same = |reported: &Option<_>, expected: Option<&str>| {
+            reported
+                .as_ref()
+                .is_none_or(|reported: &crate::wire::StrBytes| expected == Some(reported.as_str()))
         };
         if !is_same(&request.protocol_type, Some(&self.protocol_type))
             || !is_same(&request.protocol_name, self.protocol.as_deref())
@@ -85,29 +92,31 @@ impl ClassicGroup {
 
     /// Completes the sync phase once the write of the assignment for `generation` has been committed or has
     /// failed. Does nothing if another rebalance has started in the meantime.
-    pub fn assigned(
+    pub fn complete_sync(
         &mut self,
         generation: i32,
         result: Result<(), ErrorCode>,
-        turn: &mut GroupContext<'_>,
-    ) -> Store {
+        context: &mut GroupContext<'_>,
+    ) -> Persist {
         if self.state != GroupState::CompletingRebalance || self.generation != generation {
-            return Store::No;
+            return Persist::No;
         }
         if let Err(error) = result {
             self.members.values_mut().for_each(|member| member.assignment = Bytes::new());
-            self.refuse_syncing(error, turn);
-            return self.rebalance(turn);
+            self.fail_pending_syncs(error, context);
+            return self.prepare_rebalance(context);
         }
         self.state = GroupState::Stable;
-        self.members.values_mut().for_each(|member| member.assignment = std::mem::take(&mut member.offered));
+        self.members
+            .values_mut()
+            .for_each(|member| member.assignment = std::mem::take(&mut member.pending_assignment));
         let (group, generation) = (self.id.clone(), self.generation);
-        turn.out.fact(Observation::GroupAssigned { group, generation, assignment: self.assignment() });
+        context.out.emit(Observation::GroupAssigned { group, generation, assignment: self.assignment() });
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
-            self.send_sync_response(&id, turn);
+            self.send_sync_response(&id, context);
         }
-        Store::No
+        Persist::No
     }
 
     /// Returns each member id with its assigned partitions.
@@ -117,40 +126,40 @@ impl ClassicGroup {
 
     /// Handles the sync timeout: removes the members that did not send SyncGroup within the rebalance
     /// timeout, and starts a rebalance.
-    pub fn sync_due(&mut self, turn: &mut GroupContext<'_>) -> Store {
-        let late: Vec<Arc<str>> =
-            self.members.iter().filter(|(_, member)| member.owes_sync).map(|(id, _)| id.clone()).collect();
-        if late.is_empty() || !matches!(self.state, GroupState::CompletingRebalance | GroupState::Stable) {
-            return Store::No;
+    pub fn on_sync_timeout(&mut self, context: &mut GroupContext<'_>) -> Persist {
+        let expired: Vec<Arc<str>> =
+            self.members.iter().filter(|(_, member)| member.must_sync).map(|(id, _)| id.clone()).collect();
+        if expired.is_empty() || !matches!(self.state, GroupState::CompletingRebalance | GroupState::Stable) {
+            return Persist::No;
         }
-        for id in late {
-            self.forget(&id, ErrorCode::UnknownMemberId, turn);
+        for id in expired {
+            self.remove_member(&id, ErrorCode::UnknownMemberId, context);
         }
-        self.rebalance(turn)
+        self.prepare_rebalance(context)
     }
 
-    fn send_sync_response(&mut self, id: &Arc<str>, turn: &mut GroupContext<'_>) {
+    fn send_sync_response(&mut self, id: &Arc<str>, context: &mut GroupContext<'_>) {
         let Some(member) = self.members.get_mut(id) else { return };
-        let Some(to) = member.syncing.take() else { return };
+        let Some(to) = member.awaiting_sync.take() else { return };
         let response = SyncGroupResponse::default()
             .with_protocol_type(Some(text(&self.protocol_type)))
             .with_protocol_name(self.protocol.as_deref().map(text))
             .with_assignment(member.assignment.clone());
-        turn.out.reply(to, response);
-        self.expect_heartbeat(id, turn);
-        if !self.members.values().any(|member| member.owes_sync) {
-            turn.timers.cancel(&GroupTimer::Sync(self.id.clone()));
+        context.out.reply(to, response);
+        self.reschedule_session_timeout(id, context);
+        if !self.members.values().any(|member| member.must_sync) {
+            context.timers.cancel(&GroupTimer::Sync(self.id.clone()));
         }
     }
 
-    pub(super) fn refuse_syncing(&mut self, error: ErrorCode, turn: &mut GroupContext<'_>) {
+    pub(super) fn fail_pending_syncs(&mut self, error: ErrorCode, context: &mut GroupContext<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
             let Some(member) = self.members.get_mut(&id) else { continue };
-            member.owes_sync = false;
-            if let Some(to) = member.syncing.take() {
-                turn.out.reply(to, SyncGroupResponse::default().with_error_code(error.code()));
-                self.expect_heartbeat(&id, turn);
+            member.must_sync = false;
+            if let Some(to) = member.awaiting_sync.take() {
+                context.out.reply(to, SyncGroupResponse::default().with_error_code(error.code()));
+                self.reschedule_session_timeout(&id, context);
             }
         }
     }

@@ -26,12 +26,12 @@ struct GroupHarness {
     timers: TimerQueue<GroupTimer>,
     now: Instant,
     requests: i32,
-    answers: Vec<(i32, Response)>,
+    responses: Vec<(i32, Response)>,
     assigned: Vec<i32>,
     /// How often a leader was told to skip the assignment.
-    stands: usize,
+    skipped_assignments: usize,
     emptied: usize,
-    stored: Vec<Store>,
+    stored: Vec<Persist>,
     defects: DefectSet,
 }
 
@@ -42,29 +42,30 @@ impl GroupHarness {
             timers: TimerQueue::default(),
             now: Instant::ZERO,
             requests: 0,
-            answers: Vec::new(),
+            responses: Vec::new(),
             assigned: Vec::new(),
-            stands: 0,
+            skipped_assignments: 0,
             emptied: 0,
             stored: Vec::new(),
             defects: DefectSet::none(),
         }
     }
 
-    fn turn<T>(&mut self, act: impl FnOnce(&mut ClassicGroup, &mut GroupContext<'_>) -> T) -> T {
+    fn context<T>(&mut self, act: impl FnOnce(&mut ClassicGroup, &mut GroupContext<'_>) -> T) -> T {
         let mut out = Outbox::default();
         let (timers, defects) = (&mut self.timers, &self.defects);
-        let mut turn = GroupContext { now: self.now, initial_delay: DELAY, timers, out: &mut out, defects };
-        let done = act(&mut self.group, &mut turn);
+        let mut context =
+            GroupContext { now: self.now, initial_delay: DELAY, timers, out: &mut out, defects };
+        let done = act(&mut self.group, &mut context);
         for outgoing in out.list {
             match outgoing {
-                Outgoing::Reply { to, response } => self.answers.push((to.correlation_id, response)),
-                Outgoing::Fact(Observation::GroupAssigned { generation, .. }) => {
+                Outgoing::Reply { to, response } => self.responses.push((to.correlation_id, response)),
+                Outgoing::Event(Observation::GroupAssigned { generation, .. }) => {
                     self.assigned.push(generation)
                 }
-                Outgoing::Fact(Observation::AssignmentStands { .. }) => self.stands += 1,
-                Outgoing::Fact(Observation::GroupEmpty { .. }) => self.emptied += 1,
-                Outgoing::Fact(Observation::SessionExpired { .. }) => {}
+                Outgoing::Event(Observation::AssignmentStands { .. }) => self.skipped_assignments += 1,
+                Outgoing::Event(Observation::GroupEmpty { .. }) => self.emptied += 1,
+                Outgoing::Event(Observation::SessionExpired { .. }) => {}
                 other => panic!("unexpected: {other:?}"),
             }
         }
@@ -91,7 +92,7 @@ impl GroupHarness {
             .with_rebalance_timeout_ms(REBALANCE_MS)
             .with_protocols(protocols.iter().map(protocol).collect());
         let fresh: Arc<str> = format!("m{}", self.requests).into();
-        let store = self.turn(|group, turn| group.join(to, &request, "client", fresh, turn));
+        let store = self.context(|group, context| group.join(to, &request, "client", fresh, context));
         self.stored.push(store);
         to.correlation_id
     }
@@ -110,26 +111,26 @@ impl GroupHarness {
             .with_member_id(text(id))
             .with_generation_id(generation)
             .with_assignments(parts.iter().map(part).collect());
-        let store = self.turn(|group, turn| group.sync(to, &request, turn));
+        let store = self.context(|group, context| group.sync(to, &request, context));
         self.stored.push(store);
         to.correlation_id
     }
 
     fn heartbeat(&mut self, id: &str, generation: i32) -> Result<(), ErrorCode> {
         let request = HeartbeatRequest::default().with_member_id(text(id)).with_generation_id(generation);
-        self.turn(|group, turn| group.heartbeat(&request, turn))
+        self.context(|group, context| group.heartbeat(&request, context))
     }
 
     /// Advances the clock and fires all timers that become due.
-    fn pass(&mut self, duration: Duration) {
+    fn advance(&mut self, duration: Duration) {
         let until = self.now + duration;
         while let Some(at) = self.timers.next_deadline().filter(|at| *at <= until) {
             self.now = at;
             while let Some(timer) = self.timers.pop_due(at) {
-                let store = self.turn(|group, turn| match timer {
-                    GroupTimer::Join(_) => group.join_due(turn),
-                    GroupTimer::Sync(_) => group.sync_due(turn),
-                    GroupTimer::Session(_, member) => group.session_due(&member, turn),
+                let store = self.context(|group, context| match timer {
+                    GroupTimer::Join(_) => group.on_join_timeout(context),
+                    GroupTimer::Sync(_) => group.on_sync_timeout(context),
+                    GroupTimer::Session(_, member) => group.on_session_timeout(&member, context),
                 });
                 self.stored.push(store);
             }
@@ -138,7 +139,7 @@ impl GroupHarness {
     }
 
     fn joined(&self, number: i32) -> &JoinGroupResponse {
-        match self.answers.iter().find(|(id, _)| *id == number) {
+        match self.responses.iter().find(|(id, _)| *id == number) {
             Some((_, Response::JoinGroup(response))) => response,
             other => panic!("request {number}: {other:?}"),
         }
@@ -146,25 +147,25 @@ impl GroupHarness {
 
     /// Returns the error code and assignment of a SyncGroup response.
     fn synced(&self, number: i32) -> (i16, &[u8]) {
-        match self.answers.iter().find(|(id, _)| *id == number) {
+        match self.responses.iter().find(|(id, _)| *id == number) {
             Some((_, Response::SyncGroup(response))) => (response.error_code, &response.assignment),
             other => panic!("request {number}: {other:?}"),
         }
     }
 
-    fn is_answered(&self, number: i32) -> bool {
-        self.answers.iter().any(|(id, _)| *id == number)
+    fn has_response(&self, number: i32) -> bool {
+        self.responses.iter().any(|(id, _)| *id == number)
     }
 
     /// Creates a stable group in generation 1 with two members, m1 and m2.
     fn stable() -> Self {
         let mut harness = GroupHarness::new();
         let (one, two) = (harness.join(""), harness.join(""));
-        harness.pass(DELAY * 2);
+        harness.advance(DELAY * 2);
         assert_eq!((harness.joined(one).generation_id, harness.joined(two).generation_id), (1, 1));
         let (one, two) = (harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]), harness.sync("m2", 1, &[]));
         assert!(
-            !harness.is_answered(one) && !harness.is_answered(two),
+            !harness.has_response(one) && !harness.has_response(two),
             "the assignment was sent before it was committed"
         );
         harness.commit(1, Ok(()));
@@ -174,16 +175,16 @@ impl GroupHarness {
     }
 
     /// Completes the write of a rejoined static member's new id with `result`.
-    fn write_return(&mut self, result: Result<(), ErrorCode>) {
-        let Some(Store::Return { id, before }) = self.stored.pop() else {
+    fn complete_static_rejoin(&mut self, result: Result<(), ErrorCode>) {
+        let Some(Persist::StaticRejoin { id, before }) = self.stored.pop() else {
             panic!("no static member rejoined")
         };
-        let store = self.turn(|group, turn| group.returned(&id, before, result, turn));
+        let store = self.context(|group, context| group.complete_static_rejoin(&id, before, result, context));
         self.stored.push(store);
     }
 
     fn commit(&mut self, generation: i32, result: Result<(), ErrorCode>) {
-        let store = self.turn(|group, turn| group.assigned(generation, result, turn));
+        let store = self.context(|group, context| group.complete_sync(generation, result, context));
         self.stored.push(store);
     }
 }
@@ -192,11 +193,11 @@ impl GroupHarness {
 fn the_initial_join_phase_waits_for_members_that_start_together() {
     let mut harness = GroupHarness::new();
     let one = harness.join("");
-    harness.pass(Duration::from_secs(2));
+    harness.advance(Duration::from_secs(2));
     let two = harness.join("");
-    harness.pass(Duration::from_secs(2));
-    assert!(!harness.is_answered(one), "a new member extends the join phase");
-    harness.pass(Duration::from_secs(2));
+    harness.advance(Duration::from_secs(2));
+    assert!(!harness.has_response(one), "a new member extends the join phase");
+    harness.advance(Duration::from_secs(2));
     let (leader, other) = (harness.joined(one), harness.joined(two));
     assert_eq!((leader.leader.as_str(), other.leader.as_str()), ("m1", "m1"));
     assert_eq!(
@@ -211,16 +212,19 @@ fn the_initial_join_phase_waits_for_members_that_start_together() {
 #[test]
 fn a_new_member_must_rejoin_with_its_member_id() {
     let mut harness = GroupHarness::new();
-    let asked = harness.join_as("", None, &["range"], 4);
-    let refused = harness.joined(asked);
-    assert_eq!((refused.error_code, refused.member_id.as_str()), (ErrorCode::MemberIdRequired.code(), "m1"));
+    let requested = harness.join_as("", None, &["range"], 4);
+    let rejected = harness.joined(requested);
+    assert_eq!(
+        (rejected.error_code, rejected.member_id.as_str()),
+        (ErrorCode::MemberIdRequired.code(), "m1")
+    );
     assert!(harness.group.members().is_empty());
     let back = harness.join_as("m1", None, &["range"], 4);
-    harness.pass(DELAY);
+    harness.advance(DELAY);
     assert_eq!(harness.joined(back).error_code, NO_ERROR);
-    let late = harness.join_as("", None, &["range"], 4);
-    let id = harness.joined(late).member_id.to_string();
-    harness.pass(Duration::from_millis(SESSION_MS as u64));
+    let expired = harness.join_as("", None, &["range"], 4);
+    let id = harness.joined(expired).member_id.to_string();
+    harness.advance(Duration::from_millis(SESSION_MS as u64));
     let too_late = harness.join_as(&id, None, &["range"], 4);
     assert_eq!(harness.joined(too_late).error_code, ErrorCode::UnknownMemberId.code());
 }
@@ -228,10 +232,10 @@ fn a_new_member_must_rejoin_with_its_member_id() {
 #[test]
 fn a_pending_member_that_leaves_triggers_a_rebalance() {
     let mut harness = GroupHarness::stable();
-    let asked = harness.join_as("", None, &["range"], 4);
-    let id = harness.joined(asked).member_id.to_string();
+    let requested = harness.join_as("", None, &["range"], 4);
+    let id = harness.joined(requested).member_id.to_string();
     assert_eq!(harness.heartbeat("m1", 1), Ok(()));
-    assert_eq!(harness.turn(|group, turn| group.leave(&id, None, turn)), Ok(Store::No));
+    assert_eq!(harness.context(|group, context| group.leave(&id, None, context)), Ok(Persist::No));
     assert_eq!(harness.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
 }
 
@@ -241,10 +245,10 @@ fn a_new_member_triggers_a_rebalance_that_removes_members_that_do_not_rejoin() {
     let three = harness.join("");
     assert_eq!(harness.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
     let one = harness.join("m1");
-    assert!(!harness.is_answered(three), "m2 is missing");
+    assert!(!harness.has_response(three), "m2 is missing");
     // m2 sends heartbeats but does not rejoin, so it is removed when the join phase ends.
     for _ in 0..10 {
-        harness.pass(Duration::from_secs(6));
+        harness.advance(Duration::from_secs(6));
         let _ = harness.heartbeat("m2", 1);
     }
     assert_eq!((harness.joined(one).generation_id, harness.joined(three).generation_id), (2, 2));
@@ -254,9 +258,9 @@ fn a_new_member_triggers_a_rebalance_that_removes_members_that_do_not_rejoin() {
 #[test]
 fn a_member_is_removed_when_its_session_expires() {
     let mut harness = GroupHarness::stable();
-    harness.pass(Duration::from_secs(8));
+    harness.advance(Duration::from_secs(8));
     assert_eq!(harness.heartbeat("m1", 1), Ok(()));
-    harness.pass(Duration::from_secs(4));
+    harness.advance(Duration::from_secs(4));
     assert_eq!(harness.group.members().keys().map(|id| &**id).collect::<Vec<_>>(), ["m1"]);
     assert_eq!(harness.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
     let again = harness.join("m1");
@@ -267,24 +271,24 @@ fn a_member_is_removed_when_its_session_expires() {
 fn a_group_that_becomes_empty_is_persisted() {
     let mut harness = GroupHarness::stable();
     for id in ["m1", "m2"] {
-        let store = harness.turn(|group, turn| group.leave(id, None, turn));
+        let store = harness.context(|group, context| group.leave(id, None, context));
         harness.stored.push(store.unwrap());
     }
-    assert_eq!((harness.stored.last(), harness.emptied), (Some(&Store::State), 1));
+    assert_eq!((harness.stored.last(), harness.emptied), (Some(&Persist::State), 1));
     let stored = harness.group.to_stored(harness.now);
     assert_eq!((harness.group.state(), stored.generation, stored.members.len()), (GroupState::Empty, 2, 0));
     assert_eq!((stored.protocol, stored.leader), (None, None));
-    let gone = harness.turn(|group, turn| group.leave("m1", None, turn));
-    assert_eq!(gone, Err(ErrorCode::UnknownMemberId));
+    let removed = harness.context(|group, context| group.leave("m1", None, context));
+    assert_eq!(removed, Err(ErrorCode::UnknownMemberId));
 }
 
 #[test]
 fn an_assignment_that_cannot_be_committed_is_not_sent() {
     let mut harness = GroupHarness::new();
     harness.join("");
-    harness.pass(DELAY);
+    harness.advance(DELAY);
     let one = harness.sync("m1", 1, &[("m1", b"a")]);
-    assert_eq!(harness.stored.last(), Some(&Store::Assignment));
+    assert_eq!(harness.stored.last(), Some(&Persist::Assignment));
     harness.commit(1, Err(ErrorCode::CoordinatorNotAvailable));
     assert_eq!(harness.synced(one), (ErrorCode::CoordinatorNotAvailable.code(), &b""[..]));
     assert_eq!((harness.group.state(), harness.assigned.len()), (GroupState::PreparingRebalance, 0));
@@ -298,11 +302,11 @@ fn an_assignment_that_cannot_be_committed_is_not_sent() {
 fn a_member_that_never_sends_sync_group_is_removed() {
     let mut harness = GroupHarness::new();
     let (_, _) = (harness.join(""), harness.join(""));
-    harness.pass(DELAY * 2);
+    harness.advance(DELAY * 2);
     harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]);
     harness.commit(1, Ok(()));
     for _ in 0..12 {
-        harness.pass(Duration::from_secs(5));
+        harness.advance(Duration::from_secs(5));
         let _ = (harness.heartbeat("m1", 1), harness.heartbeat("m2", 1));
     }
     assert_eq!(harness.heartbeat("m2", 1), Err(ErrorCode::UnknownMemberId));
@@ -313,13 +317,13 @@ fn a_member_that_never_sends_sync_group_is_removed() {
 fn joining_again_does_not_replace_sync_group() {
     let mut harness = GroupHarness::new();
     let (_, _) = (harness.join(""), harness.join(""));
-    harness.pass(DELAY * 2);
+    harness.advance(DELAY * 2);
     harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]);
     harness.commit(1, Ok(()));
     let again = harness.join("m2");
     assert_eq!((harness.joined(again).generation_id, harness.group.state()), (1, GroupState::Stable));
     for _ in 0..12 {
-        harness.pass(Duration::from_secs(5));
+        harness.advance(Duration::from_secs(5));
         let _ = (harness.heartbeat("m1", 1), harness.heartbeat("m2", 1));
     }
     assert_eq!(harness.heartbeat("m2", 1), Err(ErrorCode::UnknownMemberId));
@@ -329,21 +333,21 @@ fn joining_again_does_not_replace_sync_group() {
 fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
     let mut harness = GroupHarness::new();
     let first = harness.join_as("", Some("i"), &["range"], 9);
-    harness.pass(DELAY);
+    harness.advance(DELAY);
     let id = harness.joined(first).member_id.to_string();
     harness.sync(&id, 1, &[(&id, b"a")]);
     harness.commit(1, Ok(()));
-    let refused = harness.join_as("", Some("i"), &["range"], 9);
-    assert!(!harness.is_answered(refused), "responded before the new id was committed");
-    harness.write_return(Err(ErrorCode::CoordinatorNotAvailable));
-    assert_eq!(harness.joined(refused).error_code, ErrorCode::CoordinatorNotAvailable.code());
+    let rejected = harness.join_as("", Some("i"), &["range"], 9);
+    assert!(!harness.has_response(rejected), "responded before the new id was committed");
+    harness.complete_static_rejoin(Err(ErrorCode::CoordinatorNotAvailable));
+    assert_eq!(harness.joined(rejected).error_code, ErrorCode::CoordinatorNotAvailable.code());
     assert_eq!(harness.group.check_commit(&id, Some("i"), 1), Ok(()), "the old member id is restored");
     let back = harness.join_as("", Some("i"), &["range"], 9);
-    harness.write_return(Ok(()));
-    let answer = harness.joined(back);
-    assert_eq!((answer.generation_id, answer.error_code, answer.skip_assignment), (1, NO_ERROR, true));
-    assert_eq!(harness.stands, 1);
-    let new_id = answer.member_id.to_string();
+    harness.complete_static_rejoin(Ok(()));
+    let response = harness.joined(back);
+    assert_eq!((response.generation_id, response.error_code, response.skip_assignment), (1, NO_ERROR, true));
+    assert_eq!(harness.skipped_assignments, 1);
+    let new_id = response.member_id.to_string();
     assert_ne!(new_id, id);
     assert_eq!(harness.group.check_commit(&id, Some("i"), 1), Err(ErrorCode::FencedInstanceId));
     assert_eq!(harness.group.check_commit(&new_id, Some("i"), 1), Ok(()));
@@ -379,7 +383,7 @@ fn members_need_a_protocol_in_common_and_vote_for_it() {
     let three = harness.join_as("", None, &["range", "sticky"], 3);
     let stranger = harness.join_as("", None, &["own"], 3);
     assert_eq!(harness.joined(stranger).error_code, ErrorCode::InconsistentGroupProtocol.code());
-    harness.pass(DELAY * 2);
+    harness.advance(DELAY * 2);
     for number in [one, two, three] {
         assert_eq!(harness.joined(number).protocol_name.as_deref(), Some("range"));
     }
@@ -391,10 +395,10 @@ fn the_next_coordinator_restores_the_group_from_the_log() {
     let stored = harness.group.to_stored(harness.now);
     let waiting = harness.join("m1");
     let group = std::mem::replace(&mut harness.group, ClassicGroup::new("g".into()));
-    harness.turn(|_, turn| group.close(ErrorCode::NotCoordinator, turn));
+    harness.context(|_, context| group.close(ErrorCode::NotCoordinator, context));
     assert_eq!(harness.joined(waiting).error_code, ErrorCode::NotCoordinator.code());
     assert_eq!(harness.timers.next_deadline(), None);
-    harness.group = harness.turn(|_, turn| ClassicGroup::of_stored("g".into(), &stored, turn));
+    harness.group = harness.context(|_, context| ClassicGroup::from_stored("g".into(), &stored, context));
     assert_eq!((harness.heartbeat("m1", 1), harness.heartbeat("m2", 1)), (Ok(()), Ok(())));
     let again = harness.sync("m2", 1, &[]);
     assert_eq!(harness.synced(again), (NO_ERROR, &b"b"[..]));

@@ -40,7 +40,7 @@ pub struct ClassicJoin<'a> {
     pub client_id: &'a str,
     /// The original request.
     pub request: &'a JoinGroupRequest,
-    told: ConsumerProtocolSubscription,
+    subscription: ConsumerProtocolSubscription,
 }
 
 impl<'a> ClassicJoin<'a> {
@@ -55,15 +55,16 @@ impl<'a> ClassicJoin<'a> {
         request: &'a JoinGroupRequest,
     ) -> Result<Self, ErrorCode> {
         let first = request.protocols.first().map(|protocol| protocol.metadata.clone());
-        let told = decode_versioned(first.unwrap_or_default()).map_err(|_| ErrorCode::UnknownServerError)?;
-        Ok(ClassicJoin { member, client_id, request, told })
+        let subscription =
+            decode_versioned(first.unwrap_or_default()).map_err(|_| ErrorCode::UnknownServerError)?;
+        Ok(ClassicJoin { member, client_id, request, subscription })
     }
 
     /// Returns the partitions that the member still owns. The set is empty for an eager consumer, which
     /// revokes everything before it joins.
     pub fn owned(&self, image: &MetadataImage) -> Assignment {
-        let topics = self.told.owned_partitions.iter();
-        by_id(topics.map(|topic| (topic.topic.as_str(), &topic.partitions[..])), image)
+        let topics = self.subscription.owned_partitions.iter();
+        assignment_by_topic_id(topics.map(|topic| (topic.topic.as_str(), &topic.partitions[..])), image)
     }
 
     fn updated(&self, known: &Subscription) -> Subscription {
@@ -71,9 +72,9 @@ impl<'a> ClassicJoin<'a> {
         let protocols = request.protocols.iter();
         Subscription {
             instance_id: request.group_instance_id.as_deref().map(Arc::from).or(known.instance_id),
-            rack_id: self.told.rack_id.as_deref().map(Arc::from).or(known.rack_id),
+            rack_id: self.subscription.rack_id.as_deref().map(Arc::from).or(known.rack_id),
             client_id: Arc::from(self.client_id),
-            topics: self.told.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
+            topics: self.subscription.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
             regex: Arc::default(),
             rebalance_timeout_ms: match request.rebalance_timeout_ms {
                 -1 => request.session_timeout_ms,
@@ -90,7 +91,10 @@ impl<'a> ClassicJoin<'a> {
 
 /// Converts partitions given by topic name, as classic members know them, to partitions by topic id. Omits
 /// topics that do not exist.
-pub fn by_id<'a>(topics: impl Iterator<Item = (&'a str, &'a [i32])>, image: &MetadataImage) -> Assignment {
+pub fn assignment_by_topic_id<'a>(
+    topics: impl Iterator<Item = (&'a str, &'a [i32])>,
+    image: &MetadataImage,
+) -> Assignment {
     let known = topics.filter_map(|(topic, numbers)| Some((image.topic_by_name(topic)?.id, numbers)));
     known.flat_map(|(id, numbers)| numbers.iter().map(move |number| (id, *number))).collect()
 }
@@ -98,25 +102,25 @@ pub fn by_id<'a>(topics: impl Iterator<Item = (&'a str, &'a [i32])>, image: &Met
 /// Encodes an assignment for a classic member, in the version of the member's subscription `metadata`
 /// (`ConsumerProtocol`).
 pub fn encode_assignment<'a>(
-    share: impl Iterator<Item = &'a PartitionKey>,
+    assignment: impl Iterator<Item = &'a PartitionKey>,
     mut metadata: &[u8],
     image: &MetadataImage,
 ) -> Bytes {
-    let share: Assignment = share.copied().collect();
-    let share: Vec<_> = share.into_iter().collect();
-    let topics = share.chunk_by(|a, b| a.0 == b.0).filter_map(|topic| {
+    let assignment: Assignment = assignment.copied().collect();
+    let assignment: Vec<_> = assignment.into_iter().collect();
+    let topics = assignment.chunk_by(|a, b| a.0 == b.0).filter_map(|topic| {
         let name = TopicName(StrBytes::from_string(image.topic(&topic[0].0)?.name.to_string()));
         let numbers = topic.iter().map(|(_, number)| *number).collect();
         Some(AssignedTopic::default().with_topic(name).with_partitions(numbers))
     });
-    let told = ConsumerProtocolAssignment::default().with_assigned_partitions(topics.collect());
+    let message = ConsumerProtocolAssignment::default().with_assigned_partitions(topics.collect());
     let version = metadata.try_get_i16().unwrap_or_default().clamp(0, ASSIGNMENT_VERSION_MAX);
-    encode_versioned(version, &told).unwrap_or_default()
+    encode_versioned(version, &message).unwrap_or_default()
 }
 
 impl ConsumerGroup {
     /// Returns whether a joining member supports an assignor that all classic members of the group support.
-    pub fn knows_protocols(&self, request: &JoinGroupRequest) -> bool {
+    pub fn supports_protocols(&self, request: &JoinGroupRequest) -> bool {
         let is_known = |name: &str| {
             let mut classic = self.members.values().filter_map(|member| member.subscription.classic.as_ref());
             classic.all(|member| member.protocols.iter().any(|(known, _)| **known == *name))
@@ -132,17 +136,17 @@ impl ConsumerGroup {
     ///
     /// UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member holds the instance id.
     pub fn admit_classic(&self, join: &ClassicJoin<'_>) -> Result<Vec<ConsumerRecord>, ErrorCode> {
-        let is_newcomer = join.request.member_id.is_empty();
+        let is_new_member = join.request.member_id.is_empty();
         let mut records = Vec::new();
         let known = match join.request.group_instance_id.as_deref() {
             None => self.members.get(&join.member),
             Some(instance) => match self.static_member(instance) {
-                Some((before, member)) if is_newcomer => {
-                    records = self.replace(before, member, &join.member);
+                Some((before, member)) if is_new_member => {
+                    records = self.replace_static_member(before, member, &join.member);
                     Some(member)
                 }
-                None if is_newcomer => None,
-                _ => Some(self.member_of(&join.member, Some(instance))?),
+                None if is_new_member => None,
+                _ => Some(self.validate_member(&join.member, Some(instance))?),
             },
         };
         let before = known.map(|known| &known.subscription);
@@ -156,12 +160,12 @@ impl ConsumerGroup {
     /// # Errors
     ///
     /// UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member holds the instance id.
-    pub fn member_of(&self, id: &str, instance: Option<&str>) -> Result<&ConsumerMember, ErrorCode> {
+    pub fn validate_member(&self, id: &str, instance: Option<&str>) -> Result<&ConsumerMember, ErrorCode> {
         let Some(instance) = instance else {
             return self.members.get(id).ok_or(ErrorCode::UnknownMemberId);
         };
-        let (occupant, member) = self.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?;
-        (**occupant == *id).then_some(member).ok_or(ErrorCode::FencedInstanceId)
+        let (static_member, member) = self.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?;
+        (**static_member == *id).then_some(member).ok_or(ErrorCode::FencedInstanceId)
     }
 
     /// Returns the classic member that a request identifies, with its classic metadata, after checking its
@@ -176,7 +180,7 @@ impl ConsumerGroup {
         instance: Option<&str>,
         generation: i32,
     ) -> Result<(&ConsumerMember, &ClassicMetadata), ErrorCode> {
-        let member = self.member_of(id, instance)?;
+        let member = self.validate_member(id, instance)?;
         let classic = member.subscription.classic.as_ref().ok_or(ErrorCode::UnknownMemberId)?;
         let is_current = member.current.epoch == generation;
         is_current.then_some((member, classic)).ok_or(ErrorCode::IllegalGeneration)
@@ -204,9 +208,9 @@ impl ConsumerGroup {
             }
     }
 
-    /// Returns whether removing the members in `gone` leaves a non-empty group of only classic members.
-    pub fn is_classic_without(&self, gone: &[Arc<str>]) -> bool {
-        let mut left = self.members.iter().filter(|(id, _)| !gone.contains(id)).peekable();
+    /// Returns whether removing the members in `removed` leaves a non-empty group of only classic members.
+    pub fn is_classic_without(&self, removed: &[Arc<str>]) -> bool {
+        let mut left = self.members.iter().filter(|(id, _)| !removed.contains(id)).peekable();
         left.peek().is_some() && left.all(|(_, member)| member.is_classic())
     }
 }

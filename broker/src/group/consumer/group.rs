@@ -31,16 +31,16 @@ pub struct ConsumerGroup {
     /// The topics that match each subscribed regular expression.
     pub regexes: VecMap<Arc<str>, ResolvedRegex>,
     /// The number of members that subscribe to each topic by name.
-    named: VecMap<Arc<str>, u32>,
+    topic_subscribers: VecMap<Arc<str>, u32>,
     /// The number of members that subscribe to each regular expression.
     patterns: VecMap<Arc<str>, u32>,
     /// The partitions that are assigned to a member or pending revocation.
     held: Assignment,
 }
 
-fn count(counts: &mut VecMap<Arc<str>, u32>, name: &Arc<str>, is_more: bool) {
+fn count(counts: &mut VecMap<Arc<str>, u32>, name: &Arc<str>, increment: bool) {
     let count = counts.entry(name.clone()).or_default();
-    *count = if is_more { *count + 1 } else { count.saturating_sub(1) };
+    *count = if increment { *count + 1 } else { count.saturating_sub(1) };
     if *count == 0 {
         counts.remove(name);
     }
@@ -48,7 +48,7 @@ fn count(counts: &mut VecMap<Arc<str>, u32>, name: &Arc<str>, is_more: bool) {
 
 impl ConsumerGroup {
     /// Creates a group with no records. It starts in epoch 1, with an empty target assignment (KIP-1263).
-    pub fn blank() -> Self {
+    pub fn initial() -> Self {
         ConsumerGroup { epoch: GroupEpoch { epoch: 1, metadata_hash: 0 }, target_epoch: 1, ..Self::default() }
     }
 
@@ -57,8 +57,9 @@ impl ConsumerGroup {
         match record {
             ConsumerRecord::Group { value } => self.epoch = value.unwrap_or_default(),
             ConsumerRecord::TargetEpoch { value } => {
-                let made = value.unwrap_or_default();
-                (self.target_epoch, self.target_timestamp_ms) = (made.epoch, made.timestamp_ms);
+                let target_epoch = value.unwrap_or_default();
+                (self.target_epoch, self.target_timestamp_ms) =
+                    (target_epoch.epoch, target_epoch.timestamp_ms);
             }
             ConsumerRecord::Member { member, value: Some(value) } => {
                 self.count_subscription(value, true);
@@ -67,9 +68,9 @@ impl ConsumerGroup {
                 self.count_subscription(&before, false);
             }
             ConsumerRecord::Member { member, value: None } => {
-                if let Some(gone) = self.members.remove(member) {
-                    self.count_subscription(&gone.subscription, false);
-                    self.hold(&gone.current, &CurrentAssignment::default(), defects);
+                if let Some(removed) = self.members.remove(member) {
+                    self.count_subscription(&removed.subscription, false);
+                    self.update_held(&removed.current, &CurrentAssignment::default(), defects);
                 }
             }
             ConsumerRecord::Target { member, value: Some(value) } => {
@@ -84,7 +85,7 @@ impl ConsumerGroup {
                 let value = value.clone().unwrap_or_default();
                 let Some(known) = self.members.get_mut(member) else { return };
                 let before = std::mem::replace(&mut known.current, value.clone());
-                self.hold(&before, &value, defects);
+                self.update_held(&before, &value, defects);
             }
             ConsumerRecord::Regex { regex, value: Some(value) } => {
                 self.regexes.insert(regex.clone(), value.clone());
@@ -93,16 +94,16 @@ impl ConsumerGroup {
         }
     }
 
-    fn count_subscription(&mut self, subscription: &Subscription, is_more: bool) {
-        subscription.topics.iter().for_each(|topic| count(&mut self.named, topic, is_more));
+    fn count_subscription(&mut self, subscription: &Subscription, increment: bool) {
+        subscription.topics.iter().for_each(|topic| count(&mut self.topic_subscribers, topic, increment));
         if !subscription.regex.is_empty() {
-            count(&mut self.patterns, &subscription.regex, is_more);
+            count(&mut self.patterns, &subscription.regex, increment);
         }
     }
 
     /// Updates the set of held partitions when a member's assignment changes. A partition that only moves
     /// between the member's assigned and revoking sets stays held (KAFKA-16147).
-    fn hold(&mut self, before: &CurrentAssignment, after: &CurrentAssignment, defects: &DefectSet) {
+    fn update_held(&mut self, before: &CurrentAssignment, after: &CurrentAssignment, defects: &DefectSet) {
         // In a compacted log the new owner's record may precede the previous owner's release (KAFKA-19862).
         let has = |current: &CurrentAssignment, one| {
             current.assigned.contains(one) || current.revoking.contains(one)
@@ -112,8 +113,8 @@ impl ConsumerGroup {
         before.held().filter(is_free).for_each(|one| _ = self.held.remove(one));
         self.held.extend(after.held().copied());
         if defects.has(Defect::RemoveEpochsAfterAdd) {
-            let gone = before.revoking.difference(&after.revoking);
-            gone.for_each(|one| _ = self.held.remove(one));
+            let removed = before.revoking.difference(&after.revoking);
+            removed.for_each(|one| _ = self.held.remove(one));
         }
     }
 
@@ -129,7 +130,7 @@ impl ConsumerGroup {
 
     /// Returns all topics that any member subscribes to, by name or through a resolved regular expression.
     pub fn subscribed_topics(&self) -> VecSet<&Arc<str>> {
-        self.named.keys().chain(self.regexes.values().flat_map(|regex| &regex.topics)).collect()
+        self.topic_subscribers.keys().chain(self.regexes.values().flat_map(|regex| &regex.topics)).collect()
     }
 
     /// Returns the topics of one subscription: those it names and those that its resolved regular expression
@@ -141,8 +142,9 @@ impl ConsumerGroup {
 
     /// Returns the member that currently holds this `group.instance.id`.
     pub fn static_member(&self, instance: &str) -> Option<(&Arc<str>, &ConsumerMember)> {
-        let is_it = |member: &ConsumerMember| member.subscription.instance_id.as_deref() == Some(instance);
-        self.members.iter().find(|(_, member)| is_it(member))
+        let matches_instance =
+            |member: &ConsumerMember| member.subscription.instance_id.as_deref() == Some(instance);
+        self.members.iter().find(|(_, member)| matches_instance(member))
     }
 
     /// Returns Kafka's name for the group's state (`ConsumerGroupState`).
@@ -180,12 +182,12 @@ impl ConsumerGroup {
         if has_epoch && version < COMMIT_VERSION {
             return Err(ErrorCode::UnsupportedVersion);
         }
-        let has_them_since = self.members.get(id).is_some_and(|ConsumerMember { current, .. }| {
+        let owned_since_epoch = self.members.get(id).is_some_and(|ConsumerMember { current, .. }| {
             epoch < current.epoch
                 && partitions
                     .all(|one| current.assignment_epochs.get(&one).is_some_and(|since| *since <= epoch))
         });
-        if has_them_since { Ok(()) } else { self.check_epoch(id, epoch) }
+        if owned_since_epoch { Ok(()) } else { self.check_epoch(id, epoch) }
     }
 
     /// Checks that a member may fetch offsets in this epoch. A request without a member id and epoch is

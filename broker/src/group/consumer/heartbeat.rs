@@ -5,7 +5,7 @@
 //! | step | what it decides |
 //! |---|---|
 //! | [`ConsumerGroup::admit`] | the member's identity and subscription |
-//! | [`ConsumerGroup::resolve`] | which topics the regular expressions match |
+//! | [`ConsumerGroup::resolve_regexes`] | which topics the regular expressions match |
 //! | [`ConsumerGroup::check_topic_metadata`] | whether topics were created, deleted or expanded |
 //! | [`ConsumerGroup::assign`] | the target assignment, if any of the above changed |
 //! | [`ConsumerGroup::reconcile`] | this member's next assignment |
@@ -19,7 +19,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use regex::Regex;
 
-use super::assignor::{self, Candidate};
+use super::assignor::{self, MemberSpec};
 use super::group::ConsumerGroup;
 use super::member::{Assignment, ConsumerMember, CurrentAssignment, Subscription};
 use super::record::{ConsumerRecord, GroupEpoch, ResolvedRegex, TargetEpoch};
@@ -117,34 +117,35 @@ impl ConsumerGroup {
     /// - INVALID_REGULAR_EXPRESSION.
     pub fn admit(
         &self,
-        beat: &MemberHeartbeat<'_>,
+        heartbeat: &MemberHeartbeat<'_>,
         may_rejoin: bool,
     ) -> Result<Vec<ConsumerRecord>, ErrorCode> {
-        let is_joining = beat.request.member_epoch == JOIN_EPOCH;
+        let is_joining = heartbeat.request.member_epoch == JOIN_EPOCH;
         let mut records = Vec::new();
-        let occupant = beat.request.instance_id.as_ref().and_then(|instance| self.static_member(instance));
-        let known = match occupant.filter(|(id, _)| **id != beat.member) {
+        let static_member =
+            heartbeat.request.instance_id.as_ref().and_then(|instance| self.static_member(instance));
+        let known = match static_member.filter(|(id, _)| **id != heartbeat.member) {
             Some(_) if !is_joining => return Err(ErrorCode::FencedInstanceId),
             // A classic member never announces a temporary leave, so it can always be replaced (KAFKA-17317).
             Some((_, before)) if !before.is_classic() && before.current.epoch != LEAVE_STATIC_EPOCH => {
                 return Err(ErrorCode::UnreleasedInstanceId);
             }
             Some((id, before)) => {
-                records = self.replace(id, before, &beat.member);
+                records = self.replace_static_member(id, before, &heartbeat.member);
                 Some(before)
             }
-            None => self.members.get(&beat.member),
+            None => self.members.get(&heartbeat.member),
         };
         match known {
             None if !is_joining => return Err(ErrorCode::UnknownMemberId),
             Some(known) if records.is_empty() && !(is_joining && may_rejoin) => {
-                check_epoch(&known.current, beat)?;
+                check_epoch(&known.current, heartbeat)?;
             }
             _ => {}
         }
         let wanted = known.map(|known| &known.subscription);
-        let updated = beat.updated(wanted.unwrap_or(&Subscription::default()));
-        records.extend(self.update(&beat.member, wanted, updated)?);
+        let updated = heartbeat.updated(wanted.unwrap_or(&Subscription::default()));
+        records.extend(self.update(&heartbeat.member, wanted, updated)?);
         Ok(records)
     }
 
@@ -160,8 +161,8 @@ impl ConsumerGroup {
         before: Option<&Subscription>,
         now: Subscription,
     ) -> Result<Vec<ConsumerRecord>, ErrorCode> {
-        let nothing = Subscription::default();
-        let wanted = before.unwrap_or(&nothing);
+        let empty = Subscription::default();
+        let wanted = before.unwrap_or(&empty);
         let subscription_changed = (&wanted.topics, &wanted.regex) != (&now.topics, &now.regex);
         if subscription_changed && !now.regex.is_empty() && !self.regexes.contains_key(&now.regex) {
             compile(&now.regex)?;
@@ -178,7 +179,7 @@ impl ConsumerGroup {
 
     /// Returns the records that move a static member's subscription and assignments to its new member id
     /// (KIP-345).
-    pub(super) fn replace(
+    pub(super) fn replace_static_member(
         &self,
         before: &Arc<str>,
         member: &ConsumerMember,
@@ -219,7 +220,7 @@ impl ConsumerGroup {
     }
 
     /// Returns the tombstones that delete the group.
-    pub fn dissolve(&self) -> Vec<ConsumerRecord> {
+    pub fn tombstones(&self) -> Vec<ConsumerRecord> {
         let regexes =
             self.regexes.keys().map(|regex| ConsumerRecord::Regex { regex: regex.clone(), value: None });
         let members = self.members.keys().flat_map(member_tombstones);
@@ -237,7 +238,7 @@ impl ConsumerGroup {
             revoking: Assignment::new(),
             ..member.current.clone()
         };
-        let current = current.dated(&VecMap::new(), JOIN_EPOCH);
+        let current = current.with_assignment_epochs(&VecMap::new(), JOIN_EPOCH);
         vec![ConsumerRecord::Current { member: id.clone(), value: Some(current) }]
     }
 
@@ -246,7 +247,7 @@ impl ConsumerGroup {
     ///
     /// Differs from Kafka: resolution is synchronous, not on another thread. It is not repeated every
     /// `group.consumer.regex.refresh.interval.ms`, because ACLs never change here.
-    pub fn resolve(
+    pub fn resolve_regexes(
         &self,
         image: &MetadataImage,
         topics_version: Offset,
@@ -281,7 +282,7 @@ impl ConsumerGroup {
     /// Returns the record that starts a new group epoch if a subscribed topic was created, deleted,
     /// re-created or given more partitions.
     pub fn check_topic_metadata(&self, image: &MetadataImage) -> Vec<ConsumerRecord> {
-        let metadata_hash = hash(self.subscribed_topics().into_iter(), image);
+        let metadata_hash = topics_hash(self.subscribed_topics().into_iter(), image);
         if metadata_hash == self.epoch.metadata_hash {
             return Vec::new();
         }
@@ -298,12 +299,12 @@ impl ConsumerGroup {
         interval: Duration,
         now: Instant,
     ) -> Vec<ConsumerRecord> {
-        let made = TargetEpoch { epoch: self.epoch.epoch, timestamp_ms: now.as_unix_ms() };
+        let target_epoch = TargetEpoch { epoch: self.epoch.epoch, timestamp_ms: now.as_unix_ms() };
         let last = TargetEpoch { epoch: self.target_epoch, timestamp_ms: self.target_timestamp_ms };
-        if made.epoch == last.epoch || last.is_within(interval, now) {
+        if target_epoch.epoch == last.epoch || last.is_within(interval, now) {
             return Vec::new();
         }
-        let nothing = Assignment::new();
+        let empty = Assignment::new();
         let topic = |name: &Arc<str>| {
             let topic = image.topic_by_name(name)?;
             Some((topic.id, topic.partitions.len() as i32))
@@ -314,12 +315,12 @@ impl ConsumerGroup {
             let existing = || self.topics_of(subscription).filter_map(topic).collect();
             wanted.entry((&subscription.topics, &subscription.regex)).or_insert_with(existing);
         }
-        let candidates = self.members.iter().map(|(id, member)| Candidate {
+        let candidates = self.members.iter().map(|(id, member)| MemberSpec {
             topics: &wanted[&(&member.subscription.topics, &member.subscription.regex)],
-            target: self.targets.get(id).unwrap_or(&nothing),
+            target: self.targets.get(id).unwrap_or(&empty),
             instance_id: member.subscription.instance_id.as_deref(),
         });
-        let candidates: Vec<Candidate<'_>> = candidates.collect();
+        let candidates: Vec<MemberSpec<'_>> = candidates.collect();
         let targets = assignor::assign(self.assignor(known), &candidates);
         let changed =
             self.members.keys().zip(&candidates).zip(targets).filter_map(|((id, before), target)| {
@@ -328,7 +329,7 @@ impl ConsumerGroup {
             });
         let records =
             changed.map(|(id, target)| ConsumerRecord::Target { member: id.clone(), value: Some(target) });
-        records.chain([ConsumerRecord::TargetEpoch { value: Some(made) }]).collect()
+        records.chain([ConsumerRecord::TargetEpoch { value: Some(target_epoch) }]).collect()
     }
 
     /// Returns the assignor that most members request, or the first of `known` if none requests one.
@@ -354,17 +355,17 @@ fn member_tombstones(member: &Arc<str>) -> Vec<ConsumerRecord> {
 
 /// Accepts the member's current epoch, or its previous epoch if it owns only partitions that are assigned to
 /// it, which means that it missed a response. Fails with FENCED_MEMBER_EPOCH otherwise.
-fn check_epoch(current: &CurrentAssignment, beat: &MemberHeartbeat<'_>) -> Result<(), ErrorCode> {
-    let epoch = beat.request.member_epoch;
+fn check_epoch(current: &CurrentAssignment, heartbeat: &MemberHeartbeat<'_>) -> Result<(), ErrorCode> {
+    let epoch = heartbeat.request.member_epoch;
     let has_missed = epoch == current.previous_epoch
         && epoch < current.epoch
-        && beat.owned.as_ref().is_some_and(|owned| owned.is_subset(&current.assigned));
+        && heartbeat.owned.as_ref().is_some_and(|owned| owned.is_subset(&current.assigned));
     (epoch == current.epoch || has_missed).then_some(()).ok_or(ErrorCode::FencedMemberEpoch)
 }
 
 /// Hashes the names, ids and partition counts of those `topics` that exist. Returns 0 if none exists.
 /// `topics` must be sorted by name.
-pub fn hash<'a>(topics: impl Iterator<Item = &'a Arc<str>>, image: &MetadataImage) -> i64 {
+pub fn topics_hash<'a>(topics: impl Iterator<Item = &'a Arc<str>>, image: &MetadataImage) -> i64 {
     let described = |topic: &Arc<str>| {
         let topic = image.topic_by_name(topic)?;
         let count = topic.partitions.len() as i32;

@@ -72,7 +72,7 @@ impl MemberState {
     }
 
     /// Returns the state with this numeric code, if there is one.
-    pub fn of_code(code: i8) -> Option<Self> {
+    pub fn from_code(code: i8) -> Option<Self> {
         [MemberState::Stable, MemberState::Unrevoked, MemberState::Unreleased]
             .into_iter()
             .find(|state| state.code() == code)
@@ -105,7 +105,7 @@ impl CurrentAssignment {
 
     /// Fills in the assignment epochs: each partition keeps its epoch from `before`, or gets `epoch` if it is
     /// new.
-    pub fn dated(self, before: &VecMap<PartitionKey, i32>, epoch: i32) -> Self {
+    pub fn with_assignment_epochs(self, before: &VecMap<PartitionKey, i32>, epoch: i32) -> Self {
         let assignment_epochs = self.held().map(|one| (*one, *before.get(one).unwrap_or(&epoch))).collect();
         CurrentAssignment { assignment_epochs, ..self }
     }

@@ -15,7 +15,7 @@
 //! | [`assignor`] | the server-side assignors: `uniform`, `range` |
 //! | `record.rs` | [`ConsumerRecord`]: Kafka's record formats |
 //! | `classic.rs` | members that use the classic protocol |
-//! | `facts.rs` | the events that records produce for observers |
+//! | `events.rs` | the events that records produce for observers |
 //!
 //! A group changes only by replaying records that have been written. Every decision is returned as a list of
 //! records.
@@ -27,7 +27,7 @@
 
 pub mod assignor;
 mod classic;
-mod facts;
+mod events;
 mod group;
 mod heartbeat;
 mod member;
@@ -37,11 +37,11 @@ mod record;
 pub(super) mod tests;
 
 pub use classic::ClassicJoin;
-pub(super) use classic::{by_id, encode_assignment};
-pub(super) use facts::{accepted_heartbeat, everything, facts, without};
+pub(super) use classic::{assignment_by_topic_id, encode_assignment};
+pub(super) use events::{accepted_heartbeat, downgrade_event, events, membership_snapshot};
 pub(super) use group::COMMIT_VERSION;
 pub use group::ConsumerGroup;
-pub(super) use heartbeat::hash;
+pub(super) use heartbeat::topics_hash;
 pub use heartbeat::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH, MemberHeartbeat};
 pub use member::{Assignment, ClassicMetadata, ConsumerMember, CurrentAssignment, MemberState, Subscription};
 pub use record::{ConsumerRecord, GroupEpoch, ResolvedRegex, TargetEpoch};

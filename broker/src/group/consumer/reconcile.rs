@@ -19,60 +19,60 @@ use crate::metadata::MetadataImage;
 
 impl ConsumerGroup {
     /// Returns a member's next assignment, or `None` if it does not change. `owned` holds the partitions that
-    /// the member reports as owned, if it reports them. For `unwanted`, see [`ConsumerGroup::unwanted`].
+    /// the member reports as owned, if it reports them. For `unsubscribed`, see [`ConsumerGroup::unsubscribed`].
     pub fn reconcile(
         &self,
         member: &str,
         owned: Option<&Assignment>,
-        unwanted: &Assignment,
+        unsubscribed: &Assignment,
     ) -> Option<CurrentAssignment> {
-        let now = &self.members.get(member)?.current;
+        let current = &self.members.get(member)?.current;
         let owns_any = |partitions: &Assignment| owned.is_none_or(|owned| !owned.is_disjoint(partitions));
-        let is_as_wanted = now.assigned.is_disjoint(unwanted);
-        match now.state {
-            MemberState::Stable if now.epoch == self.target_epoch && is_as_wanted => return None,
-            MemberState::Unrevoked if owns_any(&now.revoking) => {
-                return (!is_as_wanted).then(|| CurrentAssignment {
-                    previous_epoch: now.epoch,
-                    assigned: &now.assigned - unwanted,
-                    revoking: &now.revoking | &(&now.assigned & unwanted),
-                    ..now.clone()
+        let is_all_subscribed = current.assigned.is_disjoint(unsubscribed);
+        match current.state {
+            MemberState::Stable if current.epoch == self.target_epoch && is_all_subscribed => return None,
+            MemberState::Unrevoked if owns_any(&current.revoking) => {
+                return (!is_all_subscribed).then(|| CurrentAssignment {
+                    previous_epoch: current.epoch,
+                    assigned: &current.assigned - unsubscribed,
+                    revoking: &current.revoking | &(&current.assigned & unsubscribed),
+                    ..current.clone()
                 });
             }
             _ => {}
         }
-        let target = &self.targets.get(member).map(|all| all - unwanted).unwrap_or_default();
-        let kept: Assignment = now.assigned.intersection(target).copied().collect();
-        let surplus: Assignment = now.assigned.difference(target).copied().collect();
+        let target = &self.targets.get(member).map(|all| all - unsubscribed).unwrap_or_default();
+        let kept: Assignment = current.assigned.intersection(target).copied().collect();
+        let surplus: Assignment = current.assigned.difference(target).copied().collect();
         let next = if !surplus.is_empty() && owns_any(&surplus) {
             CurrentAssignment {
-                epoch: now.epoch,
-                previous_epoch: now.epoch,
+                epoch: current.epoch,
+                previous_epoch: current.epoch,
                 state: MemberState::Unrevoked,
                 assigned: kept,
                 revoking: surplus,
                 ..Default::default()
             }
         } else {
-            let is_free = |one: &&(_, _)| !self.is_held(one) || now.revoking.contains(one);
+            let is_free = |one: &&(_, _)| !self.is_held(one) || current.revoking.contains(one);
             let free: Assignment = target.difference(&kept).filter(is_free).copied().collect();
             let is_complete = kept.len() + free.len() == target.len();
             CurrentAssignment {
                 epoch: self.target_epoch,
-                previous_epoch: now.epoch,
+                previous_epoch: current.epoch,
                 state: if is_complete { MemberState::Stable } else { MemberState::Unreleased },
                 assigned: &kept | &free,
                 ..Default::default()
             }
         };
-        let mut before = now.assignment_epochs.clone();
-        now.revoking.iter().for_each(|given_up| _ = before.remove(given_up));
-        Some(next.dated(&before, self.target_epoch)).filter(|next| next != now)
+        let mut before = current.assignment_epochs.clone();
+        current.revoking.iter().for_each(|revoked| _ = before.remove(revoked));
+        Some(next.with_assignment_epochs(&before, self.target_epoch)).filter(|next| next != current)
     }
 
     /// Returns the partitions in a member's current or target assignment whose topics it no longer subscribes
     /// to. They are revoked without waiting for the next target assignment.
-    pub fn unwanted(&self, id: &str, image: &MetadataImage) -> Assignment {
+    pub fn unsubscribed(&self, id: &str, image: &MetadataImage) -> Assignment {
         let may_have = |member: &&ConsumerMember| {
             self.epoch.epoch != self.target_epoch || member.current.state == MemberState::Unrevoked
         };
@@ -122,7 +122,7 @@ mod tests {
         }
 
         /// Reports a member's owned partitions and returns its resulting epoch, state and assignment.
-        fn beat(&mut self, member: &str, owned: Option<&[i32]>) -> (i32, MemberState, Vec<i32>) {
+        fn heartbeat(&mut self, member: &str, owned: Option<&[i32]>) -> (i32, MemberState, Vec<i32>) {
             let owned = owned.map(parts);
             if let Some(next) = self.group.reconcile(member, owned.as_ref(), &parts(&[])) {
                 self.write(ConsumerRecord::Current { member: member.into(), value: Some(next) });
@@ -136,30 +136,30 @@ mod tests {
     fn a_partition_is_revoked_before_it_is_reassigned() {
         let mut harness = Harness::default();
         harness.target(1, &[("a", &[0, 1, 2, 3])]);
-        assert_eq!(harness.beat("a", Some(&[])), (1, MemberState::Stable, vec![0, 1, 2, 3]));
+        assert_eq!(harness.heartbeat("a", Some(&[])), (1, MemberState::Stable, vec![0, 1, 2, 3]));
         harness.target(2, &[("a", &[0, 1]), ("b", &[2, 3])]);
-        assert_eq!(harness.beat("b", Some(&[])), (2, MemberState::Unreleased, vec![]));
-        assert_eq!(harness.beat("a", None), (1, MemberState::Unrevoked, vec![0, 1]));
+        assert_eq!(harness.heartbeat("b", Some(&[])), (2, MemberState::Unreleased, vec![]));
+        assert_eq!(harness.heartbeat("a", None), (1, MemberState::Unrevoked, vec![0, 1]));
         assert_eq!(
-            harness.beat("a", Some(&[0, 1, 2])).1,
+            harness.heartbeat("a", Some(&[0, 1, 2])).1,
             MemberState::Unrevoked,
             "not all partitions are revoked yet"
         );
-        assert!(harness.beat("b", None).2.is_empty());
-        assert_eq!(harness.beat("a", Some(&[0, 1])), (2, MemberState::Stable, vec![0, 1]));
-        assert_eq!(harness.beat("b", None), (2, MemberState::Stable, vec![2, 3]));
+        assert!(harness.heartbeat("b", None).2.is_empty());
+        assert_eq!(harness.heartbeat("a", Some(&[0, 1])), (2, MemberState::Stable, vec![0, 1]));
+        assert_eq!(harness.heartbeat("b", None), (2, MemberState::Stable, vec![2, 3]));
     }
 
     #[test]
     fn a_slow_member_stays_in_its_epoch_until_it_has_revoked_its_partitions() {
         let mut harness = Harness::default();
         harness.target(1, &[("a", &[0, 1, 2])]);
-        harness.beat("a", Some(&[]));
+        harness.heartbeat("a", Some(&[]));
         harness.target(2, &[("a", &[0, 1])]);
-        assert_eq!(harness.beat("a", None).1, MemberState::Unrevoked);
+        assert_eq!(harness.heartbeat("a", None).1, MemberState::Unrevoked);
         harness.target(4, &[("a", &[0])]);
-        assert_eq!(harness.beat("a", Some(&[0, 1])), (1, MemberState::Unrevoked, vec![0]));
-        assert_eq!(harness.beat("a", Some(&[0])), (4, MemberState::Stable, vec![0]));
+        assert_eq!(harness.heartbeat("a", Some(&[0, 1])), (1, MemberState::Unrevoked, vec![0]));
+        assert_eq!(harness.heartbeat("a", Some(&[0])), (4, MemberState::Stable, vec![0]));
     }
 
     #[test]
@@ -167,7 +167,7 @@ mod tests {
         let mut harness = Harness::default();
         for (epoch, target, owned) in [(1, &[0, 1][..], &[][..]), (2, &[0], &[0]), (3, &[0, 1], &[0])] {
             harness.target(epoch, &[("a", target)]);
-            harness.beat("a", Some(owned));
+            harness.heartbeat("a", Some(owned));
         }
         let may = |epoch, numbers: &[i32]| {
             harness.group.check_commit("a", epoch, 9, parts(numbers).into_iter()).is_ok()
@@ -178,21 +178,21 @@ mod tests {
 
     /// Runs the G01 case: the target takes a partition from `a`, returns it before `a` has revoked it, and
     /// then `c` joins.
-    fn takes_it_back(defects: DefectSet) -> Vec<i32> {
+    fn reassign_to_owner(defects: DefectSet) -> Vec<i32> {
         let mut harness = Harness { defects, ..Harness::default() };
         harness.target(1, &[("a", &[0, 1])]);
-        harness.beat("a", Some(&[]));
+        harness.heartbeat("a", Some(&[]));
         harness.target(2, &[("a", &[0])]);
-        harness.beat("a", None);
+        harness.heartbeat("a", None);
         harness.target(3, &[("a", &[0, 1])]);
-        assert_eq!(harness.beat("a", Some(&[0])), (3, MemberState::Stable, vec![0, 1]));
+        assert_eq!(harness.heartbeat("a", Some(&[0])), (3, MemberState::Stable, vec![0, 1]));
         harness.target(4, &[("a", &[0]), ("c", &[1])]);
-        harness.beat("c", Some(&[])).2
+        harness.heartbeat("c", Some(&[])).2
     }
 
     #[test]
     fn a_partition_reassigned_to_its_owner_is_not_released() {
-        assert!(takes_it_back(DefectSet::none()).is_empty());
-        assert_eq!(takes_it_back(DefectSet::of([Defect::RemoveEpochsAfterAdd])), [1]);
+        assert!(reassign_to_owner(DefectSet::none()).is_empty());
+        assert_eq!(reassign_to_owner(DefectSet::of([Defect::RemoveEpochsAfterAdd])), [1]);
     }
 }

@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use crate::config::MigrationPolicy;
 use crate::group::GroupCoordinator;
-use crate::group::consumer::tests::{beat, join};
-use crate::group::consumer::{LEAVE_EPOCH, by_id, encode_assignment};
+use crate::group::consumer::tests::{heartbeat_request, join};
+use crate::group::consumer::{LEAVE_EPOCH, assignment_by_topic_id, encode_assignment};
 use crate::group::tests::Harness;
 use crate::testing::text;
 use crate::trace::Observation;
@@ -29,12 +29,12 @@ fn result(code: i16) -> Result<(), ErrorCode> {
 
 /// Builds the JoinGroup request of a classic member that subscribes to `orders` and still owns these
 /// partitions.
-fn asks(member: &str, owned: &[i32]) -> JoinGroupRequest {
+fn join_request(member: &str, owned: &[i32]) -> JoinGroupRequest {
     let owned = OwnedTopic::default().with_topic(TopicName(text("orders"))).with_partitions(owned.to_vec());
-    let told = ConsumerProtocolSubscription::default()
+    let reported = ConsumerProtocolSubscription::default()
         .with_topics(vec![text("orders")])
         .with_owned_partitions(vec![owned]);
-    let metadata = encode_versioned(3, &told).unwrap();
+    let metadata = encode_versioned(3, &reported).unwrap();
     JoinGroupRequest::default()
         .with_group_id(GroupId(text("g")))
         .with_member_id(text(member))
@@ -48,23 +48,27 @@ fn asks(member: &str, owned: &[i32]) -> JoinGroupRequest {
 
 impl Harness {
     /// Sends a JoinGroup in the given version. Returns `None` if the request waits for other members.
-    fn ask(&mut self, request: &JoinGroupRequest, version: i16) -> Option<Result<(String, i32), ErrorCode>> {
+    fn send_join(
+        &mut self,
+        request: &JoinGroupRequest,
+        version: i16,
+    ) -> Option<Result<(String, i32), ErrorCode>> {
         let to = self.to(ApiKey::JoinGroup, version);
         self.send(to, request.clone());
         self.joined()
     }
 
     fn joined(&mut self) -> Option<Result<(String, i32), ErrorCode>> {
-        let answer = match self.answers.pop()? {
-            Response::JoinGroup(answer) => answer,
+        let response = match self.responses.pop()? {
+            Response::JoinGroup(response) => response,
             other => panic!("{other:?}"),
         };
-        Some(result(answer.error_code).map(|()| (answer.member_id.to_string(), answer.generation_id)))
+        Some(result(response.error_code).map(|()| (response.member_id.to_string(), response.generation_id)))
     }
 
     /// Rejoins as a known member and returns the generation.
     fn rejoin(&mut self, member: &str, owned: &[i32]) -> Result<i32, ErrorCode> {
-        self.ask(&asks(member, owned), 3)
+        self.send_join(&join_request(member, owned), 3)
             .expect("the JoinGroup does not wait for other members")
             .map(|(_, generation)| generation)
     }
@@ -72,10 +76,10 @@ impl Harness {
     /// Sends a SyncGroup and returns the member's assignment, or `None` if that is not yet committed. A
     /// leader assigns `parts` to itself.
     fn sync(&mut self, member: &str, generation: i32, parts: &[i32]) -> Option<Result<Vec<i32>, ErrorCode>> {
-        let share = by_id([("orders", parts)].into_iter(), &self.image);
+        let assignment = assignment_by_topic_id([("orders", parts)].into_iter(), &self.image);
         let part = SyncGroupRequestAssignment::default()
             .with_member_id(text(member))
-            .with_assignment(encode_assignment(share.iter(), &[0, 3], &self.image));
+            .with_assignment(encode_assignment(assignment.iter(), &[0, 3], &self.image));
         let request = SyncGroupRequest::default()
             .with_group_id(GroupId(text("g")))
             .with_member_id(text(member))
@@ -87,13 +91,13 @@ impl Harness {
     }
 
     fn synced(&mut self) -> Option<Result<Vec<i32>, ErrorCode>> {
-        let answer = match self.answers.pop()? {
-            Response::SyncGroup(answer) => answer,
+        let response = match self.responses.pop()? {
+            Response::SyncGroup(response) => response,
             other => panic!("{other:?}"),
         };
-        Some(result(answer.error_code).map(|()| {
-            let told: ConsumerProtocolAssignment = decode_versioned(answer.assignment).unwrap();
-            told.assigned_partitions.into_iter().flat_map(|topic| topic.partitions).collect()
+        Some(result(response.error_code).map(|()| {
+            let reported: ConsumerProtocolAssignment = decode_versioned(response.assignment).unwrap();
+            reported.assigned_partitions.into_iter().flat_map(|topic| topic.partitions).collect()
         }))
     }
 
@@ -104,13 +108,13 @@ impl Harness {
             .with_generation_id(generation);
         let to = self.to(ApiKey::Heartbeat, 4);
         self.send(to, request);
-        let Some(Response::Heartbeat(answer)) = self.answers.pop() else { panic!("no response") };
-        result(answer.error_code)
+        let Some(Response::Heartbeat(response)) = self.responses.pop() else { panic!("no response") };
+        result(response.error_code)
     }
 
     /// Returns the type of the only group.
     fn protocol(&mut self) -> String {
-        self.follow_all(Some(1));
+        self.set_leadership(Some(1));
         let listed =
             crate::group::admin::list_groups(&self.coordinator.groups, &ListGroupsRequest::default()).groups;
         assert_eq!(listed.len(), 1, "{listed:?}");
@@ -119,14 +123,14 @@ impl Harness {
 
     /// Returns every generation and epoch that the group's events have reported, in order.
     fn epochs(&self) -> Vec<i32> {
-        let epoch = |fact: &Observation| match fact {
+        let epoch = |observation: &Observation| match observation {
             Observation::GroupAssigned { generation, .. } => Some(*generation),
             Observation::GroupTarget { group_epoch, .. } | Observation::GroupMembers { group_epoch, .. } => {
                 Some(*group_epoch)
             }
             _ => None,
         };
-        self.facts.iter().filter_map(epoch).collect()
+        self.events.iter().filter_map(epoch).collect()
     }
 }
 
@@ -134,12 +138,12 @@ impl Harness {
 /// id.
 fn classic() -> (Harness, String) {
     let mut harness = Harness::new();
-    assert_eq!(harness.ask(&asks("", &[]), 3), None, "waits for the initial rebalance delay");
-    harness.pass(3);
-    harness.pass(3);
+    assert_eq!(harness.send_join(&join_request("", &[]), 3), None, "waits for the initial rebalance delay");
+    harness.advance(3);
+    harness.advance(3);
     let (member, generation) = harness.joined().unwrap().unwrap();
     assert_eq!((generation, harness.sync(&member, 1, &[0, 1])), (1, None));
-    harness.follow_all(Some(1));
+    harness.set_leadership(Some(1));
     assert_eq!(harness.synced(), Some(Ok(vec![0, 1])));
     (harness, member)
 }
@@ -147,15 +151,15 @@ fn classic() -> (Harness, String) {
 /// Creates a group with one classic member and the consumer-protocol member `c`, each owning one partition.
 fn mixed() -> (Harness, String) {
     let (mut harness, member) = classic();
-    assert_eq!(harness.tell(&join("c")), Ok((2, Some(vec![]))));
+    assert_eq!(harness.send_heartbeat(&join("c")), Ok((2, Some(vec![]))));
     assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
     assert_eq!(harness.rejoin(&member, &[0, 1]), Ok(1), "it must revoke one partition first");
     assert_eq!(harness.sync(&member, 1, &[]), Some(Ok(vec![0])));
-    assert_eq!(harness.tell(&beat("c", 2, None)), Ok((2, None)));
+    assert_eq!(harness.send_heartbeat(&heartbeat_request("c", 2, None)), Ok((2, None)));
     assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
     assert_eq!(harness.rejoin(&member, &[0]), Ok(2));
     assert_eq!(harness.sync(&member, 2, &[]), Some(Ok(vec![0])));
-    assert_eq!(harness.tell(&beat("c", 2, None)), Ok((2, Some(vec![1]))));
+    assert_eq!(harness.send_heartbeat(&heartbeat_request("c", 2, None)), Ok((2, Some(vec![1]))));
     assert_eq!(harness.heartbeat(&member, 2), Ok(()));
     (harness, member)
 }
@@ -165,14 +169,14 @@ fn epochs_continue_across_an_upgrade_and_a_downgrade() {
     let (mut harness, member) = mixed();
     assert_eq!(harness.protocol(), "consumer");
     assert_eq!(harness.described(), ("Stable".into(), 2, vec![("c".into(), 2), (member.clone(), 2)]));
-    assert_eq!(harness.tell(&beat("c", LEAVE_EPOCH, None)), Ok((LEAVE_EPOCH, None)));
+    assert_eq!(harness.send_heartbeat(&heartbeat_request("c", LEAVE_EPOCH, None)), Ok((LEAVE_EPOCH, None)));
     assert_eq!(harness.protocol(), "classic");
     assert_eq!(harness.heartbeat(&member, 2), Err(ErrorCode::RebalanceInProgress));
     assert_eq!(harness.rejoin(&member, &[]), Ok(3));
     assert_eq!(harness.sync(&member, 3, &[0, 1]), None);
-    harness.follow_all(Some(1));
+    harness.set_leadership(Some(1));
     assert_eq!(harness.synced(), Some(Ok(vec![0, 1])));
-    assert_eq!(harness.tell(&join("c")), Ok((4, Some(vec![]))), "and once more");
+    assert_eq!(harness.send_heartbeat(&join("c")), Ok((4, Some(vec![]))), "and once more");
     let epochs = harness.epochs();
     assert!(epochs.is_sorted() && epochs[0] == 1 && epochs.last() == Some(&4), "{epochs:?}");
 }
@@ -181,15 +185,15 @@ fn epochs_continue_across_an_upgrade_and_a_downgrade() {
 fn removing_the_last_consumer_protocol_member_downgrades_the_group() {
     let (mut harness, member) = mixed();
     for _ in 0..9 {
-        harness.pass(5);
+        harness.advance(5);
         let _ = harness.heartbeat(&member, 2);
     }
     assert_eq!(harness.protocol(), "classic", "its session has expired");
     let (mut harness, member) = classic();
-    harness.tell(&join("c")).unwrap();
+    harness.send_heartbeat(&join("c")).unwrap();
     harness.coordinator.groups.config.group_consumer_migration_policy =
         MigrationPolicy { downgrades: false, ..BOTH };
-    harness.tell(&beat("c", LEAVE_EPOCH, None)).unwrap();
+    harness.send_heartbeat(&heartbeat_request("c", LEAVE_EPOCH, None)).unwrap();
     assert_eq!(harness.protocol(), "consumer", "the policy forbids a downgrade");
     assert_eq!(harness.rejoin(&member, &[]), Ok(3));
     assert_eq!(harness.sync(&member, 3, &[]), Some(Ok(vec![0, 1])), "which is as good");
@@ -197,50 +201,50 @@ fn removing_the_last_consumer_protocol_member_downgrades_the_group() {
 
 #[test]
 fn a_forbidden_or_impossible_upgrade_fails_with_group_id_not_found() {
-    let refused = |prepare: fn(&mut Harness, &str)| {
+    let rejected = |prepare: fn(&mut Harness, &str)| {
         let (mut harness, member) = classic();
         prepare(&mut harness, &member);
-        let answer = harness.tell(&join("c"));
+        let response = harness.send_heartbeat(&join("c"));
         assert_eq!(harness.coordinator.groups.classic.len(), 1, "it stays as it is");
-        answer
+        response
     };
     assert_eq!(
-        refused(|harness, _| {
+        rejected(|harness, _| {
             harness.coordinator.groups.config.group_consumer_migration_policy =
                 MigrationPolicy { upgrades: false, ..BOTH };
         }),
         Err(ErrorCode::GroupIdNotFound)
     );
     let malformed = |harness: &mut Harness, member: &str| {
-        let mut request = asks(member, &[]);
+        let mut request = join_request(member, &[]);
         request.protocols[0].metadata = Bytes::from_static(b"?");
-        harness.ask(&request, 3).unwrap().unwrap();
+        harness.send_join(&request, 3).unwrap().unwrap();
     };
-    assert_eq!(refused(malformed), Err(ErrorCode::GroupIdNotFound));
+    assert_eq!(rejected(malformed), Err(ErrorCode::GroupIdNotFound));
     assert_eq!(
-        refused(|harness, _| harness.coordinator.groups.config.group_consumer_max_size = 1),
+        rejected(|harness, _| harness.coordinator.groups.config.group_consumer_max_size = 1),
         Err(ErrorCode::GroupMaxSizeReached)
     );
 }
 
 #[test]
-fn a_member_with_a_pending_request_is_told_to_rejoin_and_keeps_its_partitions() {
+fn a_member_with_a_pending_request_must_rejoin_and_keeps_its_partitions() {
     let upgraded = |mut harness: Harness| {
         let to = harness.to(ApiKey::ConsumerGroupHeartbeat, 1);
         harness.send(to, join("c"));
-        assert!(matches!(harness.answers.pop(), Some(Response::ConsumerGroupHeartbeat(_))));
+        assert!(matches!(harness.responses.pop(), Some(Response::ConsumerGroupHeartbeat(_))));
         assert_eq!(harness.protocol(), "consumer");
         harness
     };
     let (mut harness, _) = classic();
-    assert_eq!(harness.ask(&asks("", &[]), 3), None, "the other has yet to join");
+    assert_eq!(harness.send_join(&join_request("", &[]), 3), None, "the other has yet to join");
     assert_eq!(upgraded(harness).joined(), Some(Err(ErrorCode::RebalanceInProgress)));
     let (mut harness, member) = classic();
     assert_eq!(harness.rejoin(&member, &[]), Ok(2));
     assert_eq!(harness.sync(&member, 2, &[]), None, "not committed");
     let mut harness = upgraded(harness);
     assert_eq!(harness.synced(), Some(Err(ErrorCode::RebalanceInProgress)));
-    assert_eq!(harness.tell(&beat("c", 3, None)), Ok((3, None)), "nothing is free");
+    assert_eq!(harness.send_heartbeat(&heartbeat_request("c", 3, None)), Ok((3, None)), "nothing is free");
 }
 
 #[test]
@@ -248,7 +252,7 @@ fn a_classic_member_is_validated_by_the_classic_rules() {
     let (mut harness, member) = mixed();
     let mut with = |change: fn(JoinGroupRequest) -> JoinGroupRequest, version| {
         harness
-            .ask(&change(asks("", &[])), version)
+            .send_join(&change(join_request("", &[])), version)
             .expect("the JoinGroup does not wait for other members")
             .map(|_| ())
     };
@@ -275,36 +279,36 @@ fn a_classic_member_is_validated_by_the_classic_rules() {
     let not_its = || std::iter::once(Default::default());
     assert_eq!(group.check_commit(&member, 2, 8, not_its()), Ok(()));
     assert_eq!(group.check_commit(&member, 1, 8, not_its()), Err(ErrorCode::IllegalGeneration));
-    harness.tell(&join("d")).unwrap();
+    harness.send_heartbeat(&join("d")).unwrap();
     assert_eq!(harness.sync(&member, 2, &[]), Some(Err(ErrorCode::RebalanceInProgress)));
     let leaving = MemberIdentity::default().with_member_id(text(&member));
     let request = LeaveGroupRequest::default().with_group_id(GroupId(text("g"))).with_members(vec![leaving]);
     let to = harness.to(ApiKey::LeaveGroup, 5);
     harness.send(to, request);
-    let Some(Response::LeaveGroup(answer)) = harness.answers.pop() else { panic!("no response") };
-    assert_eq!((answer.error_code, answer.members[0].error_code), (NO_ERROR, NO_ERROR));
+    let Some(Response::LeaveGroup(response)) = harness.responses.pop() else { panic!("no response") };
+    assert_eq!((response.error_code, response.members[0].error_code), (NO_ERROR, NO_ERROR));
     assert_eq!(harness.heartbeat(&member, 2), Err(ErrorCode::UnknownMemberId));
 }
 
 #[test]
 fn a_member_that_does_not_join_or_sync_in_time_is_removed() {
-    let late = |is_joined: bool| {
+    let expired = |is_joined: bool| {
         let (mut harness, member) = classic();
-        harness.tell(&join("c")).unwrap();
+        harness.send_heartbeat(&join("c")).unwrap();
         if is_joined {
             assert_eq!(harness.rejoin(&member, &[]), Ok(2));
         }
         for _ in 0..3 {
             let _ = harness.heartbeat(&member, if is_joined { 2 } else { 1 });
-            harness.tell(&beat("c", 2, None)).unwrap();
-            harness.pass(7);
+            harness.send_heartbeat(&heartbeat_request("c", 2, None)).unwrap();
+            harness.advance(7);
         }
         harness.heartbeat(&member, 1)
     };
-    assert_eq!(late(false), Err(ErrorCode::UnknownMemberId));
-    assert_eq!(late(true), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(expired(false), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(expired(true), Err(ErrorCode::UnknownMemberId));
     let (mut harness, member) = mixed();
-    harness.pass(10);
+    harness.advance(10);
     assert_eq!(
         harness.heartbeat(&member, 2),
         Err(ErrorCode::UnknownMemberId),
@@ -316,17 +320,20 @@ fn a_member_that_does_not_join_or_sync_in_time_is_removed() {
 fn a_static_member_can_rejoin_with_the_other_protocol() {
     let fixed = |request: JoinGroupRequest| request.with_group_instance_id(Some(text("i")));
     let mut harness = Harness::new();
-    harness.ask(&fixed(asks("", &[])), 5);
-    harness.pass(3);
-    harness.pass(3);
+    harness.send_join(&fixed(join_request("", &[])), 5);
+    harness.advance(3);
+    harness.advance(3);
     let (member, _) = harness.joined().unwrap().unwrap();
     harness.sync(&member, 1, &[0, 1]);
-    harness.follow_all(Some(1));
+    harness.set_leadership(Some(1));
     harness.synced();
     let now = join("c").with_instance_id(Some(text("i")));
-    assert_eq!(harness.tell(&now), Ok((1, Some(vec![0, 1]))), "it keeps its epoch and assignment");
-    assert_eq!(harness.ask(&fixed(asks(&member, &[])), 5), Some(Err(ErrorCode::FencedInstanceId)));
-    let (back, generation) = harness.ask(&fixed(asks("", &[])), 5).unwrap().unwrap();
+    assert_eq!(harness.send_heartbeat(&now), Ok((1, Some(vec![0, 1]))), "it keeps its epoch and assignment");
+    assert_eq!(
+        harness.send_join(&fixed(join_request(&member, &[])), 5),
+        Some(Err(ErrorCode::FencedInstanceId))
+    );
+    let (back, generation) = harness.send_join(&fixed(join_request("", &[])), 5).unwrap().unwrap();
     assert_eq!((generation, harness.protocol().as_str()), (1, "classic"), "it was the last consumer");
     assert_eq!(harness.sync(&back, 1, &[]), Some(Err(ErrorCode::RebalanceInProgress)));
 }
@@ -334,16 +341,16 @@ fn a_static_member_can_rejoin_with_the_other_protocol() {
 #[test]
 fn a_new_coordinator_continues_the_migration() {
     let (mut harness, member) = classic();
-    harness.tell(&join("c")).unwrap();
-    harness.follow_all(None);
-    harness.follow_all(Some(2));
+    harness.send_heartbeat(&join("c")).unwrap();
+    harness.set_leadership(None);
+    harness.set_leadership(Some(2));
     assert_eq!(harness.heartbeat(&member, 1), Err(ErrorCode::RebalanceInProgress));
     assert_eq!(harness.rejoin(&member, &[]), Ok(2));
-    harness.follow_all(Some(3));
+    harness.set_leadership(Some(3));
     assert_eq!(harness.sync(&member, 2, &[]), Some(Ok(vec![0])));
-    assert_eq!(harness.tell(&beat("c", 2, None)), Ok((2, Some(vec![1]))));
-    harness.tell(&beat("c", LEAVE_EPOCH, None)).unwrap();
-    harness.follow_all(Some(4));
+    assert_eq!(harness.send_heartbeat(&heartbeat_request("c", 2, None)), Ok((2, Some(vec![1]))));
+    harness.send_heartbeat(&heartbeat_request("c", LEAVE_EPOCH, None)).unwrap();
+    harness.set_leadership(Some(4));
     assert_eq!(
         harness.heartbeat(&member, 2),
         Err(ErrorCode::RebalanceInProgress),

@@ -7,7 +7,7 @@ use crate::collections::{VecMap, VecSet};
 use crate::group::consumer::{COMMIT_VERSION, MemberState, TargetEpoch};
 use crate::ids::{LogId, TopicId, TopicPartition};
 use crate::metadata::MetadataImage;
-use crate::trace::{MemberFact, Observation};
+use crate::trace::{MemberSnapshot, Observation};
 use crate::wire::ErrorCode;
 use crate::wire::streams::{Subtopology, Task, TaskAssignment, Topology};
 
@@ -38,7 +38,7 @@ pub struct StreamsMember {
 
 impl StreamsGroup {
     /// Creates a group with no records. It starts in epoch 1, with an empty target assignment (KIP-1263).
-    pub fn blank() -> Self {
+    pub fn initial() -> Self {
         StreamsGroup {
             epoch: StreamsEpoch { epoch: 1, ..StreamsEpoch::default() },
             target: TargetEpoch { epoch: 1, timestamp_ms: 0 },
@@ -80,9 +80,12 @@ impl StreamsGroup {
     }
 
     /// Returns the input partitions of these tasks, whether or not they exist.
-    fn read_by<'a>(&self, tasks: impl IntoIterator<Item = &'a Task>) -> Vec<TopicPartition> {
+    fn input_partitions<'a>(&self, tasks: impl IntoIterator<Item = &'a Task>) -> Vec<TopicPartition> {
         let of_task = |(id, number): &'a Task| {
-            let sources = self.subtopologies().filter(|part| part.id == *id).flat_map(Subtopology::sources);
+            let sources = self
+                .subtopologies()
+                .filter(|subtopology| subtopology.id == *id)
+                .flat_map(Subtopology::sources);
             sources.map(|name| TopicPartition::new(name.clone(), *number))
         };
         tasks.into_iter().flat_map(of_task).collect()
@@ -94,7 +97,7 @@ impl StreamsGroup {
         tasks: impl IntoIterator<Item = &'a Task>,
         image: &MetadataImage,
     ) -> Vec<TopicPartition> {
-        let mut all = self.read_by(tasks);
+        let mut all = self.input_partitions(tasks);
         all.retain(|one| {
             image.topic_by_name(&one.topic).is_some_and(|topic| topic.partitions.contains_key(&one.partition))
         });
@@ -136,13 +139,16 @@ impl StreamsGroup {
         if version < COMMIT_VERSION {
             return Err(ErrorCode::UnsupportedVersion);
         }
-        let has_it_since = |(topic, number): (&str, i32)| {
-            let part = self.subtopologies().find(|part| part.sources().any(|source| **source == *topic));
-            let since = part.and_then(|part| current.since.get(&(part.id.clone(), number)));
+        let owned_since_epoch = |(topic, number): (&str, i32)| {
+            let subtopology = self
+                .subtopologies()
+                .find(|subtopology| subtopology.sources().any(|source| **source == *topic));
+            let since = subtopology
+                .and_then(|subtopology| current.assignment_epochs.get(&(subtopology.id.clone(), number)));
             since.is_some_and(|since| *since <= epoch)
         };
-        let may = epoch == current.epoch || epoch < current.epoch && partitions.all(has_it_since);
-        may.then_some(()).ok_or(ErrorCode::StaleMemberEpoch)
+        let is_allowed = epoch == current.epoch || epoch < current.epoch && partitions.all(owned_since_epoch);
+        is_allowed.then_some(()).ok_or(ErrorCode::StaleMemberEpoch)
     }
 
     /// Checks that a member may fetch offsets in this epoch. A request without a member id and epoch is
@@ -161,18 +167,23 @@ impl StreamsGroup {
 
     /// Returns the trace events for `records`, which must already have been applied. They are the events of a
     /// consumer group whose members own the input partitions of their active tasks.
-    pub fn facts(&self, id: &Arc<str>, records: &[StreamsRecord], image: &MetadataImage) -> Vec<Observation> {
+    pub fn events(
+        &self,
+        id: &Arc<str>,
+        records: &[StreamsRecord],
+        image: &MetadataImage,
+    ) -> Vec<Observation> {
         if records.contains(&StreamsRecord::Group { value: None }) {
-            return vec![self.everything(id)];
+            return vec![self.membership_snapshot(id)];
         }
-        let mut facts = Vec::new();
+        let mut events = Vec::new();
         if records.iter().any(|record| matches!(record, StreamsRecord::TargetEpoch { value: Some(_) })) {
             let targets = self.members.keys().map(|member| {
                 let tasks = self.targets.get(member).into_iter().flat_map(|target| &target.active);
                 (member.clone(), self.partitions(tasks, image))
             });
             let (group, group_epoch) = (id.clone(), self.target.epoch);
-            facts.push(Observation::GroupTarget { group, group_epoch, assignment: targets.collect() });
+            events.push(Observation::GroupTarget { group, group_epoch, assignment: targets.collect() });
         }
         let touched = records.iter().filter_map(|record| match record {
             StreamsRecord::Current { member, .. } => Some(member),
@@ -180,14 +191,14 @@ impl StreamsGroup {
         });
         let touched: VecSet<&Arc<str>> = touched.collect();
         if !touched.is_empty() {
-            facts.push(self.members_event(id, touched.into_iter(), false));
+            events.push(self.members_event(id, touched.into_iter(), false));
         }
-        facts
+        events
     }
 
     /// Returns a trace event with the group's complete membership, for observers that may have missed
     /// updates. For an empty group it resets what they know.
-    pub fn everything(&self, id: &Arc<str>) -> Observation {
+    pub fn membership_snapshot(&self, id: &Arc<str>) -> Observation {
         self.members_event(id, self.members.keys(), true)
     }
 
@@ -199,8 +210,9 @@ impl StreamsGroup {
     ) -> Observation {
         let members = members.map(|member| {
             let current = self.members.get(member).map(|known| &known.current);
-            let read = self.read_by(current.into_iter().flat_map(|current| current.since.keys()));
-            MemberFact {
+            let read = self
+                .input_partitions(current.into_iter().flat_map(|current| current.assignment_epochs.keys()));
+            MemberSnapshot {
                 member: member.clone(),
                 epoch: current.map(|current| current.epoch),
                 partitions: read

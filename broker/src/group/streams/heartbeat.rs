@@ -9,9 +9,9 @@
 
 use std::sync::Arc;
 
-use super::assignor::{self, Candidate};
+use super::assignor::{self, MemberSpec};
+use super::configured_topology::ConfiguredTopology;
 use super::group::{StreamsGroup, StreamsMember};
-use super::layout::Layout;
 use super::record::{CurrentTasks, MemberMetadata, StreamsEpoch, StreamsRecord, ValidatedEpoch};
 use crate::collections::{VecSet, sort, sort_by_key};
 use crate::group::OFFSETS_TOPIC;
@@ -42,17 +42,18 @@ pub struct MemberHeartbeat<'a> {
 ///
 /// INVALID_REQUEST or STREAMS_INVALID_TOPOLOGY.
 pub fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), ErrorCode> {
-    let parts = || request.topology.iter().flat_map(|topology| &topology.subtopologies);
-    let changelogs = || parts().flat_map(|part| &part.state_changelog_topics);
-    let mut names = parts()
-        .flat_map(|part| part.sources().chain(&part.repartition_sink_topics))
+    let subtopologies = || request.topology.iter().flat_map(|topology| &topology.subtopologies);
+    let changelogs = || subtopologies().flat_map(|subtopology| &subtopology.state_changelog_topics);
+    let mut names = subtopologies()
+        .flat_map(|subtopology| subtopology.sources().chain(&subtopology.repartition_sink_topics))
         .chain(changelogs().map(|topic| &topic.name));
-    let is_kafkas = |name: &str| [OFFSETS_TOPIC, crate::transaction::TRANSACTION_STATE_TOPIC].contains(&name);
-    if names.any(|name| is_kafkas(name) || topic_name_error(name).is_some()) {
+    let is_internal =
+        |name: &str| [OFFSETS_TOPIC, crate::transaction::TRANSACTION_STATE_TOPIC].contains(&name);
+    if names.any(|name| is_internal(name) || topic_name_error(name).is_some()) {
         return Err(ErrorCode::StreamsInvalidTopology);
     }
     let tasks = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
-    let is_right = match request.member_epoch {
+    let fields_valid = match request.member_epoch {
         JOIN_EPOCH => {
             let owns_nothing = tasks.iter().all(|tasks| tasks.as_ref().is_some_and(Tasks::is_empty));
             request.rebalance_timeout_ms != -1 && owns_nothing && request.topology.is_some()
@@ -68,10 +69,15 @@ pub fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), Error
     ];
     let is_named = ids.into_iter().flatten().all(|id| !id.trim().is_empty());
     let is_whole = tasks.iter().all(|kind| kind.is_some() == tasks[0].is_some());
-    if !(is_right && is_named && is_whole && parts().all(|part| part.source_topic_regex.is_empty())) {
+    if !(fields_valid
+        && is_named
+        && is_whole
+        && subtopologies().all(|subtopology| subtopology.source_topic_regex.is_empty()))
+    {
         return Err(ErrorCode::InvalidRequest);
     }
-    let is_unique = parts().map(|part| &part.id).collect::<VecSet<_>>().len() == parts().count();
+    let is_unique = subtopologies().map(|subtopology| &subtopology.id).collect::<VecSet<_>>().len()
+        == subtopologies().count();
     let is_valid = is_unique && changelogs().all(|topic| topic.partitions == 0);
     is_valid.then_some(()).ok_or(ErrorCode::StreamsInvalidTopology)
 }
@@ -115,9 +121,9 @@ impl MemberHeartbeat<'_> {
     /// Accepts a join, the member's current epoch, or its previous epoch if it owns only tasks that are
     /// assigned to it, which means that it missed a response. Fails with FENCED_MEMBER_EPOCH otherwise.
     fn check_epoch(&self, current: &CurrentTasks) -> Result<(), ErrorCode> {
-        let (epoch, has) = (self.request.member_epoch, &current.assigned);
+        let (epoch, assigned) = (self.request.member_epoch, &current.assigned);
         let is_within = |owned: TaskAssignment| {
-            owned.active.is_subset(&has.active) && owned.standby.is_subset(&has.standby)
+            owned.active.is_subset(&assigned.active) && owned.standby.is_subset(&assigned.standby)
         };
         let has_missed =
             epoch == current.previous_epoch && epoch < current.epoch && self.owned().is_some_and(is_within);
@@ -127,12 +133,13 @@ impl MemberHeartbeat<'_> {
     }
 
     /// Fails with INVALID_REQUEST if the request names a task that the topology does not have.
-    fn check_tasks(&self, layout: &Layout) -> Result<(), ErrorCode> {
-        let told = [&self.request.active_tasks, &self.request.standby_tasks, &self.request.warmup_tasks];
+    fn check_tasks(&self, configured: &ConfiguredTopology) -> Result<(), ErrorCode> {
+        let reported = [&self.request.active_tasks, &self.request.standby_tasks, &self.request.warmup_tasks];
         let exists =
-            |(id, n): &(Arc<str>, i32)| layout.tasks.get(id).is_some_and(|all| (0..*all).contains(n));
-        let is_right = layout.not_ready.is_some() || told.into_iter().flatten().flatten().all(exists);
-        is_right.then_some(()).ok_or(ErrorCode::InvalidRequest)
+            |(id, n): &(Arc<str>, i32)| configured.tasks.get(id).is_some_and(|all| (0..*all).contains(n));
+        let fields_valid =
+            configured.not_ready.is_some() || reported.into_iter().flatten().flatten().all(exists);
+        fields_valid.then_some(()).ok_or(ErrorCode::InvalidRequest)
     }
 }
 
@@ -149,17 +156,17 @@ impl StreamsGroup {
     /// - INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY.
     pub(in crate::group) fn admit(
         &self,
-        beat: &MemberHeartbeat<'_>,
+        heartbeat: &MemberHeartbeat<'_>,
         standbys: usize,
         image: &MetadataImage,
-    ) -> Result<(Vec<StreamsRecord>, Layout), ErrorCode> {
-        let (member, mut records) = (beat.request.member_id.clone(), Vec::new());
-        let before = self.recognize(beat, &mut records)?.map(|known| &known.metadata);
-        let topology = self.agree_on(beat.request.topology.as_ref(), &mut records)?;
-        let layout = Layout::new(topology, image)?;
-        beat.check_tasks(&layout)?;
-        let now = beat.updated(before.cloned().unwrap_or_default());
-        let is_other = before.is_none_or(|before| match beat.request.instance_id {
+    ) -> Result<(Vec<StreamsRecord>, ConfiguredTopology), ErrorCode> {
+        let (member, mut records) = (heartbeat.request.member_id.clone(), Vec::new());
+        let before = self.resolve_member(heartbeat, &mut records)?.map(|known| &known.metadata);
+        let topology = self.resolve_topology(heartbeat.request.topology.as_ref(), &mut records)?;
+        let configured = ConfiguredTopology::new(topology, image)?;
+        heartbeat.check_tasks(&configured)?;
+        let now = heartbeat.updated(before.cloned().unwrap_or_default());
+        let member_changed = before.is_none_or(|before| match heartbeat.request.instance_id {
             None => *before != now,
             Some(_) => placement(before) != placement(&now),
         });
@@ -168,28 +175,28 @@ impl StreamsGroup {
         }
         let found = StreamsEpoch {
             epoch: self.epoch.epoch,
-            metadata_hash: layout.metadata_hash,
-            validated: ValidatedEpoch(layout.not_ready.is_none().then_some(topology.epoch)),
+            metadata_hash: configured.metadata_hash,
+            validated: ValidatedEpoch(configured.not_ready.is_none().then_some(topology.epoch)),
             assignment_configs: Some(vec![(STANDBYS.into(), standbys.to_string().into())]),
         };
-        if is_other || found != self.epoch {
+        if member_changed || found != self.epoch {
             records
                 .push(StreamsRecord::Group { value: Some(StreamsEpoch { epoch: found.epoch + 1, ..found }) });
         }
-        Ok((records, layout))
+        Ok((records, configured))
     }
 
     /// Looks up and validates the heartbeat's member. For a static member that rejoins, adds the records that
     /// move its state to the new member id (KIP-345).
-    fn recognize(
+    fn resolve_member(
         &self,
-        beat: &MemberHeartbeat<'_>,
+        heartbeat: &MemberHeartbeat<'_>,
         records: &mut Vec<StreamsRecord>,
     ) -> Result<Option<&StreamsMember>, ErrorCode> {
-        let (id, instance) = (&beat.request.member_id, beat.request.instance_id.as_deref());
-        if !beat.is_joining() {
-            let known = self.member_of(id, instance)?;
-            return beat.check_epoch(&known.current).map(|()| Some(known));
+        let (id, instance) = (&heartbeat.request.member_id, heartbeat.request.instance_id.as_deref());
+        if !heartbeat.is_joining() {
+            let known = self.validate_member(id, instance)?;
+            return heartbeat.check_epoch(&known.current).map(|()| Some(known));
         }
         let Some((before, known)) = instance.and_then(|instance| self.static_member(instance)) else {
             return Ok(self.members.get(id));
@@ -209,24 +216,26 @@ impl StreamsGroup {
 
     /// Returns the group's topology, which is the first one that a member sent. A later member must send the
     /// same topology or one with an older epoch.
-    fn agree_on<'a>(
+    fn resolve_topology<'a>(
         &'a self,
-        brought: Option<&'a Topology>,
+        received: Option<&'a Topology>,
         records: &mut Vec<StreamsRecord>,
     ) -> Result<&'a Topology, ErrorCode> {
-        let parts = |topology: &'a Topology| {
-            let mut parts: Vec<&Subtopology> = topology.subtopologies.iter().collect();
-            sort_by_key(&mut parts, |part| &part.id);
-            (topology.epoch, parts)
+        let subtopologies = |topology: &'a Topology| {
+            let mut subtopologies: Vec<&Subtopology> = topology.subtopologies.iter().collect();
+            sort_by_key(&mut subtopologies, |subtopology| &subtopology.id);
+            (topology.epoch, subtopologies)
         };
-        match (&self.topology, brought) {
+        match (&self.topology, received) {
             (Some(own), None) => Ok(own),
-            (Some(own), Some(brought)) if brought.epoch < own.epoch || parts(brought) == parts(own) => {
+            (Some(own), Some(received))
+                if received.epoch < own.epoch || subtopologies(received) == subtopologies(own) =>
+            {
                 Ok(own)
             }
-            (None, Some(brought)) => {
-                records.push(StreamsRecord::Topology { value: Some(brought.clone()) });
-                Ok(brought)
+            (None, Some(received)) => {
+                records.push(StreamsRecord::Topology { value: Some(received.clone()) });
+                Ok(received)
             }
             _ => Err(ErrorCode::InvalidRequest),
         }
@@ -242,7 +251,7 @@ impl StreamsGroup {
     /// # Errors
     ///
     /// UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
-    pub fn member_of(&self, id: &str, instance: Option<&str>) -> Result<&StreamsMember, ErrorCode> {
+    pub fn validate_member(&self, id: &str, instance: Option<&str>) -> Result<&StreamsMember, ErrorCode> {
         match instance.map(|instance| self.static_member(instance)) {
             None => self.members.get(id).ok_or(ErrorCode::UnknownMemberId),
             Some(None) => Err(ErrorCode::UnknownMemberId),
@@ -255,27 +264,31 @@ impl StreamsGroup {
     /// store offsets that a member has reported.
     pub fn assign<'a>(
         &'a self,
-        layout: &Layout,
+        configured: &ConfiguredTopology,
         standbys: usize,
         offsets: impl Fn(&str) -> &'a [TaskOffset],
         now: Instant,
     ) -> Vec<StreamsRecord> {
-        let tasks = self.subtopologies().flat_map(|part| {
-            let numbers = 0..layout.tasks.get(&part.id).copied().unwrap_or(0);
-            numbers.map(|n| ((part.id.clone(), n), !part.state_changelog_topics.is_empty()))
+        let tasks = self.subtopologies().flat_map(|subtopology| {
+            let numbers = 0..configured.tasks.get(&subtopology.id).copied().unwrap_or(0);
+            numbers.map(|n| ((subtopology.id.clone(), n), !subtopology.state_changelog_topics.is_empty()))
         });
-        let candidates = self.members.iter().map(|(id, member)| Candidate {
+        let candidates = self.members.iter().map(|(id, member)| MemberSpec {
             process: &member.metadata.process_id,
-            has: &member.current.assigned,
+            assigned: &member.current.assigned,
             offsets: offsets(id),
         });
-        let shares = assignor::assign(&tasks.collect::<Vec<_>>(), &candidates.collect::<Vec<_>>(), standbys);
-        let changed =
-            self.members.keys().zip(shares).filter(|(id, share)| self.targets.get(*id) != Some(share));
-        let records =
-            changed.map(|(id, share)| StreamsRecord::Target { member: id.clone(), value: Some(share) });
-        let made = TargetEpoch { epoch: self.epoch.epoch, timestamp_ms: now.as_unix_ms() };
-        records.chain([StreamsRecord::TargetEpoch { value: Some(made) }]).collect()
+        let assignments =
+            assignor::assign(&tasks.collect::<Vec<_>>(), &candidates.collect::<Vec<_>>(), standbys);
+        let changed = self
+            .members
+            .keys()
+            .zip(assignments)
+            .filter(|(id, assignment)| self.targets.get(*id) != Some(assignment));
+        let records = changed
+            .map(|(id, assignment)| StreamsRecord::Target { member: id.clone(), value: Some(assignment) });
+        let target_epoch = TargetEpoch { epoch: self.epoch.epoch, timestamp_ms: now.as_unix_ms() };
+        records.chain([StreamsRecord::TargetEpoch { value: Some(target_epoch) }]).collect()
     }
 
     /// Returns the records that remove a member and bump the group epoch, so that its tasks are reassigned.
@@ -291,7 +304,7 @@ impl StreamsGroup {
     }
 
     /// Returns the tombstones that delete the group.
-    pub fn dissolve(&self) -> Vec<StreamsRecord> {
+    pub fn tombstones(&self) -> Vec<StreamsRecord> {
         let own = [
             StreamsRecord::TargetEpoch { value: None },
             StreamsRecord::Topology { value: None },
@@ -304,11 +317,17 @@ impl StreamsGroup {
 impl StreamsMember {
     /// Returns the assignment state of a static member that leaves temporarily. It keeps its tasks, and those
     /// pending revocation are released.
-    pub fn away(&self) -> CurrentTasks {
+    pub fn after_temporary_leave(&self) -> CurrentTasks {
         CurrentTasks {
             epoch: LEAVE_STATIC_EPOCH,
             revoking: TaskAssignment::default(),
-            since: self.current.assigned.active.iter().map(|task| (task.clone(), JOIN_EPOCH)).collect(),
+            assignment_epochs: self
+                .current
+                .assigned
+                .active
+                .iter()
+                .map(|task| (task.clone(), JOIN_EPOCH))
+                .collect(),
             ..self.current.clone()
         }
     }

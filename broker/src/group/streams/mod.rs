@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `record.rs` | [`StreamsRecord`]: Kafka's record formats |
 //! | `group.rs` | [`StreamsGroup`]: record replay, validation of offset commits, events for observers |
-//! | `layout.rs` | [`Layout`]: a topology's task and partition counts on this cluster, or why it cannot run |
+//! | `configured_topology.rs` | [`ConfiguredTopology`]: a topology's task and partition counts on this cluster, or why it cannot run |
 //! | `heartbeat.rs` | the steps by which a heartbeat updates the group |
 //! | `assignor.rs` | the `sticky` task assignor |
 //! | `reconcile.rs` | reconciliation of a member with its target assignment |
@@ -19,17 +19,17 @@
 //! Differs from Kafka: racks and client tags do not affect the placement of standby tasks.
 
 mod assignor;
+mod configured_topology;
 mod group;
 mod heartbeat;
-mod layout;
 mod reconcile;
 mod record;
 #[cfg(test)]
 mod tests;
-mod unwritten;
+mod transient;
 
+pub use configured_topology::ConfiguredTopology;
 pub use group::{StreamsGroup, StreamsMember};
 pub(super) use heartbeat::{MemberHeartbeat, check_request};
-pub use layout::Layout;
 pub use record::{CurrentTasks, MemberMetadata, StreamsEpoch, StreamsRecord, TaskEpochs, ValidatedEpoch};
-pub(super) use unwritten::TransientState;
+pub(super) use transient::TransientState;

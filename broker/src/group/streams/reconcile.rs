@@ -17,23 +17,26 @@ impl StreamsGroup {
     /// Returns a member's next assignment, or `None` if it does not change. `owned` holds the tasks that the
     /// member reports as owned.
     pub fn reconcile(&self, id: &str, owned: Option<&TaskAssignment>) -> Option<CurrentTasks> {
-        let (member, nothing) = (self.members.get(id)?, TaskAssignment::default());
-        let (now, target) = (&member.current, self.targets.get(id).unwrap_or(&nothing));
+        let (member, empty) = (self.members.get(id)?, TaskAssignment::default());
+        let (now, target) = (&member.current, self.targets.get(id).unwrap_or(&empty));
         let epoch = match now.state {
             MemberState::Stable if now.epoch == self.target.epoch => return None,
             MemberState::Unrevoked if may_have(owned, &now.revoking) => return None,
             MemberState::Unrevoked => now.epoch + 1,
             MemberState::Stable | MemberState::Unreleased => now.epoch,
         };
-        let has = &now.assigned;
+        let current_tasks = &now.assigned;
         let (free, is_complete) = self.free_for(member, target);
         // A task that changes its role keeps its stores: it stays a standby until it may become active, and
         // becomes a standby as soon as it must stop being active.
-        let standby = &(&has.standby & &(&target.standby | &target.active)) | &(&free.standby & &has.active);
-        let kept = TaskAssignment { active: &has.active & &target.active, standby };
-        let revoking =
-            TaskAssignment { active: &has.active - &kept.active, standby: &has.standby - &kept.standby };
-        let mut next = if revoking != nothing && may_have(owned, &revoking) {
+        let standby = &(&current_tasks.standby & &(&target.standby | &target.active))
+            | &(&free.standby & &current_tasks.active);
+        let kept = TaskAssignment { active: &current_tasks.active & &target.active, standby };
+        let revoking = TaskAssignment {
+            active: &current_tasks.active - &kept.active,
+            standby: &current_tasks.standby - &kept.standby,
+        };
+        let mut next = if revoking != empty && may_have(owned, &revoking) {
             CurrentTasks {
                 epoch,
                 state: MemberState::Unrevoked,
@@ -47,9 +50,12 @@ impl StreamsGroup {
             let state = if is_complete { MemberState::Stable } else { MemberState::Unreleased };
             CurrentTasks { epoch: self.target.epoch, state, assigned, ..Default::default() }
         };
-        let since = |task: &Task| now.since.get(task).filter(|_| has.active.contains(task)).copied();
+        let since = |task: &Task| {
+            now.assignment_epochs.get(task).filter(|_| current_tasks.active.contains(task)).copied()
+        };
         let held = next.assigned.active.iter().chain(&next.revoking.active);
-        next.since = held.map(|task| (task.clone(), since(task).unwrap_or(self.target.epoch))).collect();
+        next.assignment_epochs =
+            held.map(|task| (task.clone(), since(task).unwrap_or(self.target.epoch))).collect();
         next.previous_epoch = now.epoch;
         Some(next).filter(|next| next != now)
     }
@@ -58,22 +64,25 @@ impl StreamsGroup {
     /// An active task must not be running on any member, and no task may be held by another thread of the
     /// same process.
     fn free_for(&self, member: &StreamsMember, target: &TaskAssignment) -> (TaskAssignment, bool) {
-        let has = &member.current.assigned;
+        let current_tasks = &member.current.assigned;
         let copies = |one: &StreamsMember, task: &Task| {
             one.current.assigned.standby.contains(task) || one.current.revoking.standby.contains(task)
         };
-        let runs = |one: &StreamsMember, task: &Task| one.current.since.contains_key(task);
+        let runs = |one: &StreamsMember, task: &Task| one.current.assignment_epochs.contains_key(task);
         let threads =
             || self.members.values().filter(|one| one.metadata.process_id == member.metadata.process_id);
         let may_run = |task: &&Task| {
             !self.members.values().any(|one| runs(one, task))
-                && (has.standby.contains(*task) || !threads().any(|one| copies(one, task)))
+                && (current_tasks.standby.contains(*task) || !threads().any(|one| copies(one, task)))
         };
         let may_copy = |task: &&Task| {
-            !threads().any(|one| copies(one, task) || runs(one, task) && !has.active.contains(*task))
+            !threads()
+                .any(|one| copies(one, task) || runs(one, task) && !current_tasks.active.contains(*task))
         };
-        let lacks =
-            TaskAssignment { active: &target.active - &has.active, standby: &target.standby - &has.standby };
+        let lacks = TaskAssignment {
+            active: &target.active - &current_tasks.active,
+            standby: &target.standby - &current_tasks.standby,
+        };
         let free = TaskAssignment {
             active: lacks.active.iter().filter(may_run).cloned().collect(),
             standby: lacks.standby.iter().filter(may_copy).cloned().collect(),

@@ -100,12 +100,12 @@ pub struct CurrentTasks {
     /// The tasks that the member was told to revoke and has not yet acknowledged.
     pub revoking: TaskAssignment,
     /// The assignment epoch of each active task in `assigned` and `revoking`.
-    pub since: TaskEpochs,
+    pub assignment_epochs: TaskEpochs,
 }
 
 record! {
     /// The tasks of one subtopology, with their assignment epochs.
-    struct Dated {
+    struct TasksWithEpochs {
         subtopology: Arc<str>,
         partitions: Vec<i32>,
     } tagged {
@@ -117,31 +117,34 @@ record! {
 impl Field for CurrentTasks {
     fn write(&self, out: &mut Writer) {
         out.put(&self.epoch).put(&self.previous_epoch).put(&(self.state.code() + 1));
-        for share in [&self.assigned, &self.revoking] {
-            let all: Vec<_> = share.active.iter().collect();
-            let active = all.chunk_by(|a, b| a.0 == b.0).map(|same| Dated {
+        for assignment in [&self.assigned, &self.revoking] {
+            let all: Vec<_> = assignment.active.iter().collect();
+            let active = all.chunk_by(|a, b| a.0 == b.0).map(|same| TasksWithEpochs {
                 subtopology: same[0].0.clone(),
                 partitions: same.iter().map(|task| task.1).collect(),
-                assignment_epochs: same.iter().map(|task| self.since.get(*task).copied()).collect(),
+                assignment_epochs: same
+                    .iter()
+                    .map(|task| self.assignment_epochs.get(*task).copied())
+                    .collect(),
             });
-            out.put(&active.collect::<Vec<_>>()).put(&share.standby).put(&Tasks::new());
+            out.put(&active.collect::<Vec<_>>()).put(&assignment.standby).put(&Tasks::new());
         }
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let (epoch, previous_epoch, state): (i32, _, i8) = (from.get()?, from.get()?, from.get()?);
         let state =
-            MemberState::of_code(state.wrapping_sub(1)).ok_or(Malformed("a member in an unknown state"))?;
+            MemberState::from_code(state.wrapping_sub(1)).ok_or(Malformed("a member in an unknown state"))?;
         let mut current = CurrentTasks { epoch, previous_epoch, state, ..Default::default() };
-        for share in [&mut current.assigned, &mut current.revoking] {
-            for Dated { subtopology, partitions, assignment_epochs } in from.get::<Vec<_>>()? {
+        for assignment in [&mut current.assigned, &mut current.revoking] {
+            for TasksWithEpochs { subtopology, partitions, assignment_epochs } in from.get::<Vec<_>>()? {
                 let mut epochs = assignment_epochs.into_iter().flatten();
                 for task in partitions.into_iter().map(|partition| (subtopology.clone(), partition)) {
-                    share.active.insert(task.clone());
-                    current.since.insert(task, epochs.next().unwrap_or(epoch.max(0)));
+                    assignment.active.insert(task.clone());
+                    current.assignment_epochs.insert(task, epochs.next().unwrap_or(epoch.max(0)));
                 }
             }
-            (share.standby, _) = (from.get()?, from.get::<Tasks>()?);
+            (assignment.standby, _) = (from.get()?, from.get::<Tasks>()?);
         }
         Ok(current)
     }

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::assignor::{Candidate, assign};
+use super::assignor::{MemberSpec, assign};
 use crate::group::tests::{Harness, topic};
 use crate::metadata::{FeatureLevelRecord, STREAMS_VERSION};
 use crate::time::Duration;
@@ -13,7 +13,7 @@ fn tasks(numbers: &[i32]) -> Tasks {
     numbers.iter().map(|number| ("0".into(), *number)).collect()
 }
 
-fn share(active: &[i32], standby: &[i32]) -> TaskAssignment {
+fn assignment(active: &[i32], standby: &[i32]) -> TaskAssignment {
     TaskAssignment { active: tasks(active), standby: tasks(standby) }
 }
 
@@ -29,14 +29,14 @@ fn counting() -> Subtopology {
 
 struct App {
     harness: Harness,
-    parts: Vec<Subtopology>,
+    subtopologies: Vec<Subtopology>,
     /// The internal topics that the last heartbeat asked to create.
     missing: Vec<(String, i32)>,
 }
 
 impl App {
-    fn new(parts: Vec<Subtopology>, standbys: i32) -> App {
-        let mut app = App { harness: Harness::new(), parts, missing: Vec::new() };
+    fn new(subtopologies: Vec<Subtopology>, standbys: i32) -> App {
+        let mut app = App { harness: Harness::new(), subtopologies, missing: Vec::new() };
         let config = &mut app.harness.coordinator.groups.config;
         config.group_streams_standby_replicas = standbys;
         config.group_streams_assignment_interval = Duration::ZERO;
@@ -52,7 +52,7 @@ impl App {
     }
 
     /// Sends a heartbeat. Each member runs in its own process.
-    fn beat(
+    fn heartbeat(
         &mut self,
         member: &str,
         epoch: i32,
@@ -64,7 +64,7 @@ impl App {
             member_id: member.into(),
             member_epoch: epoch,
             rebalance_timeout_ms: 10_000,
-            topology: (epoch == 0).then(|| Topology { epoch: 0, subtopologies: self.parts.clone() }),
+            topology: (epoch == 0).then(|| Topology { epoch: 0, subtopologies: self.subtopologies.clone() }),
             process_id: Some(member.into()),
             warmup_tasks: owned.as_ref().map(|_| Tasks::new()),
             active_tasks: owned.clone().map(|owned| owned.active),
@@ -72,35 +72,35 @@ impl App {
             ..Default::default()
         };
         let (to, mut missing) = (self.harness.to(ApiKey::StreamsGroupHeartbeat, 0), Vec::new());
-        self.harness.call(|groups, scope| missing = groups.handle(to, request.into(), "c", scope));
+        self.harness.call(|groups, context| missing = groups.handle(to, request.into(), "c", context));
         self.missing = missing.iter().map(|topic| (topic.name.to_string(), topic.partitions)).collect();
-        self.harness.follow_all(Some(1));
-        match self.harness.answers.pop() {
-            Some(Response::StreamsGroupHeartbeat(answer)) => *answer,
+        self.harness.set_leadership(Some(1));
+        match self.harness.responses.pop() {
+            Some(Response::StreamsGroupHeartbeat(response)) => *response,
             other => panic!("{other:?}"),
         }
     }
 
     /// Sends a heartbeat and returns the member's epoch, and its assignment if the response has one.
-    fn told(
+    fn epoch_and_tasks(
         &mut self,
         member: &str,
         epoch: i32,
         owned: Option<TaskAssignment>,
     ) -> (i32, Option<TaskAssignment>) {
-        let answer = self.beat(member, epoch, owned);
-        assert_eq!(answer.error_code, 0);
-        let share = answer.active_tasks.zip(answer.standby_tasks);
-        (answer.member_epoch, share.map(|(active, standby)| TaskAssignment { active, standby }))
+        let response = self.heartbeat(member, epoch, owned);
+        assert_eq!(response.error_code, 0);
+        let assignment = response.active_tasks.zip(response.standby_tasks);
+        (response.member_epoch, assignment.map(|(active, standby)| TaskAssignment { active, standby }))
     }
 
     fn status(&mut self, member: &str, epoch: i32) -> Vec<i8> {
-        self.beat(member, epoch, None).status.into_iter().flatten().map(|status| status.code).collect()
+        self.heartbeat(member, epoch, None).status.into_iter().flatten().map(|status| status.code).collect()
     }
 
     fn wait(&mut self, seconds: u64) {
         self.harness.now += Duration::from_secs(seconds);
-        self.harness.call(|groups, scope| groups.handle_timer(scope));
+        self.harness.call(|groups, context| groups.handle_timer(context));
     }
 }
 
@@ -122,7 +122,7 @@ fn tasks_are_assigned_once_source_and_internal_topics_exist() {
     assert_eq!(app.status("a", 2), [Status::MISSING_INTERNAL_TOPICS]);
     assert_eq!(app.missing, [("by-shop".to_owned(), 3), ("counts".to_owned(), 3)]);
     app.harness.apply(&[topic("by-shop", 4, 3), topic("counts", 5, 3)].concat());
-    assert_eq!(app.told("a", 3, None).1.map(|share| share.active.len()), Some(6));
+    assert_eq!(app.epoch_and_tasks("a", 3, None).1.map(|assignment| assignment.active.len()), Some(6));
 }
 
 #[test]
@@ -139,52 +139,52 @@ fn mismatched_topics_are_reported_and_an_invalid_topology_is_rejected() {
     let mut app = App::new(vec![join], 0);
     app.harness.apply(&topic("shops", 3, 1));
     assert_eq!(app.status("a", 0), [Status::INCORRECTLY_PARTITIONED_TOPICS]);
-    let unwritten = Subtopology { repartition_source_topics: internal("by-shop"), ..counting() };
-    let refused = App::new(vec![unwritten], 0).beat("a", 0, None);
-    assert_eq!(refused.error_code, ErrorCode::StreamsInvalidTopology.code());
+    let transient = Subtopology { repartition_source_topics: internal("by-shop"), ..counting() };
+    let rejected = App::new(vec![transient], 0).heartbeat("a", 0, None);
+    assert_eq!(rejected.error_code, ErrorCode::StreamsInvalidTopology.code());
 }
 
 #[test]
 fn a_task_is_revoked_before_it_is_reassigned_and_keeps_its_stores() {
     let mut app = App::counting(1);
-    assert_eq!(app.told("a", 0, None), (2, Some(share(&[0, 1], &[]))));
-    assert_eq!(app.told("b", 0, None), (3, Some(share(&[], &[0]))));
-    assert_eq!(app.told("a", 2, None), (2, Some(share(&[0], &[1]))));
-    assert_eq!(app.told("b", 3, None), (3, None), "a has not acknowledged the revocation");
-    assert_eq!(app.told("a", 2, Some(share(&[0], &[1]))), (3, None));
-    assert_eq!(app.told("b", 3, None), (3, Some(share(&[1], &[0]))));
+    assert_eq!(app.epoch_and_tasks("a", 0, None), (2, Some(assignment(&[0, 1], &[]))));
+    assert_eq!(app.epoch_and_tasks("b", 0, None), (3, Some(assignment(&[], &[0]))));
+    assert_eq!(app.epoch_and_tasks("a", 2, None), (2, Some(assignment(&[0], &[1]))));
+    assert_eq!(app.epoch_and_tasks("b", 3, None), (3, None), "a has not acknowledged the revocation");
+    assert_eq!(app.epoch_and_tasks("a", 2, Some(assignment(&[0], &[1]))), (3, None));
+    assert_eq!(app.epoch_and_tasks("b", 3, None), (3, Some(assignment(&[1], &[0]))));
 }
 
 #[test]
 fn a_member_that_reports_other_tasks_is_sent_its_assignment_again() {
-    let (mut app, own) = (App::counting(0), share(&[0, 1], &[]));
-    assert_eq!(app.told("a", 0, None), (2, Some(own.clone())));
-    assert_eq!(app.told("a", 2, Some(TaskAssignment::default())), (2, Some(own.clone())));
-    assert_eq!(app.told("a", 2, Some(own)), (2, None));
+    let (mut app, own) = (App::counting(0), assignment(&[0, 1], &[]));
+    assert_eq!(app.epoch_and_tasks("a", 0, None), (2, Some(own.clone())));
+    assert_eq!(app.epoch_and_tasks("a", 2, Some(TaskAssignment::default())), (2, Some(own.clone())));
+    assert_eq!(app.epoch_and_tasks("a", 2, Some(own)), (2, None));
 }
 
 #[test]
 fn the_next_coordinator_loads_the_group_and_expires_silent_members() {
     let mut app = App::counting(0);
-    app.told("a", 0, None);
-    app.told("b", 0, None);
-    app.harness.follow_all(None);
-    app.harness.follow_all(Some(1));
+    app.epoch_and_tasks("a", 0, None);
+    app.epoch_and_tasks("b", 0, None);
+    app.harness.set_leadership(None);
+    app.harness.set_leadership(Some(1));
     app.wait(30);
-    assert_eq!(app.told("b", 3, None), (3, None));
+    assert_eq!(app.epoch_and_tasks("b", 3, None), (3, None));
     app.wait(20);
-    assert_eq!(app.told("b", 3, None), (4, Some(share(&[0, 1], &[]))));
-    assert_eq!(app.beat("a", 2, None).error_code, ErrorCode::UnknownMemberId.code());
+    assert_eq!(app.epoch_and_tasks("b", 3, None), (4, Some(assignment(&[0, 1], &[]))));
+    assert_eq!(app.heartbeat("a", 2, None).error_code, ErrorCode::UnknownMemberId.code());
 }
 
 #[test]
 fn a_member_that_does_not_revoke_in_time_is_removed() {
     let mut app = App::counting(0);
-    app.told("a", 0, None);
-    app.told("b", 0, None);
-    app.told("a", 2, None);
+    app.epoch_and_tasks("a", 0, None);
+    app.epoch_and_tasks("b", 0, None);
+    app.epoch_and_tasks("a", 2, None);
     app.wait(11);
-    assert_eq!(app.beat("a", 2, None).error_code, ErrorCode::UnknownMemberId.code());
+    assert_eq!(app.heartbeat("a", 2, None).error_code, ErrorCode::UnknownMemberId.code());
 }
 
 #[test]
@@ -193,15 +193,15 @@ fn the_first_assignment_waits_for_the_initial_rebalance_delay() {
     app.harness.coordinator.groups.config.group_streams_initial_rebalance_delay = Duration::from_secs(3);
     assert_eq!([app.status("a", 0), app.status("b", 0)], [[Status::ASSIGNMENT_DELAYED]; 2]);
     app.wait(3);
-    assert_eq!(app.told("a", 1, None), (3, Some(share(&[0], &[]))));
+    assert_eq!(app.epoch_and_tasks("a", 1, None), (3, Some(assignment(&[0], &[]))));
 }
 
 #[test]
 fn an_older_epoch_may_commit_only_tasks_owned_since_then() {
     let mut app = App::counting(0);
-    app.told("a", 0, None);
-    app.told("b", 0, None);
-    app.told("a", 2, Some(share(&[0], &[])));
+    app.epoch_and_tasks("a", 0, None);
+    app.epoch_and_tasks("b", 0, None);
+    app.epoch_and_tasks("a", 2, Some(assignment(&[0], &[])));
     let coordinator_partition =
         app.harness.coordinator.groups.coordinator_partition("app", &app.harness.image).unwrap();
     let group = app.harness.coordinator.groups.streams_group(coordinator_partition, "app").unwrap();
@@ -212,10 +212,13 @@ fn an_older_epoch_may_commit_only_tasks_owned_since_then() {
 #[test]
 fn a_lost_task_is_assigned_to_a_member_that_has_its_state() {
     let all: Vec<_> = tasks(&[0, 1, 2]).into_iter().map(|task| (task, true)).collect();
-    let has = [share(&[0], &[]), share(&[1], &[2])];
-    let members =
-        [("a", &has[0]), ("b", &has[1])].map(|(process, has)| Candidate { process, has, offsets: &[] });
-    assert_eq!(assign(&all, &members, 0), [share(&[0], &[]), share(&[1, 2], &[])]);
+    let assigned = [assignment(&[0], &[]), assignment(&[1], &[2])];
+    let members = [("a", &assigned[0]), ("b", &assigned[1])].map(|(process, assigned)| MemberSpec {
+        process,
+        assigned,
+        offsets: &[],
+    });
+    assert_eq!(assign(&all, &members, 0), [assignment(&[0], &[]), assignment(&[1, 2], &[])]);
 }
 
 proptest! {
@@ -226,24 +229,24 @@ proptest! {
         standbys in 0..3_usize,
     ) {
         let all: Vec<(Task, bool)> = (0..owners.len() as i32).map(|n| (("0".into(), n), true)).collect();
-        let mut has = vec![TaskAssignment::default(); 8];
+        let mut assigned = vec![TaskAssignment::default(); 8];
         for ((task, _), (runner, keeper)) in all.iter().zip(&owners) {
-            has[*runner].active.insert(task.clone());
-            has[*keeper].standby.insert(task.clone());
+            assigned[*runner].active.insert(task.clone());
+            assigned[*keeper].standby.insert(task.clone());
         }
-        let members: Vec<_> = processes.iter().zip(&has).map(|(process, has)| Candidate { process, has, offsets: &[] }).collect();
-        let shares = assign(&all, &members, standbys);
+        let members: Vec<_> = processes.iter().zip(&assigned).map(|(process, assigned)| MemberSpec { process, assigned, offsets: &[] }).collect();
+        let assignments = assign(&all, &members, standbys);
         let distinct = |names: Vec<&String>| names.into_iter().collect::<std::collections::BTreeSet<_>>().len();
         let wanted = (1 + standbys).min(distinct(processes.iter().collect()));
         for (task, _) in &all {
-            prop_assert_eq!(shares.iter().filter(|share| share.active.contains(task)).count(), 1);
-            let holders = processes.iter().zip(&shares).filter(|(_, share)| (&share.active | &share.standby).contains(task));
+            prop_assert_eq!(assignments.iter().filter(|assignment| assignment.active.contains(task)).count(), 1);
+            let holders = processes.iter().zip(&assignments).filter(|(_, assignment)| (&assignment.active | &assignment.standby).contains(task));
             let holders: Vec<_> = holders.map(|(process, _)| process).collect();
             prop_assert_eq!((holders.len(), distinct(holders)), (wanted, wanted));
         }
-        let counts = || shares.iter().map(|share| share.active.len());
+        let counts = || assignments.iter().map(|assignment| assignment.active.len());
         if distinct(processes.iter().collect()) == processes.len() {
-            prop_assert!(counts().max().unwrap() - counts().min().unwrap() <= 1, "{shares:?}");
+            prop_assert!(counts().max().unwrap() - counts().min().unwrap() <= 1, "{assignments:?}");
         }
     }
 }

@@ -71,18 +71,18 @@ impl PartitionLog {
         }
         let rules = self.settings.compaction;
         let from = self.first_dirty_offset();
-        let age = |timestamp: i64| self.settings.date_ms(now).saturating_sub(timestamp);
-        let decided = match self.settings.defects.has(Defect::CleanBeyondLastStableOffset) {
+        let age = |timestamp: i64| self.settings.wall_clock_ms(now).saturating_sub(timestamp);
+        let stable_end = match self.settings.defects.has(Defect::CleanBeyondLastStableOffset) {
             true => self.high_watermark,
             false => self.last_stable_offset(),
         };
         let ignores_lag = rules.min_lag_ms == 0 || self.settings.defects.has(Defect::MinCompactionLagIgnored);
-        let may_go = |segment: &&Segment| {
-            segment.next_offset() <= decided
+        let is_cleanable = |segment: &&Segment| {
+            segment.next_offset() <= stable_end
                 && (ignores_lag || age(segment.largest_timestamp()) >= rules.min_lag_ms)
         };
-        let dirty = self.segments.get(self.segment_holding(from)..self.first_active())?;
-        let cleanable = &dirty[..dirty.iter().take_while(may_go).count()];
+        let dirty = self.segments.get(self.segment_containing(from)..self.first_active())?;
+        let cleanable = &dirty[..dirty.iter().take_while(is_cleanable).count()];
         let to = cleanable.last()?.next_offset();
 
         let dirty_bytes: u64 = cleanable.iter().map(|segment| segment.size).sum();

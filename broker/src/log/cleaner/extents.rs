@@ -90,14 +90,14 @@ pub(in crate::log) fn write_extents_of<'a>(
 }
 
 impl PartitionLog {
-    /// Writes `cleaned-segments` for the log's segments and for `coming`, which is about to be swapped in.
+    /// Writes `cleaned-segments` for the log's segments and for `incoming`, which is about to be swapped in.
     /// Fails on a disk error.
     pub(in crate::log) fn write_extents(
         &mut self,
-        coming: Option<&Segment>,
+        incoming: Option<&Segment>,
         disk: &mut dyn Disk,
     ) -> Result<SyncToken, DiskError> {
-        let token = write_extents_of(self.segments.iter().chain(coming), &self.dir, disk)?;
+        let token = write_extents_of(self.segments.iter().chain(incoming), &self.dir, disk)?;
         self.sync.note_side_file(token);
         self.sync.note_directory_change();
         self.has_gaps = true;

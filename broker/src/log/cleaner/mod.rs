@@ -14,23 +14,23 @@
 //! | [`DirtyRange`] (`dirty_range.rs`) | the cleanable range, and whether cleaning is due |
 //! | `record_filter.rs` | which records and batches are retained |
 //! | `rewrite.rs` | rebuilding a batch with fewer records |
-//! | [`Cleaning`] (`pass.rs`) | the steps above |
+//! | [`CleaningStatus`] (`pass.rs`) | the steps above |
 //! | `extents.rs` | offset ranges of cleaned segments; recovery from an interrupted pass |
-//! | `facts.rs` | record summaries for events |
+//! | `summaries.rs` | record summaries for events |
 //!
 //! Differs from Kafka: the offset map holds all keys of the dirty segments (no
 //! `log.cleaner.dedupe.buffer.size`), and old segments are deleted immediately (no `file.delete.delay.ms`).
 
 mod dirty_range;
 mod extents;
-mod facts;
 mod pass;
 mod record_filter;
 mod rewrite;
+mod summaries;
 #[cfg(test)]
 mod tests;
 
 pub use dirty_range::{CompactionSettings, DirtyRange};
 pub(super) use extents::{Extent, Extents, extents_path, finish_swaps, write_extents_of};
-pub use pass::Cleaning;
-pub(super) use pass::Pass;
+pub(super) use pass::CleaningPass;
+pub use pass::CleaningStatus;

@@ -6,8 +6,8 @@ use bytes::BytesMut;
 
 use super::DirtyRange;
 use super::extents::{CLEANED, DELETED, Extent, SWAP};
-use super::facts::state_records;
 use super::record_filter::RecordFilter;
+use super::summaries::summarize_records;
 use crate::config::MILLION;
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};
@@ -20,18 +20,18 @@ use crate::trace::{CleaningStep, Observation};
 
 /// The status of a cleaning pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cleaning {
+pub enum CleaningStatus {
     /// The pass is waiting for a sync.
     Syncing,
     /// The pass is throttled until this time by `log.cleaner.io.max.bytes.per.second`.
     Throttled(Instant),
     /// The pass has finished, or was aborted because the log was truncated or its start offset advanced.
-    Over,
+    Finished,
 }
 
 /// A cleaning pass in progress.
 #[derive(Debug)]
-pub(in crate::log) struct Pass {
+pub(in crate::log) struct CleaningPass {
     record_filter: RecordFilter,
     /// The offset range that this cleaning pass has yet to replace with compacted segments.
     rest: Range<Offset>,
@@ -59,36 +59,36 @@ impl PartitionLog {
         let (mut record_filter, mut records, mut dirty_bytes) =
             (RecordFilter::new(self, dirty_range, now), Vec::new(), 0);
         for segment in self.live_segments() {
-            let is_taken_on = segment.base_offset < dirty_range.to;
-            for entry in segment.index.iter().filter(|entry| is_taken_on || entry.header.is_control()) {
+            let is_cleanable = segment.base_offset < dirty_range.to;
+            for entry in segment.index.iter().filter(|entry| is_cleanable || entry.header.is_control()) {
                 let batch = segment.batch(entry, disk)?;
                 batch.validate()?;
-                state_records(&batch, &mut records)?;
-                if is_taken_on {
-                    record_filter.learn(&batch)?;
+                summarize_records(&batch, &mut records)?;
+                if is_cleanable {
+                    record_filter.add_to_offset_map(&batch)?;
                 }
             }
             dirty_bytes +=
-                if is_taken_on && segment.next_offset() > dirty_range.from { segment.size } else { 0 };
+                if is_cleanable && segment.next_offset() > dirty_range.from { segment.size } else { 0 };
         }
         let (log, delete_retention_ms) = (self.id.clone(), self.settings.compaction.delete_retention_ms);
-        out.fact(Observation::CleaningBegan {
+        out.emit(Observation::CleaningBegan {
             log,
             to: dirty_range.to,
-            now_ms: self.settings.date_ms(now),
+            now_ms: self.settings.wall_clock_ms(now),
             delete_retention_ms,
             records,
         });
         // Flush first: a record must not be removed in favor of a newer one that a power failure could still
         // lose.
         self.flush(disk);
-        let (rest, awaited) = (self.log_start..dirty_range.to, self.expected_syncs().collect());
-        self.pass = Some(Box::new(Pass {
+        let (rest, awaited) = (self.log_start..dirty_range.to, self.pending_syncs().collect());
+        self.pass = Some(Box::new(CleaningPass {
             record_filter,
             rest,
             copy: None,
             awaited,
-            not_before: now + self.time_for(dirty_bytes),
+            not_before: now + self.throttle_time(dirty_bytes),
         }));
         Ok(())
     }
@@ -103,39 +103,40 @@ impl PartitionLog {
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
-    ) -> Result<Cleaning, LogError> {
+    ) -> Result<CleaningStatus, LogError> {
         match &self.pass {
-            None => return Ok(Cleaning::Over),
-            Some(pass) if self.expected_syncs().any(|token| pass.awaited.contains(&token)) => {
-                return Ok(Cleaning::Syncing);
+            None => return Ok(CleaningStatus::Finished),
+            Some(pass) if self.pending_syncs().any(|token| pass.awaited.contains(&token)) => {
+                return Ok(CleaningStatus::Syncing);
             }
-            Some(pass) if now < pass.not_before => return Ok(Cleaning::Throttled(pass.not_before)),
+            Some(pass) if now < pass.not_before => return Ok(CleaningStatus::Throttled(pass.not_before)),
             Some(_) => {}
         }
         let Some(mut pass) = self.pass.take().filter(|pass| !pass.rest.is_empty()) else {
-            out.fact(Observation::Cleaning { log: self.id.clone(), step: CleaningStep::Done });
-            return Ok(Cleaning::Over);
+            out.emit(Observation::Cleaning { log: self.id.clone(), step: CleaningStep::Done });
+            return Ok(CleaningStatus::Finished);
         };
         pass.awaited = match pass.copy.take() {
             None => self.copy_group(&mut pass, now, disk, out)?,
             Some(mut copy) if copy.path.ends_with(CLEANED) => {
                 copy.rename(&self.dir, SWAP, disk)?;
                 pass.copy = Some(copy);
-                out.fact(Observation::Cleaning { log: self.id.clone(), step: CleaningStep::Swapping });
+                out.emit(Observation::Cleaning { log: self.id.clone(), step: CleaningStep::Swapping });
                 vec![disk.sync_dir(&self.dir)]
             }
             Some(copy) => {
                 pass.rest.start = copy.next_offset();
                 self.swap_in(copy, disk)?;
-                self.transactions.forget_aborted(&std::mem::take(&mut pass.record_filter.lone_markers));
-                out.fact(Observation::Cleaning { log: self.id.clone(), step: CleaningStep::Swapped });
+                self.transactions
+                    .remove_aborted(&std::mem::take(&mut pass.record_filter.discardable_markers));
+                out.emit(Observation::Cleaning { log: self.id.clone(), step: CleaningStep::Swapped });
                 vec![disk.sync_dir(&self.dir)]
             }
         };
         pass.awaited.iter().for_each(|token| self.sync.note_side_file(*token));
         self.sync.note_directory_change();
         self.pass = Some(pass);
-        Ok(Cleaning::Syncing)
+        Ok(CleaningStatus::Syncing)
     }
 
     /// Aborts the cleaning pass, if any. Segments that it has already swapped in remain.
@@ -155,21 +156,21 @@ impl PartitionLog {
     /// make it durable.
     fn copy_group(
         &mut self,
-        pass: &mut Pass,
+        pass: &mut CleaningPass,
         now: Instant,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<Vec<SyncToken>, LogError> {
-        let places = self.next_group(&pass.rest);
-        let (next, group) = (self.segments[places.end].name, &self.segments[places]);
+        let indexes = self.next_group(&pass.rest);
+        let (next, group) = (self.segments[indexes.end].name, &self.segments[indexes]);
         let (mut bytes, mut headers, mut records) = (BytesMut::new(), Vec::new(), Vec::new());
         pass.record_filter.begin_group();
         for segment in group {
             for entry in &segment.index {
                 let batch = segment.batch(entry, disk)?;
                 batch.validate()?;
-                let Some(kept) = pass.record_filter.sift(&batch)? else { continue };
-                state_records(&kept, &mut records)?;
+                let Some(kept) = pass.record_filter.filter_batch(&batch)? else { continue };
+                summarize_records(&kept, &mut records)?;
                 bytes.extend_from_slice(&kept.bytes);
                 headers.push(kept.header);
             }
@@ -179,11 +180,12 @@ impl PartitionLog {
         copy.append(bytes.freeze(), &headers, 0, disk)?;
         let generation = next.previous.unwrap_or(last.name.generation);
         copy.extent = Some(Extent { end: next.base_offset, generation, digest: copy.digest() });
-        (copy.dirty, copy.modified) = (None, last.modified);
-        pass.not_before = now + self.time_for(group.iter().chain([&copy]).map(|segment| segment.size).sum());
+        (copy.dirty, copy.modified_at) = (None, last.modified_at);
+        pass.not_before =
+            now + self.throttle_time(group.iter().chain([&copy]).map(|segment| segment.size).sum());
         let syncs = vec![disk.sync(copy.file), self.write_extents(Some(&copy), disk)?];
-        let (log, batches) = (self.id.clone(), headers.iter().map(|header| header.fact()).collect());
-        out.fact(Observation::SegmentCleaned {
+        let (log, batches) = (self.id.clone(), headers.iter().map(|header| header.summary()).collect());
+        out.emit(Observation::SegmentCleaned {
             log,
             from: name.base_offset,
             to: next.base_offset,
@@ -197,7 +199,7 @@ impl PartitionLog {
     /// Returns the first segments in `rest` that would fit into one segment even if no record were removed
     /// (`Cleaner.groupSegmentsBySize`).
     fn next_group(&self, rest: &Range<Offset>) -> Range<usize> {
-        let first = self.segment_holding(rest.start);
+        let first = self.segment_containing(rest.start);
         let (mut bytes, mut offset_index, mut time_index) = (0, 0, 0);
         let fits = |segment: &&Segment| {
             let (offsets, times) = IndexSize::of_sealed(segment, &self.settings);
@@ -211,7 +213,7 @@ impl PartitionLog {
     }
 
     fn swap_in(&mut self, mut copy: Segment, disk: &mut dyn Disk) -> Result<(), DiskError> {
-        let group = self.segment_holding(copy.base_offset)..self.segment_holding(copy.next_offset());
+        let group = self.segment_containing(copy.base_offset)..self.segment_containing(copy.next_offset());
         for old in &mut self.segments[group.clone()] {
             old.rename(&self.dir, DELETED, disk)?;
         }
@@ -219,7 +221,7 @@ impl PartitionLog {
         self.segments.splice(group, [copy]).try_for_each(|old| disk.remove(&old.path))
     }
 
-    fn time_for(&self, bytes: u64) -> Duration {
+    fn throttle_time(&self, bytes: u64) -> Duration {
         Duration::from_micros(bytes.saturating_mul(MILLION) / self.settings.compaction.bytes_per_second)
     }
 }

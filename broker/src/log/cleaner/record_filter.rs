@@ -7,12 +7,12 @@ use super::rewrite::with_records;
 use crate::collections::{VecMap, VecSet};
 use crate::defects::{Defect, DefectSet};
 use crate::ids::{Offset, ProducerId};
-use crate::log::compression::Unpacked;
+use crate::log::compression::DecompressedBatch;
 use crate::log::{Batch, BatchError, BatchHeader, PartitionLog, ProducerStates, Record};
 use crate::time::Instant;
 
 /// The record filter of one cleaning pass. It sees the batches twice, in order: to [build the offset
-/// map](RecordFilter::learn) and to [filter](RecordFilter::sift) them.
+/// map](RecordFilter::add_to_offset_map) and to [filter](RecordFilter::filter_batch) them.
 #[derive(Debug)]
 pub(super) struct RecordFilter {
     dirty_range: DirtyRange,
@@ -21,7 +21,7 @@ pub(super) struct RecordFilter {
     /// The delete horizon that this pass assigns to tombstones and markers.
     horizon_ms: i64,
     /// The offset map: the last offset of each key among the dirty records that are not aborted.
-    latest: BTreeMap<Vec<u8>, Offset>,
+    offset_map: BTreeMap<Vec<u8>, Offset>,
     /// The first offset of each aborted transaction, keyed by producer id and abort marker offset.
     aborted: VecMap<(ProducerId, Offset), Offset>,
     producers: ProducerStates,
@@ -30,7 +30,7 @@ pub(super) struct RecordFilter {
     /// Producers for which this pass has seen a batch of their current transaction.
     in_transaction: VecSet<ProducerId>,
     /// Offsets of the markers whose transactions have no records left, ascending.
-    pub lone_markers: Vec<Offset>,
+    pub discardable_markers: Vec<Offset>,
     defects: DefectSet,
 }
 
@@ -42,35 +42,38 @@ impl RecordFilter {
             .filter(|header| {
                 header.last_offset() < log.high_watermark && log.producers.get(header.producer_id).is_some()
             })
-            .for_each(|header| committed_producers.note(header, None));
+            .for_each(|header| committed_producers.update(header, None));
         let aborted = log.transactions.aborted(0, dirty_range.to).into_iter();
         RecordFilter {
             dirty_range,
             high_watermark: log.high_watermark,
-            now_ms: log.settings.date_ms(now),
-            horizon_ms: log.settings.date_ms(now).saturating_add(log.settings.compaction.delete_retention_ms),
-            latest: BTreeMap::new(),
+            now_ms: log.settings.wall_clock_ms(now),
+            horizon_ms: log
+                .settings
+                .wall_clock_ms(now)
+                .saturating_add(log.settings.compaction.delete_retention_ms),
+            offset_map: BTreeMap::new(),
             aborted: aborted.map(|one| ((one.producer_id, one.last_offset), one.first_offset)).collect(),
             producers: log.producers.clone(),
             committed_producers,
             in_transaction: VecSet::new(),
-            lone_markers: Vec::new(),
+            discardable_markers: Vec::new(),
             defects: log.settings.defects.clone(),
         }
     }
 
     /// Adds the keys of a dirty batch to the offset map. Fails if the batch cannot be decoded.
-    pub fn learn(&mut self, batch: &Batch) -> Result<(), BatchError> {
+    pub fn add_to_offset_map(&mut self, batch: &Batch) -> Result<(), BatchError> {
         let header = &batch.header;
         if header.last_offset() < self.dirty_range.from || !self.has_keys(header) || self.is_aborted(header) {
             return Ok(());
         }
-        for record in Unpacked::of(batch)?.records() {
+        for record in DecompressedBatch::of(batch)?.records() {
             let Record { key: Some(key), offset, .. } = record? else { continue };
-            match self.latest.get_mut(key) {
+            match self.offset_map.get_mut(key) {
                 Some(latest) => *latest = offset,
                 None if offset < self.dirty_range.from => {}
-                None => _ = self.latest.insert(key.to_vec(), offset),
+                None => _ = self.offset_map.insert(key.to_vec(), offset),
             }
         }
         Ok(())
@@ -85,14 +88,14 @@ impl RecordFilter {
 
     /// Returns the batch without its obsolete records, or `None` if the whole batch is dropped. Fails if it
     /// cannot be decoded.
-    pub fn sift(&mut self, batch: &Batch) -> Result<Option<Batch>, BatchError> {
+    pub fn filter_batch(&mut self, batch: &Batch) -> Result<Option<Batch>, BatchError> {
         let header = &batch.header;
-        let is_lone_marker = self.follow_transaction(header);
+        let is_discardable_marker = self.track_transaction(header);
         let is_expired = header.delete_horizon().is_some_and(|horizon| horizon <= self.now_ms);
         let drops_tombstones = is_expired || self.defects.has(Defect::TombstoneDroppedAtOnce);
-        let unpacked = Unpacked::of(batch)?;
+        let unpacked = DecompressedBatch::of(batch)?;
         let mut records = Vec::new();
-        if !(self.is_aborted(header) || is_lone_marker && is_expired) {
+        if !(self.is_aborted(header) || is_discardable_marker && is_expired) {
             for record in unpacked.records() {
                 let record = record?;
                 let counts = self.is_latest(&record) && (record.value.is_some() || !drops_tombstones);
@@ -105,7 +108,7 @@ impl RecordFilter {
             let stays = self.is_last_of_producer(header) || header.next_offset() == self.high_watermark;
             return stays.then(|| with_records(header, &[], None)).transpose();
         }
-        let needs_horizon = is_lone_marker || records.iter().any(|record| record.value.is_none());
+        let needs_horizon = is_discardable_marker || records.iter().any(|record| record.value.is_none());
         let horizon = header.delete_horizon().or(needs_horizon.then_some(self.horizon_ms));
         if records.len() == header.record_count as usize && horizon == header.delete_horizon() {
             return Ok(Some(batch.clone()));
@@ -115,14 +118,14 @@ impl RecordFilter {
 
     /// Tracks open transactions. Returns whether the batch is a marker for a transaction of which this pass
     /// has seen no batch.
-    fn follow_transaction(&mut self, header: &BatchHeader) -> bool {
+    fn track_transaction(&mut self, header: &BatchHeader) -> bool {
         if !header.is_control() {
             self.in_transaction.extend(header.is_transactional().then_some(header.producer_id));
             return false;
         }
-        let is_lone = header.record_count == 0 || !self.in_transaction.remove(&header.producer_id);
-        self.lone_markers.extend(is_lone.then_some(header.base_offset));
-        is_lone
+        let is_discardable = header.record_count == 0 || !self.in_transaction.remove(&header.producer_id);
+        self.discardable_markers.extend(is_discardable.then_some(header.base_offset));
+        is_discardable
     }
 
     /// Returns whether the batch's keys take part in compaction. A marker's key only encodes its type.
@@ -133,7 +136,7 @@ impl RecordFilter {
     /// Returns whether the record is the latest for its key. A record without a key predates compaction and
     /// is removed.
     fn is_latest(&self, record: &Record<'_>) -> bool {
-        record.key.is_some_and(|key| self.latest.get(key).is_none_or(|latest| *latest <= record.offset))
+        record.key.is_some_and(|key| self.offset_map.get(key).is_none_or(|latest| *latest <= record.offset))
     }
 
     fn is_aborted(&self, header: &BatchHeader) -> bool {

@@ -8,7 +8,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::rewrite::with_records;
 use crate::config::CleanupPolicy;
-use crate::disk::Remains;
+use crate::disk::UnsyncedData;
 use crate::ids::{LeaderEpoch, Offset};
 use crate::io::Disk;
 use crate::log::compression::decompressed;
@@ -38,13 +38,13 @@ impl Fixture {
     }
 
     /// Runs at most `steps` steps of a pass, leaving the syncs of the last step in flight.
-    fn clean(&mut self, steps: usize) -> Result<Cleaning, LogError> {
-        let Some(dirty_range) = self.log.dirty_range(NOW) else { return Ok(Cleaning::Over) };
+    fn clean(&mut self, steps: usize) -> Result<CleaningStatus, LogError> {
+        let Some(dirty_range) = self.log.dirty_range(NOW) else { return Ok(CleaningStatus::Finished) };
         self.log.begin_cleaning(dirty_range, NOW, &mut self.disk, &mut self.out)?;
-        (0..steps).try_fold(Cleaning::Syncing, |_, _| {
+        (0..steps).try_fold(CleaningStatus::Syncing, |_, _| {
             for token in self.disk.complete_all() {
                 self.log.on_synced(token, &Ok(()), &mut self.out);
-                self.log.remove_dead_segments(&mut self.disk)?;
+                self.log.delete_obsolete_segments(&mut self.disk)?;
             }
             self.log.clean(NOW, &mut self.disk, &mut self.out)
         })
@@ -80,7 +80,7 @@ fn crashes_at_any_step_lose_no_key_no_offset_and_no_epoch() {
             log.clean(rng.gen_range(0..14)).unwrap();
             for _ in 0..rng.gen_range(1..4) {
                 if rng.gen_ratio(1, 2) {
-                    log.disk.power_loss(Remains::Drawn(&mut rng));
+                    log.disk.power_loss(UnsyncedData::Random(&mut rng));
                 }
                 log.reopen(RecoveryHints::default()).unwrap();
                 assert_eq!(
@@ -105,7 +105,7 @@ fn truncation_at_any_offset_aborts_the_pass_and_survives_a_restart() {
         log.clean(steps).unwrap();
         let mut expected = log.records();
         log.truncate(to);
-        assert_eq!(log.log.clean(NOW, &mut log.disk, &mut log.out), Ok(Cleaning::Over));
+        assert_eq!(log.log.clean(NOW, &mut log.disk, &mut log.out), Ok(CleaningStatus::Finished));
         expected.retain(|(_, offset)| *offset < to);
         expected.push((b'n', log.log.log_end_offset()));
         log.write(b"n", 1);
@@ -123,7 +123,7 @@ fn recovery_keeps_a_prefix_of_the_log_after_any_corruption() {
         log.clean(rng.gen_range(0..14)).unwrap();
         let mut files: Vec<_> = log.disk.files().filter(|(path, _)| !path.ends_with(".metadata")).collect();
         let (path, bytes) = files.swap_remove(rng.gen_range(0..files.len()));
-        if rng.gen_ratio(1, 5) || !log.disk.flip(&path, rng.gen_range(0..=bytes.len() as u64)) {
+        if rng.gen_ratio(1, 5) || !log.disk.corrupt_byte(&path, rng.gen_range(0..=bytes.len() as u64)) {
             log.disk.remove(&path).unwrap();
         }
         log.reopen(RecoveryHints::default()).unwrap();
@@ -141,9 +141,9 @@ fn reappearing_old_segment_does_not_truncate_a_corrupt_cleaned_segment_further()
     log.log.settings.segment_bytes = 1_000;
     log.clean(ALL).unwrap();
     let (copy, bytes) = log.disk.files().find(|(path, _)| *path == segments[0].0).unwrap();
-    assert!(log.disk.flip(&copy, bytes.len() as u64 - 2), "in the batch at 8");
+    assert!(log.disk.corrupt_byte(&copy, bytes.len() as u64 - 2), "in the batch at 8");
     let (path, second) = segments.swap_remove(1);
-    log.disk.hold(path, second);
+    log.disk.preload(path, second);
     for _ in 0..2 {
         log.reopen(RecoveryHints::default()).unwrap();
         assert_eq!(log.log.log_end_offset(), 8);
@@ -156,7 +156,7 @@ fn a_follower_copies_gaps_and_keeps_them() {
     leader.write(b"aaaxaaaaab", 0);
     leader.clean(ALL).unwrap();
     while follower.log.log_end_offset() < 10 {
-        follower.follow(leader.read(follower.log.log_end_offset(), 10, 1, true)).unwrap();
+        follower.append_as_follower(leader.read(follower.log.log_end_offset(), 10, 1, true)).unwrap();
     }
     follower.reopen(RecoveryHints::default()).unwrap();
     assert_eq!(follower.records(), [(b'x', 3), (b'a', 8), (b'b', 9)]);
@@ -166,7 +166,7 @@ fn a_follower_copies_gaps_and_keeps_them() {
 fn a_damaged_batch_is_not_copied_under_a_new_checksum() {
     let mut log = compacted();
     log.write(b"aaaa", 0);
-    log.disk.flip("orders-0/00000000000000000000.log", 68);
+    log.disk.corrupt_byte("orders-0/00000000000000000000.log", 68);
     assert!(matches!(log.clean(ALL), Err(LogError::Corrupt(BatchError::Checksum { .. }))));
     assert!(!log.log.has_gaps());
 }
@@ -185,7 +185,7 @@ fn dirty_ratio_lags_and_throttle_schedule_cleaning() {
     assert!(!is_due(500_000, 0, 100) && is_due(499_999, 0, 100) && is_due(500_000, 0, 99));
     assert!(!is_due(0, 101, 200) && is_due(0, 100, 200) && is_due(0, 0, 200));
     log.log.settings.compaction.bytes_per_second = 70;
-    assert_eq!(log.clean(ALL), Ok(Cleaning::Throttled(NOW + Duration::from_secs(3))));
+    assert_eq!(log.clean(ALL), Ok(CleaningStatus::Throttled(NOW + Duration::from_secs(3))));
 }
 
 #[test]

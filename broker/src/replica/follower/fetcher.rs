@@ -3,7 +3,7 @@
 use crate::collections::{VecMap, VecSet};
 use crate::ids::{LeaderEpoch, Offset};
 use crate::replica::PartitionKey;
-use crate::replica::session::SessionHandler;
+use crate::replica::session::FetchSessionHandler;
 use crate::time::Instant;
 use crate::wire::messages::fetch_request::FetchPartition;
 
@@ -15,7 +15,7 @@ struct FetchState {
     generation: u64,
     pause: Pause,
     /// Whether the leader has confirmed in this leader epoch that the log does not diverge.
-    has_agreed: bool,
+    is_validated: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +30,7 @@ enum Pause {
 /// The position at which a partition was fetched. The response applies only if the partition is still at that
 /// position (R16).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Requested {
+pub struct RequestedPosition {
     /// The partition.
     pub key: PartitionKey,
     /// The leader epoch in the request.
@@ -48,15 +48,15 @@ pub struct Requested {
 pub struct Fetcher {
     partitions: VecMap<PartitionKey, FetchState>,
     /// The client side of the fetch session with the leader.
-    pub session: SessionHandler,
+    pub session: FetchSessionHandler,
     /// The partitions whose fetch offset or other parameters must be recomputed for the next Fetch request.
     changed: VecSet<PartitionKey>,
     paused: VecSet<(Instant, PartitionKey)>,
     in_flight: Option<u64>,
     /// The position last requested for each partition in the session.
-    requested: VecMap<PartitionKey, Requested>,
+    requested: VecMap<PartitionKey, RequestedPosition>,
     /// The partitions with a newly requested position that no response has covered yet.
-    unanswered: VecSet<PartitionKey>,
+    awaiting_response: VecSet<PartitionKey>,
     generations: u64,
 }
 
@@ -64,8 +64,12 @@ impl Fetcher {
     /// Adds a partition, resetting its state if it was already being fetched.
     pub fn add(&mut self, key: PartitionKey, leader_epoch: LeaderEpoch) {
         self.generations += 1;
-        let state =
-            FetchState { leader_epoch, generation: self.generations, pause: Pause::None, has_agreed: false };
+        let state = FetchState {
+            leader_epoch,
+            generation: self.generations,
+            pause: Pause::None,
+            is_validated: false,
+        };
         self.partitions.insert(key, state);
         self.changed.insert(key);
     }
@@ -100,18 +104,18 @@ impl Fetcher {
     }
 
     /// Marks a partition as changed, so that the next fetch recomputes its entry.
-    pub fn touch(&mut self, key: PartitionKey) {
+    pub fn mark_changed(&mut self, key: PartitionKey) {
         self.changed.insert(key);
     }
 
     /// Makes the next Fetch request recompute the parameters of all partitions.
-    pub fn touch_all(&mut self) {
+    pub fn mark_all_changed(&mut self) {
         self.changed.extend(self.partitions.keys());
     }
 
     /// Returns whether any changed partition of this fetcher matches the predicate.
-    pub fn has_changed(&self, is_so: impl Fn(&PartitionKey) -> bool) -> bool {
-        self.changed.iter().any(|key| self.partitions.contains_key(key) && is_so(key))
+    pub fn has_changed(&self, predicate: impl Fn(&PartitionKey) -> bool) -> bool {
+        self.changed.iter().any(|key| self.partitions.contains_key(key) && predicate(key))
     }
 
     /// Drains the changed partitions, including those whose backoff has ended.
@@ -141,20 +145,20 @@ impl Fetcher {
     }
 
     /// Sets the partition's entry for the next fetch. `None` omits the partition.
-    pub fn ask(&mut self, key: PartitionKey, asked: Option<FetchPartition>) {
-        match (&asked, self.partitions.get(&key)) {
-            (Some(asked), Some(state)) => {
+    pub fn set_partition_request(&mut self, key: PartitionKey, request: Option<FetchPartition>) {
+        match (&request, self.partitions.get(&key)) {
+            (Some(request), Some(state)) => {
                 let (leader_epoch, generation) = (state.leader_epoch, state.generation);
-                let offset = asked.fetch_offset;
-                self.requested.insert(key, Requested { key, leader_epoch, offset, generation });
-                self.unanswered.insert(key);
+                let offset = request.fetch_offset;
+                self.requested.insert(key, RequestedPosition { key, leader_epoch, offset, generation });
+                self.awaiting_response.insert(key);
             }
             _ => {
                 self.requested.remove(&key);
-                self.unanswered.remove(&key);
+                self.awaiting_response.remove(&key);
             }
         }
-        self.session.want(key, asked);
+        self.session.set_partition(key, request);
     }
 
     /// Records that a fetch was sent with request id `call`.
@@ -165,21 +169,21 @@ impl Fetcher {
 
     /// Returns whether `call` is the in-flight fetch, and if so marks it as complete so that another can be
     /// sent.
-    pub fn answered(&mut self, call: u64) -> bool {
+    pub fn on_response(&mut self, call: u64) -> bool {
         self.in_flight.take_if(|id| *id == call).is_some()
     }
 
     /// Marks a partition as covered by the response and returns the position that was requested.
-    pub fn take_answered(&mut self, key: &PartitionKey) -> Option<Requested> {
-        self.unanswered.remove(key);
+    pub fn take_requested(&mut self, key: &PartitionKey) -> Option<RequestedPosition> {
+        self.awaiting_response.remove(key);
         self.requested.get(key).copied()
     }
 
     /// Marks the partitions that the response omitted as not diverging, because the leader would have
     /// reported a divergence.
-    pub fn rest_agreed(&mut self) {
-        for key in std::mem::take(&mut self.unanswered) {
-            self.agreed(key, false);
+    pub fn mark_rest_validated(&mut self) {
+        for key in std::mem::take(&mut self.awaiting_response) {
+            self.mark_validated(key, false);
         }
     }
 
@@ -191,7 +195,7 @@ impl Fetcher {
     }
 
     /// Returns whether the partition is still at the offset and leader epoch that were requested (R16).
-    pub fn is_current(&self, requested: &Requested, log_end: Offset) -> bool {
+    pub fn is_current(&self, requested: &RequestedPosition, log_end: Offset) -> bool {
         requested.offset == log_end
             && self.partitions.get(&requested.key).is_some_and(|state| {
                 state.generation == requested.generation && state.leader_epoch == requested.leader_epoch
@@ -200,10 +204,10 @@ impl Fetcher {
 
     /// Records that the partition's log does not diverge from the leader's. Receiving records also ends its
     /// backoff.
-    pub fn agreed(&mut self, key: PartitionKey, has_records: bool) {
+    pub fn mark_validated(&mut self, key: PartitionKey, has_records: bool) {
         self.changed.insert(key);
         if let Some(state) = self.partitions.get_mut(&key) {
-            state.has_agreed = true;
+            state.is_validated = true;
             if has_records {
                 state.pause = Pause::None;
             }
@@ -212,21 +216,21 @@ impl Fetcher {
 
     /// Returns whether the leader has confirmed in this leader epoch that the partition's log does not
     /// diverge.
-    pub fn has_agreed(&self, key: &PartitionKey) -> bool {
-        self.partitions.get(key).is_some_and(|state| state.has_agreed)
+    pub fn is_validated(&self, key: &PartitionKey) -> bool {
+        self.partitions.get(key).is_some_and(|state| state.is_validated)
     }
 
     /// Pauses the partition until `at`, unless it was re-added since the request.
-    pub fn pause(&mut self, requested: &Requested, at: Instant) {
+    pub fn pause(&mut self, requested: &RequestedPosition, at: Instant) {
         self.set_pause(requested, Pause::Until(at));
     }
 
     /// Pauses the partition until it gets a new leader epoch.
-    pub fn fence(&mut self, requested: &Requested) {
+    pub fn fence(&mut self, requested: &RequestedPosition) {
         self.set_pause(requested, Pause::UntilNewEpoch);
     }
 
-    fn set_pause(&mut self, requested: &Requested, pause: Pause) {
+    fn set_pause(&mut self, requested: &RequestedPosition, pause: Pause) {
         if let Some(state) = self.partitions.get_mut(&requested.key)
             && state.generation == requested.generation
         {
@@ -247,16 +251,16 @@ mod tests {
     const A: PartitionKey = (Uuid::from_u128(7), 0);
 
     /// Sends a fetch for partition A at offset 10 with this request id.
-    fn ask(fetcher: &mut Fetcher, call: u64) {
-        let asked = FetchPartition::default().with_fetch_offset(10);
-        fetcher.ask(A, Some(asked));
+    fn set_partition_request(fetcher: &mut Fetcher, call: u64) {
+        let request = FetchPartition::default().with_fetch_offset(10);
+        fetcher.set_partition_request(A, Some(request));
         fetcher.sent(call);
     }
 
-    fn asked(fetcher: &mut Fetcher, call: u64) -> Requested {
-        ask(fetcher, call);
-        assert!(fetcher.answered(call));
-        fetcher.take_answered(&A).unwrap()
+    fn send_fetch(fetcher: &mut Fetcher, call: u64) -> RequestedPosition {
+        set_partition_request(fetcher, call);
+        assert!(fetcher.on_response(call));
+        fetcher.take_requested(&A).unwrap()
     }
 
     fn changed(fetcher: &mut Fetcher, now: u64) -> Vec<PartitionKey> {
@@ -267,17 +271,17 @@ mod tests {
     fn response_counts_only_for_the_in_flight_fetch() {
         let mut fetcher = Fetcher::default();
         fetcher.add(A, 3);
-        ask(&mut fetcher, 1);
-        assert!(!fetcher.answered(7));
-        assert!(fetcher.answered(1));
-        assert!(!fetcher.answered(1), "a duplicate response");
+        set_partition_request(&mut fetcher, 1);
+        assert!(!fetcher.on_response(7));
+        assert!(fetcher.on_response(1));
+        assert!(!fetcher.on_response(1), "a duplicate response");
     }
 
     #[test]
     fn response_counts_only_if_the_fetch_position_is_unchanged() {
         let mut fetcher = Fetcher::default();
         fetcher.add(A, 3);
-        let requested = asked(&mut fetcher, 1);
+        let requested = send_fetch(&mut fetcher, 1);
         assert!(fetcher.is_current(&requested, 10));
         assert!(!fetcher.is_current(&requested, 9), "the log was truncated meanwhile");
         fetcher.add(A, 4);
@@ -290,7 +294,7 @@ mod tests {
     fn a_pause_ends_by_itself_and_a_fence_with_a_new_epoch() {
         let mut fetcher = Fetcher::default();
         fetcher.add(A, 3);
-        let requested = asked(&mut fetcher, 1);
+        let requested = send_fetch(&mut fetcher, 1);
         fetcher.pause(&requested, Instant(50));
         assert_eq!((fetcher.ready(&A, Instant(49)), fetcher.next_ready()), (None, Some(Instant(50))));
         assert_eq!(changed(&mut fetcher, 49), [A], "the paused partition leaves the session");
@@ -306,19 +310,19 @@ mod tests {
     fn partition_omitted_from_a_response_does_not_diverge() {
         let mut fetcher = Fetcher::default();
         fetcher.add(A, 3);
-        ask(&mut fetcher, 1);
-        fetcher.rest_agreed();
-        assert!(fetcher.has_agreed(&A));
+        set_partition_request(&mut fetcher, 1);
+        fetcher.mark_rest_validated();
+        assert!(fetcher.is_validated(&A));
     }
 
     #[test]
-    fn agreement_is_of_one_leader_epoch() {
+    fn validation_applies_to_one_leader_epoch() {
         let mut fetcher = Fetcher::default();
         fetcher.add(A, 3);
-        assert!(!fetcher.has_agreed(&A));
-        fetcher.agreed(A, false);
-        assert!(fetcher.has_agreed(&A));
+        assert!(!fetcher.is_validated(&A));
+        fetcher.mark_validated(A, false);
+        assert!(fetcher.is_validated(&A));
         fetcher.add(A, 4);
-        assert!(!fetcher.has_agreed(&A));
+        assert!(!fetcher.is_validated(&A));
     }
 }

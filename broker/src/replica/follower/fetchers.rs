@@ -4,9 +4,9 @@ use crate::collections::VecMap;
 use crate::defects::Defect;
 use crate::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId};
 use crate::io::Listener;
-use crate::replica::follower::{CopyOutcome, Fetcher, Requested, copy};
+use crate::replica::follower::{Fetcher, ReplicationOutcome, RequestedPosition, process_partition_data};
 use crate::replica::partition::Partition;
-use crate::replica::partitions::{Event, Partitions};
+use crate::replica::partitions::{PartitionEvent, Partitions};
 use crate::replica::session::is_reported_epoch;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Call, CallResult, Caller, Outbox};
@@ -19,12 +19,12 @@ use crate::wire::{ErrorCode, Response};
 
 /// One fetcher for each leader that this broker follows (`ReplicaFetcherManager`).
 #[derive(Debug, Default)]
-pub(in crate::replica) struct Fetchers {
+pub(in crate::replica) struct ReplicaFetcherManager {
     by_leader: VecMap<NodeId, Fetcher>,
     calls: u64,
 }
 
-impl Fetchers {
+impl ReplicaFetcherManager {
     /// Returns the leaders that have a fetcher.
     pub fn sources(&self) -> Vec<NodeId> {
         self.by_leader.keys().copied().collect()
@@ -52,7 +52,7 @@ impl Fetchers {
         }
         self.by_leader.retain(|_, fetcher| !fetcher.is_empty());
         if was_fetched || source.is_some() {
-            out.fact(Observation::FetcherChanged { log, leader_epoch, leader: source });
+            out.emit(Observation::FetcherChanged { log, leader_epoch, leader: source });
         }
     }
 
@@ -61,13 +61,13 @@ impl Fetchers {
         for key in std::mem::take(&mut self.by_leader).values().flat_map(Fetcher::keys) {
             let partition = &partitions[key];
             let (log, leader_epoch) = (partition.log.id().clone(), partition.leader_epoch());
-            out.fact(Observation::FetcherChanged { log, leader_epoch, leader: None });
+            out.emit(Observation::FetcherChanged { log, leader_epoch, leader: None });
         }
     }
 
     /// Marks all partitions of all fetchers as changed, after a broker config change.
-    pub fn touch_all(&mut self) {
-        self.by_leader.values_mut().for_each(Fetcher::touch_all);
+    pub fn mark_all_changed(&mut self) {
+        self.by_leader.values_mut().for_each(Fetcher::mark_all_changed);
     }
 
     /// Sends a Fetch request to one leader, unless one is in flight or the broker epoch is not yet known
@@ -91,15 +91,15 @@ impl Fetchers {
             return None;
         }
         for key in fetcher.take_changed(now) {
-            let asked = entry(partitions, &key, fetcher, now);
-            fetcher.ask(key, asked);
+            let partition_request = entry(partitions, &key, fetcher, now);
+            fetcher.set_partition_request(key, partition_request);
         }
         if fetcher.session.is_idle() {
             return fetcher.next_ready();
         }
         self.calls += 1;
         fetcher.sent(self.calls);
-        self.state_session(partitions, source, now, out);
+        self.emit_session(partitions, source, now, out);
         let replica_state = ReplicaState::default()
             .with_replica_id(partitions.rules().me.0.into())
             .with_replica_epoch(partitions.broker_epoch());
@@ -114,7 +114,7 @@ impl Fetchers {
             id: self.calls,
             to: source,
             listener: Listener::Replication,
-            request: fetcher.session.complete(request).into(),
+            request: fetcher.session.build_request(request).into(),
             timeout: partitions.config().request_timeout,
         });
         None
@@ -122,39 +122,39 @@ impl Fetchers {
 
     /// Periodically emits an event with the full partition list that the next incremental fetch implies,
     /// recomputed for every partition whether or not it is marked as changed (P-18).
-    fn state_session(&self, partitions: &Partitions, source: NodeId, now: Instant, out: &mut Outbox) {
+    fn emit_session(&self, partitions: &Partitions, source: NodeId, now: Instant, out: &mut Outbox) {
         let Some(fetcher) = self.by_leader.get(&source) else { return };
         let (session_id, session_epoch) = fetcher.session.position();
         if !is_reported_epoch(session_epoch) {
             return;
         }
-        let meant = fetcher.keys().filter_map(|key| {
-            let asked = entry(partitions, key, fetcher, now)?;
+        let expected = fetcher.keys().filter_map(|key| {
+            let partition_request = entry(partitions, key, fetcher, now)?;
             Some(FetchSessionPartition {
                 log: partitions.get(key)?.log.id().clone(),
-                fetch_offset: asked.fetch_offset,
-                leader_epoch: asked.current_leader_epoch,
+                fetch_offset: partition_request.fetch_offset,
+                leader_epoch: partition_request.current_leader_epoch,
             })
         });
-        out.fact(Observation::FetchSessionPartitions {
+        out.emit(Observation::FetchSessionPartitions {
             peer: source,
             session_id,
             session_epoch,
             is_leader: false,
-            partitions: meant.collect(),
+            partitions: expected.collect(),
         });
     }
 
     /// Marks a partition as changed in its fetcher, after a change to its local log.
-    pub fn touch(&mut self, partitions: &Partitions, key: &PartitionKey) {
+    pub fn mark_changed(&mut self, partitions: &Partitions, key: &PartitionKey) {
         let leader = partitions.get(key).and_then(Partition::leader);
         if let Some(fetcher) = leader.and_then(|leader| self.by_leader.get_mut(&leader)) {
-            fetcher.touch(*key);
+            fetcher.mark_changed(*key);
         }
     }
 
     /// Handles a Fetch response or failure. Ignores it unless it belongs to the in-flight fetch.
-    pub fn answered(
+    pub fn on_response(
         &mut self,
         partitions: &mut Partitions,
         id: u64,
@@ -162,64 +162,69 @@ impl Fetchers {
         result: CallResult,
         scope: &mut Scope<'_>,
     ) {
-        let answer = match result {
-            Ok(Response::Fetch(answer)) => Some(answer),
+        let response = match result {
+            Ok(Response::Fetch(response)) => Some(response),
             Ok(_) | Err(_) => None,
         };
         let fetcher = self.by_leader.get_mut(&from);
-        let Some(fetcher) = fetcher.and_then(|fetcher| fetcher.answered(id).then_some(fetcher)) else {
-            answer.iter().for_each(|answer| self.copy_all_stale(partitions, answer, scope));
+        let Some(fetcher) = fetcher.and_then(|fetcher| fetcher.on_response(id).then_some(fetcher)) else {
+            response.iter().for_each(|response| self.process_stale_response(partitions, response, scope));
             return;
         };
         let pause = scope.now + partitions.config().replica_fetch_backoff;
-        match answer {
-            Some(answer) if fetcher.session.answered(&answer) => {
-                self.copy_all(partitions, from, &answer, scope)
+        match response {
+            Some(response) if fetcher.session.handle_response(&response) => {
+                self.process_response(partitions, from, &response, scope)
             }
             // After a session error, the next fetch is a full fetch and is sent immediately.
-            Some(answer) if is_session_error(answer.error_code) => {}
+            Some(response) if is_session_error(response.error_code) => {}
             Some(_) => fetcher.pause_all(pause),
             None => {
-                fetcher.session.failed();
+                fetcher.session.handle_error();
                 fetcher.pause_all(pause);
             }
         }
     }
 
     /// Applies a Fetch response partition by partition.
-    fn copy_all(
+    fn process_response(
         &mut self,
         partitions: &mut Partitions,
         from: NodeId,
-        answer: &FetchResponse,
+        response: &FetchResponse,
         scope: &mut Scope<'_>,
     ) {
-        for topic in &answer.responses {
+        for topic in &response.responses {
             for data in &topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
                 let fetcher = self.by_leader.get_mut(&from);
-                match fetcher.and_then(|fetcher| fetcher.take_answered(&key)) {
-                    Some(requested) => self.copy_one(partitions, from, &requested, data, scope),
-                    None => self.copy_stale(partitions, key, data, scope),
+                match fetcher.and_then(|fetcher| fetcher.take_requested(&key)) {
+                    Some(requested) => self.process_partition(partitions, from, &requested, data, scope),
+                    None => self.process_stale_partition(partitions, key, data, scope),
                 }
             }
         }
         if let Some(fetcher) = self.by_leader.get_mut(&from) {
-            fetcher.rest_agreed();
+            fetcher.mark_rest_validated();
         }
     }
 
-    fn copy_all_stale(&mut self, partitions: &mut Partitions, answer: &FetchResponse, scope: &mut Scope<'_>) {
-        for topic in &answer.responses {
+    fn process_stale_response(
+        &mut self,
+        partitions: &mut Partitions,
+        response: &FetchResponse,
+        scope: &mut Scope<'_>,
+    ) {
+        for topic in &response.responses {
             for data in &topic.partitions {
-                self.copy_stale(partitions, (topic.topic_id, data.partition_index), data, scope);
+                self.process_stale_partition(partitions, (topic.topic_id, data.partition_index), data, scope);
             }
         }
     }
 
     /// Handles a stale response, which is for an earlier fetch or an earlier position. It is ignored unless
     /// the known bug R16 is enabled.
-    fn copy_stale(
+    fn process_stale_partition(
         &mut self,
         partitions: &mut Partitions,
         key: PartitionKey,
@@ -233,20 +238,23 @@ impl Fetchers {
         else {
             return;
         };
-        if let CopyOutcome::Failed(error) = copy(&mut partition.log, data, rules, scope) {
-            scope
-                .out
-                .fail(partition.log.log_dir(), format!("failed to copy to {}: {error}", partition.log.id()));
+        if let ReplicationOutcome::Failed(error) =
+            process_partition_data(&mut partition.log, data, rules, scope)
+        {
+            scope.out.fail_log_dir(
+                partition.log.log_dir(),
+                format!("failed to copy to {}: {error}", partition.log.id()),
+            );
         }
-        partitions.note(key, Event::HighWatermark);
-        self.touch(partitions, &key);
+        partitions.push_event(key, PartitionEvent::HighWatermark);
+        self.mark_changed(partitions, &key);
     }
 
-    fn copy_one(
+    fn process_partition(
         &mut self,
         partitions: &mut Partitions,
         from: NodeId,
-        requested: &Requested,
+        requested: &RequestedPosition,
         data: &PartitionData,
         scope: &mut Scope<'_>,
     ) {
@@ -255,34 +263,34 @@ impl Fetchers {
         let (Some(fetcher), Some((partition, rules))) =
             (self.by_leader.get_mut(&from), partitions.with_rules(&key))
         else {
-            return self.copy_stale(partitions, key, data, scope);
+            return self.process_stale_partition(partitions, key, data, scope);
         };
         if !fetcher.is_current(requested, partition.log.log_end_offset()) {
-            return self.copy_stale(partitions, key, data, scope);
+            return self.process_stale_partition(partitions, key, data, scope);
         }
         crate::invariant!(!partition.is_leader(), "{}: the leader has a replica fetcher", partition.log.id());
         let (high_watermark, log_start) = (partition.log.high_watermark(), partition.log.log_start_offset());
-        match copy(&mut partition.log, data, rules, scope) {
-            CopyOutcome::Progress { has_records } => fetcher.agreed(key, has_records),
-            CopyOutcome::Truncated => {}
-            CopyOutcome::Pause => fetcher.pause(requested, scope.now + backoff),
-            CopyOutcome::Fenced => fetcher.fence(requested),
-            CopyOutcome::Failed(error) => {
-                scope.out.fail(
+        match process_partition_data(&mut partition.log, data, rules, scope) {
+            ReplicationOutcome::Progress { has_records } => fetcher.mark_validated(key, has_records),
+            ReplicationOutcome::Truncated => {}
+            ReplicationOutcome::Backoff => fetcher.pause(requested, scope.now + backoff),
+            ReplicationOutcome::Fenced => fetcher.fence(requested),
+            ReplicationOutcome::Failed(error) => {
+                scope.out.fail_log_dir(
                     partition.log.log_dir(),
                     format!("failed to copy to {}: {error}", partition.log.id()),
                 );
             }
         }
-        fetcher.touch(key);
-        let is_committed_further = partition.log.high_watermark() != high_watermark;
-        let begins_higher = partition.log.log_start_offset() != log_start;
-        partition.log.flush_if_wanted(scope.disk);
-        if is_committed_further {
-            partitions.note(key, Event::HighWatermark);
+        fetcher.mark_changed(key);
+        let high_watermark_changed = partition.log.high_watermark() != high_watermark;
+        let log_start_changed = partition.log.log_start_offset() != log_start;
+        partition.log.maybe_flush(scope.disk);
+        if high_watermark_changed {
+            partitions.push_event(key, PartitionEvent::HighWatermark);
         }
-        if begins_higher {
-            partitions.note(key, Event::LogStart);
+        if log_start_changed {
+            partitions.push_event(key, PartitionEvent::LogStart);
         }
     }
 }
@@ -299,18 +307,18 @@ fn entry(
     let last_epoch = log.latest_epoch().unwrap_or(NO_EPOCH);
     // Before KIP-320 and KIP-595, a follower checked for divergence only once, when its leader epoch changed.
     let (leader_epoch, last_epoch) = match partitions.rules().defects.has(Defect::UnfencedFetch) {
-        true if fetcher.has_agreed(key) => (NO_EPOCH, NO_EPOCH),
+        true if fetcher.is_validated(key) => (NO_EPOCH, NO_EPOCH),
         true => (NO_EPOCH, last_epoch),
         false => (leader_epoch, last_epoch),
     };
-    let asked = FetchPartition::default()
+    let partition_request = FetchPartition::default()
         .with_partition(key.1)
         .with_current_leader_epoch(leader_epoch)
         .with_fetch_offset(log.log_end_offset())
         .with_last_fetched_epoch(last_epoch)
         .with_log_start_offset(log.log_start_offset())
         .with_partition_max_bytes(partitions.config().replica_fetch_max_bytes);
-    Some(asked)
+    Some(partition_request)
 }
 
 fn is_session_error(code: i16) -> bool {

@@ -6,14 +6,14 @@
 //!
 //! | item | responsibility |
 //! |---|---|
-//! | `Fetchers` | assigns partitions to fetchers, sends requests, applies responses |
+//! | `ReplicaFetcherManager` | assigns partitions to fetchers, sends requests, applies responses |
 //! | [`Fetcher`] | the state for one leader: one in-flight fetch, backoff after errors |
-//! | `copy` | applies one partition of a response to its log |
+//! | `process_partition_data` | applies one partition of a response to its log |
 
-mod copy;
 mod fetcher;
 mod fetchers;
+mod response;
 
-pub use copy::{CopyOutcome, copy};
-pub use fetcher::{Fetcher, Requested};
-pub(super) use fetchers::Fetchers;
+pub use fetcher::{Fetcher, RequestedPosition};
+pub(super) use fetchers::ReplicaFetcherManager;
+pub use response::{ReplicationOutcome, process_partition_data};

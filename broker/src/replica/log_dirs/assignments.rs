@@ -13,26 +13,26 @@ use crate::wire::messages::assign_replicas_to_dirs_request::{DirectoryData, Part
 use crate::wire::messages::{AssignReplicasToDirsRequest, BrokerId};
 
 /// Time to wait after a response for the metadata to catch up before checking again. Not taken from Kafka.
-const PAUSE: Duration = Duration::from_millis(250);
+const RECHECK_DELAY: Duration = Duration::from_millis(250);
 
 /// The sender of AssignReplicasToDirs requests. It sends one at a time until the metadata is correct.
 #[derive(Debug, Default)]
-pub(in crate::replica) struct Assignments {
+pub(in crate::replica) struct AssignmentsManager {
     pub controller: Option<NodeId>,
-    is_asking: bool,
+    is_in_flight: bool,
     next: Option<Instant>,
 }
 
-impl Assignments {
+impl AssignmentsManager {
     /// Schedules a comparison of the replicas' actual log directories with those in the metadata.
-    pub fn touch(&mut self, partitions: &Partitions, now: Instant) {
-        if partitions.log_dirs().are_several() {
+    pub fn schedule_check(&mut self, partitions: &Partitions, now: Instant) {
+        if partitions.log_dirs().is_jbod() {
             self.next.get_or_insert(now);
         }
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.next.filter(|_| !self.is_asking && self.controller.is_some())
+        self.next.filter(|_| !self.is_in_flight && self.controller.is_some())
     }
 
     /// Sends the assignments that differ from the metadata, if a check is due.
@@ -40,8 +40,8 @@ impl Assignments {
         let is_due = self.next_deadline().is_some_and(|at| at <= scope.now);
         let Some(to) = self.controller.filter(|_| is_due) else { return };
         let directories = corrections(partitions, scope.image);
-        (self.next, self.is_asking) = (None, !directories.is_empty());
-        if self.is_asking {
+        (self.next, self.is_in_flight) = (None, !directories.is_empty());
+        if self.is_in_flight {
             let request = AssignReplicasToDirsRequest::default()
                 .with_broker_id(BrokerId(partitions.rules().me.0))
                 .with_broker_epoch(partitions.broker_epoch())
@@ -61,8 +61,8 @@ impl Assignments {
 
     /// Handles the completion of the AssignReplicasToDirs request, successful or not, and schedules another
     /// check.
-    pub fn answered(&mut self, now: Instant) {
-        (self.is_asking, self.next) = (false, Some(now + PAUSE));
+    pub fn on_response(&mut self, now: Instant) {
+        (self.is_in_flight, self.next) = (false, Some(now + RECHECK_DELAY));
     }
 }
 

@@ -1,6 +1,6 @@
 //! The DescribeLogDirs handler (KIP-113).
 
-use super::{Dir, Moves};
+use super::{LogDirMoves, LogDirState};
 use crate::collections::VecMap;
 use crate::ids::TopicPartition;
 use crate::replica::partitions::Partitions;
@@ -16,25 +16,26 @@ use crate::wire::{ErrorCode, NO_ERROR, StrBytes};
 /// Differs from Kafka: the size of the disk is reported as unknown (-1).
 pub(in crate::replica) fn describe(
     partitions: &Partitions,
-    moves: &Moves,
+    moves: &LogDirMoves,
     request: &DescribeLogDirsRequest,
 ) -> DescribeLogDirsResponse {
-    let is_asked = |one: &TopicPartition| {
+    let is_requested = |one: &TopicPartition| {
         let mut topics = request.topics.iter().flatten();
         request.topics.is_none()
-            || topics
-                .any(|asked| *asked.topic.as_str() == *one.topic && asked.partitions.contains(&one.partition))
+            || topics.any(|requested| {
+                *requested.topic.as_str() == *one.topic && requested.partitions.contains(&one.partition)
+            })
     };
-    let describe = |dir: &Dir| {
+    let describe = |dir: &LogDirState| {
         let mut topics: VecMap<String, Vec<DescribeLogDirsPartition>> = VecMap::new();
-        for (key, log) in partitions.logs().filter(|(_, log)| is_asked(&log.id().partition)) {
+        for (key, log) in partitions.logs().filter(|(_, log)| is_requested(&log.id().partition)) {
             let entry = DescribeLogDirsPartition::default().with_partition_index(key.1);
-            let entry = match moves.future(key).filter(|future| future.log_dir() == dir.place) {
+            let entry = match moves.future(key).filter(|future| future.log_dir() == dir.log_dir) {
                 Some(future) => entry
                     .with_is_future_key(true)
                     .with_partition_size(future.size_bytes() as i64)
                     .with_offset_lag(future.lag(log)),
-                None if log.log_dir() == dir.place => entry.with_partition_size(log.size_bytes() as i64),
+                None if log.log_dir() == dir.log_dir => entry.with_partition_size(log.size_bytes() as i64),
                 None => continue,
             };
             topics.entry(log.id().partition.topic.to_string()).or_default().push(entry);

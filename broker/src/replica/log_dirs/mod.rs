@@ -15,9 +15,9 @@ mod assignments;
 mod describe;
 mod moves;
 
-pub(super) use assignments::Assignments;
+pub(super) use assignments::AssignmentsManager;
 pub(super) use describe::describe;
-pub(super) use moves::Moves;
+pub(super) use moves::LogDirMoves;
 
 use crate::config::BrokerConfig;
 use crate::ids::Uuid;
@@ -39,8 +39,8 @@ pub struct LogDirIds {
 
 /// One log directory and its state.
 #[derive(Debug)]
-pub(super) struct Dir {
-    pub place: LogDir,
+pub(super) struct LogDirState {
+    pub log_dir: LogDir,
     /// The path as configured in `log.dirs`.
     pub path: String,
     /// The directory id, or [`LOST_DIR`] if it has not been read.
@@ -48,7 +48,7 @@ pub(super) struct Dir {
     pub is_online: bool,
 }
 
-impl Dir {
+impl LogDirState {
     /// Returns whether the directory is cordoned, meaning that it gets no new logs.
     pub fn is_cordoned(&self, config: &BrokerConfig) -> bool {
         config.cordoned_log_dirs.iter().any(|path| path == "*" || *path == self.path)
@@ -57,12 +57,12 @@ impl Dir {
 
 /// All log directories, in the order of `log.dirs`.
 #[derive(Debug)]
-pub(super) struct LogDirs(Vec<Dir>);
+pub(super) struct LogDirs(Vec<LogDirState>);
 
 impl LogDirs {
     pub fn new(config: &BrokerConfig) -> LogDirs {
-        let dir = |(place, path): (u32, &String)| Dir {
-            place: LogDir(place),
+        let dir = |(log_dir, path): (u32, &String)| LogDirState {
+            log_dir: LogDir(log_dir),
             path: path.clone(),
             id: LOST_DIR,
             is_online: true,
@@ -71,26 +71,31 @@ impl LogDirs {
     }
 
     /// Reads a log directory's id, or generates one if it has none. Fails on a disk error.
-    pub fn identify(&mut self, place: LogDir, seed: u64, disk: &mut dyn Disk) -> Result<(), DiskError> {
-        if self.are_several() {
-            self.0[place.0 as usize].id = Directory::open_in(place, seed, disk)?.id;
+    pub fn load_directory_id(
+        &mut self,
+        log_dir: LogDir,
+        seed: u64,
+        disk: &mut dyn Disk,
+    ) -> Result<(), DiskError> {
+        if self.is_jbod() {
+            self.0[log_dir.0 as usize].id = Directory::open_in(log_dir, seed, disk)?.id;
         }
         Ok(())
     }
 
-    pub fn are_several(&self) -> bool {
+    pub fn is_jbod(&self) -> bool {
         self.0.len() > 1
     }
 
-    pub fn all(&self) -> &[Dir] {
+    pub fn all(&self) -> &[LogDirState] {
         &self.0
     }
 
-    pub fn get(&self, place: LogDir) -> &Dir {
-        &self.0[place.0 as usize]
+    pub fn get(&self, log_dir: LogDir) -> &LogDirState {
+        &self.0[log_dir.0 as usize]
     }
 
-    pub fn online(&self) -> impl Iterator<Item = &Dir> {
+    pub fn online(&self) -> impl Iterator<Item = &LogDirState> {
         self.0.iter().filter(|dir| dir.is_online)
     }
 
@@ -98,26 +103,29 @@ impl LogDirs {
         self.0.iter().any(|dir| !dir.is_online)
     }
 
-    pub fn fail(&mut self, place: LogDir) {
-        self.0[place.0 as usize].is_online = false;
+    pub fn fail(&mut self, log_dir: LogDir) {
+        self.0[log_dir.0 as usize].is_online = false;
     }
 
     /// Chooses the directory for a new log: the `assigned` one if it is online, otherwise the uncordoned one
     /// with the fewest `logs`. Source: `LogManager.nextLogDirs`.
     pub fn choose(&self, assigned: Uuid, config: &BrokerConfig, logs: impl Fn(LogDir) -> usize) -> LogDir {
         let emptiest =
-            || self.online().filter(|dir| !dir.is_cordoned(config)).min_by_key(|dir| logs(dir.place));
-        self.online().find(|dir| dir.id == assigned).or_else(emptiest).map_or(LogDir::FIRST, |dir| dir.place)
+            || self.online().filter(|dir| !dir.is_cordoned(config)).min_by_key(|dir| logs(dir.log_dir));
+        self.online()
+            .find(|dir| dir.id == assigned)
+            .or_else(emptiest)
+            .map_or(LogDir::FIRST, |dir| dir.log_dir)
     }
 
     pub fn ids(&self, config: &BrokerConfig) -> LogDirIds {
-        let those = |is_one: &dyn Fn(&Dir) -> bool| {
-            self.0.iter().filter(|dir| is_one(dir)).map(|dir| dir.id).collect()
+        let ids_where = |predicate: &dyn Fn(&LogDirState) -> bool| {
+            self.0.iter().filter(|dir| predicate(dir)).map(|dir| dir.id).collect()
         };
         LogDirIds {
-            online: those(&|dir| dir.is_online && dir.id != LOST_DIR),
-            offline: those(&|dir| !dir.is_online && dir.id != LOST_DIR),
-            cordoned: those(&|dir| dir.is_cordoned(config)),
+            online: ids_where(&|dir| dir.is_online && dir.id != LOST_DIR),
+            offline: ids_where(&|dir| !dir.is_online && dir.id != LOST_DIR),
+            cordoned: ids_where(&|dir| dir.is_cordoned(config)),
         }
     }
 }

@@ -19,9 +19,9 @@ use crate::wire::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsRespo
 use crate::wire::{ErrorCode, NO_ERROR};
 
 /// How many times per second data is copied for logs that move between log directories. Not taken from Kafka.
-const STEPS: u32 = 50;
+const STEPS_PER_SECOND: u32 = 50;
 /// The maximum number of bytes copied at a time between log directories. Not taken from Kafka.
-const PIECE: u64 = 4 << 20;
+const MAX_BYTES_PER_STEP: u64 = 4 << 20;
 
 /// The old files of a moved log. They are deleted once the sync `after` has made the new location durable.
 #[derive(Debug)]
@@ -34,30 +34,32 @@ struct Leftover {
 
 /// The log directory moves in progress on one broker.
 #[derive(Debug, Default)]
-pub(in crate::replica) struct Moves {
+pub(in crate::replica) struct LogDirMoves {
     futures: VecMap<PartitionKey, FutureLog>,
     leftovers: Vec<Leftover>,
     next: Instant,
 }
 
-impl Moves {
+impl LogDirMoves {
     /// Creates the state at boot, and schedules the deletion of files left by moves before the restart.
-    pub fn boot(partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) -> Moves {
-        let mut moves = Moves::default();
-        let online: Vec<LogDir> = partitions.log_dirs().online().map(|dir| dir.place).collect();
+    pub fn boot(partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) -> LogDirMoves {
+        let mut moves = LogDirMoves::default();
+        let online: Vec<LogDir> = partitions.log_dirs().online().map(|dir| dir.log_dir).collect();
         for (key, log) in partitions.logs_mut() {
             for log_dir in online.iter().copied() {
                 if log_dir == log.log_dir() || !has_leftover(log_dir, log.id(), disk) {
                     continue;
                 }
-                match log.write_identity(disk) {
+                match log.write_partition_metadata(disk) {
                     Ok(after) => moves.leftovers.push(Leftover {
                         key: *key,
                         partition: log.id().partition.clone(),
                         log_dir,
                         after,
                     }),
-                    Err(error) => out.fail(log.log_dir(), format!("failed to open {}: {error}", log.id())),
+                    Err(error) => {
+                        out.fail_log_dir(log.log_dir(), format!("failed to open {}: {error}", log.id()))
+                    }
                 }
             }
         }
@@ -118,7 +120,7 @@ impl Moves {
             Some(dir) if dir.is_cordoned(partitions.config()) => {
                 return Err(ErrorCode::InvalidReplicaAssignment);
             }
-            Some(dir) => dir.place,
+            Some(dir) => dir.log_dir,
         };
         let topic = scope.image.topic_id(topic).filter(|id| scope.image.partition(id, number).is_some());
         let key = (topic.ok_or(ErrorCode::UnknownTopicOrPartition)?, number);
@@ -131,13 +133,13 @@ impl Moves {
         self.cancel(partitions, &key, scope.disk, scope.out);
         let is_stopping = partitions.is_stopping();
         let Some(partition) = partitions.get_mut(&key).filter(|_| !is_stopping) else {
-            partitions.prefer(key, to);
+            partitions.set_preferred_log_dir(key, to);
             return Err(ErrorCode::ReplicaNotAvailable);
         };
         let log = &mut partition.log;
         if log.log_dir() != to {
             let future = FutureLog::begin(log, to, scope.disk).map_err(|error| {
-                scope.out.fail(log.log_dir(), format!("failed to move {}: {error}", log.id()));
+                scope.out.fail_log_dir(log.log_dir(), format!("failed to move {}: {error}", log.id()));
                 ErrorCode::KafkaStorageError
             })?;
             self.futures.insert(key, future);
@@ -148,26 +150,30 @@ impl Moves {
 
     /// Copies more data for each log that is moving to another log directory, if the throttle allows. Returns
     /// whether any move completed. A move waits until the files of the log's previous move are deleted.
-    pub fn work(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) -> bool {
+    pub fn run(&mut self, partitions: &mut Partitions, scope: &mut Scope<'_>) -> bool {
         if self.next_deadline().is_none_or(|at| at > scope.now) {
             return false;
         }
-        self.next = scope.now + Duration::from_secs(1) / STEPS;
-        let mut budget = (partitions.config().move_bytes_per_second as u64).div_ceil(STEPS.into()).min(PIECE);
+        self.next = scope.now + Duration::from_secs(1) / STEPS_PER_SECOND;
+        let mut budget = (partitions.config().move_bytes_per_second as u64)
+            .div_ceil(STEPS_PER_SECOND.into())
+            .min(MAX_BYTES_PER_STEP);
         let (leftovers, before) = (&mut self.leftovers, self.futures.len());
         self.futures.retain(|key, future| {
             let path = partitions.log_dirs().get(future.log_dir()).path.clone();
-            let is_tidy = leftovers.iter().all(|leftover| leftover.key != *key);
-            let Some(log) = partitions.log_mut(key).filter(|_| is_tidy) else { return true };
+            let has_no_leftover = leftovers.iter().all(|leftover| leftover.key != *key);
+            let Some(log) = partitions.log_mut(key).filter(|_| has_no_leftover) else { return true };
             let (id, log_dir) = (log.id().clone(), log.log_dir());
             match future.step(log, &mut budget, scope.now, scope.disk) {
                 Ok(MoveStatus::InProgress) => {}
-                Ok(MoveStatus::CaughtUp) => scope.out.fact(Observation::LogCopied { log: id, path }),
+                Ok(MoveStatus::CaughtUp) => scope.out.emit(Observation::LogCopied { log: id, path }),
                 Ok(MoveStatus::Moved(after)) => {
                     leftovers.push(Leftover { key: *key, partition: id.partition.clone(), log_dir, after });
-                    scope.out.fact(Observation::LogMoved { log: id, path });
+                    scope.out.emit(Observation::LogMoved { log: id, path });
                 }
-                Err(error) => scope.out.fail(future.log_dir(), format!("failed to move {id}: {error}")),
+                Err(error) => {
+                    scope.out.fail_log_dir(future.log_dir(), format!("failed to move {id}: {error}"))
+                }
             }
             log.is_moving()
         });
@@ -175,14 +181,16 @@ impl Moves {
     }
 
     /// Handles a completed sync, if a move between log directories is waiting for it.
-    pub fn synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
+    pub fn on_synced(&mut self, token: SyncToken, result: &Result<(), DiskError>, scope: &mut Scope<'_>) {
         for future in self.futures.values_mut() {
             if let (true, Err(error)) = (future.on_synced(token), result) {
-                scope.out.fail(future.log_dir(), format!("failed to sync the copy of a log: {error}"));
+                scope
+                    .out
+                    .fail_log_dir(future.log_dir(), format!("failed to sync the copy of a log: {error}"));
             }
         }
         for leftover in self.leftovers.extract_if(.., |leftover| leftover.after == token && result.is_ok()) {
-            tidy(leftover.log_dir, &leftover.partition, scope.disk, scope.out);
+            delete_copy(leftover.log_dir, &leftover.partition, scope.disk, scope.out);
         }
     }
 
@@ -190,21 +198,21 @@ impl Moves {
     pub fn cancel_where(
         &mut self,
         partitions: &mut Partitions,
-        is_meant: impl Fn(LogDir) -> bool,
+        predicate: impl Fn(LogDir) -> bool,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
         let concerned = self
             .futures
             .iter()
-            .filter(|(key, future)| is_meant(future.log_dir()) || is_meant(partitions[key].log.log_dir()));
+            .filter(|(key, future)| predicate(future.log_dir()) || predicate(partitions[key].log.log_dir()));
         for key in concerned.map(|(key, _)| *key).collect::<Vec<_>>() {
             self.cancel(partitions, &key, disk, out);
         }
     }
 
     /// Cancels the move of a log that is about to be deleted, and deletes its copies in other directories.
-    pub fn forget(
+    pub fn remove_partition(
         &mut self,
         partitions: &mut Partitions,
         key: &PartitionKey,
@@ -213,7 +221,7 @@ impl Moves {
     ) {
         self.cancel(partitions, key, disk, out);
         for leftover in self.leftovers.extract_if(.., |leftover| leftover.key == *key) {
-            tidy(leftover.log_dir, &leftover.partition, disk, out);
+            delete_copy(leftover.log_dir, &leftover.partition, disk, out);
         }
     }
 
@@ -227,13 +235,13 @@ impl Moves {
         let Some((future, log)) = self.futures.remove(key).zip(partitions.log_mut(key)) else { return };
         log.stop_moving(disk);
         if self.leftovers.iter().all(|leftover| leftover.key != *key) {
-            tidy(future.log_dir(), &log.id().partition, disk, out);
+            delete_copy(future.log_dir(), &log.id().partition, disk, out);
         }
     }
 }
 
-fn tidy(log_dir: LogDir, partition: &TopicPartition, disk: &mut dyn Disk, out: &mut Outbox) {
+fn delete_copy(log_dir: LogDir, partition: &TopicPartition, disk: &mut dyn Disk, out: &mut Outbox) {
     if let Err(error) = remove_leftover(log_dir, partition, disk) {
-        out.fail(log_dir, format!("failed to remove a copy of {partition}: {error}"));
+        out.fail_log_dir(log_dir, format!("failed to remove a copy of {partition}: {error}"));
     }
 }

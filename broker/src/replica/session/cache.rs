@@ -3,24 +3,24 @@
 use super::{FetchSession, SessionId};
 use crate::collections::VecMap;
 use crate::replica::PartitionKey;
-use crate::replica::read::Reader;
+use crate::replica::read::FetchSender;
 use crate::time::{Duration, Instant};
 use crate::wire::messages::fetch_request::FetchPartition;
 
 /// The idle time after which a session may be evicted, and the age after which a larger session may evict it
 /// (`min.incremental.fetch.session.eviction.ms`, which is not configurable).
-const EVICTION: Duration = Duration::from_secs(120);
+const EVICTION_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The fetch sessions of a broker, indexed by id and by partition.
 #[derive(Debug, Default)]
-pub struct Sessions {
+pub struct FetchSessionCache {
     sessions: VecMap<SessionId, FetchSession>,
     readers: VecMap<PartitionKey, Vec<SessionId>>,
-    kept: usize,
+    cached: usize,
     last_id: SessionId,
 }
 
-impl Sessions {
+impl FetchSessionCache {
     /// Creates an empty cache. The first session id is derived from the clock, so that ids from before a
     /// restart are not mistaken for current ones.
     ///
@@ -28,12 +28,12 @@ impl Sessions {
     pub fn new(now: Instant) -> Self {
         // Odd multipliers spread neighbouring times over all numbers.
         let mixed = now.0.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        Sessions { last_id: i32::try_from(mixed >> 34).unwrap_or(0), ..Sessions::default() }
+        FetchSessionCache { last_id: i32::try_from(mixed >> 34).unwrap_or(0), ..FetchSessionCache::default() }
     }
 
-    /// Creates a session that is not cached yet. The caller must hand it back with [`Sessions::put`] or
-    /// [`Sessions::end`].
-    pub fn begin(&mut self, reader: Reader, now: Instant) -> FetchSession {
+    /// Creates a session that is not cached yet. The caller must hand it back with [`FetchSessionCache::put`] or
+    /// [`FetchSessionCache::end`].
+    pub fn begin(&mut self, reader: FetchSender, now: Instant) -> FetchSession {
         loop {
             self.last_id = self.last_id.checked_add(1).unwrap_or(1);
             if !self.sessions.contains_key(&self.last_id) {
@@ -43,29 +43,29 @@ impl Sessions {
         FetchSession::new(self.last_id, reader, now)
     }
 
-    /// Takes a fetch session out of the cache while a request uses it. [`Sessions::put`] puts it back.
+    /// Takes a fetch session out of the cache while a request uses it. [`FetchSessionCache::put`] puts it back.
     pub fn take(&mut self, id: SessionId) -> Option<FetchSession> {
         self.sessions.remove(&id)
     }
 
-    /// Stores a fetch session that came from [`Sessions::take`] or [`Sessions::begin`].
+    /// Stores a fetch session that came from [`FetchSessionCache::take`] or [`FetchSessionCache::begin`].
     pub fn put(&mut self, session: FetchSession) {
         self.sessions.insert(session.id, session);
     }
 
-    /// Returns a fetch session, unless [`Sessions::take`] has removed it to serve a request.
+    /// Returns a fetch session, unless [`FetchSessionCache::take`] has removed it to serve a request.
     pub fn get(&self, id: SessionId) -> Option<&FetchSession> {
         self.sessions.get(&id)
     }
 
-    /// Returns a fetch session mutably, unless [`Sessions::take`] has removed it to serve a request.
+    /// Returns a fetch session mutably, unless [`FetchSessionCache::take`] has removed it to serve a request.
     pub fn get_mut(&mut self, id: SessionId) -> Option<&mut FetchSession> {
         self.sessions.get_mut(&id)
     }
 
     /// Returns the number of cached sessions.
-    pub fn kept(&self) -> usize {
-        self.kept
+    pub fn cached(&self) -> usize {
+        self.cached
     }
 
     /// Returns the ids of the sessions that contain a partition.
@@ -74,15 +74,20 @@ impl Sessions {
     }
 
     /// Adds or updates a partition in a fetch session, and in the index of sessions by partition.
-    pub fn ask(&mut self, session: &mut FetchSession, key: PartitionKey, asked: FetchPartition) {
-        if session.ask(key, asked) {
+    pub fn update_partition(
+        &mut self,
+        session: &mut FetchSession,
+        key: PartitionKey,
+        requested: FetchPartition,
+    ) {
+        if session.update_partition(key, requested) {
             self.readers.entry(key).or_default().push(session.id);
         }
     }
 
     /// Removes a partition from a fetch session, and from the index of sessions by partition.
-    pub fn forget(&mut self, session: &mut FetchSession, key: &PartitionKey) {
-        if session.forget(key) {
+    pub fn remove_partition(&mut self, session: &mut FetchSession, key: &PartitionKey) {
+        if session.remove_partition(key) {
             self.remove_reader(key, session.id);
         }
     }
@@ -106,14 +111,14 @@ impl Sessions {
 
     /// Frees a fetch session's cache slot. Its client finds out with a later response.
     pub fn uncache(&mut self, session: &mut FetchSession) {
-        self.kept -= usize::from(session.is_kept);
-        session.is_kept = false;
+        self.cached -= usize::from(session.is_cached);
+        session.is_cached = false;
     }
 
     /// Gives a fetch session a cache slot, so that it outlives the current request.
-    pub fn keep(&mut self, session: &mut FetchSession) {
-        self.kept += usize::from(!session.is_kept);
-        session.is_kept = true;
+    pub fn cache(&mut self, session: &mut FetchSession) {
+        self.cached += usize::from(!session.is_cached);
+        session.is_cached = true;
     }
 
     /// Returns the session to evict so that `newcomer` can be cached, or `None` if a slot is free
@@ -132,20 +137,20 @@ impl Sessions {
         slots: usize,
         now: Instant,
     ) -> Result<Option<SessionId>, CacheFull> {
-        if self.kept < slots {
+        if self.cached < slots {
             return Ok(None);
         }
-        let kept = || self.sessions.values().filter(|session| session.is_kept);
-        let stalest = kept().min_by_key(|session| (session.used_at, session.id)).ok_or(CacheFull)?;
-        if now.saturating_since(stalest.used_at) > EVICTION {
+        let cached = || self.sessions.values().filter(|session| session.is_cached);
+        let stalest = cached().min_by_key(|session| (session.used_at, session.id)).ok_or(CacheFull)?;
+        if now.saturating_since(stalest.used_at) > EVICTION_TIMEOUT {
             return Ok(Some(stalest.id));
         }
         let value = |session: &FetchSession| (session.reader.is_follower(), session.len());
-        let may_go = |session: &&FetchSession| {
-            let is_old = session.used_at.saturating_since(session.created_at) > EVICTION;
+        let is_evictable = |session: &&FetchSession| {
+            let is_old = session.used_at.saturating_since(session.created_at) > EVICTION_TIMEOUT;
             is_old || (newcomer.reader.is_follower() && !session.reader.is_follower())
         };
-        let least = kept().filter(may_go).min_by_key(|session| (value(session), session.id));
+        let least = cached().filter(is_evictable).min_by_key(|session| (value(session), session.id));
         least.filter(|least| value(newcomer) > value(least)).map(|least| Some(least.id)).ok_or(CacheFull)
     }
 }
@@ -159,29 +164,34 @@ mod tests {
     use super::*;
     use crate::ids::{NodeId, Uuid};
 
-    const CONSUMER: Reader = Reader::Consumer { is_read_committed: false, may_read_follower: true };
-    const FOLLOWER: Reader = Reader::Follower { id: NodeId(2), broker_epoch: 5 };
+    const CONSUMER: FetchSender = FetchSender::Consumer { is_read_committed: false, may_read_follower: true };
+    const FOLLOWER: FetchSender = FetchSender::Follower { id: NodeId(2), broker_epoch: 5 };
 
     fn seconds(n: u64) -> Instant {
         Instant::ZERO + Duration::from_secs(n)
     }
 
     /// Returns an uncached session with `size` partitions.
-    fn session(sessions: &mut Sessions, reader: Reader, size: i32, now: Instant) -> FetchSession {
+    fn session(
+        sessions: &mut FetchSessionCache,
+        reader: FetchSender,
+        size: i32,
+        now: Instant,
+    ) -> FetchSession {
         let mut session = sessions.begin(reader, now);
         for number in 0..size {
-            sessions.ask(&mut session, (Uuid::from_u128(7), number), FetchPartition::default());
+            sessions.update_partition(&mut session, (Uuid::from_u128(7), number), FetchPartition::default());
         }
         session
     }
 
     /// Returns a cache with these (reader, size) sessions, created at time 0 and last used at `used_at`.
-    fn full(all: &[(Reader, i32)], used_at: Instant) -> (Sessions, Vec<SessionId>) {
-        let mut sessions = Sessions::new(Instant::ZERO);
+    fn full(all: &[(FetchSender, i32)], used_at: Instant) -> (FetchSessionCache, Vec<SessionId>) {
+        let mut sessions = FetchSessionCache::new(Instant::ZERO);
         let mut ids = Vec::new();
         for (reader, size) in all {
             let mut one = session(&mut sessions, *reader, *size, Instant::ZERO);
-            sessions.keep(&mut one);
+            sessions.cache(&mut one);
             one.used_at = used_at;
             ids.push(one.id);
             sessions.put(one);
@@ -226,12 +236,12 @@ mod tests {
         assert_eq!(sessions.readers(&key), ids);
         let session = sessions.take(ids[0]).unwrap();
         sessions.end(session);
-        assert_eq!((sessions.readers(&key).len(), sessions.kept()), (0, 0));
+        assert_eq!((sessions.readers(&key).len(), sessions.cached()), (0, 0));
     }
 
     #[test]
     fn session_ids_are_not_reused_after_a_restart() {
-        let first = |now| Sessions::new(now).begin(FOLLOWER, now).id;
+        let first = |now| FetchSessionCache::new(now).begin(FOLLOWER, now).id;
         assert!(first(seconds(0)) > 0);
         assert!(first(seconds(0)).abs_diff(first(seconds(30))) > 1_000);
     }

@@ -14,15 +14,15 @@ use crate::wire::{ErrorCode, NO_ERROR};
 #[derive(Debug, Default)]
 struct Entry {
     wanted: Option<FetchPartition>,
-    told: Option<FetchPartition>,
+    sent: Option<FetchPartition>,
 }
 
 /// The client's record of one server's fetch session, which lets a fetch list only the partitions that
 /// changed.
 ///
-/// Only one fetch may be in flight: nothing is sent between [`SessionHandler::complete`] and the response.
+/// Only one fetch may be in flight: nothing is sent between [`FetchSessionHandler::build_request`] and the response.
 #[derive(Debug, Default)]
-pub struct SessionHandler {
+pub struct FetchSessionHandler {
     id: SessionId,
     /// The session epoch of the in-flight fetch, or of the next one.
     epoch: i32,
@@ -33,16 +33,16 @@ pub struct SessionHandler {
     last_served: Option<PartitionKey>,
 }
 
-impl SessionHandler {
+impl FetchSessionHandler {
     /// Sets the partition's entry for subsequent fetches. `None` removes the partition.
-    pub fn want(&mut self, key: PartitionKey, asked: Option<FetchPartition>) {
-        if self.partitions.get(&key).and_then(|entry| entry.wanted.as_ref()) == asked.as_ref() {
+    pub fn set_partition(&mut self, key: PartitionKey, requested: Option<FetchPartition>) {
+        if self.partitions.get(&key).and_then(|entry| entry.wanted.as_ref()) == requested.as_ref() {
             return;
         }
         let entry = self.partitions.entry(key).or_default();
-        self.wanted += usize::from(asked.is_some());
+        self.wanted += usize::from(requested.is_some());
         self.wanted -= usize::from(entry.wanted.is_some());
-        entry.wanted = asked;
+        entry.wanted = requested;
         self.changed.insert(key);
     }
 
@@ -62,27 +62,27 @@ impl SessionHandler {
     }
 
     /// Fills in the session id, session epoch and partitions of a request that is about to be sent.
-    pub fn complete(&mut self, request: FetchRequest) -> FetchRequest {
+    pub fn build_request(&mut self, request: FetchRequest) -> FetchRequest {
         let request = request.with_session_id(self.id).with_session_epoch(self.epoch);
         let changed = std::mem::take(&mut self.changed);
         if self.epoch == INITIAL_EPOCH {
             self.partitions.retain(|_, entry| {
-                entry.told.clone_from(&entry.wanted);
+                entry.sent.clone_from(&entry.wanted);
                 entry.wanted.is_some()
             });
-            return request.with_topics(self.all_in_turn());
+            return request.with_topics(self.all_round_robin());
         }
         let (mut topics, mut forgotten) = (Vec::new(), Vec::new());
         for key in changed {
             let Some(entry) = self.partitions.get_mut(&key) else { continue };
             match &entry.wanted {
-                Some(wanted) if entry.told.as_ref() == Some(wanted) => {}
+                Some(wanted) if entry.sent.as_ref() == Some(wanted) => {}
                 Some(wanted) => {
                     add_topic(&mut topics, &key, wanted.clone());
-                    entry.told = Some(wanted.clone());
+                    entry.sent = Some(wanted.clone());
                 }
                 None => {
-                    if entry.told.is_some() {
+                    if entry.sent.is_some() {
                         add_forgotten(&mut forgotten, &key);
                     }
                     self.partitions.remove(&key);
@@ -92,7 +92,7 @@ impl SessionHandler {
         request.with_topics(topics).with_forgotten_topics_data(forgotten)
     }
 
-    fn all_in_turn(&self) -> Vec<FetchTopic> {
+    fn all_round_robin(&self) -> Vec<FetchTopic> {
         let mut topics = Vec::new();
         let (behind, rest) = match self.last_served {
             Some(last) => ((Bound::Excluded(last), Bound::Unbounded), Some(..=last)),
@@ -109,7 +109,7 @@ impl SessionHandler {
 
     /// Updates the session from a response. Returns false if the response must be discarded, in which case
     /// the next fetch is a full fetch. Partitions omitted from an incremental response are unchanged.
-    pub fn answered(&mut self, response: &FetchResponse) -> bool {
+    pub fn handle_response(&mut self, response: &FetchResponse) -> bool {
         if response.error_code != NO_ERROR {
             if response.error_code == ErrorCode::FetchSessionIdNotFound.code() {
                 self.id = NO_SESSION;
@@ -120,14 +120,14 @@ impl SessionHandler {
         let is_full = self.epoch == INITIAL_EPOCH;
         let (mut known, mut unknown) = (0, 0);
         for (key, data) in partitions(response) {
-            let is_known = self.partitions.get(&key).is_some_and(|entry| entry.told.is_some());
+            let is_known = self.partitions.get(&key).is_some_and(|entry| entry.sent.is_some());
             *if is_known { &mut known } else { &mut unknown } += 1;
             if data.records.as_ref().is_some_and(|records| !records.is_empty()) {
                 self.last_served = Some(key);
             }
         }
-        let told = || self.partitions.values().filter(|entry| entry.told.is_some()).count();
-        if unknown > 0 || (is_full && known < told()) {
+        let sent = || self.partitions.values().filter(|entry| entry.sent.is_some()).count();
+        if unknown > 0 || (is_full && known < sent()) {
             self.id = if is_full { NO_SESSION } else { self.id };
             self.epoch = INITIAL_EPOCH;
             return false;
@@ -141,7 +141,7 @@ impl SessionHandler {
 
     /// Handles a fetch that got no response. The server may or may not have processed it, so the next fetch
     /// is a full fetch that closes the session.
-    pub fn failed(&mut self) {
+    pub fn handle_error(&mut self) {
         self.epoch = INITIAL_EPOCH;
     }
 }
@@ -154,10 +154,10 @@ fn partitions(response: &FetchResponse) -> impl Iterator<Item = (PartitionKey, &
         .flat_map(|topic| topic.partitions.iter().map(|data| ((topic.topic_id, data.partition_index), data)))
 }
 
-fn add_topic(topics: &mut Vec<FetchTopic>, key: &PartitionKey, asked: FetchPartition) {
+fn add_topic(topics: &mut Vec<FetchTopic>, key: &PartitionKey, requested: FetchPartition) {
     match topics.last_mut().filter(|topic| topic.topic_id == key.0) {
-        Some(topic) => topic.partitions.push(asked),
-        None => topics.push(FetchTopic::default().with_topic_id(key.0).with_partitions(vec![asked])),
+        Some(topic) => topic.partitions.push(requested),
+        None => topics.push(FetchTopic::default().with_topic_id(key.0).with_partitions(vec![requested])),
     }
 }
 
@@ -183,44 +183,44 @@ mod tests {
 
     /// Builds the next fetch and returns its session id, epoch, requested partitions and forgotten
     /// partitions.
-    fn next(handler: &mut SessionHandler) -> (i32, i32, Vec<(i32, i64)>, Vec<i32>) {
-        let request = handler.complete(FetchRequest::default());
-        let asked = request.topics.iter().flat_map(|topic| &topic.partitions);
+    fn next(handler: &mut FetchSessionHandler) -> (i32, i32, Vec<(i32, i64)>, Vec<i32>) {
+        let request = handler.build_request(FetchRequest::default());
+        let requested = request.topics.iter().flat_map(|topic| &topic.partitions);
         let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| topic.partitions.clone());
         (
             request.session_id,
             request.session_epoch,
-            asked.map(|asked| (asked.partition, asked.fetch_offset)).collect(),
+            requested.map(|requested| (requested.partition, requested.fetch_offset)).collect(),
             forgotten.collect(),
         )
     }
 
-    fn answer(session_id: i32, partitions: &[PartitionKey]) -> FetchResponse {
+    fn response_with(session_id: i32, partitions: &[PartitionKey]) -> FetchResponse {
         let data = partitions.iter().map(|key| PartitionData::default().with_partition_index(key.1));
         let topic = FetchableTopicResponse::default().with_topic_id(A.0).with_partitions(data.collect());
         FetchResponse::default().with_session_id(session_id).with_responses(vec![topic])
     }
 
     /// A handler whose session 9 holds A and B.
-    fn begun() -> SessionHandler {
-        let mut handler = SessionHandler::default();
-        handler.want(A, at(A, 5));
-        handler.want(B, at(B, 3));
+    fn begun() -> FetchSessionHandler {
+        let mut handler = FetchSessionHandler::default();
+        handler.set_partition(A, at(A, 5));
+        handler.set_partition(B, at(B, 3));
         assert_eq!(next(&mut handler), (0, 0, vec![(0, 5), (1, 3)], vec![]));
-        assert!(handler.answered(&answer(9, &[A, B])));
+        assert!(handler.handle_response(&response_with(9, &[A, B])));
         handler
     }
 
     #[test]
     fn incremental_fetch_lists_only_changes() {
         let mut handler = begun();
-        handler.want(A, at(A, 6));
-        handler.want(B, at(B, 3));
+        handler.set_partition(A, at(A, 6));
+        handler.set_partition(B, at(B, 3));
         assert_eq!(next(&mut handler), (9, 1, vec![(0, 6)], vec![]));
-        assert!(handler.answered(&answer(9, &[])));
-        handler.want(B, None);
+        assert!(handler.handle_response(&response_with(9, &[])));
+        handler.set_partition(B, None);
         assert_eq!(next(&mut handler), (9, 2, vec![], vec![1]));
-        assert!(handler.answered(&answer(9, &[A])));
+        assert!(handler.handle_response(&response_with(9, &[A])));
         assert_eq!(next(&mut handler), (9, 3, vec![], vec![]));
     }
 
@@ -228,7 +228,7 @@ mod tests {
     fn full_fetches_continue_if_the_server_creates_no_session() {
         let mut handler = begun();
         next(&mut handler);
-        assert!(handler.answered(&answer(0, &[])));
+        assert!(handler.handle_response(&response_with(0, &[])));
         assert_eq!(next(&mut handler), (0, 0, vec![(0, 5), (1, 3)], vec![]));
     }
 
@@ -238,23 +238,23 @@ mod tests {
         {
             let mut handler = begun();
             next(&mut handler);
-            assert!(!handler.answered(&answer(9, &[]).with_error_code(error.code())));
+            assert!(!handler.handle_response(&response_with(9, &[]).with_error_code(error.code())));
             assert_eq!(next(&mut handler), (id, 0, vec![(0, 5), (1, 3)], vec![]));
         }
         let mut handler = begun();
         next(&mut handler);
-        handler.failed();
+        handler.handle_error();
         assert_eq!(next(&mut handler), (9, 0, vec![(0, 5), (1, 3)], vec![]));
     }
 
     #[test]
     fn response_with_extra_or_missing_partitions_is_discarded() {
         let mut handler = begun();
-        handler.want(B, None);
+        handler.set_partition(B, None);
         next(&mut handler);
-        assert!(!handler.answered(&answer(9, &[B])), "B was forgotten");
+        assert!(!handler.handle_response(&response_with(9, &[B])), "B was forgotten");
         assert_eq!(next(&mut handler), (9, 0, vec![(0, 5)], vec![]));
-        assert!(!handler.answered(&answer(10, &[])), "A is missing");
+        assert!(!handler.handle_response(&response_with(10, &[])), "A is missing");
         assert_eq!(next(&mut handler).1, 0);
     }
 
@@ -262,9 +262,9 @@ mod tests {
     fn full_fetch_starts_after_the_last_served_partition() {
         let mut handler = begun();
         next(&mut handler);
-        let mut served = answer(0, &[A]);
+        let mut served = response_with(0, &[A]);
         served.responses[0].partitions[0].records = Some(bytes::Bytes::from_static(b"x"));
-        assert!(handler.answered(&served));
+        assert!(handler.handle_response(&served));
         assert_eq!(next(&mut handler).2, [(1, 3), (0, 5)]);
     }
 }

@@ -12,20 +12,20 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `handler.rs` | [`SessionHandler`]: the client side, used by followers and consumers (`FetchSessionHandler`) |
-//! | `view.rs` | [`FetchSession`]: one session on the server, and its changed partitions (`CachedPartition`) |
-//! | `cache.rs` | [`Sessions`]: all sessions of a broker, and eviction (`FetchSessionCache`) |
+//! | `handler.rs` | [`FetchSessionHandler`]: the client side, used by followers and consumers (`FetchSessionHandler`) |
+//! | `server.rs` | [`FetchSession`]: one session on the server, and its changed partitions (`CachedPartition`) |
+//! | `cache.rs` | [`FetchSessionCache`]: all sessions of a broker, and eviction (`FetchSessionCache`) |
 //!
 //! *Invariant:* sessions do not affect which records are fetched (P-18). To check this, both sides
 //! periodically emit their view of the session's partitions: see [`is_reported_epoch`].
 
 mod cache;
 mod handler;
-mod view;
+mod server;
 
-pub use cache::Sessions;
-pub use handler::SessionHandler;
-pub use view::FetchSession;
+pub use cache::FetchSessionCache;
+pub use handler::FetchSessionHandler;
+pub use server::FetchSession;
 
 /// The id of a fetch session, unique within one broker.
 pub type SessionId = i32;

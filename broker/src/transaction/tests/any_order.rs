@@ -29,7 +29,7 @@ enum Step {
     /// Everything written becomes committed.
     Replicate,
     /// The next append fails.
-    Refuse,
+    FailAppend,
     /// A new coordinator epoch that keeps this many uncommitted records. The coordinator may be the same
     /// broker.
     FailOver {
@@ -37,7 +37,7 @@ enum Step {
         survivors: usize,
     },
     /// The brokers respond to the marker requests with this error code, or not at all.
-    Answer(Option<i16>),
+    Respond(Option<i16>),
     Wait {
         seconds: u64,
     },
@@ -50,14 +50,14 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         4 => (prop::bool::weighted(0.2), any::<bool>())
             .prop_map(|(is_late, is_commit)| Step::End { is_late, is_commit }),
         9 => Just(Step::Replicate),
-        1 => Just(Step::Refuse),
+        1 => Just(Step::FailAppend),
         1 => (any::<bool>(), 0_usize..3)
             .prop_map(|(is_same, survivors)| Step::FailOver { is_same, survivors }),
         5 => prop_oneof![
             4 => Just(Some(NO_ERROR)),
             1 => Just(Some(ErrorCode::NotLeaderOrFollower.code())),
             1 => Just(None),
-        ].prop_map(Step::Answer),
+        ].prop_map(Step::Respond),
         2 => prop_oneof![Just(1), Just(50), Just(86_400)].prop_map(|seconds| Step::Wait { seconds }),
     ];
     prop::collection::vec(step, 1..80)
@@ -93,19 +93,19 @@ fn state(record: &TransactionRecord) -> TransactionState {
 /// The harness, and the producers that were given an id, the latest one last.
 struct World {
     harness: Harness,
-    told: Vec<Producer>,
+    producers: Vec<Producer>,
 }
 
 impl World {
     fn producer(&self, is_late: bool) -> Producer {
-        self.told.iter().rev().nth(usize::from(is_late)).copied().unwrap_or((FIRST_ID, 0))
+        self.producers.iter().rev().nth(usize::from(is_late)).copied().unwrap_or((FIRST_ID, 0))
     }
 
-    fn take(&mut self, step: Step) {
+    fn apply(&mut self, step: Step) {
         let harness = &mut self.harness;
         match step {
             Step::Init { is_known } => {
-                let expected = is_known.then(|| self.told.last().copied()).flatten();
+                let expected = is_known.then(|| self.producers.last().copied()).flatten();
                 harness.send(5, init(expected));
             }
             Step::Add { is_late, partition } => {
@@ -117,15 +117,15 @@ impl World {
                 self.harness.send(4, end(producer, is_commit));
             }
             Step::Replicate => harness.replicate(),
-            Step::Refuse => harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas),
+            Step::FailAppend => harness.log.append_errors.push_back(ErrorCode::NotEnoughReplicas),
             Step::FailOver { is_same, survivors } => {
                 harness.log.truncate(0, harness.high_watermark + survivors);
                 if is_same { harness.elect_again() } else { harness.fail_over() }
             }
-            Step::Answer(Some(code)) => {
-                harness.answer_markers(code);
+            Step::Respond(Some(code)) => {
+                harness.respond_to_markers(code);
             }
-            Step::Answer(None) => {
+            Step::Respond(None) => {
                 for call in std::mem::take(&mut harness.calls) {
                     harness.coordinator.handle_result(
                         call.id,
@@ -138,7 +138,7 @@ impl World {
             Step::Wait { seconds } => harness.wait(Duration::from_secs(seconds)),
         }
         self.check_markers();
-        self.listen();
+        self.collect_responses();
     }
 
     /// Checks that every marker in flight matches a committed `Prepare*` record.
@@ -146,21 +146,22 @@ impl World {
         let committed = self.harness.written().into_iter().take(self.harness.high_watermark).last();
         for call in &self.harness.calls {
             let Request::WriteTxnMarkers(request) = &call.request else { panic!("{call:?}") };
-            let decided = committed.as_ref().and_then(|record| record.value.as_ref()).expect("a transaction");
+            let prepared =
+                committed.as_ref().and_then(|record| record.value.as_ref()).expect("a transaction");
             let wanted = if request.markers[0].transaction_result { PrepareCommit } else { PrepareAbort };
-            assert_eq!(decided.state, wanted);
-            assert_eq!(decided.producer.epoch, request.markers[0].producer_epoch);
+            assert_eq!(prepared.state, wanted);
+            assert_eq!(prepared.producer.epoch, request.markers[0].producer_epoch);
         }
     }
 
-    fn listen(&mut self) {
-        for answer in self.harness.answers.drain(..) {
-            if let Response::InitProducerId(answer) = answer
-                && answer.error_code == NO_ERROR
+    fn collect_responses(&mut self) {
+        for response in self.harness.responses.drain(..) {
+            if let Response::InitProducerId(response) = response
+                && response.error_code == NO_ERROR
             {
-                let producer = (answer.producer_id.0, answer.producer_epoch);
-                assert!(self.told.last().is_none_or(|last| *last <= producer), "epochs never decrease");
-                self.told.push(producer);
+                let producer = (response.producer_id.0, response.producer_epoch);
+                assert!(self.producers.last().is_none_or(|last| *last <= producer), "epochs never decrease");
+                self.producers.push(producer);
             }
         }
     }
@@ -175,15 +176,15 @@ proptest! {
 
     #[test]
     fn only_legal_transitions_are_written_and_every_prepared_transaction_completes(steps in steps()) {
-        let mut world = World { harness: Harness::new(), told: Vec::new() };
-        steps.into_iter().for_each(|step| world.take(step));
+        let mut world = World { harness: Harness::new(), producers: Vec::new() };
+        steps.into_iter().for_each(|step| world.apply(step));
 
         // With no more faults, every prepared transaction completes.
         let harness = &mut world.harness;
-        harness.log.refusals.clear();
+        harness.log.append_errors.clear();
         for _ in 0..3 {
             harness.replicate();
-            harness.answer_markers(NO_ERROR);
+            harness.respond_to_markers(NO_ERROR);
             harness.wait(Duration::from_secs(1));
         }
         harness.replicate();
@@ -195,13 +196,13 @@ proptest! {
             prop_assert!(is_legal(step[0], step[1]), "{with_beginning:?}");
         }
         // The events match the log, except that a new coordinator repeats the state that it loads.
-        let facts = harness.facts.iter().filter_map(|fact| match fact {
+        let events = harness.events.iter().filter_map(|observation| match observation {
             Observation::TransactionChanged { state, coordinator_epoch, .. } => Some((*coordinator_epoch, *state)),
             _ => None,
         });
-        let facts: Vec<_> = facts.collect();
-        for step in facts.windows(2).filter(|step| step[0].0 == step[1].0) {
-            prop_assert!(is_legal(step[0].1, step[1].1), "{facts:?}");
+        let events: Vec<_> = events.collect();
+        for step in events.windows(2).filter(|step| step[0].0 == step[1].0) {
+            prop_assert!(is_legal(step[0].1, step[1].1), "{events:?}");
         }
     }
 }

@@ -33,10 +33,10 @@ pub struct Harness {
     pub image: MetadataImage,
     pub now: Instant,
     next_id: Option<ProducerId>,
-    pub answers: Vec<Response>,
+    pub responses: Vec<Response>,
     /// The WriteTxnMarkers requests in flight.
     pub calls: Vec<Call>,
-    pub facts: Vec<Observation>,
+    pub events: Vec<Observation>,
 }
 
 /// Returns the metadata records of a topic whose partitions have these leaders.
@@ -75,15 +75,15 @@ impl Harness {
             image,
             now: Instant::ZERO,
             next_id: Some(FIRST_ID),
-            answers: Vec::new(),
+            responses: Vec::new(),
             calls: Vec::new(),
-            facts: Vec::new(),
+            events: Vec::new(),
         };
-        harness.follow();
+        harness.update_leadership();
         harness
     }
 
-    pub fn call(&mut self, call: impl FnOnce(&mut TransactionCoordinator, &mut Scope<'_>)) {
+    pub fn call(&mut self, call: impl FnOnce(&mut TransactionCoordinator, &mut CoordinatorContext<'_>)) {
         let mut out = Outbox::default();
         let next_id = &mut self.next_id;
         let mut new_producer_id = || {
@@ -91,28 +91,28 @@ impl Harness {
             *next_id = Some(id + 1);
             Some(id)
         };
-        let mut scope = Scope {
+        let mut context = CoordinatorContext {
             log: &mut self.log,
             new_producer_id: &mut new_producer_id,
             image: &self.image,
             now: self.now,
             out: &mut out,
         };
-        call(&mut self.coordinator, &mut scope);
+        call(&mut self.coordinator, &mut context);
         for outgoing in out.list {
             match outgoing {
-                Outgoing::Reply { response, .. } => self.answers.push(response),
+                Outgoing::Reply { response, .. } => self.responses.push(response),
                 Outgoing::Call(call) => self.calls.push(call),
-                Outgoing::Fact(fact) => self.facts.push(fact),
+                Outgoing::Event(observation) => self.events.push(observation),
                 other => panic!("{other:?}"),
             }
         }
     }
 
     /// Reports the high watermark to the coordinator and lets it send its markers, as a node does.
-    pub fn follow(&mut self) {
+    pub fn update_leadership(&mut self) {
         let lead = Some((self.epoch, self.high_watermark as Offset));
-        self.call(|coordinator, scope| coordinator.follow(0, lead, scope));
+        self.call(|coordinator, context| coordinator.update_leadership(0, lead, context));
         if self.coordinator.has_markers(&self.image, self.now) {
             self.call(TransactionCoordinator::write_markers);
         }
@@ -122,30 +122,30 @@ impl Harness {
     pub fn replicate(&mut self) {
         while self.high_watermark < self.log.batches(0).len() {
             self.high_watermark = self.log.batches(0).len();
-            self.follow();
+            self.update_leadership();
         }
     }
 
     /// Re-elects the same broker in a new epoch. Its old marker requests stay in flight.
     pub fn elect_again(&mut self) {
-        self.call(|coordinator, scope| coordinator.follow(0, None, scope));
+        self.call(|coordinator, context| coordinator.update_leadership(0, None, context));
         self.epoch += 1;
-        self.follow();
+        self.update_leadership();
     }
 
     /// Fails over to another broker, which loads the log.
     pub fn fail_over(&mut self) {
-        self.call(|coordinator, scope| coordinator.follow(0, None, scope));
+        self.call(|coordinator, context| coordinator.update_leadership(0, None, context));
         self.coordinator = TransactionCoordinator::new(&self.config, self.now);
         self.calls.clear();
         self.epoch += 1;
-        self.follow();
+        self.update_leadership();
     }
 
     pub fn wait(&mut self, duration: Duration) {
         self.now += duration;
         self.call(TransactionCoordinator::handle_timer);
-        self.follow();
+        self.update_leadership();
     }
 
     /// Sets whether new producer ids are available.
@@ -156,20 +156,20 @@ impl Harness {
     pub fn send(&mut self, version: i16, request: impl Into<Request>) {
         let request = request.into();
         let to = reply_to(request.api_key(), version, Listener::Client);
-        self.call(|coordinator, scope| match request {
-            Request::InitProducerId(request) => coordinator.init_producer_id(to, &request, scope),
-            Request::AddPartitionsToTxn(request) => coordinator.add_partitions(to, &request, scope),
-            Request::AddOffsetsToTxn(request) => coordinator.add_offsets(to, &request, scope),
-            Request::EndTxn(request) => coordinator.end(to, &request, scope),
+        self.call(|coordinator, context| match request {
+            Request::InitProducerId(request) => coordinator.init_producer_id(to, &request, context),
+            Request::AddPartitionsToTxn(request) => coordinator.add_partitions(to, &request, context),
+            Request::AddOffsetsToTxn(request) => coordinator.add_offsets(to, &request, context),
+            Request::EndTxn(request) => coordinator.end(to, &request, context),
             other => panic!("{other:?}"),
         });
     }
 
     /// Sends a request as a client of `transaction.version` 0, replicates the log, and returns the response
     /// or its error.
-    pub fn ask(&mut self, request: impl Into<Request>) -> Result<Response, ErrorCode> {
+    pub fn round_trip(&mut self, request: impl Into<Request>) -> Result<Response, ErrorCode> {
         let request = request.into();
-        self.answers.clear();
+        self.responses.clear();
         let version = match request.api_key() {
             ApiKey::AddPartitionsToTxn => 3,
             ApiKey::EndTxn => 4,
@@ -177,16 +177,16 @@ impl Harness {
         };
         self.send(version, request);
         self.replicate();
-        let [answer] = &self.answers[..] else { panic!("expected one response: {:?}", self.answers) };
-        match code(answer) {
-            NO_ERROR => Ok(answer.clone()),
+        let [response] = &self.responses[..] else { panic!("expected one response: {:?}", self.responses) };
+        match code(response) {
+            NO_ERROR => Ok(response.clone()),
             code => Err(ErrorCode::try_from_code(code).expect("a known error")),
         }
     }
 
     /// Sends InitProducerId and returns the producer id and epoch.
     pub fn init(&mut self, expected: Option<Producer>) -> Result<Producer, ErrorCode> {
-        match self.ask(init(expected))? {
+        match self.round_trip(init(expected))? {
             Response::InitProducerId(r) => Ok((r.producer_id.0, r.producer_epoch)),
             other => panic!("{other:?}"),
         }
@@ -194,12 +194,12 @@ impl Harness {
 
     /// Adds these partitions of `orders` to a transaction and commits or aborts it.
     pub fn transact(&mut self, producer: Producer, partitions: &[i32], is_commit: bool) {
-        self.ask(add(producer, partitions)).expect("added");
-        self.ask(end(producer, is_commit)).expect("ended");
+        self.round_trip(add(producer, partitions)).expect("added");
+        self.round_trip(end(producer, is_commit)).expect("ended");
     }
 
     /// Responds to every marker request with this error code, and returns the number of partitions.
-    pub fn answer_markers(&mut self, code: i16) -> usize {
+    pub fn respond_to_markers(&mut self, code: i16) -> usize {
         let mut count = 0;
         for call in std::mem::take(&mut self.calls) {
             let Request::WriteTxnMarkers(request) = &call.request else { panic!("{call:?}") };
@@ -223,7 +223,7 @@ impl Harness {
             let response = WriteTxnMarkersResponse::default().with_markers(markers.collect());
             self.coordinator.handle_result(call.id, call.to, Ok(response.into()), self.now);
         }
-        self.follow();
+        self.update_leadership();
         self.replicate();
         count
     }
@@ -243,12 +243,12 @@ impl Harness {
 
     /// Returns the transaction states that events have reported, in order.
     pub fn states(&self) -> Vec<TransactionState> {
-        let state = |fact: &Observation| match fact {
+        let state = |observation: &Observation| match observation {
             Observation::TransactionChanged { state, .. } => Some(*state),
             Observation::TransactionTimedOut { .. } => None,
             other => panic!("{other:?}"),
         };
-        self.facts.iter().filter_map(state).collect()
+        self.events.iter().filter_map(state).collect()
     }
 }
 

@@ -36,17 +36,21 @@ fn txn_1_only_these_transitions_are_legal() {
 fn txn_1_end_txn_is_rejected_in_the_wrong_state() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
-    assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::InvalidTxnState), "no transaction is open");
+    assert_eq!(
+        harness.round_trip(end(producer, true)),
+        Err(ErrorCode::InvalidTxnState),
+        "no transaction is open"
+    );
     harness.transact(producer, &[0], true);
     assert_eq!(
-        harness.ask(end(producer, false)),
+        harness.round_trip(end(producer, false)),
         Err(ErrorCode::InvalidTxnState),
         "it has the opposite outcome"
     );
-    assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::ConcurrentTransactions));
-    harness.answer_markers(NO_ERROR);
-    assert_eq!(harness.ask(end(producer, false)), Err(ErrorCode::InvalidTxnState), "still");
-    assert!(harness.ask(end(producer, true)).is_ok(), "the first response may have been lost");
+    assert_eq!(harness.round_trip(end(producer, true)), Err(ErrorCode::ConcurrentTransactions));
+    harness.respond_to_markers(NO_ERROR);
+    assert_eq!(harness.round_trip(end(producer, false)), Err(ErrorCode::InvalidTxnState), "still");
+    assert!(harness.round_trip(end(producer, true)).is_ok(), "the first response may have been lost");
     assert_eq!(harness.states(), [Empty, Ongoing, PrepareCommit, CompleteCommit]);
 }
 
@@ -54,21 +58,21 @@ fn txn_1_end_txn_is_rejected_in_the_wrong_state() {
 fn txn_2_one_change_at_a_time_and_a_failed_append_changes_nothing() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
-    harness.answers.clear();
+    harness.responses.clear();
     harness.send(3, add(producer, &[0]));
-    assert!(harness.answers.is_empty(), "not committed yet");
+    assert!(harness.responses.is_empty(), "not committed yet");
     for request in [Request::from(add(producer, &[1])), end(producer, true).into(), init(None).into()] {
         harness.send(3, request);
         assert_eq!(
-            harness.answers.pop().map(|answer| code(&answer)),
+            harness.responses.pop().map(|response| code(&response)),
             Some(ErrorCode::ConcurrentTransactions.code())
         );
     }
     harness.replicate();
-    assert_eq!(harness.answers.len(), 1);
-    harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas);
-    assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::CoordinatorNotAvailable));
-    assert!(harness.ask(end(producer, false)).is_ok(), "the failed EndTxn had no effect");
+    assert_eq!(harness.responses.len(), 1);
+    harness.log.append_errors.push_back(ErrorCode::NotEnoughReplicas);
+    assert_eq!(harness.round_trip(end(producer, true)), Err(ErrorCode::CoordinatorNotAvailable));
+    assert!(harness.round_trip(end(producer, false)).is_ok(), "the failed EndTxn had no effect");
     assert_eq!(harness.states(), [Empty, Ongoing, PrepareAbort]);
 }
 
@@ -77,21 +81,21 @@ fn txn_3_a_second_producer_fences_the_first() {
     let mut harness = Harness::new();
     let first = harness.init(None).unwrap();
     assert_eq!(first, (FIRST_ID, 0));
-    harness.ask(add(first, &[0])).unwrap();
+    harness.round_trip(add(first, &[0])).unwrap();
     assert_eq!(
         harness.init(None),
         Err(ErrorCode::ConcurrentTransactions),
         "an open transaction is aborted first"
     );
     assert_eq!(harness.init(None), Err(ErrorCode::ConcurrentTransactions), "the markers are not written yet");
-    harness.answer_markers(NO_ERROR);
+    harness.respond_to_markers(NO_ERROR);
     let second = harness.init(None).unwrap();
     assert_eq!(second, (FIRST_ID, 2), "epoch 1 is used only for fencing");
-    assert_eq!(harness.ask(end(first, true)), Err(ErrorCode::ProducerFenced));
-    assert_eq!(harness.ask(add(first, &[0])), Err(ErrorCode::ProducerFenced));
+    assert_eq!(harness.round_trip(end(first, true)), Err(ErrorCode::ProducerFenced));
+    assert_eq!(harness.round_trip(add(first, &[0])), Err(ErrorCode::ProducerFenced));
     harness.send(1, end(first, true));
     assert_eq!(
-        harness.answers.pop().map(|answer| code(&answer)),
+        harness.responses.pop().map(|response| code(&response)),
         Some(ErrorCode::InvalidProducerEpoch.code())
     );
     assert_eq!(harness.states(), [Empty, Ongoing, PrepareAbort, CompleteAbort, Empty]);
@@ -122,7 +126,7 @@ fn txn_3_a_producer_with_an_exhausted_epoch_gets_a_new_id() {
     let mut producer = harness.init(None).unwrap();
     while producer.1 < ProducerEpoch::MAX - 1 {
         producer = harness.init(Some(producer)).unwrap();
-        harness.facts.clear();
+        harness.events.clear();
     }
     let next = harness.init(Some(producer)).unwrap();
     assert_eq!(next, (FIRST_ID + 1, 0));
@@ -133,10 +137,10 @@ fn txn_3_a_producer_with_an_exhausted_epoch_gets_a_new_id() {
 fn txn_3_invalid_requests_are_rejected() {
     let mut harness = Harness::new();
     let timeout = |ms| init(None).with_transaction_timeout_ms(ms);
-    assert_eq!(harness.ask(timeout(0)), Err(ErrorCode::InvalidTransactionTimeout));
-    assert_eq!(harness.ask(timeout(900_001)), Err(ErrorCode::InvalidTransactionTimeout));
+    assert_eq!(harness.round_trip(timeout(0)), Err(ErrorCode::InvalidTransactionTimeout));
+    assert_eq!(harness.round_trip(timeout(900_001)), Err(ErrorCode::InvalidTransactionTimeout));
     let nameless = init(None).with_transactional_id(Some(TransactionalId::default()));
-    assert_eq!(harness.ask(nameless), Err(ErrorCode::InvalidRequest));
+    assert_eq!(harness.round_trip(nameless), Err(ErrorCode::InvalidRequest));
     assert_eq!(harness.init(Some((5, -1))), Err(ErrorCode::InvalidRequest));
     harness.has_ids(false);
     assert_eq!(harness.init(None), Err(ErrorCode::CoordinatorLoadInProgress));
@@ -147,17 +151,25 @@ fn txn_3_invalid_requests_are_rejected() {
 #[test]
 fn txn_4_partitions_are_added_by_the_producer_that_has_the_id() {
     let mut harness = Harness::new();
-    assert_eq!(harness.ask(add((FIRST_ID, 0), &[0])), Err(ErrorCode::InvalidProducerIdMapping), "unknown");
+    assert_eq!(
+        harness.round_trip(add((FIRST_ID, 0), &[0])),
+        Err(ErrorCode::InvalidProducerIdMapping),
+        "unknown"
+    );
     let (id, epoch) = harness.init(None).unwrap();
-    assert_eq!(harness.ask(add((id + 1, epoch), &[0])), Err(ErrorCode::InvalidProducerIdMapping));
-    assert_eq!(harness.ask(add((id, epoch + 1), &[0])), Err(ErrorCode::ProducerFenced));
-    assert_eq!(harness.ask(add((id, epoch), &[0, 9])), Err(ErrorCode::OperationNotAttempted), "all or none");
-    harness.ask(add((id, epoch), &[1])).unwrap();
-    harness.ask(add_offsets((id, epoch))).unwrap();
+    assert_eq!(harness.round_trip(add((id + 1, epoch), &[0])), Err(ErrorCode::InvalidProducerIdMapping));
+    assert_eq!(harness.round_trip(add((id, epoch + 1), &[0])), Err(ErrorCode::ProducerFenced));
+    assert_eq!(
+        harness.round_trip(add((id, epoch), &[0, 9])),
+        Err(ErrorCode::OperationNotAttempted),
+        "all or none"
+    );
+    harness.round_trip(add((id, epoch), &[1])).unwrap();
+    harness.round_trip(add_offsets((id, epoch))).unwrap();
     let length = harness.log.batches(0).len();
-    harness.ask(add((id, epoch), &[1])).unwrap();
+    harness.round_trip(add((id, epoch), &[1])).unwrap();
     assert_eq!(harness.log.batches(0).len(), length, "the partition was already added");
-    let Some(Observation::TransactionChanged { partitions, .. }) = harness.facts.last() else {
+    let Some(Observation::TransactionChanged { partitions, .. }) = harness.events.last() else {
         panic!("no event")
     };
     assert_eq!(*partitions, [TopicPartition::new(OFFSETS_TOPIC, 0), TopicPartition::new("orders", 1)]);
@@ -172,14 +184,14 @@ fn txn_5_the_client_gets_its_response_first_and_markers_are_retried_until_acknow
     // One broker does not respond, and the other is not the leader.
     let silent = harness.calls.remove(0);
     harness.coordinator.handle_result(silent.id, silent.to, Err(CallError::TimedOut), harness.now);
-    assert_eq!(harness.answer_markers(ErrorCode::NotLeaderOrFollower.code()), 1);
+    assert_eq!(harness.respond_to_markers(ErrorCode::NotLeaderOrFollower.code()), 1);
     assert!(harness.calls.is_empty(), "both channels back off");
-    assert_eq!(harness.ask(add(producer, &[0])), Err(ErrorCode::ConcurrentTransactions));
+    assert_eq!(harness.round_trip(add(producer, &[0])), Err(ErrorCode::ConcurrentTransactions));
     let due = harness.coordinator.next_deadline().expect("it tries again");
     harness.wait(due - harness.now);
-    assert_eq!(harness.answer_markers(NO_ERROR), 2);
+    assert_eq!(harness.respond_to_markers(NO_ERROR), 2);
     assert_eq!(harness.states(), [Empty, Ongoing, PrepareCommit, CompleteCommit]);
-    assert!(harness.ask(add(producer, &[0])).is_ok(), "the next transaction");
+    assert!(harness.round_trip(add(producer, &[0])).is_ok(), "the next transaction");
 }
 
 #[test]
@@ -187,17 +199,17 @@ fn txn_5_markers_follow_the_leader_and_end_with_the_topic() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
     harness.transact(producer, &[1], false);
-    harness.answer_markers(ErrorCode::NotLeaderOrFollower.code());
+    harness.respond_to_markers(ErrorCode::NotLeaderOrFollower.code());
     let (topic_id, partition) = (Uuid::from_u128(3), 1);
     let moved = PartitionChangeRecord {
         leader: Some(Some(NodeId(3))),
         ..PartitionChangeRecord::new(topic_id, partition)
     };
     harness.image.apply(90, &moved.into(), &mut MetadataDelta::default());
-    harness.follow();
+    harness.update_leadership();
     assert_eq!(harness.calls[0].to, NodeId(3), "the marker goes to the new leader immediately");
     harness.image.apply(91, &RemoveTopicRecord { topic_id }.into(), &mut MetadataDelta::default());
-    harness.follow();
+    harness.update_leadership();
     harness.replicate();
     assert_eq!(harness.states().last(), Some(&CompleteAbort), "a deleted topic needs no markers");
 }
@@ -207,14 +219,14 @@ fn txn_5_completion_is_retried_and_a_fenced_coordinator_stops() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
     harness.transact(producer, &[0], true);
-    harness.log.refusals.push_back(ErrorCode::NotEnoughReplicas);
-    harness.answer_markers(NO_ERROR);
+    harness.log.append_errors.push_back(ErrorCode::NotEnoughReplicas);
+    harness.respond_to_markers(NO_ERROR);
     assert_eq!(harness.states().last(), Some(&PrepareCommit));
     harness.wait(Duration::from_millis(50));
     harness.replicate();
     assert_eq!(harness.states().last(), Some(&CompleteCommit));
     harness.transact(producer, &[0], true);
-    harness.answer_markers(ErrorCode::TransactionCoordinatorFenced.code());
+    harness.respond_to_markers(ErrorCode::TransactionCoordinatorFenced.code());
     harness.wait(Duration::from_secs(1));
     assert!(harness.calls.is_empty(), "a newer coordinator completes it");
 }
@@ -223,36 +235,36 @@ fn txn_5_completion_is_retried_and_a_fenced_coordinator_stops() {
 fn txn_8_the_next_coordinator_completes_a_prepared_transaction() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
-    harness.ask(add(producer, &[0, 1])).unwrap();
+    harness.round_trip(add(producer, &[0, 1])).unwrap();
     harness.send(4, end(producer, true));
     assert!(harness.calls.is_empty(), "no marker is sent before the prepare record is committed");
     harness.fail_over();
-    assert_eq!(harness.answers.last().map(code), Some(ErrorCode::NotCoordinator.code()));
+    assert_eq!(harness.responses.last().map(code), Some(ErrorCode::NotCoordinator.code()));
     assert!(harness.calls.is_empty(), "not even now");
     harness.replicate();
-    harness.follow();
-    harness.facts.clear();
+    harness.update_leadership();
+    harness.events.clear();
     harness.fail_over();
     let Request::WriteTxnMarkers(request) = &harness.calls[0].request else { panic!("no marker") };
     let marker = &request.markers[0];
     assert_eq!((marker.transaction_result, marker.coordinator_epoch), (true, 3));
-    assert_eq!(harness.answer_markers(NO_ERROR), 2);
+    assert_eq!(harness.respond_to_markers(NO_ERROR), 2);
     assert_eq!(harness.states(), [PrepareCommit, CompleteCommit], "it starts from the state that it loaded");
-    assert!(harness.ask(end(producer, true)).is_ok(), "the client retries");
+    assert!(harness.round_trip(end(producer, true)).is_ok(), "the client retries");
 }
 
 #[test]
 fn txn_8_an_overdue_transaction_is_aborted_and_its_producer_fenced() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
-    harness.ask(add(producer, &[0])).unwrap();
+    harness.round_trip(add(producer, &[0])).unwrap();
     harness.wait(Duration::from_secs(60));
     harness.replicate();
     assert_eq!(harness.states().last(), Some(&Ongoing));
     harness.wait(Duration::from_secs(10));
     harness.replicate();
-    assert_eq!(harness.ask(end(producer, true)), Err(ErrorCode::ProducerFenced));
-    harness.answer_markers(NO_ERROR);
+    assert_eq!(harness.round_trip(end(producer, true)), Err(ErrorCode::ProducerFenced));
+    harness.respond_to_markers(NO_ERROR);
     assert_eq!(harness.states(), [Empty, Ongoing, PrepareAbort, CompleteAbort]);
     assert_eq!(harness.init(Some((producer.0, 1))), Ok((FIRST_ID, 2)));
 }
@@ -267,7 +279,7 @@ fn txn_8_an_unused_transactional_id_expires() {
     harness.wait(Duration::from_secs(3_600));
     harness.replicate();
     assert_eq!(harness.states(), [Empty, Dead]);
-    assert_eq!(harness.ask(add(producer, &[0])), Err(ErrorCode::InvalidProducerIdMapping));
+    assert_eq!(harness.round_trip(add(producer, &[0])), Err(ErrorCode::InvalidProducerIdMapping));
     assert_eq!(harness.init(None), Ok((FIRST_ID + 1, 0)));
 }
 
@@ -275,12 +287,12 @@ fn txn_8_an_unused_transactional_id_expires() {
 fn admin_requests_see_only_committed_state() {
     let mut harness = Harness::new();
     let producer = harness.init(None).unwrap();
-    harness.ask(add(producer, &[1, 0])).unwrap();
+    harness.round_trip(add(producer, &[1, 0])).unwrap();
     harness.now += Duration::from_secs(5);
     let ids = ["t", "x", ""].map(|id| TransactionalId(text(id)));
     let request = DescribeTransactionsRequest::default().with_transactional_ids(ids.into());
-    harness.call(|coordinator, scope| {
-        let all = coordinator.describe(&request, scope).transaction_states;
+    harness.call(|coordinator, context| {
+        let all = coordinator.describe(&request, context).transaction_states;
         let codes = [NO_ERROR, ErrorCode::TransactionalIdNotFound.code(), ErrorCode::InvalidRequest.code()];
         assert_eq!(all.iter().map(|one| one.error_code).collect::<Vec<_>>(), codes);
         assert_eq!((&*all[0].transaction_state, all[0].producer_id.0), ("Ongoing", FIRST_ID));
@@ -289,7 +301,9 @@ fn admin_requests_see_only_committed_state() {
     let all = ListTransactionsRequest::default;
     let mut count = |request: ListTransactionsRequest| {
         let mut count = 0;
-        harness.call(|coordinator, scope| count = coordinator.list(&request, scope).transaction_states.len());
+        harness.call(|coordinator, context| {
+            count = coordinator.list(&request, context).transaction_states.len()
+        });
         count
     };
     assert_eq!(count(all()), 1);
@@ -299,10 +313,13 @@ fn admin_requests_see_only_committed_state() {
     assert_eq!((count(all().with_duration_filter(4_999)), count(all().with_duration_filter(5_000))), (1, 0));
     assert_eq!(count(all().with_transactional_id_pattern(Some(text("[a-t]")))), 1);
     assert_eq!(count(all().with_transactional_id_pattern(Some(text("tt*t")))), 0);
-    harness.call(|coordinator, scope| {
+    harness.call(|coordinator, context| {
         let request = all().with_state_filters(vec![text("Open"), text("Ongoing")]);
-        assert_eq!(coordinator.list(&request, scope).unknown_state_filters, [text("Open")]);
+        assert_eq!(coordinator.list(&request, context).unknown_state_filters, [text("Open")]);
         let request = all().with_transactional_id_pattern(Some(text("(")));
-        assert_eq!(coordinator.list(&request, scope).error_code, ErrorCode::InvalidRegularExpression.code());
+        assert_eq!(
+            coordinator.list(&request, context).error_code,
+            ErrorCode::InvalidRegularExpression.code()
+        );
     });
 }

@@ -24,7 +24,7 @@ fn cluster() -> Cluster {
 fn create(cluster: &mut Cluster, topics: std::ops::Range<usize>) {
     for number in topics {
         let Some(Response::CreateTopics(created)) =
-            cluster.ask(NodeId(0), create_topic(&format!("topic-{number}"), 3, 2))
+            cluster.call(NodeId(0), create_topic(&format!("topic-{number}"), 3, 2))
         else {
             panic!("a response");
         };
@@ -42,7 +42,7 @@ fn snapshots(cluster: &Cluster, node: NodeId) -> usize {
 }
 
 /// Asserts Q-17: all nodes report the same metadata digest at the same offset.
-fn agrees(cluster: &Cluster) {
+fn assert_same_metadata(cluster: &Cluster) {
     assert!(cluster.digests.len() >= 3, "{:?}", cluster.digests);
     for (offset, digests) in &cluster.digests {
         assert_eq!(digests.len(), 1, "states at {offset}");
@@ -58,7 +58,7 @@ fn old_metadata_records_are_deleted_and_their_state_is_kept() {
         let names = cluster.metadata_files(node);
         assert!(!names.iter().any(|name| name == "00000000000000000000.log"), "{names:?}");
     }
-    agrees(&cluster);
+    assert_same_metadata(&cluster);
 }
 
 #[test]
@@ -74,9 +74,9 @@ fn a_broker_that_was_offline_during_cleaning_gets_a_snapshot() {
     for number in 0..8 {
         assert!(leader_of(&mut cluster, NodeId(3), &format!("topic-{number}")).is_some(), "topic {number}");
     }
-    let Some(Response::Metadata(response)) = cluster.ask(NodeId(3), metadata("topic-7")) else { panic!() };
+    let Some(Response::Metadata(response)) = cluster.call(NodeId(3), metadata("topic-7")) else { panic!() };
     assert_eq!(response.brokers.len(), 4);
-    agrees(&cluster);
+    assert_same_metadata(&cluster);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn a_new_broker_learns_everything_from_a_snapshot() {
     for number in 0..6 {
         assert!(leader_of(&mut cluster, new, &format!("topic-{number}")).is_some(), "topic {number}");
     }
-    agrees(&cluster);
+    assert_same_metadata(&cluster);
 }
 
 #[test]
@@ -107,5 +107,5 @@ fn a_full_cluster_restart_keeps_all_metadata() {
     }
     assert_eq!(cluster.logs(NodeId(0)), logs, "no log was treated as a stray");
     create(&mut cluster, 6..8);
-    agrees(&cluster);
+    assert_same_metadata(&cluster);
 }

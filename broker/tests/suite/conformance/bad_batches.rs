@@ -8,7 +8,7 @@ use broker::wire::messages::*;
 use broker::wire::{ErrorCode, Response};
 use bytes::Bytes;
 
-use super::samples::{Bench, TOPIC, alter_config, create_topics, topic_name};
+use super::samples::{Fixture, TOPIC, alter_config, create_topics, topic_name};
 use crate::harness::net::{self, list_end_offset};
 
 const AT_BATCH_LENGTH: usize = 8;
@@ -108,58 +108,58 @@ fn table() -> Vec<(&'static str, Bytes, ErrorCode)> {
     ]
 }
 
-fn end(bench: &mut Bench) -> Option<i64> {
-    let leader = bench.leader;
-    bench.cluster.ask(leader, list_end_offset("orders")).and_then(net::listed_offset)
+fn end(fixture: &mut Fixture) -> Option<i64> {
+    let leader = fixture.leader;
+    fixture.cluster.call(leader, list_end_offset("orders")).and_then(net::listed_offset)
 }
 
 #[test]
 fn every_bad_batch_has_its_error_and_leaves_no_trace() {
-    let mut bench = Bench::new();
-    assert_eq!(bench.produce(records(2).build()), (0, 0));
+    let mut fixture = Fixture::new();
+    assert_eq!(fixture.produce(records(2).build()), (0, 0));
     let mut wrong = Vec::new();
     for (what, bytes, expected) in table() {
-        let (code, base_offset) = bench.produce(bytes);
+        let (code, base_offset) = fixture.produce(bytes);
         if (code, base_offset) != (expected.code(), -1) {
             wrong.push(format!("{what}: error {code} offset {base_offset}, expected {expected:?}"));
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
-    assert_eq!(end(&mut bench), Some(2), "nothing was appended");
-    assert_eq!(bench.produce(records(1).build()), (0, 2), "and the next good batch goes right there");
+    assert_eq!(end(&mut fixture), Some(2), "nothing was appended");
+    assert_eq!(fixture.produce(records(1).build()), (0, 2), "and the next good batch goes right there");
 }
 
 #[test]
 fn a_compacted_topic_rejects_records_without_a_key() {
-    let mut bench = Bench::new();
+    let mut fixture = Fixture::new();
     let mut keyless = records(1);
     keyless.push(0, None, Some(b"value"), &[]);
     let keyless = keyless.build();
-    assert_eq!(bench.produce(keyless.clone()), (0, 0), "others do");
-    bench.ask(NodeId(1), Listener::Client, &alter_config(TOPIC, "cleanup.policy", "compact"), 1);
-    bench.cluster.run_for(Duration::from_secs(1));
-    assert_eq!(bench.produce(keyless), (ErrorCode::InvalidRecord.code(), -1));
-    assert_eq!(bench.produce(records(2).build()), (0, 2));
+    assert_eq!(fixture.produce(keyless.clone()), (0, 0), "others do");
+    fixture.call(NodeId(1), Listener::Client, &alter_config(TOPIC, "cleanup.policy", "compact"), 1);
+    fixture.cluster.run_for(Duration::from_secs(1));
+    assert_eq!(fixture.produce(keyless), (ErrorCode::InvalidRecord.code(), -1));
+    assert_eq!(fixture.produce(records(2).build()), (0, 2));
 }
 
 /// Consumers could not read past such a batch.
 #[test]
 fn what_cannot_be_decompressed_is_not_stored() {
-    let mut bench = Bench::new();
+    let mut fixture = Fixture::new();
     let compressed = with_body(4, 3, b"zstd, they say");
-    assert_eq!(bench.produce(compressed.clone()), (ErrorCode::InvalidRecord.code(), -1));
+    assert_eq!(fixture.produce(compressed.clone()), (ErrorCode::InvalidRecord.code(), -1));
     let mut damaged = compressed.to_vec();
     *damaged.last_mut().expect("not empty") ^= 1;
-    assert_eq!(bench.produce(damaged.into()), (ErrorCode::CorruptMessage.code(), -1));
-    assert_eq!(end(&mut bench), Some(0));
+    assert_eq!(fixture.produce(damaged.into()), (ErrorCode::CorruptMessage.code(), -1));
+    assert_eq!(end(&mut fixture), Some(0));
 }
 
 #[test]
 fn one_bad_batch_does_not_affect_other_partitions() {
-    let mut bench = Bench::new();
-    let made = bench.ask(NodeId(0), Listener::Client, &create_topics("wide", 2), 7);
+    let mut fixture = Fixture::new();
+    let made = fixture.call(NodeId(0), Listener::Client, &create_topics("wide", 2), 7);
     let Some(Response::CreateTopics(made)) = made else { panic!("a topic") };
-    bench.cluster.run_for(Duration::from_secs(1));
+    fixture.cluster.run_for(Duration::from_secs(1));
     let data = |index: i32, records: Bytes| {
         produce_request::PartitionProduceData::default().with_index(index).with_records(Some(records))
     };
@@ -173,7 +173,7 @@ fn one_bad_batch_does_not_affect_other_partitions() {
         .into();
     let mut seen = Vec::new();
     for broker in 0..3 {
-        let Some(Response::Produce(r)) = bench.ask(NodeId(broker), Listener::Client, &request, 13) else {
+        let Some(Response::Produce(r)) = fixture.call(NodeId(broker), Listener::Client, &request, 13) else {
             panic!("a response")
         };
         seen.push(r.responses[0].partition_responses.iter().map(|p| p.error_code).collect::<Vec<_>>());
@@ -185,7 +185,7 @@ fn one_bad_batch_does_not_affect_other_partitions() {
 /// Timestamps that a client may send in ListOffsets: real, special and invalid ones.
 const TIMESTAMPS: [i64; 9] = [-5, -4, -3, -2, -1, 0, 1_767_225_600_000, i64::MAX, i64::MIN];
 
-fn list_offsets(bench: &mut Bench, timestamp: i64) {
+fn list_offsets(fixture: &mut Fixture, timestamp: i64) {
     let partition = list_offsets_request::ListOffsetsPartition::default()
         .with_timestamp(timestamp)
         .with_current_leader_epoch(-1);
@@ -193,18 +193,18 @@ fn list_offsets(bench: &mut Bench, timestamp: i64) {
         .with_name(topic_name(TOPIC))
         .with_partitions(vec![partition]);
     let request = ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![topic]).into();
-    let leader = bench.leader;
-    let answer = bench.ask(leader, Listener::Client, &request, 10);
-    assert!(matches!(answer, Some(Response::ListOffsets(_))), "timestamp {timestamp}: {answer:?}");
+    let leader = fixture.leader;
+    let response = fixture.call(leader, Listener::Client, &request, 10);
+    assert!(matches!(response, Some(Response::ListOffsets(_))), "timestamp {timestamp}: {response:?}");
 }
 
 /// Asserts that the log's batches are complete, ordered and readable, and returns its end offset.
-fn readable_end(bench: &mut Bench) -> i64 {
-    let end = end(bench).expect("a log end");
-    let (leader, topic_id) = (bench.leader, bench.topic_id);
+fn readable_end(fixture: &mut Fixture) -> i64 {
+    let end = end(fixture).expect("a log end");
+    let (leader, topic_id) = (fixture.leader, fixture.topic_id);
     let mut offset = 0;
     while offset < end {
-        let Some(Response::Fetch(r)) = bench.cluster.ask(leader, net::fetch(topic_id, offset)) else {
+        let Some(Response::Fetch(r)) = fixture.cluster.call(leader, net::fetch(topic_id, offset)) else {
             panic!("no response to a fetch from {offset}")
         };
         let data = &r.responses[0].partitions[0];
@@ -226,9 +226,9 @@ fn readable_end(bench: &mut Bench) -> i64 {
 /// replicated and recovered.
 #[test]
 fn every_accepted_batch_is_readable_replicated_and_recovered() {
-    let mut bench = Bench::new();
+    let mut fixture = Fixture::new();
     // Some timestamps are very old, so disable retention.
-    bench.ask(NodeId(1), Listener::Client, &alter_config(TOPIC, "retention.ms", "-1"), 1);
+    fixture.call(NodeId(1), Listener::Client, &alter_config(TOPIC, "retention.ms", "-1"), 1);
     let producer = records(2).producer(5, 1, 0).build();
     let numbers: [&[u8]; 8] = [
         &i64::MAX.to_be_bytes(),
@@ -240,31 +240,31 @@ fn every_accepted_batch_is_readable_replicated_and_recovered() {
         &[0x80, 0],
         &[0],
     ];
-    let (mut taken, mut refused) = (0, 0);
+    let (mut taken, mut rejected) = (0, 0);
     for batch in [records(2).build(), producer] {
         for at in AT_ATTRIBUTES..batch.len() {
             for number in numbers.iter().filter(|number| at + number.len() <= batch.len()) {
                 let mut bytes = batch.to_vec();
                 bytes[at..at + number.len()].copy_from_slice(number);
-                match bench.produce(sealed(bytes)) {
+                match fixture.produce(sealed(bytes)) {
                     (0, _) => taken += 1,
-                    _ => refused += 1,
+                    _ => rejected += 1,
                 }
             }
         }
     }
-    assert!(taken > 0 && refused > 0, "{taken} taken, {refused} refused");
-    TIMESTAMPS.into_iter().for_each(|timestamp| list_offsets(&mut bench, timestamp));
-    let before = readable_end(&mut bench);
+    assert!(taken > 0 && rejected > 0, "{taken} taken, {rejected} refused");
+    TIMESTAMPS.into_iter().for_each(|timestamp| list_offsets(&mut fixture, timestamp));
+    let before = readable_end(&mut fixture);
     for broker in 0..3 {
-        bench.cluster.crash(NodeId(broker));
+        fixture.cluster.crash(NodeId(broker));
     }
     for broker in 0..3 {
-        bench.cluster.restart(NodeId(broker));
+        fixture.cluster.restart(NodeId(broker));
     }
-    bench.cluster.run_for(Duration::from_secs(30));
-    bench.refresh(NodeId(0));
-    assert_eq!(readable_end(&mut bench), before);
-    TIMESTAMPS.into_iter().for_each(|timestamp| list_offsets(&mut bench, timestamp));
-    bench.still_works();
+    fixture.cluster.run_for(Duration::from_secs(30));
+    fixture.refresh(NodeId(0));
+    assert_eq!(readable_end(&mut fixture), before);
+    TIMESTAMPS.into_iter().for_each(|timestamp| list_offsets(&mut fixture, timestamp));
+    fixture.assert_healthy();
 }

@@ -16,7 +16,7 @@ use broker::wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRe
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 use bytes::Bytes;
 
-use super::samples::{Bench, TOPIC, topic_name};
+use super::samples::{Fixture, TOPIC, topic_name};
 use super::versions::error_of;
 
 const GROUP: &str = "billing";
@@ -120,52 +120,53 @@ fn fetch(version: i16) -> OffsetFetchRequest {
     }
     let topic =
         OffsetFetchRequestTopics::default().with_name(topic_name(TOPIC)).with_partition_indexes(vec![0]);
-    let asked = OffsetFetchRequestGroup::default().with_group_id(group()).with_topics(Some(vec![topic]));
-    OffsetFetchRequest::default().with_groups(vec![asked])
+    let requested = OffsetFetchRequestGroup::default().with_group_id(group()).with_topics(Some(vec![topic]));
+    OffsetFetchRequest::default().with_groups(vec![requested])
 }
 
 /// Retries FindCoordinator until there is a coordinator.
-fn coordinator(bench: &mut Bench) -> NodeId {
+fn coordinator(fixture: &mut Fixture) -> NodeId {
     let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![text(GROUP)]).into();
     for _ in 0..50 {
-        let target = bench.target(Listener::Client);
-        let Some(Response::FindCoordinator(found)) = bench.ask(target, Listener::Client, &request, 6) else {
+        let target = fixture.target(Listener::Client);
+        let Some(Response::FindCoordinator(found)) = fixture.call(target, Listener::Client, &request, 6)
+        else {
             panic!("no response")
         };
         if found.coordinators[0].error_code == NO_ERROR {
             return NodeId(found.coordinators[0].node_id.0);
         }
-        bench.cluster.run_for(Duration::from_millis(200));
+        fixture.cluster.run_for(Duration::from_millis(200));
     }
     panic!("no coordinator for {GROUP}")
 }
 
 #[test]
 fn committed_offsets_are_returned_in_every_version() {
-    let mut bench = Bench::new();
-    let node = coordinator(&mut bench);
+    let mut fixture = Fixture::new();
+    let node = coordinator(&mut fixture);
     for version in 2..=9 {
         let offset = i64::from(version) * 10;
         let Some(Response::OffsetCommit(done)) =
-            bench.ask(node, Listener::Client, &commit(offset).into(), version)
+            fixture.call(node, Listener::Client, &commit(offset).into(), version)
         else {
             panic!("OffsetCommit v{version}")
         };
         assert_eq!(done.topics[0].partitions[0].error_code, NO_ERROR, "v{version}");
         for fetch_version in 1..=9 {
             let request = fetch(fetch_version).into();
-            let Some(Response::OffsetFetch(told)) =
-                bench.ask(node, Listener::Client, &request, fetch_version)
+            let Some(Response::OffsetFetch(reported)) =
+                fixture.call(node, Listener::Client, &request, fetch_version)
             else {
                 panic!("OffsetFetch v{fetch_version}")
             };
-            let (found, note) = match told.groups.first() {
+            let (found, note) = match reported.groups.first() {
                 Some(group) => {
                     let partition = &group.topics[0].partitions[0];
                     (partition.committed_offset, partition.metadata.clone())
                 }
                 None => {
-                    let partition = &told.topics[0].partitions[0];
+                    let partition = &reported.topics[0].partitions[0];
                     (partition.committed_offset, partition.metadata.clone())
                 }
             };
@@ -176,34 +177,36 @@ fn committed_offsets_are_returned_in_every_version() {
 
 #[test]
 fn a_first_member_gets_its_member_id_and_then_joins() {
-    let mut bench = Bench::new();
-    let node = coordinator(&mut bench);
+    let mut fixture = Fixture::new();
+    let node = coordinator(&mut fixture);
     for version in 0..=9 {
-        let mut ask =
-            |member: &str| match bench.ask(node, Listener::Client, &join(member, version).into(), version) {
-                Some(Response::JoinGroup(answer)) => answer,
+        let mut call =
+            |member: &str| match fixture.call(node, Listener::Client, &join(member, version).into(), version)
+            {
+                Some(Response::JoinGroup(response)) => response,
                 other => panic!("JoinGroup v{version}: {other:?}"),
             };
-        let mut answer = ask("");
+        let mut response = call("");
         if version >= 4 {
-            assert_eq!(answer.error_code, ErrorCode::MemberIdRequired.code(), "v{version}");
-            answer = ask(&answer.member_id);
+            assert_eq!(response.error_code, ErrorCode::MemberIdRequired.code(), "v{version}");
+            response = call(&response.member_id);
         }
-        assert_eq!((answer.error_code, answer.members.len()), (NO_ERROR, 1), "v{version}: {answer:?}");
-        assert_eq!(answer.leader, answer.member_id);
-        let member = leave_group_request::MemberIdentity::default().with_member_id(answer.member_id.clone());
+        assert_eq!((response.error_code, response.members.len()), (NO_ERROR, 1), "v{version}: {response:?}");
+        assert_eq!(response.leader, response.member_id);
+        let member =
+            leave_group_request::MemberIdentity::default().with_member_id(response.member_id.clone());
         let leave = LeaveGroupRequest::default().with_group_id(group()).with_members(vec![member]);
-        assert!(bench.ask(node, Listener::Client, &leave.into(), 5).is_some());
+        assert!(fixture.call(node, Listener::Client, &leave.into(), 5).is_some());
     }
 }
 
 #[test]
 fn invalid_group_requests_get_kafkas_error_and_change_nothing() {
     use ErrorCode::*;
-    let mut bench = Bench::new();
-    let node = coordinator(&mut bench);
-    let mut ask = |request: Request, version| bench.ask(node, Listener::Client, &request, version);
-    let Some(Response::JoinGroup(member)) = ask(join("", 3).into(), 3) else { panic!("no response") };
+    let mut fixture = Fixture::new();
+    let node = coordinator(&mut fixture);
+    let mut call = |request: Request, version| fixture.call(node, Listener::Client, &request, version);
+    let Some(Response::JoinGroup(member)) = call(join("", 3).into(), 3) else { panic!("no response") };
     let (id, generation) = (member.member_id.clone(), member.generation_id);
     let ours =
         |offset| commit(offset).with_member_id(id.clone()).with_generation_id_or_member_epoch(generation);
@@ -217,7 +220,7 @@ fn invalid_group_requests_get_kafkas_error_and_change_nothing() {
     nowhere.topics[0].name = topic_name("nowhere");
     let mut talkative = ours(8);
     talkative.topics[0].partitions[0].committed_metadata = Some(text(&"x".repeat(4097)));
-    let refused: [(&str, Request, i16, ErrorCode); 12] = [
+    let rejected: [(&str, Request, i16, ErrorCode); 12] = [
         ("a heartbeat of a stranger", heartbeat("x", generation).into(), 4, UnknownMemberId),
         ("a heartbeat of a past generation", heartbeat(&id, generation - 1).into(), 4, IllegalGeneration),
         ("a sync of a past generation", sync.with_generation_id(0).into(), 3, IllegalGeneration),
@@ -243,15 +246,15 @@ fn invalid_group_requests_get_kafkas_error_and_change_nothing() {
     ];
     let leader = SyncGroupRequest::default().with_group_id(group()).with_member_id(id.clone());
     for (request, version) in [(leader.with_generation_id(generation).into(), 3), (ours(7).into(), 8)] {
-        assert_eq!(ask(request, version).map(|answer| error_of(&answer)), Some(NO_ERROR));
+        assert_eq!(call(request, version).map(|response| error_of(&response)), Some(NO_ERROR));
     }
-    for (what, request, version, wanted) in refused {
-        assert_eq!(ask(request, version).map(|answer| error_of(&answer)), Some(wanted.code()), "{what}");
+    for (what, request, version, wanted) in rejected {
+        assert_eq!(call(request, version).map(|response| error_of(&response)), Some(wanted.code()), "{what}");
     }
-    let Some(Response::OffsetFetch(told)) = ask(fetch(8).into(), 8) else { panic!("no response") };
-    assert_eq!(told.groups[0].topics[0].partitions[0].committed_offset, 7);
-    let Some(Response::DescribeGroups(told)) = ask(sample(ApiKey::DescribeGroups, 5), 5) else {
+    let Some(Response::OffsetFetch(reported)) = call(fetch(8).into(), 8) else { panic!("no response") };
+    assert_eq!(reported.groups[0].topics[0].partitions[0].committed_offset, 7);
+    let Some(Response::DescribeGroups(reported)) = call(sample(ApiKey::DescribeGroups, 5), 5) else {
         panic!("no response")
     };
-    assert_eq!((told.groups[0].group_state.as_str(), told.groups[0].members.len()), ("Stable", 1));
+    assert_eq!((reported.groups[0].group_state.as_str(), reported.groups[0].members.len()), ("Stable", 1));
 }

@@ -10,15 +10,15 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 
-use super::changes::{change, changed};
+use super::mutations::{mutated, mutation};
 use super::samples::*;
 use crate::harness::net::metadata;
 
 /// How long to wait for a response: longer than any node timeout, shorter than a parked request may wait.
-const SILENCE: Duration = Duration::from_secs(35);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// Sets the frame's length prefix to its actual length.
-fn relabelled(mut bytes: Vec<u8>) -> Bytes {
+fn with_actual_length(mut bytes: Vec<u8>) -> Bytes {
     let length = (bytes.len() - 4) as u32;
     bytes[..4].copy_from_slice(&length.to_be_bytes());
     bytes.into()
@@ -28,9 +28,11 @@ fn relabelled(mut bytes: Vec<u8>) -> Bytes {
 fn may_be_silent(frame: Bytes) -> bool {
     match wire::decode_request(frame) {
         Ok((_, Request::Produce(request))) => {
-            request.acks == 0 || i64::from(request.timeout_ms) > SILENCE.as_millis() as i64
+            request.acks == 0 || i64::from(request.timeout_ms) > RESPONSE_TIMEOUT.as_millis() as i64
         }
-        Ok((_, Request::Fetch(request))) => i64::from(request.max_wait_ms) > SILENCE.as_millis() as i64,
+        Ok((_, Request::Fetch(request))) => {
+            i64::from(request.max_wait_ms) > RESPONSE_TIMEOUT.as_millis() as i64
+        }
         _ => false,
     }
 }
@@ -44,18 +46,18 @@ fn unregisters_a_broker(frame: Bytes) -> bool {
 
 /// A cluster that receives hostile frames, with a well-behaved client connection that must stay unaffected.
 struct FuzzTarget {
-    bench: Bench,
+    fixture: Fixture,
     listener: Listener,
     bystander: broker::io::ConnectionId,
-    answered: usize,
+    responded: usize,
     closed: usize,
 }
 
 impl FuzzTarget {
     fn of(listener: Listener) -> FuzzTarget {
-        let mut bench = Bench::new();
-        let bystander = bench.cluster.dial(bench.leader, Listener::Client);
-        FuzzTarget { bench, listener, bystander, answered: 0, closed: 0 }
+        let mut fixture = Fixture::new();
+        let bystander = fixture.cluster.dial(fixture.leader, Listener::Client);
+        FuzzTarget { fixture, listener, bystander, responded: 0, closed: 0 }
     }
 
     /// Sends one frame over a new connection.
@@ -65,14 +67,14 @@ impl FuzzTarget {
         }
         let target = match self.listener {
             // Vote requests may have moved the leadership. Any voter must handle any frame.
-            Listener::Controller => self.bench.cluster.active_controller().unwrap_or(NodeId(0)),
-            Listener::Client | Listener::Replication => self.bench.leader,
+            Listener::Controller => self.fixture.cluster.active_controller().unwrap_or(NodeId(0)),
+            Listener::Client | Listener::Replication => self.fixture.leader,
         };
-        let connection = self.bench.cluster.dial(target, self.listener);
-        self.bench.cluster.send(connection, frame.clone());
-        if self.bench.cluster.answer(connection, SILENCE).is_some() {
-            self.answered += 1;
-        } else if self.bench.cluster.closed.contains(&connection) {
+        let connection = self.fixture.cluster.dial(target, self.listener);
+        self.fixture.cluster.send(connection, frame.clone());
+        if self.fixture.cluster.receive(connection, RESPONSE_TIMEOUT).is_some() {
+            self.responded += 1;
+        } else if self.fixture.cluster.closed.contains(&connection) {
             self.closed += 1;
         } else {
             let request = wire::decode_request(frame.clone());
@@ -81,17 +83,17 @@ impl FuzzTarget {
     }
 
     /// Asserts that other clients are still served and that a record is still acknowledged with acks=all.
-    fn ends_well(mut self) {
+    fn assert_healthy(mut self) {
         self.bystander_is_served();
-        self.bench.still_works();
+        self.fixture.assert_healthy();
     }
 
     fn bystander_is_served(&mut self) {
-        self.bench.cluster.run_for(Duration::from_secs(30));
+        self.fixture.cluster.run_for(Duration::from_secs(30));
         let frame = encode(&metadata(TOPIC), 12);
-        self.bench.cluster.send(self.bystander, frame);
-        let answer = self.bench.cluster.answer(self.bystander, PATIENCE).expect("the bystander is served");
-        let (_, response) = wire::decode_response(ApiKey::Metadata, 12, answer).expect("readable");
+        self.fixture.cluster.send(self.bystander, frame);
+        let reply = self.fixture.cluster.receive(self.bystander, TIMEOUT).expect("the bystander is served");
+        let (_, response) = wire::decode_response(ApiKey::Metadata, 12, reply).expect("readable");
         let Response::Metadata(response) = response else { panic!("Metadata") };
         assert_eq!(response.brokers.len(), 3, "no broker was fenced");
     }
@@ -102,14 +104,14 @@ fn a_frame_truncated_anywhere_is_rejected() {
     for listener in LISTENERS {
         let mut fuzzed = FuzzTarget::of(listener);
         for (api_key, version) in all_on(listener) {
-            let frame = encode(&sample(&fuzzed.bench, listener, api_key, version), version);
+            let frame = encode(&sample(&fuzzed.fixture, listener, api_key, version), version);
             for cut in 4..frame.len() {
                 let what = format!("{api_key:?} v{version} truncated at {cut}");
-                fuzzed.send_frame(&what, relabelled(frame[..cut].to_vec()));
+                fuzzed.send_frame(&what, with_actual_length(frame[..cut].to_vec()));
             }
         }
-        assert_eq!(fuzzed.answered, 0, "{listener:?}: no truncated frame is a valid request");
-        fuzzed.ends_well();
+        assert_eq!(fuzzed.responded, 0, "{listener:?}: no truncated frame is a valid request");
+        fuzzed.assert_healthy();
     }
 }
 
@@ -121,10 +123,10 @@ fn a_wrong_length_is_refused() {
         fuzzed.send_frame("a prefix", frame.slice(..cut));
     }
     fuzzed.send_frame("a byte too many", [&frame[..], &[0]].concat().into());
-    assert_eq!(fuzzed.answered, 0);
-    fuzzed.send_frame("a byte too many, announced", relabelled([&frame[..], &[0]].concat()));
-    assert_eq!(fuzzed.answered, 1, "as Kafka does");
-    fuzzed.ends_well();
+    assert_eq!(fuzzed.responded, 0);
+    fuzzed.send_frame("a byte too many, announced", with_actual_length([&frame[..], &[0]].concat()));
+    assert_eq!(fuzzed.responded, 1, "as Kafka does");
+    fuzzed.assert_healthy();
 }
 
 /// Replaces every byte of every sample request with other values.
@@ -132,7 +134,7 @@ fn mutate(listener: Listener, api_key: ApiKey, runner: &mut TestRunner) {
     let mut fuzzed = FuzzTarget::of(listener);
     let (min, max) = wire::versions(api_key);
     for version in min..=max {
-        let frame = encode(&sample(&fuzzed.bench, listener, api_key, version), version);
+        let frame = encode(&sample(&fuzzed.fixture, listener, api_key, version), version);
         for at in 4..frame.len() {
             let mask = (1..=255u8).new_tree(runner).expect("a value").current();
             let mut bytes = frame.to_vec();
@@ -140,8 +142,8 @@ fn mutate(listener: Listener, api_key: ApiKey, runner: &mut TestRunner) {
             fuzzed.send_frame(&format!("{api_key:?} v{version} byte {at} ^ {mask}"), bytes.into());
         }
     }
-    assert!(fuzzed.answered > 0 && fuzzed.closed > 0, "{api_key:?}: both sides were seen");
-    fuzzed.ends_well();
+    assert!(fuzzed.responded > 0 && fuzzed.closed > 0, "{api_key:?}: both sides were seen");
+    fuzzed.assert_healthy();
 }
 
 #[test]
@@ -177,7 +179,7 @@ fn extremes(listener: Listener, api_key: ApiKey) {
     let mut fuzzed = FuzzTarget::of(listener);
     let (min, max) = wire::versions(api_key);
     for version in min..=max {
-        let frame = encode(&sample(&fuzzed.bench, listener, api_key, version), version);
+        let frame = encode(&sample(&fuzzed.fixture, listener, api_key, version), version);
         for at in 12..frame.len() {
             for number in numbers.iter().filter(|number| at + number.len() <= frame.len()) {
                 let mut bytes = frame.to_vec();
@@ -190,7 +192,7 @@ fn extremes(listener: Listener, api_key: ApiKey) {
         // As in Kafka, a voter that claims the maximum epoch makes further elections impossible. Only voters
         // can reach this listener. The brokers continue without a controller.
         ApiKey::Vote | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch => fuzzed.bystander_is_served(),
-        _ => fuzzed.ends_well(),
+        _ => fuzzed.assert_healthy(),
     }
 }
 
@@ -205,24 +207,26 @@ fn extreme_numbers_are_harmless() {
 #[test]
 fn mutated_requests_are_harmless() {
     let mut runner = TestRunner::deterministic();
-    let changes = proptest::collection::vec(change(), 1..4);
+    let mutations = proptest::collection::vec(mutation(), 1..4);
     for listener in LISTENERS {
         let mut fuzzed = FuzzTarget::of(listener);
         // Election requests are special: see `extremes`.
         let is_vote = |key| matches!(key, ApiKey::Vote | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch);
         for (api_key, version) in all_on(listener).filter(|(key, _)| !is_vote(*key)) {
-            let frame = encode(&sample(&fuzzed.bench, listener, api_key, version), version);
+            let frame = encode(&sample(&fuzzed.fixture, listener, api_key, version), version);
             for _ in 0..25 {
-                let changes = changes.new_tree(&mut runner).expect("a value").current();
-                let bytes = changed(&frame, &changes);
+                let mutations = mutations.new_tree(&mut runner).expect("a value").current();
+                let bytes = mutated(&frame, &mutations);
                 if bytes.len() >= 4 {
-                    fuzzed
-                        .send_frame(&format!("{api_key:?} v{version} {changes:?}"), relabelled(bytes.into()));
+                    fuzzed.send_frame(
+                        &format!("{api_key:?} v{version} {mutations:?}"),
+                        with_actual_length(bytes.into()),
+                    );
                 }
             }
         }
-        assert!(fuzzed.answered > 0 && fuzzed.closed > 0, "{listener:?}: both sides were seen");
-        fuzzed.ends_well();
+        assert!(fuzzed.responded > 0 && fuzzed.closed > 0, "{listener:?}: both sides were seen");
+        fuzzed.assert_healthy();
     }
 }
 
@@ -240,9 +244,9 @@ fn random_bytes_are_refused() {
             bytes.extend_from_slice(&(key as i16).to_be_bytes());
             bytes.extend_from_slice(&version.to_be_bytes());
             bytes.extend_from_slice(&tail);
-            fuzzed.send_frame(&format!("random {key:?} v{version}"), relabelled(bytes));
+            fuzzed.send_frame(&format!("random {key:?} v{version}"), with_actual_length(bytes));
         }
-        fuzzed.ends_well();
+        fuzzed.assert_healthy();
     }
 }
 
@@ -253,40 +257,40 @@ fn declared_arrays_without_elements_allocate_nothing() {
     let mut fuzzed = FuzzTarget::of(Listener::Client);
     for listener in LISTENERS {
         for (api_key, version) in all_on(listener) {
-            let frame = encode(&sample(&fuzzed.bench, listener, api_key, version), version);
+            let frame = encode(&sample(&fuzzed.fixture, listener, api_key, version), version);
             for at in 12..frame.len() {
                 let plain = [&frame[..at], &i32::MAX.to_be_bytes(), &frame[(at + 4).min(frame.len())..]];
                 let compact = [&frame[..at], &[0xff, 0xff, 0xff, 0xff, 0x0f][..], &frame[at + 1..]];
                 for lie in [plain.concat(), compact.concat()] {
-                    let _ = wire::decode_request(relabelled(lie));
+                    let _ = wire::decode_request(with_actual_length(lie));
                 }
             }
         }
     }
     let frame = encode(&metadata(TOPIC), 12);
     let lie = [&frame[..frame.len() - 40], &[0xff, 0xff, 0xff, 0xff, 0x0f][..], &frame[frame.len() - 39..]];
-    fuzzed.send_frame("four thousand million topics", relabelled(lie.concat()));
-    fuzzed.ends_well();
+    fuzzed.send_frame("four thousand million topics", with_actual_length(lie.concat()));
+    fuzzed.assert_healthy();
 }
 
 #[test]
 fn an_unknown_version_closes_the_connection_except_for_api_versions() {
     for listener in LISTENERS {
-        let mut bench = Bench::new();
+        let mut fixture = Fixture::new();
         for api_key in offered(listener) {
             let (min, max) = wire::versions(api_key);
             for unknown in [min - 1, max + 1, i16::MAX] {
-                let mut bytes = encode(&sample(&bench, listener, api_key, max), max).to_vec();
+                let mut bytes = encode(&sample(&fixture, listener, api_key, max), max).to_vec();
                 bytes[6..8].copy_from_slice(&unknown.to_be_bytes());
-                let connection = bench.cluster.dial(bench.target(listener), listener);
-                bench.cluster.send(connection, bytes.into());
-                let answer = bench.cluster.answer(connection, PATIENCE);
+                let connection = fixture.cluster.dial(fixture.target(listener), listener);
+                fixture.cluster.send(connection, bytes.into());
+                let reply = fixture.cluster.receive(connection, TIMEOUT);
                 if api_key != ApiKey::ApiVersions {
-                    assert!(answer.is_none() && bench.cluster.closed.contains(&connection), "{api_key:?}");
+                    assert!(reply.is_none() && fixture.cluster.closed.contains(&connection), "{api_key:?}");
                     continue;
                 }
-                let answer = answer.expect("ApiVersions responds in any version (KIP-511)");
-                let decoded = wire::decode_response(ApiKey::ApiVersions, 0, answer).expect("the v0 layout");
+                let reply = reply.expect("ApiVersions responds in any version (KIP-511)");
+                let decoded = wire::decode_response(ApiKey::ApiVersions, 0, reply).expect("the v0 layout");
                 let (7, Response::ApiVersions(response)) = decoded else { panic!("the same correlation id") };
                 assert_eq!(response.error_code, wire::ErrorCode::UnsupportedVersion.code());
                 let own = response.api_keys.iter().find(|api| api.api_key == ApiKey::ApiVersions as i16);
@@ -302,23 +306,23 @@ fn an_unknown_version_closes_the_connection_except_for_api_versions() {
 fn truncated_frames_between_nodes_are_retried() {
     let mut runner = TestRunner::deterministic();
     for _ in 0..10 {
-        let mut bench = Bench::new();
+        let mut fixture = Fixture::new();
         let mut rng = runner.new_rng();
-        bench.cluster.tamper = Some(Box::new(move |frame: Bytes| {
+        fixture.cluster.tamper = Some(Box::new(move |frame: Bytes| {
             if rng.random_range(0..20) > 0 {
                 return frame;
             }
             let at = rng.random_range(4..frame.len());
-            relabelled(frame[..at].to_vec())
+            with_actual_length(frame[..at].to_vec())
         }));
         for _ in 0..50 {
-            let request = produce_request(bench.topic_id, 13, -1, batch());
-            let connection = bench.cluster.dial(bench.leader, Listener::Client);
-            bench.cluster.send(connection, encode(&request, 13));
-            bench.cluster.run_for(Duration::from_millis(700));
+            let request = produce_request(fixture.topic_id, 13, -1, batch());
+            let connection = fixture.cluster.dial(fixture.leader, Listener::Client);
+            fixture.cluster.send(connection, encode(&request, 13));
+            fixture.cluster.run_for(Duration::from_millis(700));
         }
-        bench.cluster.tamper = None;
-        bench.cluster.run_for(Duration::from_secs(60));
-        bench.still_works();
+        fixture.cluster.tamper = None;
+        fixture.cluster.run_for(Duration::from_secs(60));
+        fixture.assert_healthy();
     }
 }

@@ -5,7 +5,7 @@
 //! | `samples.rs` | a valid request for every API, version and listener |
 //! | `versions.rs` | each gets Kafka's response, in its own version |
 //! | `hostile.rs` | truncated, mutated and malicious frames never cause a panic |
-//! | `refusals.rs` | invalid admin requests get Kafka's error and have no effect |
+//! | `invalid_requests.rs` | invalid admin requests get Kafka's error and have no effect |
 //! | `quotas.rs` | clients over their quota are throttled and lose nothing (QUO-1) |
 //! | `groups.rs` | consumer groups and their offsets in every version |
 //! | `transactions.rs` | a transaction in every version |
@@ -15,15 +15,15 @@
 //! *Invariant:* the tests use only frames over connections, and never inspect a node's state.
 
 mod bad_batches;
-#[path = "../../hostile_bytes/changes.rs"]
-mod changes;
 mod configs;
 mod groups;
 mod hostile;
 mod idempotence;
+mod invalid_requests;
+#[path = "../../hostile_bytes/mutations.rs"]
+mod mutations;
 mod quotas;
 mod records_deleted;
-mod refusals;
 mod samples;
 mod transactions;
 mod versions;

@@ -12,42 +12,43 @@ use bytes::Bytes;
 use crate::harness::net::{self, Cluster, create_topic, metadata};
 
 pub const LISTENERS: [Listener; 3] = [Listener::Client, Listener::Replication, Listener::Controller];
-pub const PATIENCE: Duration = Duration::from_secs(40);
+pub const TIMEOUT: Duration = Duration::from_secs(40);
 /// The topic used by all sample requests.
 pub const TOPIC: &str = "orders";
 /// A broker epoch that no broker has, so samples that would change a registration are rejected.
 const STALE_BROKER_EPOCH: i64 = 0;
 
 /// A booted three-node test cluster with one replicated topic.
-pub struct Bench {
+pub struct Fixture {
     pub cluster: Cluster,
     pub topic_id: TopicId,
     pub leader: NodeId,
     pub follower: NodeId,
     /// The number of topics created so far.
-    made: u32,
+    topics_created: u32,
 }
 
 pub fn topic_name(s: &str) -> TopicName {
     TopicName(text(s))
 }
 
-impl Bench {
-    pub fn new() -> Bench {
+impl Fixture {
+    pub fn new() -> Fixture {
         let mut cluster = Cluster::new(3, 3);
         cluster.run_for(Duration::from_secs(10));
-        cluster.ask(NodeId(0), create_topic(TOPIC, 3, 2)).expect("the topic is created");
+        cluster.call(NodeId(0), create_topic(TOPIC, 3, 2)).expect("the topic is created");
         cluster.run_for(Duration::from_secs(1));
         let topic_id = cluster.topic_id(NodeId(0), TOPIC);
-        let mut bench = Bench { cluster, topic_id, leader: NodeId(0), follower: NodeId(0), made: 0 };
-        bench.refresh(NodeId(0));
-        bench
+        let mut fixture =
+            Fixture { cluster, topic_id, leader: NodeId(0), follower: NodeId(0), topics_created: 0 };
+        fixture.refresh(NodeId(0));
+        fixture
     }
 
-    /// Refreshes the partition's leader from the metadata of broker `asked`.
-    pub fn refresh(&mut self, asked: NodeId) {
-        let Some(Response::Metadata(response)) = self.cluster.ask(asked, metadata(TOPIC)) else {
-            panic!("{asked} responds")
+    /// Refreshes the partition's leader from the metadata of broker `via`.
+    pub fn refresh(&mut self, via: NodeId) {
+        let Some(Response::Metadata(response)) = self.cluster.call(via, metadata(TOPIC)) else {
+            panic!("{via} responds")
         };
         let leader = response.topics[0].partitions[0].leader_id.0;
         assert!(leader >= 0, "a leader");
@@ -64,7 +65,7 @@ impl Bench {
 
     /// Sends a request over a new connection. Returns `None` if the connection is closed or there is no
     /// response.
-    pub fn ask(
+    pub fn call(
         &mut self,
         node: NodeId,
         listener: Listener,
@@ -74,9 +75,9 @@ impl Bench {
         let frame = encode(request, version);
         let connection = self.cluster.dial(node, listener);
         self.cluster.send(connection, frame);
-        let answer = self.cluster.answer(connection, PATIENCE)?;
+        let reply = self.cluster.receive(connection, TIMEOUT)?;
         let (correlation_id, response) =
-            wire::decode_response(request.api_key(), version, answer).expect("readable in its version");
+            wire::decode_response(request.api_key(), version, reply).expect("readable in its version");
         assert_eq!(correlation_id, 7);
         Some(response)
     }
@@ -85,7 +86,7 @@ impl Bench {
     pub fn produce(&mut self, records: Bytes) -> (i16, i64) {
         let request = produce_request(self.topic_id, 13, -1, records);
         let leader = self.leader;
-        match self.ask(leader, Listener::Client, &request, 13) {
+        match self.call(leader, Listener::Client, &request, 13) {
             Some(Response::Produce(response)) => {
                 let partition = &response.responses[0].partition_responses[0];
                 (partition.error_code, partition.base_offset)
@@ -96,25 +97,27 @@ impl Bench {
 
     /// Asserts that the cluster works: creates a topic that no sample uses, produces to it with acks=all, and
     /// fetches from it.
-    pub fn still_works(&mut self) {
-        self.made += 1;
-        let topic = format!("made-{}", self.made);
-        let made = self.cluster.ask(NodeId(0), create_topic(&topic, 3, 2));
-        let Some(Response::CreateTopics(made)) = made else { panic!("no response: {made:?}") };
-        assert_eq!(made.topics[0].error_code, 0, "{:?}", made.topics[0].error_message);
+    pub fn assert_healthy(&mut self) {
+        self.topics_created += 1;
+        let topic = format!("made-{}", self.topics_created);
+        let topics_created = self.cluster.call(NodeId(0), create_topic(&topic, 3, 2));
+        let Some(Response::CreateTopics(topics_created)) = topics_created else {
+            panic!("no response: {topics_created:?}")
+        };
+        assert_eq!(topics_created.topics[0].error_code, 0, "{:?}", topics_created.topics[0].error_message);
         self.cluster.run_for(Duration::from_secs(1));
-        let Some(Response::Metadata(response)) = self.cluster.ask(NodeId(0), metadata(&topic)) else {
+        let Some(Response::Metadata(response)) = self.cluster.call(NodeId(0), metadata(&topic)) else {
             panic!("no metadata")
         };
         let topic = &response.topics[0];
         let leader = NodeId(topic.partitions[0].leader_id.0);
         let request = produce_request(topic.topic_id, 13, -1, batch());
-        let Some(Response::Produce(response)) = self.ask(leader, Listener::Client, &request, 13) else {
+        let Some(Response::Produce(response)) = self.call(leader, Listener::Client, &request, 13) else {
             panic!("no response to a produce")
         };
         assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
         let request = net::fetch(topic.topic_id, 0);
-        let Some(Response::Fetch(response)) = self.ask(leader, Listener::Client, &request, 13) else {
+        let Some(Response::Fetch(response)) = self.call(leader, Listener::Client, &request, 13) else {
             panic!("no response to a fetch")
         };
         assert_eq!(net::values(response.responses[0].partitions[0].records.clone()), [b"value"]);
@@ -247,11 +250,11 @@ pub fn all_on(listener: Listener) -> impl Iterator<Item = (ApiKey, i16)> {
 }
 
 /// Returns a valid sample request. Those from brokers and voters use stale epochs and change nothing.
-pub fn sample(bench: &Bench, listener: Listener, api_key: ApiKey, version: i16) -> Request {
+pub fn sample(fixture: &Fixture, listener: Listener, api_key: ApiKey, version: i16) -> Request {
     match api_key {
-        ApiKey::Produce => produce_request(bench.topic_id, version, -1, batch()),
+        ApiKey::Produce => produce_request(fixture.topic_id, version, -1, batch()),
         ApiKey::Fetch if listener == Listener::Controller => quorum_fetch(version),
-        ApiKey::Fetch => fetch(bench, listener, version),
+        ApiKey::Fetch => fetch(fixture, listener, version),
         ApiKey::ListOffsets => list_offsets(listener, version),
         ApiKey::Metadata => {
             let topic = metadata_request::MetadataRequestTopic::default().with_name(Some(topic_name(TOPIC)));
@@ -339,7 +342,7 @@ pub fn sample(bench: &Bench, listener: Listener, api_key: ApiKey, version: i16) 
             .with_broker_id(BrokerId(1))
             .with_broker_epoch(STALE_BROKER_EPOCH)
             .into(),
-        ApiKey::AlterPartition => alter_partition(bench, version),
+        ApiKey::AlterPartition => alter_partition(fixture, version),
         ApiKey::BrokerRegistration => broker_registration(),
         ApiKey::BrokerHeartbeat => BrokerHeartbeatRequest::default()
             .with_broker_id(BrokerId(1))
@@ -384,14 +387,17 @@ fn fetch_snapshot() -> Request {
         .into()
 }
 
-fn fetch(bench: &Bench, listener: Listener, version: i16) -> Request {
+fn fetch(fixture: &Fixture, listener: Listener, version: i16) -> Request {
     let partition = fetch_request::FetchPartition::default()
         .with_fetch_offset(0)
         .with_current_leader_epoch(if version >= 9 { 0 } else { -1 })
         .with_partition_max_bytes(1 << 20);
     let topic = fetch_request::FetchTopic::default().with_partitions(vec![partition]);
-    let topic =
-        if version >= 13 { topic.with_topic_id(bench.topic_id) } else { topic.with_topic(topic_name(TOPIC)) };
+    let topic = if version >= 13 {
+        topic.with_topic_id(fixture.topic_id)
+    } else {
+        topic.with_topic(topic_name(TOPIC))
+    };
     let request = FetchRequest::default()
         .with_max_wait_ms(500)
         .with_min_bytes(1)
@@ -400,7 +406,7 @@ fn fetch(bench: &Bench, listener: Listener, version: i16) -> Request {
     if listener == Listener::Client {
         return request.into();
     }
-    let follower = BrokerId(bench.follower.0);
+    let follower = BrokerId(fixture.follower.0);
     let state = fetch_request::ReplicaState::default().with_replica_id(follower);
     let request =
         if version >= 15 { request.with_replica_state(state) } else { request.with_replica_id(follower) };
@@ -565,7 +571,7 @@ fn elect_leaders(name: &str) -> Request {
     ElectLeadersRequest::default().with_topic_partitions(Some(vec![topic])).into()
 }
 
-fn alter_partition(bench: &Bench, version: i16) -> Request {
+fn alter_partition(fixture: &Fixture, version: i16) -> Request {
     let partition = alter_partition_request::PartitionData::default().with_leader_epoch(0);
     let partition = if version >= 3 {
         let member = alter_partition_request::BrokerState::default().with_broker_id(BrokerId(1));
@@ -574,7 +580,7 @@ fn alter_partition(bench: &Bench, version: i16) -> Request {
         partition.with_new_isr(vec![BrokerId(1)])
     };
     let topic = alter_partition_request::TopicData::default()
-        .with_topic_id(bench.topic_id)
+        .with_topic_id(fixture.topic_id)
         .with_partitions(vec![partition]);
     AlterPartitionRequest::default()
         .with_broker_id(BrokerId(1))

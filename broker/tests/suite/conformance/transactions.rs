@@ -16,7 +16,7 @@ use broker::wire::messages::write_txn_markers_request::{WritableTxnMarker, Writa
 use broker::wire::messages::*;
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
-use super::samples::{Bench, TOPIC, produce_request, topic_name};
+use super::samples::{Fixture, TOPIC, produce_request, topic_name};
 use super::versions::error_of;
 
 /// The first AddPartitionsToTxn version that is sent by partition leaders.
@@ -93,31 +93,32 @@ fn describe(name: &str) -> Request {
 }
 
 /// Retries FindCoordinator until there is a coordinator.
-fn coordinator(bench: &mut Bench, name: &str) -> NodeId {
+fn coordinator(fixture: &mut Fixture, name: &str) -> NodeId {
     let request = FindCoordinatorRequest::default().with_key_type(TRANSACTION).with_key(text(name)).into();
     for _ in 0..50 {
-        let target = bench.target(Listener::Client);
-        let Some(Response::FindCoordinator(found)) = bench.ask(target, Listener::Client, &request, 3) else {
+        let target = fixture.target(Listener::Client);
+        let Some(Response::FindCoordinator(found)) = fixture.call(target, Listener::Client, &request, 3)
+        else {
             panic!("no response")
         };
         if found.error_code == NO_ERROR {
             return NodeId(found.node_id.0);
         }
-        bench.cluster.run_for(Duration::from_millis(200));
+        fixture.cluster.run_for(Duration::from_millis(200));
     }
     panic!("no coordinator for {name}")
 }
 
 /// Initializes a producer in epoch 0 and returns its id.
-fn begun(ask: &mut dyn FnMut(Request) -> Response, name: &str) -> ProducerId {
+fn begun(call: &mut dyn FnMut(Request) -> Response, name: &str) -> ProducerId {
     // The first request may arrive before the broker has a block of producer ids.
-    let mut answer = ask(init(name));
-    if error_of(&answer) != NO_ERROR {
-        answer = ask(init(name));
+    let mut response = call(init(name));
+    if error_of(&response) != NO_ERROR {
+        response = call(init(name));
     }
-    let Response::InitProducerId(told) = answer else { panic!("{answer:?}") };
-    assert_eq!((told.error_code, told.producer_epoch), (NO_ERROR, 0), "{name}");
-    told.producer_id
+    let Response::InitProducerId(reported) = response else { panic!("{response:?}") };
+    assert_eq!((reported.error_code, reported.producer_epoch), (NO_ERROR, 0), "{name}");
+    reported.producer_id
 }
 
 /// Builds a transactional Produce request with one record.
@@ -133,49 +134,51 @@ fn produce(name: &str, producer: ProducerId, sequence: i32, version: i16) -> Req
 /// KAFKA-14402: a batch that arrives after its transaction ended must not open a hanging transaction.
 #[test]
 fn a_write_after_the_transaction_ended_is_rejected() {
-    let mut bench = Bench::new();
+    let mut fixture = Fixture::new();
     for (version, refusal) in [(10, ErrorCode::InvalidTxnState), (11, ErrorCode::TransactionAbortable)] {
         let name = format!("late-{version}");
-        let (node, leader) = (coordinator(&mut bench, &name), bench.leader);
-        let mut ask = |node, request: Request, version: i16| {
-            let answer = bench.ask(node, Listener::Client, &request, version).expect("a response");
-            bench.cluster.run_for(Duration::from_millis(50));
-            answer
+        let (node, leader) = (coordinator(&mut fixture, &name), fixture.leader);
+        let mut call = |node, request: Request, version: i16| {
+            let response = fixture.call(node, Listener::Client, &request, version).expect("a response");
+            fixture.cluster.run_for(Duration::from_millis(50));
+            response
         };
-        let producer = begun(&mut |request| ask(node, request, 5), &name);
+        let producer = begun(&mut |request| call(node, request, 5), &name);
         let mut send =
-            |sequence| error_of(&ask(leader, produce(&name, producer, sequence, version), version));
+            |sequence| error_of(&call(leader, produce(&name, producer, sequence, version), version));
         assert_eq!(send(0), refusal.code(), "the transaction has not started");
-        ask(node, add(&name, producer, 0), 3);
+        call(node, add(&name, producer, 0), 3);
         let mut send =
-            |sequence| error_of(&ask(leader, produce(&name, producer, sequence, version), version));
+            |sequence| error_of(&call(leader, produce(&name, producer, sequence, version), version));
         assert_eq!((send(0), send(1)), (NO_ERROR, NO_ERROR));
-        assert_eq!(error_of(&ask(node, end(&name, producer, 0), 4)), NO_ERROR);
-        let late = ask(leader, produce(&name, producer, 2, version), version);
+        assert_eq!(error_of(&call(node, end(&name, producer, 0), 4)), NO_ERROR);
+        let late = call(leader, produce(&name, producer, 2, version), version);
         assert_eq!(error_of(&late), refusal.code(), "it is over");
     }
 }
 
 #[test]
 fn a_transaction_is_decided_in_every_version() {
-    let mut bench = Bench::new();
+    let mut fixture = Fixture::new();
     for version in 0..=5 {
         let name = format!("t-{version}");
-        let node = coordinator(&mut bench, &name);
-        let mut ask = |request: Request, newest: i16| {
-            let answer =
-                bench.ask(node, Listener::Client, &request, version.min(newest)).expect("a response");
-            bench.cluster.run_for(Duration::from_millis(50));
-            answer
+        let node = coordinator(&mut fixture, &name);
+        let mut call = |request: Request, newest: i16| {
+            let response =
+                fixture.call(node, Listener::Client, &request, version.min(newest)).expect("a response");
+            fixture.cluster.run_for(Duration::from_millis(50));
+            response
         };
-        let producer = begun(&mut |request| ask(request, 5), &name);
+        let producer = begun(&mut |request| call(request, 5), &name);
         for request in [add(&name, producer, 0), end(&name, producer, 0)] {
             let newest = if request.api_key() == ApiKey::EndTxn { 5 } else { 3 };
-            assert_eq!(error_of(&ask(request, newest)), NO_ERROR, "v{version}");
+            assert_eq!(error_of(&call(request, newest)), NO_ERROR, "v{version}");
         }
-        let Response::DescribeTransactions(told) = ask(describe(&name), 0) else { panic!("not described") };
-        let state = &*told.transaction_states[0].transaction_state;
+        let Response::DescribeTransactions(reported) = call(describe(&name), 0) else {
+            panic!("not described")
+        };
+        let state = &*reported.transaction_states[0].transaction_state;
         assert!(state.ends_with("Commit"), "v{version}: {state}");
     }
-    bench.still_works();
+    fixture.assert_healthy();
 }

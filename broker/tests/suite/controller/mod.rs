@@ -1,8 +1,8 @@
-//! Scripted controller tests (`stories/controller_*.txt`) and random walks.
+//! Scripted controller tests (`scripts/controller_*.txt`) and random walks.
 //!
 //! A script runs from top to bottom. `# ...` is a comment. `> command` runs a command, and `>> command` also
 //! commits everything written so far. The following lines, up to an empty line, are all its effects: `log` is
-//! an appended record, `fact` is the event for a committed record, and `reply #n` is the response to the n-th
+//! an appended record, `event` is the event for a committed record, and `reply #n` is the response to the n-th
 //! request.
 
 use broker::config::BrokerConfig;
@@ -27,7 +27,7 @@ mod world;
 
 use world::World;
 
-use crate::harness::{Words, stories};
+use crate::harness::{Args, scripts};
 
 /// The id of a broker that supports no features.
 const OLD_BROKER: i32 = 9;
@@ -36,7 +36,12 @@ fn ids<T>(list: &str, make: impl Fn(i32) -> T) -> Vec<T> {
     list.split(',').filter(|s| !s.is_empty()).map(|s| make(s.parse().unwrap())).collect()
 }
 
-fn registering(broker: i32, incarnation: u128, cluster: &str, previous: i64) -> BrokerRegistrationRequest {
+fn registration_request(
+    broker: i32,
+    incarnation: u128,
+    cluster: &str,
+    previous: i64,
+) -> BrokerRegistrationRequest {
     let listener = Listener::default().with_name(text("CLIENT")).with_host(text("b")).with_port(9092);
     let supported = FEATURES.map(|feature| {
         Feature::default()
@@ -71,8 +76,8 @@ fn topic(name: &str, partitions: i32, replication_factor: i16) -> CreatableTopic
 }
 
 /// `create NAME [partitions=N] [rf=N] [assign=1,2;2,1] [validate] [config.name=value]...`
-fn create(c: &Words<'_>) -> CreateTopicsRequest {
-    let mut new = topic(c.plain[1], c.or("partitions", -1), c.or("rf", -1));
+fn create(c: &Args<'_>) -> CreateTopicsRequest {
+    let mut new = topic(c.positional[1], c.or("partitions", -1), c.or("rf", -1));
     if let Some(assignments) = c.value("assign") {
         new.assignments = (0..)
             .zip(assignments.split(';'))
@@ -92,9 +97,9 @@ fn create(c: &Words<'_>) -> CreateTopicsRequest {
 }
 
 /// `alter TOPIC PARTITION by=BROKER epoch=N isr=1,2 [epochs=3,4] [leader-epoch=N] [partition-epoch=N] [recovering]`
-fn alter(c: &Words<'_>, world: &World) -> AlterPartitionRequest {
+fn alter(c: &Args<'_>, world: &World) -> AlterPartitionRequest {
     let number = c.id(2);
-    let topic_id = world.topic_id(c.plain[1]);
+    let topic_id = world.topic_id(c.positional[1]);
     let now = world.current().partition(&topic_id, number);
     let epochs = now.map_or((0, 0), |p| (p.leader_epoch, p.partition_epoch));
     let isr = ids(c.value("isr").unwrap_or(""), BrokerId);
@@ -117,7 +122,7 @@ fn alter(c: &Words<'_>, world: &World) -> AlterPartitionRequest {
 
 /// `config (topic NAME | broker [ID] | type=CODE) [name=value | name=] [append | subtract] [twice] [again]
 /// [validate]`: an empty value deletes the config.
-fn alter_configs(c: &Words<'_>) -> IncrementalAlterConfigsRequest {
+fn alter_configs(c: &Args<'_>) -> IncrementalAlterConfigsRequest {
     let change = |(name, value): (&str, &str)| {
         let operation = match (value, c.has("append"), c.has("subtract")) {
             ("", ..) => 1,
@@ -134,9 +139,9 @@ fn alter_configs(c: &Words<'_>) -> IncrementalAlterConfigsRequest {
     if c.has("twice") {
         configs.extend(configs.clone());
     }
-    let kind = if c.plain[1] == "broker" { 4 } else { 2 };
+    let kind = if c.positional[1] == "broker" { 4 } else { 2 };
     let flags = ["append", "subtract", "twice", "again", "validate"];
-    let name = c.plain.iter().skip(2).find(|w| !flags.contains(*w)).copied().unwrap_or("");
+    let name = c.positional.iter().skip(2).find(|w| !flags.contains(*w)).copied().unwrap_or("");
     let resource = incremental_alter_configs_request::AlterConfigsResource::default()
         .with_resource_type(c.or("type", kind))
         .with_resource_name(text(name))
@@ -146,7 +151,7 @@ fn alter_configs(c: &Words<'_>) -> IncrementalAlterConfigsRequest {
 }
 
 /// `features [NAME=LEVEL]... [twice] [safe | unsafe] [validate]`
-fn feature_updates(c: &Words<'_>) -> UpdateFeaturesRequest {
+fn feature_updates(c: &Args<'_>) -> UpdateFeaturesRequest {
     let kind = if c.has("safe") {
         2
     } else if c.has("unsafe") {
@@ -168,34 +173,34 @@ fn feature_updates(c: &Words<'_>) -> UpdateFeaturesRequest {
 }
 
 /// `reassign TOPIC PARTITION (to=1,2 | cancel) [keep-count]`
-fn reassign(c: &Words<'_>) -> AlterPartitionReassignmentsRequest {
+fn reassign(c: &Args<'_>) -> AlterPartitionReassignmentsRequest {
     let replicas = (!c.has("cancel")).then(|| ids(c.value("to").unwrap_or(""), BrokerId));
     let partition = alter_partition_reassignments_request::ReassignablePartition::default()
         .with_partition_index(c.id(2))
         .with_replicas(replicas);
     let topic = alter_partition_reassignments_request::ReassignableTopic::default()
-        .with_name(TopicName(text(c.plain[1])))
+        .with_name(TopicName(text(c.positional[1])))
         .with_partitions(vec![partition]);
     AlterPartitionReassignmentsRequest::default()
         .with_allow_replication_factor_change(!c.has("keep-count"))
         .with_topics(vec![topic])
 }
 
-fn delete(c: &Words<'_>, world: &World) -> DeleteTopicsRequest {
+fn delete(c: &Args<'_>, world: &World) -> DeleteTopicsRequest {
     let mut state = DeleteTopicState::default().with_name(None);
     if c.has("by-id") {
-        state.topic_id = world.topic_id(c.plain[1]);
+        state.topic_id = world.topic_id(c.positional[1]);
     } else {
-        state.name = Some(TopicName(text(c.plain[1])));
+        state.name = Some(TopicName(text(c.positional[1])));
     }
     DeleteTopicsRequest::default().with_topics(vec![state])
 }
 
 /// `elect-leaders [TOPIC PARTITIONS] [unclean] [version=N]`
-fn elect_leaders(c: &Words<'_>) -> ElectLeadersRequest {
-    let named = c.plain.get(2).map(|_| {
-        let partitions = ids(c.plain[2], |n| n);
-        let topic = TopicPartitions::default().with_topic(TopicName(text(c.plain[1])));
+fn elect_leaders(c: &Args<'_>) -> ElectLeadersRequest {
+    let named = c.positional.get(2).map(|_| {
+        let partitions = ids(c.positional[2], |n| n);
+        let topic = TopicPartitions::default().with_topic(TopicName(text(c.positional[1])));
         vec![topic.with_partitions(partitions)]
     });
     ElectLeadersRequest::default()
@@ -203,7 +208,7 @@ fn elect_leaders(c: &Words<'_>) -> ElectLeadersRequest {
         .with_topic_partitions(named)
 }
 
-fn start(c: &Words<'_>) -> World {
+fn start(c: &Args<'_>) -> World {
     let (mut settings, mut features, mut defects) = (BrokerConfig::default(), Vec::new(), Vec::new());
     // No-op records would clutter the scripts. The one script about them enables them.
     settings.set("metadata.max.idle.interval.ms", "3600000").unwrap();
@@ -216,70 +221,70 @@ fn start(c: &Words<'_>) -> World {
             assert!(settings.set(name, value).unwrap(), "{name} is not a setting");
         }
     }
-    let controllers: Vec<i32> = c.plain[1..].iter().filter_map(|w| w.parse().ok()).collect();
+    let controllers: Vec<i32> = c.positional[1..].iter().filter_map(|w| w.parse().ok()).collect();
     World::with(&controllers, settings, &features, DefectSet::of(defects))
 }
 
-fn run(c: &Words<'_>, world: &mut World) {
+fn run(c: &Args<'_>, world: &mut World) {
     let broker_epoch = |w: &World, id: i32| w.current().broker(NodeId(id)).map_or(-1, |b| b.broker_epoch);
-    match c.plain[0] {
+    match c.positional[0] {
         "elect" => world.elect(c.id(1), !c.has("losing-the-tail")),
-        "depose" => world.depose(),
-        "overtake" => world.overtake(),
+        "depose" => world.move_leadership(),
+        "overtake" => world.overwrite_tail(),
         "commit" => world.commit(),
         "sleep" => world.now += Duration::from_millis(c.id(1) as u64),
-        "pass" => world.pass(Duration::from_millis(c.id(1) as u64)),
+        "pass" => world.advance(Duration::from_millis(c.id(1) as u64)),
         "register" => {
             let incarnation = c.or("incarnation", 1) + 1000 * c.id(1) as u128;
             let cluster = c.value("cluster").unwrap_or(CLUSTER_ID);
             let at = c.or("at", world.active());
-            world.ask(at, 4, registering(c.id(1), incarnation, cluster, c.or("previous", -1)));
+            world.send(at, 4, registration_request(c.id(1), incarnation, cluster, c.or("previous", -1)));
         }
         "unregister" => {
             let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(c.id(1)));
-            world.ask(c.or("at", world.active()), 0, request);
+            world.send(c.or("at", world.active()), 0, request);
         }
         "heartbeat" => {
             let epoch = c.or("epoch", broker_epoch(world, c.id(1)));
             let offset = c.or("offset", world.current().applied_offset);
-            world.ask(
+            world.send(
                 c.or("at", world.active()),
                 1,
                 heartbeat(c.id(1), epoch, offset, c.has("fence"), c.has("shut-down")),
             );
         }
-        "create" => world.ask(c.or("at", world.active()), 7, create(c)),
+        "create" => world.send(c.or("at", world.active()), 7, create(c)),
         "elect-leaders" => {
-            world.ask(c.or("at", world.active()), c.or("version", 2), elect_leaders(c));
+            world.send(c.or("at", world.active()), c.or("version", 2), elect_leaders(c));
         }
-        "delete" => world.ask(c.or("at", world.active()), 6, delete(c, world)),
-        "reassign" => world.ask(c.or("at", world.active()), 1, reassign(c)),
-        "config" => world.ask(c.or("at", world.active()), 1, alter_configs(c)),
-        "features" => world.ask(c.or("at", world.active()), 2, feature_updates(c)),
+        "delete" => world.send(c.or("at", world.active()), 6, delete(c, world)),
+        "reassign" => world.send(c.or("at", world.active()), 1, reassign(c)),
+        "config" => world.send(c.or("at", world.active()), 1, alter_configs(c)),
+        "features" => world.send(c.or("at", world.active()), 2, feature_updates(c)),
         "list-reassignments" => {
             let request = ListPartitionReassignmentsRequest::default().with_topics(None);
-            world.ask(c.or("at", world.active()), 0, request);
+            world.send(c.or("at", world.active()), 0, request);
         }
         "alter" => {
             let mut request = alter(c, world);
             if c.value("epoch").is_none() {
                 request.broker_epoch = broker_epoch(world, request.broker_id.0);
             }
-            world.ask(c.or("at", world.active()), c.or("version", 3), request);
+            world.send(c.or("at", world.active()), c.or("version", 3), request);
         }
         "producer-ids" => {
             let epoch = c.or("epoch", broker_epoch(world, c.id(1)));
             let request = AllocateProducerIdsRequest::default().with_broker_id(BrokerId(c.id(1)));
-            world.ask(c.or("at", world.active()), 0, request.with_broker_epoch(epoch));
+            world.send(c.or("at", world.active()), 0, request.with_broker_epoch(epoch));
         }
         other => panic!("no such command: {other}"),
     }
 }
 
 /// Executes one script line and returns all its effects.
-fn happens(world: &mut Option<World>, line: &str) -> Vec<String> {
-    let c = Words::of(line);
-    if c.plain[0] == "controllers" {
+fn execute(world: &mut Option<World>, line: &str) -> Vec<String> {
+    let c = Args::of(line);
+    if c.positional[0] == "controllers" {
         *world = Some(start(&c));
         return Vec::new();
     }
@@ -291,8 +296,8 @@ fn happens(world: &mut Option<World>, line: &str) -> Vec<String> {
     world.take_lines()
 }
 
-stories! {
-    "controller", happens:
+scripts! {
+    "controller", execute:
     elr, elr_defects, balance, defects, registration,
     sessions,
     failover,
@@ -310,7 +315,7 @@ stories! {
 
 /// A broker in a randomized controller test: which incarnation is running.
 #[derive(Clone, Copy, Default)]
-struct Walker {
+struct BrokerProcess {
     incarnation: u128,
 }
 
@@ -362,7 +367,7 @@ fn random_reassignment(rng: &mut ChaCha8Rng, world: &World) -> Option<AlterParti
     Some(AlterPartitionReassignmentsRequest::default().with_topics(vec![topic]))
 }
 
-fn random_step(rng: &mut ChaCha8Rng, world: &mut World, walkers: &mut [Walker]) {
+fn random_step(rng: &mut ChaCha8Rng, world: &mut World, walkers: &mut [BrokerProcess]) {
     let active = world.active();
     let i = rng.gen_range(0..walkers.len());
     let id = i as i32 + 1;
@@ -372,12 +377,12 @@ fn random_step(rng: &mut ChaCha8Rng, world: &mut World, walkers: &mut [Walker]) 
             walkers[i].incarnation += u128::from(rng.gen_bool(0.8));
             let incarnation = walkers[i].incarnation + 1000 * id as u128;
             let previous = if rng.gen_bool(0.5) { epoch } else { -1 };
-            world.ask(active, 4, registering(id, incarnation, CLUSTER_ID, previous));
+            world.send(active, 4, registration_request(id, incarnation, CLUSTER_ID, previous));
         }
         2..=8 => {
             let offset = world.current().applied_offset - rng.gen_range(0..3);
             let (fence, shut_down) = (rng.gen_bool(0.05), rng.gen_bool(0.05));
-            world.ask(active, rng.gen_range(0..2), heartbeat(id, epoch, offset, fence, shut_down));
+            world.send(active, rng.gen_range(0..2), heartbeat(id, epoch, offset, fence, shut_down));
         }
         9 => {
             let name = format!("t{}", rng.gen_range(0..4));
@@ -387,30 +392,30 @@ fn random_step(rng: &mut ChaCha8Rng, world: &mut World, walkers: &mut [Walker]) 
                 new.configs.push(unclean.with_value(Some(text("true"))));
             }
             let request = CreateTopicsRequest::default().with_topics(vec![new]);
-            world.ask(active, rng.gen_range(2..8), request);
+            world.send(active, rng.gen_range(2..8), request);
         }
         10 if rng.gen_bool(0.2) => {
             let name = TopicName(text(&format!("t{}", rng.gen_range(0..4))));
             let state = DeleteTopicState::default().with_name(Some(name.clone()));
             let request = DeleteTopicsRequest::default().with_topics(vec![state]);
-            world.ask(active, rng.gen_range(1..7), request.with_topic_names(vec![name]));
+            world.send(active, rng.gen_range(1..7), request.with_topic_names(vec![name]));
         }
         11..=13 => {
             if let Some(request) = random_alter(rng, world) {
-                world.ask(active, rng.gen_range(2..4), request);
+                world.send(active, rng.gen_range(2..4), request);
             }
         }
         14 => {
             let request = AllocateProducerIdsRequest::default().with_broker_id(BrokerId(id));
-            world.ask(active, 0, request.with_broker_epoch(epoch));
+            world.send(active, 0, request.with_broker_epoch(epoch));
         }
         18 => {
             if let Some(request) = random_reassignment(rng, world) {
-                world.ask(active, rng.gen_range(0..2), request);
+                world.send(active, rng.gen_range(0..2), request);
             }
         }
         15 if rng.gen_bool(0.3) => world.elect(rng.gen_range(101..104), rng.gen_bool(0.5)),
-        16 | 17 => world.pass(Duration::from_millis(rng.gen_range(0..4000))),
+        16 | 17 => world.advance(Duration::from_millis(rng.gen_range(0..4000))),
         _ => world.commit(),
     }
 }
@@ -426,16 +431,16 @@ fn random_walks_keep_the_invariants() {
         let settings = BrokerConfig { min_insync_replicas: min_isr, ..BrokerConfig::default() };
         let features = [(ELIGIBLE_LEADER_REPLICAS.to_string(), i16::from(seed % 2 == 1))];
         let mut world = World::with(&[101, 102, 103], settings, &features, DefectSet::none());
-        let mut walkers = [Walker::default(); 4];
+        let mut walkers = [BrokerProcess::default(); 4];
         world.elect(101, true);
         for _ in 0..300 {
             random_step(&mut rng, &mut world, &mut walkers);
             for line in world.take_lines() {
                 unclean += usize::from(line.contains("election=Unclean"));
                 clean += usize::from(line.contains("election=Clean"));
-                leaderless += usize::from(line.starts_with("fact") && line.contains("leader=none"));
-                eligible += usize::from(line.starts_with("fact") && line.contains("elr="));
-                empty += usize::from(line.starts_with("fact") && line.contains("isr=[] "));
+                leaderless += usize::from(line.starts_with("event") && line.contains("leader=none"));
+                eligible += usize::from(line.starts_with("event") && line.contains("elr="));
+                empty += usize::from(line.starts_with("event") && line.contains("isr=[] "));
             }
         }
         world.commit();
@@ -450,7 +455,7 @@ fn a_walk_replays() {
     let walk = || {
         let mut rng = ChaCha8Rng::seed_from_u64(3);
         let mut world = World::new(&[101, 102, 103], BrokerConfig::default());
-        let mut walkers = [Walker::default(); 4];
+        let mut walkers = [BrokerProcess::default(); 4];
         world.elect(101, true);
         let mut lines = Vec::new();
         for _ in 0..300 {

@@ -16,7 +16,7 @@ use broker::metadata::{
 use broker::rpc::{Outbox, Outgoing, ReplyTo};
 use broker::testing::{node_config, reply_to};
 use broker::time::{Duration, Instant};
-use broker::trace::{MetadataFact, Observation};
+use broker::trace::{MetadataEvent, Observation};
 use broker::wire::messages::*;
 use broker::wire::{ErrorCode, Request, Response, decode_response, encode_response};
 use bytes::Bytes;
@@ -207,8 +207,8 @@ impl World {
         if let Some(old) = self.active.take() {
             let mut out = Outbox::default();
             let now = self.now;
-            self.controllers.get_mut(&old).expect("it was elected").0.resigned(now, &mut out);
-            self.note(out);
+            self.controllers.get_mut(&old).expect("it was elected").0.on_resignation(now, &mut out);
+            self.record_effects(out);
         }
         if !keep_tail {
             self.log.batches.truncate(self.log.committed);
@@ -226,18 +226,18 @@ impl World {
         let mut out = Outbox::default();
         let (controller, _) =
             self.controllers.get_mut(&id).expect("the script must first declare its controllers");
-        controller.became_leader(epoch, self.now, &mut self.log, &mut out);
-        self.note(out);
+        controller.on_election(epoch, self.now, &mut self.log, &mut out);
+        self.record_effects(out);
     }
 
     /// Moves the log's leadership to another node without notifying the active controller.
-    pub fn depose(&mut self) {
+    pub fn move_leadership(&mut self) {
         self.log.epoch += 1;
     }
 
     /// Makes another leader replace the uncommitted tail and commit. The active controller only finds out
     /// from that committed batch.
-    pub fn overtake(&mut self) {
+    pub fn overwrite_tail(&mut self) {
         self.log.batches.truncate(self.log.committed);
         self.log.epoch += 1;
         let (base, epoch) = (self.log.end(), self.log.epoch);
@@ -255,19 +255,19 @@ impl World {
             let mut out = Outbox::default();
             let (controller, delivered) = self.controllers.get_mut(&id).expect("it is a key");
             for batch in &self.log.batches[*delivered..self.log.committed] {
-                controller.committed(batch, self.now, &mut out);
+                controller.handle_commit(batch, self.now, &mut out);
             }
             *delivered = self.log.committed;
             // Every controller emits the same events for committed records, so record only one controller's.
             if self.active.unwrap_or(*self.controllers.keys().next().expect("there is a controller")) == id {
-                self.note(out);
+                self.record_effects(out);
             }
         }
         self.check();
     }
 
     /// Advances time, firing the active controller's timer at each deadline on the way.
-    pub fn pass(&mut self, time: Duration) {
+    pub fn advance(&mut self, time: Duration) {
         let end = self.now + time;
         while let Some(id) = self.active {
             let (controller, _) = self.controllers.get_mut(&id).expect("it was elected");
@@ -275,12 +275,12 @@ impl World {
             self.now = self.now.max(due);
             let mut out = Outbox::default();
             controller.handle_timer(self.now, &mut self.log, &mut out);
-            self.note(out);
+            self.record_effects(out);
         }
         self.now = end;
     }
 
-    pub fn ask(&mut self, at: i32, version: i16, request: impl Into<Request>) {
+    pub fn send(&mut self, at: i32, version: i16, request: impl Into<Request>) {
         let request = request.into();
         self.correlation += 1;
         let to = ReplyTo {
@@ -291,10 +291,10 @@ impl World {
         let (controller, _) =
             self.controllers.get_mut(&at).expect("the script must first declare its controllers");
         controller.handle_request(to, request, self.now, &mut self.log, &mut out);
-        self.note(out);
+        self.record_effects(out);
     }
 
-    fn note(&mut self, out: Outbox) {
+    fn record_effects(&mut self, out: Outbox) {
         for item in out.list {
             let line = match item {
                 Outgoing::Reply { to, response } => {
@@ -306,11 +306,11 @@ impl World {
                     let line = self.describe_reply(&response);
                     format!("reply #{} {line}", to.correlation_id)
                 }
-                Outgoing::Fact(Observation::ControllerActive { epoch, active }) => {
+                Outgoing::Event(Observation::ControllerActive { epoch, active }) => {
                     format!("controller active={active} epoch={epoch}")
                 }
-                Outgoing::Fact(Observation::MetadataCommitted { offset, fact }) => {
-                    format!("fact {offset} {}", self.describe_fact(&fact))
+                Outgoing::Event(Observation::MetadataCommitted { offset, record: observation }) => {
+                    format!("event {offset} {}", self.describe_event(&observation))
                 }
                 other => format!("{other:?}"),
             };
@@ -318,9 +318,9 @@ impl World {
         }
     }
 
-    fn describe_fact(&self, fact: &MetadataFact) -> String {
-        match fact {
-            MetadataFact::PartitionChanged { log, election, state } => {
+    fn describe_event(&self, observation: &MetadataEvent) -> String {
+        match observation {
+            MetadataEvent::PartitionChanged { log, election, state } => {
                 let mut line = format!(
                     "{log} leader={} isr={} epochs={}/{} election={election:?} min_isr={}",
                     node(state.leader),
@@ -336,20 +336,20 @@ impl World {
                 }
                 line
             }
-            MetadataFact::BrokerRegistered { broker, broker_epoch } => {
+            MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
                 format!("registered {broker} epoch={broker_epoch}")
             }
-            MetadataFact::BrokerUnregistered { broker } => format!("unregistered {broker}"),
-            MetadataFact::BrokerFenced { broker } => format!("fenced {broker}"),
-            MetadataFact::BrokerUnfenced { broker } => format!("unfenced {broker}"),
-            MetadataFact::BrokerShuttingDown { broker } => format!("shutting-down {broker}"),
-            MetadataFact::ConfigChanged { resource, name, value } => {
+            MetadataEvent::BrokerUnregistered { broker } => format!("unregistered {broker}"),
+            MetadataEvent::BrokerFenced { broker } => format!("fenced {broker}"),
+            MetadataEvent::BrokerUnfenced { broker } => format!("unfenced {broker}"),
+            MetadataEvent::BrokerShuttingDown { broker } => format!("shutting-down {broker}"),
+            MetadataEvent::ConfigChanged { resource, name, value } => {
                 format!("config {resource} {name}={}", value.as_deref().unwrap_or("default"))
             }
-            MetadataFact::FeatureChanged { name, level } => format!("feature {name}={level}"),
-            MetadataFact::TopicCreated { topic, .. } => format!("created {topic}"),
-            MetadataFact::TopicDeleted { topic, .. } => format!("deleted {topic}"),
-            MetadataFact::ProducerIdsAllocated { broker, first, size } => {
+            MetadataEvent::FeatureChanged { name, level } => format!("feature {name}={level}"),
+            MetadataEvent::TopicCreated { topic, .. } => format!("created {topic}"),
+            MetadataEvent::TopicDeleted { topic, .. } => format!("deleted {topic}"),
+            MetadataEvent::ProducerIdsAllocated { broker, first, size } => {
                 format!("producer-ids broker={broker} first={first} size={size}")
             }
         }
@@ -389,8 +389,8 @@ impl World {
                     .iter()
                     .map(|t| match error(t.error_code) {
                         Some(e) => {
-                            let why = t.error_message.as_ref().map_or(String::new(), |m| format!(": {m}"));
-                            format!("{} {e}{why}", t.name.as_str())
+                            let reason = t.error_message.as_ref().map_or(String::new(), |m| format!(": {m}"));
+                            format!("{} {e}{reason}", t.name.as_str())
                         }
                         None => {
                             let (n, rf) = (t.num_partitions, t.replication_factor);

@@ -11,31 +11,31 @@ use broker::wire::{ApiKey, Request, Response};
 
 /// The origin and target of a call, used to route its response back.
 #[derive(Debug, Clone, Copy)]
-pub struct Asker {
+pub struct CallOrigin {
     pub node: NodeId,
     /// The incarnation of the calling node.
     pub boot: u64,
     pub caller: Caller,
     pub id: u64,
-    pub asked: NodeId,
+    pub target: NodeId,
 }
 
-impl Asker {
-    pub fn of(node: NodeId, boot: u64, call: &Call) -> Asker {
-        Asker { node, boot, caller: call.caller, id: call.id, asked: call.to }
+impl CallOrigin {
+    pub fn of(node: NodeId, boot: u64, call: &Call) -> CallOrigin {
+        CallOrigin { node, boot, caller: call.caller, id: call.id, target: call.to }
     }
 }
 
 /// An in-flight request or response.
-pub enum Flight {
-    Request(Asker, Request),
-    Answer(Asker, CallResult),
+pub enum InFlight {
+    Request(CallOrigin, Request),
+    Response(CallOrigin, CallResult),
 }
 
-impl Flight {
-    pub fn asker(&self) -> Asker {
-        let (Flight::Request(asker, _) | Flight::Answer(asker, _)) = self;
-        *asker
+impl InFlight {
+    pub fn origin(&self) -> CallOrigin {
+        let (InFlight::Request(origin, _) | InFlight::Response(origin, _)) = self;
+        *origin
     }
 }
 
@@ -43,27 +43,27 @@ impl Flight {
 #[derive(Default)]
 pub struct Calls {
     /// The in-flight messages, oldest first.
-    pub flights: Vec<Flight>,
+    pub messages: Vec<InFlight>,
     /// Requests that were delivered and have no response yet.
-    open: BTreeMap<ConnectionId, Asker>,
+    open: BTreeMap<ConnectionId, CallOrigin>,
     connections: u64,
 }
 
 impl Calls {
     /// Puts a request in flight.
-    pub fn ask(&mut self, asker: Asker, request: Request) {
-        self.flights.push(Flight::Request(asker, request));
+    pub fn send_request(&mut self, origin: CallOrigin, request: Request) {
+        self.messages.push(InFlight::Request(origin, request));
     }
 
     /// Puts a call's result, a response or a failure, in flight.
-    pub fn answer(&mut self, asker: Asker, result: CallResult) {
-        self.flights.push(Flight::Answer(asker, result));
+    pub fn send_result(&mut self, origin: CallOrigin, result: CallResult) {
+        self.messages.push(InFlight::Response(origin, result));
     }
 
     /// Drops the `k`-th message. The caller eventually gets a timeout.
     pub fn lose(&mut self, k: usize) {
-        let asker = self.flights.remove(k).asker();
-        self.answer(asker, Err(CallError::TimedOut));
+        let origin = self.messages.remove(k).origin();
+        self.send_result(origin, Err(CallError::TimedOut));
     }
 
     /// Creates a new connection for one request.
@@ -76,28 +76,35 @@ impl Calls {
     }
 
     /// Registers a delivered request and returns the address for its response.
-    pub fn accept(&mut self, asker: Asker, api_key: ApiKey, api_version: i16, listener: Listener) -> ReplyTo {
+    pub fn accept(
+        &mut self,
+        origin: CallOrigin,
+        api_key: ApiKey,
+        api_version: i16,
+        listener: Listener,
+    ) -> ReplyTo {
         let to = self.connect(api_key, api_version, listener);
-        self.open.insert(to.connection, asker);
+        self.open.insert(to.connection, origin);
         to
     }
 
     /// Puts a node's response in flight. Returns whether a caller was waiting for it.
     pub fn reply(&mut self, to: ReplyTo, response: Response) -> bool {
-        let Some(asker) = self.open.remove(&to.connection) else { return false };
-        self.answer(asker, Ok(response));
+        let Some(origin) = self.open.remove(&to.connection) else { return false };
+        self.send_result(origin, Ok(response));
         true
     }
 
     /// Fails all calls that are waiting for a response from `node` with a disconnect.
     pub fn disconnect(&mut self, node: NodeId) {
-        let broken = self.open.extract_if(.., |_, asker| asker.asked == node);
-        self.flights.extend(broken.map(|(_, asker)| Flight::Answer(asker, Err(CallError::Disconnected))));
+        let broken = self.open.extract_if(.., |_, origin| origin.target == node);
+        self.messages
+            .extend(broken.map(|(_, origin)| InFlight::Response(origin, Err(CallError::Disconnected))));
     }
 
     /// Drops all in-flight requests from `node` and the responses to them.
-    pub fn forget(&mut self, node: NodeId) {
-        self.flights.retain(|flight| flight.asker().node != node);
-        self.open.retain(|_, asker| asker.node != node);
+    pub fn drop_calls_from(&mut self, node: NodeId) {
+        self.messages.retain(|message| message.origin().node != node);
+        self.open.retain(|_, origin| origin.node != node);
     }
 }

@@ -1,7 +1,7 @@
 //! A test machine, whose config and disk persist while its process crashes and restarts.
 
 use broker::config::NodeConfig;
-use broker::disk::{MemoryDisk, Remains};
+use broker::disk::{MemoryDisk, UnsyncedData};
 use broker::ids::{BrokerEpoch, NodeId};
 use broker::replica::ReplicaManager;
 use broker::rpc::Outbox;
@@ -46,7 +46,7 @@ impl<P> Machine<P> {
     }
 
     /// Kills the process, if it is up. With `power`, the page cache is lost too.
-    pub fn crash(&mut self, power: Option<Remains<'_>>) {
+    pub fn crash(&mut self, power: Option<UnsyncedData<'_>>) {
         if self.process.take().is_some() {
             match power {
                 Some(remains) => _ = self.disk.power_loss(remains),

@@ -6,14 +6,14 @@
 //! | [`Machine`] | a disk, and a process that boots, crashes and loses power |
 //! | [`Calls`] | messages between components, delivered in any order the test chooses |
 //! | [`net`] | frames between whole nodes, delivered in order with a fixed latency |
-//! | [`stories`], [`Words`] | test scripts in text files |
+//! | [`scripts`], [`Args`] | test scripts in text files |
 
 mod calls;
 mod machine;
 pub mod net;
-mod story;
+mod script;
 
-pub use calls::{Asker, Calls, Flight};
+pub use calls::{CallOrigin, Calls, InFlight};
 pub use machine::Machine;
-pub(crate) use story::stories;
-pub use story::{Words, play};
+pub(crate) use script::scripts;
+pub use script::{Args, run_script};

@@ -36,7 +36,7 @@ pub struct Cluster {
     /// The other end of each connection end.
     peers: BTreeMap<End, End>,
     next_incoming: u64,
-    pub answers: BTreeMap<ConnectionId, Bytes>,
+    pub responses: BTreeMap<ConnectionId, Bytes>,
     /// Client connections that the other side closed.
     pub closed: BTreeSet<ConnectionId>,
     next_client_connection: u64,
@@ -67,7 +67,7 @@ impl Cluster {
             sequence: 0,
             peers: BTreeMap::new(),
             next_incoming: 0,
-            answers: BTreeMap::new(),
+            responses: BTreeMap::new(),
             closed: BTreeSet::new(),
             next_client_connection: 0,
             tamper: None,
@@ -116,7 +116,7 @@ impl Cluster {
         let mut out = Effects::default();
         let machine = self.machines.get_mut(&id).expect("a known node");
         machine.boot(|config, seed, disk| Node::boot(config.clone(), disk, self.now, seed, &mut out));
-        self.carry_out(id, out);
+        self.apply_effects(id, out);
     }
 
     pub fn crash(&mut self, id: NodeId) {
@@ -195,7 +195,7 @@ impl Cluster {
         if to == CLIENT {
             match input {
                 Input::FrameReceived { connection, frame } => {
-                    self.answers.insert(connection, frame);
+                    self.responses.insert(connection, frame);
                 }
                 Input::ConnectionClosed { connection } => {
                     self.closed.insert(connection);
@@ -207,10 +207,10 @@ impl Cluster {
         let machine = self.machines.get_mut(&to).expect("a known node");
         let mut out = Effects::default();
         machine.act(|node, disk| node.step(self.now, input, disk, &mut out));
-        self.carry_out(to, out);
+        self.apply_effects(to, out);
     }
 
-    fn carry_out(&mut self, from: NodeId, out: Effects) {
+    fn apply_effects(&mut self, from: NodeId, out: Effects) {
         for effect in out.list {
             match effect {
                 Effect::Connect { connection, to } => self.connect((from, connection), &to),
@@ -261,7 +261,7 @@ impl Cluster {
             .iter()
             .find(|(_, m)| m.config.host == to.host && m.process.is_some())
             .map(|(id, _)| *id);
-        let listener = Listener::of_port(to.port);
+        let listener = Listener::from_port(to.port);
         let (Some(peer), Some(listener)) = (peer, listener) else {
             return self.post(from.0, LATENCY, Input::ConnectionClosed { connection: from.1 });
         };
@@ -275,14 +275,14 @@ impl Cluster {
 
     /// Sends a request to a broker over a new connection and runs the cluster until the response arrives (at
     /// most 40 s).
-    pub fn ask(&mut self, broker: NodeId, request: Request) -> Option<Response> {
+    pub fn call(&mut self, broker: NodeId, request: Request) -> Option<Response> {
         let connection = self.dial(broker, Listener::Client);
         let api_key = request.api_key();
         let (_, version) = wire::versions(api_key);
         let frame = wire::encode_request(&request, version, 1, &StrBytes::from_static_str("test")).ok()?;
         self.send(connection, frame);
-        let answer = self.answer(connection, Duration::from_secs(40))?;
-        Some(wire::decode_response(api_key, version, answer).ok()?.1)
+        let response = self.receive(connection, Duration::from_secs(40))?;
+        Some(wire::decode_response(api_key, version, response).ok()?.1)
     }
 
     /// Opens a client connection.
@@ -301,19 +301,19 @@ impl Cluster {
         }
     }
 
-    /// Runs the cluster until a client connection has a response or is closed, or the timeout `patience`
+    /// Runs the cluster until a client connection has a response or is closed, or the timeout `timeout`
     /// expires.
-    pub fn answer(&mut self, connection: ConnectionId, patience: Duration) -> Option<Bytes> {
-        let until = self.now + patience;
+    pub fn receive(&mut self, connection: ConnectionId, timeout: Duration) -> Option<Bytes> {
+        let until = self.now + timeout;
         let is_over = |cluster: &Cluster| {
-            cluster.answers.contains_key(&connection) || cluster.closed.contains(&connection)
+            cluster.responses.contains_key(&connection) || cluster.closed.contains(&connection)
         };
         while !is_over(self) && self.advance(until) {}
-        self.answers.remove(&connection)
+        self.responses.remove(&connection)
     }
 
     pub fn topic_id(&mut self, broker: NodeId, topic: &str) -> TopicId {
-        match self.ask(broker, metadata(topic)) {
+        match self.call(broker, metadata(topic)) {
             Some(Response::Metadata(response)) => response.topics[0].topic_id,
             other => panic!("no metadata: {other:?}"),
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::metadata::{CommittedBatch, MetadataSnapshot};
 use broker::raft::RaftEvent;
-use broker::trace::{AppendRole, BatchFact, LeaderView, Observation, QuorumRole, TruncationReason};
+use broker::trace::{AppendRole, BatchSummary, LeaderView, Observation, QuorumRole, TruncationReason};
 
 /// One batch and the hash of the log up to it. Equal hashes mean equal prefixes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,7 +18,7 @@ struct Link {
 
 /// The state of one node, reconstructed from its events.
 #[derive(Debug, Default)]
-struct Seen {
+struct NodeState {
     log: Vec<Link>,
     /// The log start offset, and the hash of the records before it.
     log_start: Offset,
@@ -26,7 +26,7 @@ struct Seen {
     flushed: Offset,
     high_watermark: Offset,
     persisted_epoch: LeaderEpoch,
-    handed_up_to: Offset,
+    delivered_to: Offset,
     announced: Option<LeaderEpoch>,
     /// The node's role and epoch in its current incarnation.
     role: Option<(QuorumRole, LeaderEpoch)>,
@@ -36,12 +36,12 @@ struct Seen {
     state: (u64, LeaderEpoch),
 }
 
-impl Seen {
+impl NodeState {
     fn log_end(&self) -> Offset {
         self.log.last().map_or(self.log_start, |link| link.last_offset + 1)
     }
 
-    fn push(&mut self, batch: &BatchFact) {
+    fn push(&mut self, batch: &BatchSummary) {
         let before = self.log.last().map_or(self.chain_before, |link| link.chain);
         let mut chain = before ^ 0xcbf2_9ce4_8422_2325;
         for word in
@@ -62,7 +62,7 @@ impl Seen {
 /// The checker's model of the quorum, built from all events so far.
 #[derive(Debug, Default)]
 pub struct Checks {
-    nodes: BTreeMap<NodeId, Seen>,
+    nodes: BTreeMap<NodeId, NodeState>,
     /// The configured voters, which apply until the log has a voter set.
     configured: BTreeSet<NodeId>,
     /// The controller nodes, any of which may become a voter.
@@ -94,7 +94,7 @@ impl Checks {
 
     pub fn rebooted(&mut self, node: NodeId) {
         let seen = self.nodes.entry(node).or_default();
-        (seen.high_watermark, seen.handed_up_to, seen.announced, seen.role) = (0, 0, None, None);
+        (seen.high_watermark, seen.delivered_to, seen.announced, seen.role) = (0, 0, None, None);
         seen.state = (0, 0);
         self.sets.remove(&node);
     }
@@ -108,8 +108,8 @@ impl Checks {
         assert_eq!(known, leader, "Q-1: two leaders in epoch {epoch}");
     }
 
-    pub fn fact(&mut self, node: NodeId, fact: &Observation) {
-        match fact {
+    pub fn observation(&mut self, node: NodeId, observation: &Observation) {
+        match observation {
             Observation::LogOpened { log_start, log_end, high_watermark, batches, .. } => {
                 let chain_before = self.chain_before(*log_start);
                 let seen = self.nodes.entry(node).or_default();
@@ -210,7 +210,7 @@ impl Checks {
                 self.nodes.entry(*candidate).or_default().pre_votes.insert((node, *epoch));
             }
             Observation::QuorumRoleChanged { epoch, role, .. } => {
-                self.asks_first(node, *epoch, *role);
+                self.check_pre_vote(node, *epoch, *role);
                 assert_eq!(
                     self.nodes[&node].persisted_epoch, *epoch,
                     "Q-3: a role before its epoch is durable"
@@ -242,15 +242,15 @@ impl Checks {
 
     /// Checks Q-18: a node bumps the epoch for an election only after a majority of pre-votes. A candidacy
     /// resumed after a restart does not count as a new one.
-    fn asks_first(&mut self, node: NodeId, epoch: LeaderEpoch, role: QuorumRole) {
+    fn check_pre_vote(&mut self, node: NodeId, epoch: LeaderEpoch, role: QuorumRole) {
         let voters = self.sets.get(&node).unwrap_or(&self.configured);
         let (majority, own) = (voters.len() / 2 + 1, usize::from(voters.contains(&node)));
         let seen = self.nodes.entry(node).or_default();
         let before = seen.role.replace((role, epoch));
         match (role, before) {
             (QuorumRole::Prospective, _) => seen.pre_votes.clear(),
-            (QuorumRole::Candidate, Some((_, asked_in))) => {
-                let yes = seen.pre_votes.iter().filter(|(_, epoch)| *epoch == asked_in).count() + own;
+            (QuorumRole::Candidate, Some((_, pre_vote_epoch))) => {
+                let yes = seen.pre_votes.iter().filter(|(_, epoch)| *epoch == pre_vote_epoch).count() + own;
                 assert!(yes >= majority, "Q-18: {node} raises the epoch to {epoch} with {yes} pre-votes");
             }
             _ => {}
@@ -286,7 +286,7 @@ impl Checks {
         let seen = self.nodes.get(&node)?;
         let (state, epoch) = seen.state;
         let records = vec![state.to_be_bytes().to_vec().into()];
-        Some(MetadataSnapshot { end_offset: seen.handed_up_to, epoch, records })
+        Some(MetadataSnapshot { end_offset: seen.delivered_to, epoch, records })
     }
 
     fn high_watermark(&mut self, node: NodeId, to: Offset, leads: Option<&LeaderView>) {
@@ -315,14 +315,14 @@ impl Checks {
     pub fn event(&mut self, node: NodeId, event: &RaftEvent) {
         let leader_of = |epoch: &LeaderEpoch| self.leaders.get(epoch).copied();
         match event {
-            RaftEvent::Committed(batch) => self.handed_up(node, batch),
+            RaftEvent::Committed(batch) => self.check_delivery(node, batch),
             RaftEvent::SnapshotLoaded(snapshot) => self.loaded(node, snapshot),
             RaftEvent::BecameLeader { epoch } => {
                 assert_eq!(leader_of(epoch), Some(node));
                 let seen = self.nodes.entry(node).or_default();
                 let start =
                     seen.log.iter().find(|l| l.epoch == *epoch).expect("its LeaderChange").base_offset;
-                assert!(seen.handed_up_to > start, "leads before its own first record was handed up");
+                assert!(seen.delivered_to > start, "leads before its own first record was handed up");
                 seen.announced = Some(*epoch);
             }
             RaftEvent::Resigned { epoch } => {
@@ -338,18 +338,18 @@ impl Checks {
     }
 
     /// Checks that batches are delivered once and in order, and contain what was appended.
-    fn handed_up(&mut self, node: NodeId, batch: &CommittedBatch) {
+    fn check_delivery(&mut self, node: NodeId, batch: &CommittedBatch) {
         let seen = self.nodes.entry(node).or_default();
-        assert_eq!(batch.base_offset, seen.handed_up_to, "node {node}: a gap or a repetition");
-        seen.handed_up_to = batch.last_offset + 1;
-        assert!(seen.handed_up_to <= seen.high_watermark);
+        assert_eq!(batch.base_offset, seen.delivered_to, "node {node}: a gap or a repetition");
+        seen.delivered_to = batch.last_offset + 1;
+        assert!(seen.delivered_to <= seen.high_watermark);
         let values = batch.records.iter().flat_map(|(_, value)| value.iter());
         let state = values.fold(seen.state.0, |hash, byte| {
             (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3).rotate_left(9)
         });
         seen.state = (state, batch.epoch);
-        let known = *self.states.entry(seen.handed_up_to).or_insert(state);
-        assert_eq!(known, state, "Q-17: node {node} has another state at {}", seen.handed_up_to);
+        let known = *self.states.entry(seen.delivered_to).or_insert(state);
+        assert_eq!(known, state, "Q-17: node {node} has another state at {}", seen.delivered_to);
         if let Some(value) = self.appended.get(&(batch.epoch, batch.last_offset)) {
             let (offset, last) = batch.records.last().expect("a data batch");
             assert_eq!((*offset, &last[..]), (batch.last_offset, &value[..]));
@@ -363,13 +363,13 @@ impl Checks {
     fn loaded(&mut self, node: NodeId, snapshot: &MetadataSnapshot) {
         let seen = self.nodes.entry(node).or_default();
         assert_eq!(seen.announced, None, "Q-15: leader {node} loads a snapshot");
-        assert!(snapshot.end_offset >= seen.handed_up_to, "node {node} goes back");
+        assert!(snapshot.end_offset >= seen.delivered_to, "node {node} goes back");
         let state = u64::from_be_bytes(snapshot.records[0][..].try_into().expect("eight bytes"));
         assert_eq!(
             self.states.get(&snapshot.end_offset),
             Some(&state),
             "Q-17: node {node} loads another state"
         );
-        (seen.handed_up_to, seen.state) = (snapshot.end_offset, (state, snapshot.epoch));
+        (seen.delivered_to, seen.state) = (snapshot.end_offset, (state, snapshot.epoch));
     }
 }

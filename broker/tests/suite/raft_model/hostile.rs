@@ -16,7 +16,7 @@ use proptest::prelude::*;
 
 /// The random field values for one message.
 #[derive(Debug, Clone)]
-pub struct Words {
+pub struct Fields {
     kind: u8,
     a: i32,
     b: i32,
@@ -34,13 +34,13 @@ fn long() -> impl Strategy<Value = i64> {
     prop_oneof![8 => -1..9i64, 1 => Just(i64::MAX), 1 => Just(i64::MIN), 1 => any::<i64>()]
 }
 
-pub fn words() -> impl Strategy<Value = Words> {
+pub fn fields() -> impl Strategy<Value = Fields> {
     let error = prop_oneof![4 => Just(0i16), 1 => -1..120i16];
     (any::<u8>(), small(), small(), long(), long(), error, prop::bool::weighted(0.9))
-        .prop_map(|(kind, a, b, c, d, error, sane_topic)| Words { kind, a, b, c, d, error, sane_topic })
+        .prop_map(|(kind, a, b, c, d, error, sane_topic)| Fields { kind, a, b, c, d, error, sane_topic })
 }
 
-fn topic(w: &Words) -> TopicName {
+fn topic(w: &Fields) -> TopicName {
     TopicName(StrBytes::from_static_str(if w.sane_topic { METADATA_TOPIC } else { "other" }))
 }
 
@@ -50,7 +50,7 @@ macro_rules! one {
     };
 }
 
-fn request(w: &Words) -> Request {
+fn request(w: &Fields) -> Request {
     let (a, b) = (w.a, BrokerId(w.b));
     match w.kind % 5 {
         0 => VoteRequest::default()
@@ -116,7 +116,7 @@ fn request(w: &Words) -> Request {
     }
 }
 
-fn records(w: &Words) -> Bytes {
+fn records(w: &Fields) -> Bytes {
     let mut batch = BatchBuilder::new().base_offset(w.c).leader_epoch(w.d as i32);
     batch.push(w.d, None, Some(b"v"), &[]);
     let mut bytes = batch.build().to_vec();
@@ -128,7 +128,7 @@ fn records(w: &Words) -> Bytes {
 }
 
 /// Builds a response of the right type for `call`, with arbitrary content.
-fn response(call: &Call, w: &Words) -> Response {
+fn response(call: &Call, w: &Fields) -> Response {
     let (epoch, leader) = (w.a, BrokerId(w.b));
     match call.request.api_key() {
         ApiKey::Vote => VoteResponse::default()
@@ -200,12 +200,12 @@ fn response(call: &Call, w: &Words) -> Response {
 
 /// Feeds arbitrary messages to one node. Even entries are responses to its calls and odd ones are requests.
 /// In between, disks sync and timers fire.
-pub fn converse(node: NodeId, said: &[Words]) {
+pub fn feed_messages(node: NodeId, reported: &[Fields]) {
     let voters: Vec<NodeId> = (1..=3).map(NodeId).collect();
     let (mut disk, mut out, mut now) = (MemoryDisk::new(), Outbox::default(), Instant::ZERO);
     let mut raft = Raft::boot(&quorum_config(node, &voters), 1, now, &mut disk, &mut out).unwrap();
     let mut calls: Vec<Call> = Vec::new();
-    for w in said {
+    for w in reported {
         for token in disk.complete_all() {
             raft.handle_synced(token, &Ok(()), now, &mut disk, &mut out);
         }

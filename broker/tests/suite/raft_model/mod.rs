@@ -1,15 +1,15 @@
 //! Randomized tests of the metadata quorum under faults: reordering, message loss, timeouts of calls that did
 //! execute, crashes and power failures. The invariants of `checks.rs` must hold after every step. Once the
 //! faults stop, a leader must be elected within a bounded time and an append must commit on all nodes.
-//! `switches.rs` enables the quorum's historic bugs.
+//! `defects.rs` enables the quorum's historic bugs.
 
 mod checks;
+mod defects;
 mod hostile;
-mod switches;
 mod world;
 
 use broker::defects::Defect;
-use broker::disk::Remains;
+use broker::disk::UnsyncedData;
 use broker::ids::NodeId;
 use broker::time::Duration;
 use broker::wire::{ErrorCode, Response};
@@ -33,12 +33,12 @@ enum Step {
     Boot(usize),
     Resign(usize),
     Snapshot(usize),
-    Cut(usize, usize),
+    BlockLink(usize, usize),
     Isolate(usize),
     Heal,
     AddVoter(usize),
     RemoveVoter(usize),
-    Calm(u64),
+    RunWithoutFaults(u64),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -56,10 +56,10 @@ fn step() -> impl Strategy<Value = Step> {
         6 => n.clone().prop_map(Step::Boot),
         1 => n.clone().prop_map(Step::Resign),
         3 => n.clone().prop_map(Step::Snapshot),
-        1 => (n.clone(), n.clone()).prop_map(|(from, to)| Step::Cut(from, to)),
+        1 => (n.clone(), n.clone()).prop_map(|(from, to)| Step::BlockLink(from, to)),
         1 => n.prop_map(Step::Isolate),
         2 => Just(Step::Heal),
-        3 => (1u64..3000).prop_map(Step::Calm),
+        3 => (1u64..3000).prop_map(Step::RunWithoutFaults),
     ]
 }
 
@@ -73,7 +73,7 @@ fn changing_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-fn take(world: &mut World, step: &Step) {
+fn apply(world: &mut World, step: &Step) {
     let nodes = world.nodes();
     let node = |k: &usize| nodes[k % nodes.len()];
     let flights = world.in_flight();
@@ -91,30 +91,30 @@ fn take(world: &mut World, step: &Step) {
         }
         Step::Crash(k) => world.crash(node(k), None),
         Step::PowerLoss(k, seed) => {
-            world.crash(node(k), Some(Remains::Drawn(&mut ChaCha8Rng::seed_from_u64(*seed))))
+            world.crash(node(k), Some(UnsyncedData::Random(&mut ChaCha8Rng::seed_from_u64(*seed))))
         }
         Step::Boot(k) => world.boot(node(k)),
         Step::Resign(k) => world.resign(node(k)),
         Step::AddVoter(k) | Step::RemoveVoter(k) => {
             let controllers = world.controllers();
-            let asked = world.leader().filter(|_| k % 4 > 0).unwrap_or(node(k));
+            let requested = world.leader().filter(|_| k % 4 > 0).unwrap_or(node(k));
             let voter = controllers[k / 7 % controllers.len()];
             match step {
-                Step::AddVoter(_) => world.add_voter(asked, voter),
-                _ => world.remove_voter(asked, voter),
+                Step::AddVoter(_) => world.add_voter(requested, voter),
+                _ => world.remove_voter(requested, voter),
             }
         }
         Step::Snapshot(k) => world.snapshot(node(k)),
-        Step::Cut(from, to) => world.cut(node(from), node(to)),
+        Step::BlockLink(from, to) => world.block(node(from), node(to)),
         Step::Isolate(k) => world.isolate(node(k)),
         Step::Heal => world.heal_links(),
-        Step::Calm(ms) => world.run_for(Duration::from_millis(*ms)),
+        Step::RunWithoutFaults(ms) => world.run_for(Duration::from_millis(*ms)),
     }
 }
 
 /// Checks L-Q1 and L-Q2: without faults, a leader is elected within a few elections, and its appends commit
 /// on all nodes.
-fn heals(world: &mut World) {
+fn assert_recovers(world: &mut World) {
     world.heal_links();
     for node in world.nodes() {
         world.boot(node);
@@ -136,14 +136,14 @@ fn heals(world: &mut World) {
 fn changes(world: &mut World) {
     for (adds, voter) in [(true, NodeId(5)), (true, NodeId(6)), (false, NodeId(1)), (true, NodeId(1))] {
         let leader = world.leader().expect("a leader");
-        let told = world.operator_responses.len();
+        let reported = world.operator_responses.len();
         match adds {
             true => world.add_voter(leader, voter),
             false => world.remove_voter(leader, voter),
         }
         world.run_for(Duration::from_secs(10));
-        let answer = world.operator_responses[told..].last().cloned().flatten();
-        let code = match answer.expect("a response") {
+        let response = world.operator_responses[reported..].last().cloned().flatten();
+        let code = match response.expect("a response") {
             Response::AddRaftVoter(r) => r.error_code,
             Response::RemoveRaftVoter(r) => r.error_code,
             other => panic!("{other:?}"),
@@ -151,7 +151,7 @@ fn changes(world: &mut World) {
         let is_so_already = [ErrorCode::DuplicateVoter.code(), ErrorCode::VoterNotFound.code()];
         assert!(code == 0 || is_so_already.contains(&code), "L-Q3: {voter} {adds}: {code}");
     }
-    heals(world);
+    assert_recovers(world);
 }
 
 fn survives(voters: i32, observers: i32, steps: &[Step]) {
@@ -161,9 +161,9 @@ fn survives(voters: i32, observers: i32, steps: &[Step]) {
 fn survives_with(defects: &[Defect], voters: i32, observers: i32, steps: &[Step]) {
     let mut world = World::with_defects(voters, observers, defects);
     for step in steps {
-        take(&mut world, step);
+        apply(&mut world, step);
     }
-    heals(&mut world);
+    assert_recovers(&mut world);
 }
 
 proptest! {
@@ -189,16 +189,16 @@ proptest! {
     fn a_quorum_with_voter_changes_survives(steps in prop::collection::vec(changing_step(), 0..500)) {
         let mut world = World::with_spares(3, 1, 2, &[]);
         for step in &steps {
-            take(&mut world, step);
+            apply(&mut world, step);
         }
-        heals(&mut world);
+        assert_recovers(&mut world);
         changes(&mut world);
     }
 
     #[test]
-    fn no_peer_can_panic_a_voter_or_an_observer(said in prop::collection::vec(hostile::words(), 0..200)) {
-        hostile::converse(NodeId(1), &said);
-        hostile::converse(NodeId(4), &said);
+    fn no_peer_can_panic_a_voter_or_an_observer(reported in prop::collection::vec(hostile::fields(), 0..200)) {
+        hostile::feed_messages(NodeId(1), &reported);
+        hostile::feed_messages(NodeId(4), &reported);
     }
 }
 
@@ -239,10 +239,10 @@ fn a_leader_that_restarts_does_not_lead_its_epoch_again() {
     let leader = world.leader().unwrap();
     let epoch = world.hosts[&leader].running().epoch();
     world.append(leader);
-    world.crash(leader, Some(Remains::Drawn(&mut ChaCha8Rng::seed_from_u64(7))));
+    world.crash(leader, Some(UnsyncedData::Random(&mut ChaCha8Rng::seed_from_u64(7))));
     world.boot(leader);
     assert!(!world.hosts[&leader].running().is_leader());
-    heals(&mut world);
+    assert_recovers(&mut world);
     assert!(world.hosts[&leader].running().epoch() > epoch);
 }
 
@@ -277,13 +277,13 @@ fn a_node_that_was_offline_during_cleaning_gets_a_snapshot() {
                 }
             }
             let before = world.checks.installed;
-            heals(&mut world);
+            assert_recovers(&mut world);
             let installed = world.checks.installed - before;
             assert_eq!(installed, 1, "node {away}, booted before: {boots_first}");
             for node in world.nodes() {
-                world.crash(node, Some(Remains::Drawn(&mut ChaCha8Rng::seed_from_u64(7))));
+                world.crash(node, Some(UnsyncedData::Random(&mut ChaCha8Rng::seed_from_u64(7))));
             }
-            heals(&mut world);
+            assert_recovers(&mut world);
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use broker::config::NodeConfig;
 use broker::defects::{Defect, DefectSet};
-use broker::disk::{MemoryDisk, Remains};
+use broker::disk::{MemoryDisk, UnsyncedData};
 use broker::ids::{NodeId, Offset};
 use broker::io::Listener;
 use broker::raft::Raft;
@@ -16,7 +16,7 @@ use broker::wire::{self, ApiKey, Request, Response, StrBytes};
 use bytes::Bytes;
 
 use super::checks::Checks;
-use crate::harness::{Asker, Calls, Flight, Machine};
+use crate::harness::{CallOrigin, Calls, InFlight, Machine};
 
 const HOP: Duration = Duration::from_millis(1);
 
@@ -26,7 +26,7 @@ pub struct World {
     pub now: Instant,
     calls: Calls,
     /// The blocked links, as (from, to).
-    cut: BTreeSet<(NodeId, NodeId)>,
+    blocked: BTreeSet<(NodeId, NodeId)>,
     values: u64,
     /// The responses that the operator received. `None` is a failed call.
     pub operator_responses: Vec<Option<Response>>,
@@ -65,7 +65,7 @@ impl World {
             checks: Checks::new(controllers, &ids),
             now: Instant::ZERO,
             calls: Calls::default(),
-            cut: BTreeSet::new(),
+            blocked: BTreeSet::new(),
             values: 0,
             operator_responses: Vec::new(),
         };
@@ -83,7 +83,7 @@ impl World {
         let mut out = Outbox::default();
         let host = self.hosts.get_mut(&node).unwrap();
         host.act(|raft, disk| act(raft, self.now, disk, &mut out));
-        self.carry_out(node, out);
+        self.apply_effects(node, out);
     }
 
     pub fn boot(&mut self, node: NodeId) {
@@ -94,18 +94,18 @@ impl World {
         let mut out = Outbox::default();
         host.boot(|config, seed, disk| Raft::boot(config, seed, self.now, disk, &mut out));
         self.checks.rebooted(node);
-        self.carry_out(node, out);
+        self.apply_effects(node, out);
     }
 
-    fn carry_out(&mut self, node: NodeId, out: Outbox) {
+    fn apply_effects(&mut self, node: NodeId, out: Outbox) {
         let host = self.hosts.get_mut(&node).unwrap();
         let boot = host.boots;
         for outgoing in out.list {
             match outgoing {
-                Outgoing::Fact(fact) => self.checks.fact(node, &fact),
+                Outgoing::Event(observation) => self.checks.observation(node, &observation),
                 Outgoing::Call(call) => {
-                    let asker = Asker::of(node, boot, &call);
-                    self.calls.ask(asker, over_the_wire(call.request));
+                    let origin = CallOrigin::of(node, boot, &call);
+                    self.calls.send_request(origin, over_the_wire(call.request));
                 }
                 Outgoing::Reply { to, response } => {
                     let frame = wire::encode_response(&response, to.api_version, 1).unwrap();
@@ -123,44 +123,44 @@ impl World {
 
     /// Returns the number of in-flight messages.
     pub fn in_flight(&self) -> usize {
-        self.calls.flights.len()
+        self.calls.messages.len()
     }
 
     /// Delivers the `k`-th in-flight message.
     pub fn deliver(&mut self, k: usize) {
-        let (from, to, is_over) = match &self.calls.flights[k] {
-            Flight::Request(asker, _) => (asker.node, asker.asked, false),
-            Flight::Answer(asker, result) => (asker.asked, asker.node, result.is_err()),
+        let (from, to, is_over) = match &self.calls.messages[k] {
+            InFlight::Request(origin, _) => (origin.node, origin.target, false),
+            InFlight::Response(origin, result) => (origin.target, origin.node, result.is_err()),
         };
         // A failed call is reported to the caller even if the link is blocked.
-        if !is_over && self.cut.contains(&(from, to)) {
+        if !is_over && self.blocked.contains(&(from, to)) {
             return self.lose(k);
         }
-        match self.calls.flights.remove(k) {
-            Flight::Answer(asker, result) => self.answer(asker, result),
-            Flight::Request(asker, request) => {
-                let host = &self.hosts[&asker.asked];
+        match self.calls.messages.remove(k) {
+            InFlight::Response(origin, result) => self.deliver_result(origin, result),
+            InFlight::Request(origin, request) => {
+                let host = &self.hosts[&origin.target];
                 if host.process.is_none() {
-                    self.calls.answer(asker, Err(CallError::Disconnected));
+                    self.calls.send_result(origin, Err(CallError::Disconnected));
                     return;
                 }
                 let api_key = request.api_key();
-                let to = self.calls.accept(asker, api_key, version(api_key), Listener::Controller);
-                self.with(asker.asked, |raft, now, disk, out| {
+                let to = self.calls.accept(origin, api_key, version(api_key), Listener::Controller);
+                self.with(origin.target, |raft, now, disk, out| {
                     raft.handle_request(to, request, now, disk, out)
                 });
             }
         }
     }
 
-    fn answer(&mut self, asker: Asker, result: CallResult) {
-        if asker.node == OPERATOR {
+    fn deliver_result(&mut self, origin: CallOrigin, result: CallResult) {
+        if origin.node == OPERATOR {
             self.operator_responses.push(result.ok());
             return;
         }
-        if self.hosts[&asker.node].boots == asker.boot {
-            self.with(asker.node, |raft, now, disk, out| {
-                raft.handle_result(asker.id, asker.asked, result, now, disk, out);
+        if self.hosts[&origin.node].boots == origin.boot {
+            self.with(origin.node, |raft, now, disk, out| {
+                raft.handle_result(origin.id, origin.target, result, now, disk, out);
             });
         }
     }
@@ -172,7 +172,7 @@ impl World {
 
     /// Delivers the `k`-th message and also times out its call, before or after the delivery.
     pub fn deliver_and_time_out(&mut self, k: usize) {
-        self.calls.answer(self.calls.flights[k].asker(), Err(CallError::TimedOut));
+        self.calls.send_result(self.calls.messages[k].origin(), Err(CallError::TimedOut));
         self.deliver(k);
     }
 
@@ -202,26 +202,26 @@ impl World {
     }
 
     /// Kills a node's process. With `power`, its page cache is lost too.
-    pub fn crash(&mut self, node: NodeId, power: Option<Remains<'_>>) {
+    pub fn crash(&mut self, node: NodeId, power: Option<UnsyncedData<'_>>) {
         self.hosts.get_mut(&node).unwrap().crash(power);
         self.calls.disconnect(node);
     }
 
     /// Blocks all messages from `from` to `to`.
-    pub fn cut(&mut self, from: NodeId, to: NodeId) {
-        self.cut.insert((from, to));
+    pub fn block(&mut self, from: NodeId, to: NodeId) {
+        self.blocked.insert((from, to));
     }
 
     /// Partitions `node` from all other nodes, in both directions.
     pub fn isolate(&mut self, node: NodeId) {
         for other in self.nodes() {
-            self.cut.extend([(node, other), (other, node)]);
+            self.blocked.extend([(node, other), (other, node)]);
         }
     }
 
     /// Heals all blocked links.
     pub fn heal_links(&mut self) {
-        self.cut.clear();
+        self.blocked.clear();
     }
 
     /// Returns the nodes that consider themselves leader.
@@ -252,8 +252,8 @@ impl World {
         self.hosts.iter().filter(|(_, host)| host.config.is_controller).map(|(node, _)| *node).collect()
     }
 
-    /// Sends node `asked` an AddRaftVoter request for `voter`.
-    pub fn add_voter(&mut self, asked: NodeId, voter: NodeId) {
+    /// Sends node `target` an AddRaftVoter request for `voter`.
+    pub fn add_voter(&mut self, target: NodeId, voter: NodeId) {
         let listener = add_raft_voter_request::Listener::default()
             .with_host(text(&node_config(voter).host))
             .with_port(9093);
@@ -262,17 +262,17 @@ impl World {
             .with_voter_id(voter.0)
             .with_listeners(vec![listener])
             .with_timeout_ms(60_000);
-        self.operate(asked, request);
+        self.operate(target, request);
     }
 
-    /// Sends node `asked` a RemoveRaftVoter request for `voter`.
-    pub fn remove_voter(&mut self, asked: NodeId, voter: NodeId) {
-        self.operate(asked, RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(voter.0));
+    /// Sends node `target` a RemoveRaftVoter request for `voter`.
+    pub fn remove_voter(&mut self, target: NodeId, voter: NodeId) {
+        self.operate(target, RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(voter.0));
     }
 
-    fn operate(&mut self, asked: NodeId, request: impl Into<Request>) {
-        let asker = Asker { node: OPERATOR, boot: 0, caller: Caller::Raft, id: 0, asked };
-        self.calls.ask(asker, over_the_wire(request.into()));
+    fn operate(&mut self, target: NodeId, request: impl Into<Request>) {
+        let origin = CallOrigin { node: OPERATOR, boot: 0, caller: Caller::Raft, id: 0, target };
+        self.calls.send_request(origin, over_the_wire(request.into()));
     }
 
     /// Appends one batch of two records at `node`, if it considers itself leader. Returns the last record's
@@ -308,7 +308,7 @@ impl World {
             for node in self.nodes().into_iter().filter(|node| Some(*node) != unsynced) {
                 self.sync(node, None);
             }
-            for _ in 0..self.calls.flights.len() {
+            for _ in 0..self.calls.messages.len() {
                 self.deliver(0);
             }
             for node in self.nodes() {
@@ -321,7 +321,7 @@ impl World {
                     self.with(node, |raft, now, disk, out| raft.handle_timer(now, disk, out));
                 }
             }
-            let is_busy = !self.calls.flights.is_empty()
+            let is_busy = !self.calls.messages.is_empty()
                 || self.hosts.values().any(|h| h.process.is_some() && !h.disk.pending_syncs().is_empty());
             let deadlines = self.hosts.values().filter_map(|h| h.process.as_ref()?.next_deadline());
             let next = if is_busy { self.now + HOP } else { deadlines.min().unwrap_or(end) };

@@ -146,7 +146,7 @@ fn consumers() -> Vec<ConsumerRecord> {
         revoking: [(Uuid::from_u128(3), 1)].into_iter().collect(),
         ..Default::default()
     }
-    .dated(&Default::default(), 2);
+    .with_assignment_epochs(&Default::default(), 2);
     let subscription = Subscription {
         instance_id: Some("i".into()),
         rack_id: None,
@@ -182,7 +182,7 @@ pub fn transactions() -> Vec<TransactionRecord> {
     let new = TransactionMetadata::new(9, 60_000, 5);
     let partitions = [("a", 2), ("a", 0), ("ü", 1)].map(|(topic, n)| TopicPartition::new(topic, n));
     let ongoing = new.with_partitions(new.producer, &partitions.into_iter().collect(), 7).unwrap().unwrap();
-    let ended = ongoing.ended(new.producer, true, 8).unwrap().unwrap();
-    let values = [new, ongoing, ended.clone(), ended.completed(9)].map(|value| Some(Arc::new(value)));
+    let ended = ongoing.prepare_end(new.producer, true, 8).unwrap().unwrap();
+    let values = [new, ongoing, ended.clone(), ended.prepare_complete(9)].map(|value| Some(Arc::new(value)));
     values.into_iter().chain([None]).map(|value| TransactionRecord { id: "t".into(), value }).collect()
 }

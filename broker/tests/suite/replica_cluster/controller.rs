@@ -58,10 +58,10 @@ impl Model {
     }
 
     pub fn alter_partition(&mut self, request: &AlterPartitionRequest) -> AlterPartitionResponse {
-        let (sender, asked) = (NodeId(request.broker_id.0), &request.topics[0].partitions[0]);
+        let (sender, requested) = (NodeId(request.broker_id.0), &request.topics[0].partitions[0]);
         let current = self.registration().expect("the partition exists");
         let isr: Vec<NodeId> =
-            asked.new_isr_with_epochs.iter().map(|member| NodeId(member.broker_id.0)).collect();
+            requested.new_isr_with_epochs.iter().map(|member| NodeId(member.broker_id.0)).collect();
         let is_eligible = |member: &alter_partition_request::BrokerState| {
             let broker = self.image.broker(NodeId(member.broker_id.0));
             broker.is_some_and(|broker| {
@@ -71,13 +71,13 @@ impl Model {
         };
         let error = if self.image.broker(sender).is_none_or(|b| b.broker_epoch != request.broker_epoch) {
             return AlterPartitionResponse::default().with_error_code(ErrorCode::StaleBrokerEpoch.code());
-        } else if asked.leader_epoch < current.leader_epoch {
+        } else if requested.leader_epoch < current.leader_epoch {
             Some(ErrorCode::FencedLeaderEpoch)
         } else if current.leader != Some(sender) || !isr.contains(&sender) {
             Some(ErrorCode::InvalidRequest)
-        } else if asked.partition_epoch < current.partition_epoch {
+        } else if requested.partition_epoch < current.partition_epoch {
             Some(ErrorCode::InvalidUpdateVersion)
-        } else if !asked.new_isr_with_epochs.iter().all(is_eligible) {
+        } else if !requested.new_isr_with_epochs.iter().all(is_eligible) {
             Some(ErrorCode::IneligibleReplica)
         } else {
             None

@@ -20,7 +20,7 @@ use broker::wire::{ApiKey, Request, Response, StrBytes};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::harness::{Asker, Calls, Flight, Machine};
+use crate::harness::{CallOrigin, Calls, InFlight, Machine};
 
 const CONTROLLER: NodeId = NodeId(9);
 pub const TOPIC: TopicId = Uuid::from_u128(7);
@@ -125,12 +125,12 @@ impl Model {
         let mut out = Outbox::default();
         broker.machine.boot_registered(epoch, CONTROLLER, self.now, &mut out);
         (broker.image, broker.applied) = (MetadataImage::default(), 0);
-        self.carry_out(id, out);
+        self.apply_effects(id, out);
     }
 
     pub fn crash(&mut self, id: NodeId) {
         self.brokers.get_mut(&id).expect("a known broker").machine.crash(None);
-        self.calls.forget(id);
+        self.calls.drop_calls_from(id);
         self.calls.disconnect(id);
         self.boot(id);
     }
@@ -139,25 +139,27 @@ impl Model {
         let mut out = Outbox::default();
         let Broker { machine, image, .. } = self.brokers.get_mut(&id).expect("a known broker");
         machine.act(|manager, disk| what(manager, &mut Scope { image, now: self.now, disk, out: &mut out }));
-        self.carry_out(id, out);
+        self.apply_effects(id, out);
     }
 
-    pub fn carry_out(&mut self, from: NodeId, out: Outbox) {
+    pub fn apply_effects(&mut self, from: NodeId, out: Outbox) {
         let boot = self.brokers[&from].machine.boots;
         for effect in out.list {
             match effect {
-                Outgoing::Call(call) => self.calls.ask(Asker::of(from, boot, &call), call.request),
-                Outgoing::Reply { to, response } => self.answered(to, response),
-                Outgoing::Fact(broker::trace::Observation::Truncated { .. }) => self.must_check = true,
+                Outgoing::Call(call) => {
+                    self.calls.send_request(CallOrigin::of(from, boot, &call), call.request)
+                }
+                Outgoing::Reply { to, response } => self.handle_response(to, response),
+                Outgoing::Event(broker::trace::Observation::Truncated { .. }) => self.must_check = true,
                 Outgoing::Halt { reason } => panic!("broker {from} halted: {reason}"),
                 _ => {}
             }
         }
     }
 
-    pub fn answered(&mut self, to: ReplyTo, response: Response) {
-        if let Response::Produce(answer) = &response {
-            let data = &answer.responses[0].partition_responses[0];
+    pub fn handle_response(&mut self, to: ReplyTo, response: Response) {
+        if let Response::Produce(reply) = &response {
+            let data = &reply.responses[0].partition_responses[0];
             if let (Some(value), 0) = (self.sent.remove(&to.connection), data.error_code) {
                 self.acknowledged.insert(data.base_offset, value);
                 self.must_check = true;
@@ -173,14 +175,14 @@ impl Model {
         let id = NodeId(self.rng.gen_range(1..=3));
         match self.rng.gen_range(0..1000) {
             0..600 => self.deliver(),
-            600..780 => self.learn(id),
+            600..780 => self.apply_metadata(id),
             780..880 => {
                 // Mostly produce to the leader, and sometimes to a broker that a client may mistake for it.
                 let leader = self.registration().and_then(|state| state.leader);
                 let is_to_leader = self.rng.gen_bool(0.8);
                 self.produce(leader.filter(|_| is_to_leader).unwrap_or(id));
             }
-            880..945 => self.pass_time(),
+            880..945 => self.advance_time(),
             945..955 => self.fence(id),
             955..990 => {
                 let is_caught_up = |b: &Broker| {
@@ -203,7 +205,7 @@ impl Model {
 
     /// Picks a random in-flight message.
     fn pick(&mut self) -> Option<usize> {
-        let count = self.calls.flights.len();
+        let count = self.calls.messages.len();
         (count > 0).then(|| self.rng.gen_range(0..count))
     }
 
@@ -215,23 +217,23 @@ impl Model {
 
     pub fn deliver(&mut self) {
         let Some(k) = self.pick() else { return };
-        match self.calls.flights.remove(k) {
-            Flight::Request(asker, Request::AlterPartition(request)) => {
+        match self.calls.messages.remove(k) {
+            InFlight::Request(origin, Request::AlterPartition(request)) => {
                 let response = self.alter_partition(&request);
-                self.calls.answer(asker, Ok(response.into()));
+                self.calls.send_result(origin, Ok(response.into()));
             }
-            Flight::Request(asker, Request::Fetch(request)) => {
-                let to = self.calls.accept(asker, ApiKey::Fetch, 17, Listener::Replication);
-                self.act(asker.asked, |b, scope| b.fetch(to, "client", *request, scope));
+            InFlight::Request(origin, Request::Fetch(request)) => {
+                let to = self.calls.accept(origin, ApiKey::Fetch, 17, Listener::Replication);
+                self.act(origin.target, |b, scope| b.fetch(to, "client", *request, scope));
             }
-            Flight::Request(_, other) => panic!("unexpected request {other:?}"),
-            Flight::Answer(Asker { node, caller, id, asked, .. }, result) => {
-                self.act(node, |b, scope| b.handle_result(caller, id, asked, result, scope));
+            InFlight::Request(_, other) => panic!("unexpected request {other:?}"),
+            InFlight::Response(CallOrigin { node, caller, id, target: requested, .. }, result) => {
+                self.act(node, |b, scope| b.handle_result(caller, id, requested, result, scope));
             }
         }
     }
 
-    pub fn learn(&mut self, id: NodeId) {
+    pub fn apply_metadata(&mut self, id: NodeId) {
         let count = self.rng.gen_range(1..4);
         for _ in 0..count {
             let Some(broker) = self.brokers.get_mut(&id) else { return };
@@ -258,7 +260,7 @@ impl Model {
         self.act(id, |b, scope| b.produce(to, request, &VerificationResults::new(), scope));
     }
 
-    pub fn pass_time(&mut self) {
+    pub fn advance_time(&mut self) {
         self.now += Duration::from_millis(self.rng.gen_range(1..400));
         for id in (1..=3).map(NodeId) {
             let is_due = |b: &Broker| b.machine.running().next_deadline().is_some_and(|at| at <= self.now);

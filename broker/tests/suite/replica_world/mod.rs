@@ -21,13 +21,13 @@
 //! | `synced`, `shutdown`, `crash`, `power loss` | the disk completes its syncs; the broker stops and boots again |
 //! | `log t/0` | prints the log |
 
-mod answers;
 mod requests;
+mod responses;
 mod show;
 
 use broker::config::{BrokerConfig, NodeConfig};
 use broker::defects::{Defect, DefectSet};
-use broker::disk::Remains;
+use broker::disk::UnsyncedData;
 use broker::ids::{NodeId, Uuid};
 use broker::io::{ConnectionId, Listener};
 use broker::log::BatchBuilder;
@@ -42,7 +42,7 @@ use broker::time::{Duration, Instant};
 use broker::wire::Response;
 use broker::wire::messages::*;
 
-use crate::harness::{Machine, Words};
+use crate::harness::{Args, Machine};
 
 const ME: NodeId = NodeId(1);
 const CONTROLLER: NodeId = NodeId(9);
@@ -62,31 +62,31 @@ pub struct World {
 
 impl World {
     /// Executes one script line and returns all its effects.
-    pub fn happens(&mut self, command: &str) -> Vec<String> {
-        let words = Words::of(command);
+    pub fn execute(&mut self, command: &str) -> Vec<String> {
+        let args = Args::of(command);
         let mut out = Outbox::default();
-        match (words.plain[0], words.plain.get(1).copied()) {
-            ("broker", _) => self.first_boot(&words, &mut out),
-            ("metadata", _) => self.metadata(&words, &mut out),
-            ("node", _) => self.node(&words, &mut out),
+        match (args.positional[0], args.positional.get(1).copied()) {
+            ("broker", _) => self.first_boot(&args, &mut out),
+            ("metadata", _) => self.metadata(&args, &mut out),
+            ("node", _) => self.node(&args, &mut out),
             ("delete", Some(topic)) => self.delete(topic, &mut out),
-            ("produce", _) => self.produce(&words, &mut out),
-            ("fetch", _) => self.fetch(&words, &mut out),
-            ("consume", _) => self.consume(&words, &mut out),
-            ("offsets", _) => self.offsets(&words, &mut out),
-            ("end-of-epoch", _) => self.end_of_epoch(&words, &mut out),
-            ("leader", Some("disconnects")) => self.leader(Err(CallError::Disconnected), &words, &mut out),
-            ("leader", _) => self.leader(Ok(self.fetch_answer(&words)), &words, &mut out),
+            ("produce", _) => self.produce(&args, &mut out),
+            ("fetch", _) => self.fetch(&args, &mut out),
+            ("consume", _) => self.consume(&args, &mut out),
+            ("offsets", _) => self.offsets(&args, &mut out),
+            ("end-of-epoch", _) => self.end_of_epoch(&args, &mut out),
+            ("leader", Some("disconnects")) => self.leader(Err(CallError::Disconnected), &args, &mut out),
+            ("leader", _) => self.leader(Ok(self.fetch_response(&args)), &args, &mut out),
             ("controller", Some("times")) => self.controller(Err(CallError::TimedOut), &mut out),
             ("controller", Some("refuses")) => {
-                let answer = AlterPartitionResponse::default().with_error_code(words.error());
-                self.controller(Ok(answer.into()), &mut out);
+                let response = AlterPartitionResponse::default().with_error_code(args.error());
+                self.controller(Ok(response.into()), &mut out);
             }
             ("controller", Some("is")) => {
-                let id = words.plain[2].parse().ok().map(NodeId);
+                let id = args.positional[2].parse().ok().map(NodeId);
                 self.with(&mut out, |b, scope| b.set_controller(id, scope.now, scope.out));
             }
-            ("controller", _) => self.controller(Ok(self.isr_answer(&words)), &mut out),
+            ("controller", _) => self.controller(Ok(self.alter_partition_response(&args)), &mut out),
             ("wait", Some(ms)) => self.wait(ms.parse().expect("milliseconds"), &mut out),
             ("close", _) => self.with(&mut out, |b, _| b.connection_closed(client())),
             ("synced", _) => self.synced(&mut out),
@@ -96,10 +96,10 @@ impl World {
                 self.boot(&mut out);
             }
             ("power", _) => {
-                self.machine().crash(Some(Remains::Nothing));
+                self.machine().crash(Some(UnsyncedData::Dropped));
                 self.boot(&mut out);
             }
-            ("log", _) => return vec![self.show_log(&words)],
+            ("log", _) => return vec![self.show_log(&args)],
             (other, _) => panic!("unknown script command: {other}"),
         }
         self.note_calls(&out);
@@ -122,17 +122,17 @@ impl World {
                     self.last_fetch = Some((call.id, call.to))
                 }
                 Outgoing::Call(call) => self.last_proposal = call.id,
-                Outgoing::Reply { response: Response::Fetch(answer), .. } if answer.session_id != 0 => {
-                    self.last_session = answer.session_id;
+                Outgoing::Reply { response: Response::Fetch(body), .. } if body.session_id != 0 => {
+                    self.last_session = body.session_id;
                 }
                 _ => {}
             }
         }
     }
 
-    fn first_boot(&mut self, words: &Words, out: &mut Outbox) {
-        let named = words.values().map(|(name, value)| (name.to_string(), value.to_string()));
-        let defects = words.plain[1..].iter().map(|id| Defect::find(id).expect("a defect"));
+    fn first_boot(&mut self, args: &Args, out: &mut Outbox) {
+        let named = args.values().map(|(name, value)| (name.to_string(), value.to_string()));
+        let defects = args.positional[1..].iter().map(|id| Defect::find(id).expect("a defect"));
         let config = NodeConfig {
             broker: BrokerConfig::from_map(&named.collect()).expect("settings"),
             defects: DefectSet::of(defects),
@@ -166,8 +166,8 @@ impl World {
         self.with(out, |broker, scope| broker.apply(delta, scope));
     }
 
-    fn metadata(&mut self, words: &Words, out: &mut Outbox) {
-        let (name, number) = words.partition(1);
+    fn metadata(&mut self, args: &Args, out: &mut Outbox) {
+        let (name, number) = args.partition(1);
         let mut delta = MetadataDelta::default();
         let id = match self.image.topic_id(name) {
             Some(id) => id,
@@ -180,7 +180,7 @@ impl World {
                 id
             }
         };
-        if let Some(value) = words.value("min.insync.replicas") {
+        if let Some(value) = args.value("min.insync.replicas") {
             let configs = self.image.configs.entry((ResourceType::Topic, name.to_string())).or_default();
             configs.insert("min.insync.replicas".into(), value.to_string());
             delta.changed_configs.insert(name.into());
@@ -188,13 +188,13 @@ impl World {
         let partitions = &mut self.image.topics.get_mut(&id).expect("just made").partitions;
         let old = partitions.get(&number).cloned();
         let old_version = old.as_ref().map_or(-1, |old| old.partition_epoch);
-        let replicas = words.nodes("replicas").or(old.map(|old| old.replicas));
-        let leader = words.or("leader", -1);
+        let replicas = args.nodes("replicas").or(old.map(|old| old.replicas));
+        let leader = args.or("leader", -1);
         let replicas = replicas.unwrap_or_else(|| vec![NodeId(1), NodeId(2), NodeId(3)]);
-        let isr = words.nodes("isr").expect("isr");
+        let isr = args.nodes("isr").expect("isr");
         let registration = PartitionRegistration {
-            leader_epoch: words.number("epoch").expect("epoch"),
-            partition_epoch: words.or("version", old_version + 1),
+            leader_epoch: args.number("epoch").expect("epoch"),
+            partition_epoch: args.or("version", old_version + 1),
             ..partition_registration(replicas, isr, (leader >= 0).then_some(NodeId(leader)))
         };
         partitions.insert(number, registration);
@@ -202,15 +202,15 @@ impl World {
         self.apply(&delta, out);
     }
 
-    fn node(&mut self, words: &Words, out: &mut Outbox) {
-        let id = NodeId(words.plain[1].parse().expect("a node"));
+    fn node(&mut self, args: &Args, out: &mut Outbox) {
+        let id = NodeId(args.positional[1].parse().expect("a node"));
         let registration = self.image.brokers.get_mut(&id).expect("a registered node");
-        match words.plain.get(2) {
+        match args.positional.get(2) {
             Some(&"fenced") => registration.fenced = true,
             Some(&"unfenced") => registration.fenced = false,
             Some(&"leaving") => registration.in_controlled_shutdown = true,
-            _ if words.value("rack").is_some() => registration.rack = words.value("rack").map(Into::into),
-            _ => registration.broker_epoch = words.number("epoch").expect("epoch"),
+            _ if args.value("rack").is_some() => registration.rack = args.value("rack").map(Into::into),
+            _ => registration.broker_epoch = args.number("epoch").expect("epoch"),
         }
         self.apply(
             &MetadataDelta { changed_brokers: std::iter::once(id).collect(), ..Default::default() },
@@ -243,8 +243,8 @@ impl World {
         }
     }
 
-    fn show_log(&self, words: &Words) -> String {
-        let (topic, number) = words.partition(1);
+    fn show_log(&self, args: &Args) -> String {
+        let (topic, number) = args.partition(1);
         let machine = self.machine.as_ref().expect("booted");
         match machine.running().partition(&self.topic_id(topic), number) {
             Some(partition) => show::log(&partition.log, &machine.disk),
@@ -264,9 +264,9 @@ fn client() -> ConnectionId {
 }
 
 /// Builds a batch with one record for each word.
-fn batch(words: &str, base_offset: i64, epoch: i32, now: Instant) -> bytes::Bytes {
+fn batch(args: &str, base_offset: i64, epoch: i32, now: Instant) -> bytes::Bytes {
     let mut builder = BatchBuilder::new().base_offset(base_offset).leader_epoch(epoch);
-    for word in words.split(',').filter(|word| !word.is_empty()) {
+    for word in args.split(',').filter(|word| !word.is_empty()) {
         builder.push(now.as_unix_ms(), None, Some(word.as_bytes()), &[]);
     }
     builder.build()

@@ -12,13 +12,13 @@ use broker::wire::{ErrorCode, Request, Response};
 pub fn effect(effect: &Outgoing, image: &MetadataImage) -> Option<String> {
     match effect {
         Outgoing::Reply { to, response } => Some(reply(to, response, image)),
-        Outgoing::ReplyWritten { to, body } => {
+        Outgoing::ReplyEncoded { to, body } => {
             Some(format!("reply #{} of {} bytes", to.correlation_id, body.len()))
         }
         Outgoing::NoReply { to } => Some(format!("no reply #{}", to.correlation_id)),
         Outgoing::Disconnect { to } => Some(format!("disconnect #{}", to.correlation_id)),
-        Outgoing::Call(call) => Some(asked(call, image)),
-        Outgoing::Fact(fact) => observed(fact),
+        Outgoing::Call(call) => Some(sent_request(call, image)),
+        Outgoing::Event(observation) => observed(observation),
         Outgoing::Halt { reason } | Outgoing::LogDirFailed { reason, .. } => Some(format!("halt: {reason}")),
     }
 }
@@ -37,30 +37,31 @@ fn list(ids: impl IntoIterator<Item = impl ToString>) -> String {
 
 /// Formats the values of the records in some batches.
 fn values(records: &bytes::Bytes) -> String {
-    let mut words = Vec::new();
+    let mut args = Vec::new();
     for batch in batches(records.clone()) {
         for record in batch.expect("a whole batch").records() {
             let value = record.expect("a record").value.unwrap_or_default();
-            words.push(String::from_utf8_lossy(value).into_owned());
+            args.push(String::from_utf8_lossy(value).into_owned());
         }
     }
-    words.join(" ")
+    args.join(" ")
 }
 
 /// Formats the current leader hint of an error response (KIP-951).
 fn leader(id: i32, epoch: i32, address: Option<String>) -> String {
     match (id, epoch, address) {
         (-1, -1, None) => String::new(),
-        (-1, epoch, None) => format!(", nobody leads in epoch {epoch}"),
+        (-1, epoch, None) => format!(", no leader in epoch {epoch}"),
         (id, epoch, None) => format!(", {id} leads in epoch {epoch}"),
         (id, epoch, Some(address)) => format!(", {id} leads in epoch {epoch} at {address}"),
     }
 }
 
-fn fetched(answer: &FetchResponse) -> String {
-    let session = if answer.session_id == 0 { "" } else { ", in a session" };
-    let Some(data) = answer.responses.first().and_then(|topic| topic.partitions.first()) else {
-        let what = if answer.error_code == 0 { "nothing new".to_string() } else { code(answer.error_code) };
+fn fetched(response: &FetchResponse) -> String {
+    let session = if response.session_id == 0 { "" } else { ", in a session" };
+    let Some(data) = response.responses.first().and_then(|topic| topic.partitions.first()) else {
+        let what =
+            if response.error_code == 0 { "nothing new".to_string() } else { code(response.error_code) };
         return format!("{what}{session}");
     };
     let what = match data.error_code {
@@ -71,9 +72,9 @@ fn fetched(answer: &FetchResponse) -> String {
         0 => format!("[{}] hw {}", values(data.records.as_ref().expect("records")), data.high_watermark),
         error => {
             let (id, epoch) = (data.current_leader.leader_id.0, data.current_leader.leader_epoch);
-            let told = answer.node_endpoints.iter().find(|known| known.node_id.0 == id);
-            let told = told.map(|told| format!("{}:{}", told.host, told.port));
-            format!("{}{}", code(error), leader(id, epoch, told))
+            let reported = response.node_endpoints.iter().find(|known| known.node_id.0 == id);
+            let reported = reported.map(|reported| format!("{}:{}", reported.host, reported.port));
+            format!("{}{}", code(error), leader(id, epoch, reported))
         }
     };
     format!("{what}{session}")
@@ -81,30 +82,30 @@ fn fetched(answer: &FetchResponse) -> String {
 
 fn reply(to: &ReplyTo, response: &Response, image: &MetadataImage) -> String {
     let what = match response {
-        Response::Produce(answer) => {
-            let data = &answer.responses[0].partition_responses[0];
+        Response::Produce(body) => {
+            let data = &body.responses[0].partition_responses[0];
             match data.error_code {
                 0 => format!("produced at {}", data.base_offset),
                 error => {
                     let offset = Some(data.base_offset).filter(|offset| *offset >= 0);
                     let offset = offset.map_or(String::new(), |offset| format!(" at {offset}"));
                     let (id, epoch) = (data.current_leader.leader_id.0, data.current_leader.leader_epoch);
-                    let told = answer.node_endpoints.iter().find(|known| known.node_id.0 == id);
-                    let told = told.map(|told| format!("{}:{}", told.host, told.port));
-                    format!("{}{offset}{}", code(error), leader(id, epoch, told))
+                    let reported = body.node_endpoints.iter().find(|known| known.node_id.0 == id);
+                    let reported = reported.map(|reported| format!("{}:{}", reported.host, reported.port));
+                    format!("{}{offset}{}", code(error), leader(id, epoch, reported))
                 }
             }
         }
-        Response::Fetch(answer) => fetched(answer),
-        Response::ListOffsets(answer) => {
-            let data = &answer.topics[0].partitions[0];
+        Response::Fetch(body) => fetched(body),
+        Response::ListOffsets(body) => {
+            let data = &body.topics[0].partitions[0];
             match data.error_code {
                 0 => format!("offset {} epoch {}", data.offset, data.leader_epoch),
                 error => code(error),
             }
         }
-        Response::OffsetForLeaderEpoch(answer) => {
-            let data = &answer.topics[0].partitions[0];
+        Response::OffsetForLeaderEpoch(body) => {
+            let data = &body.topics[0].partitions[0];
             match data.error_code {
                 0 => format!("epoch {} ends at {}", data.leader_epoch, data.end_offset),
                 error => code(error),
@@ -115,15 +116,15 @@ fn reply(to: &ReplyTo, response: &Response, image: &MetadataImage) -> String {
     format!("reply #{}: {what}", to.correlation_id)
 }
 
-fn asked(call: &Call, image: &MetadataImage) -> String {
+fn sent_request(call: &Call, image: &MetadataImage) -> String {
     match &call.request {
         Request::Fetch(request) => {
             let mut parts = Vec::new();
-            for asked in &request.topics {
-                for data in &asked.partitions {
+            for sent_request in &request.topics {
+                for data in &sent_request.partitions {
                     parts.push(format!(
                         "{}/{} from {} after epoch {} in epoch {}",
-                        topic(&asked.topic_id, image),
+                        topic(&sent_request.topic_id, image),
                         data.partition,
                         data.fetch_offset,
                         data.last_fetched_epoch,
@@ -141,32 +142,32 @@ fn asked(call: &Call, image: &MetadataImage) -> String {
             };
             let what = if parts.is_empty() { "on".to_string() } else { parts.join(", ") };
             let epoch = request.replica_state.replica_epoch;
-            format!("ask {} as {epoch}{session}: fetch {what}", call.to)
+            format!("request to {} as {epoch}{session}: fetch {what}", call.to)
         }
         Request::AlterPartition(request) => {
             let mut parts = Vec::new();
-            for asked in &request.topics {
-                for data in &asked.partitions {
+            for sent_request in &request.topics {
+                for data in &sent_request.partitions {
                     let isr = data.new_isr_with_epochs.iter();
                     let isr =
                         list(isr.map(|member| format!("{}@{}", member.broker_id.0, member.broker_epoch)));
                     parts.push(format!(
                         "{}/{} isr {isr} epoch {} version {}",
-                        topic(&asked.topic_id, image),
+                        topic(&sent_request.topic_id, image),
                         data.partition_index,
                         data.leader_epoch,
                         data.partition_epoch
                     ));
                 }
             }
-            format!("ask {}: {}", call.to, parts.join("; "))
+            format!("request to {}: {}", call.to, parts.join("; "))
         }
         other => format!("{other:?}"),
     }
 }
 
-fn observed(fact: &Observation) -> Option<String> {
-    Some(match fact {
+fn observed(observation: &Observation) -> Option<String> {
+    Some(match observation {
         Observation::LogCreated { log } => format!("{log} created"),
         Observation::LogDeleted { log } => format!("{log} deleted"),
         Observation::LogOpened { log, log_end, high_watermark, .. } => {
@@ -185,7 +186,7 @@ fn observed(fact: &Observation) -> Option<String> {
             format!("{log} leads in epoch {leader_epoch} from {epoch_start}")
         }
         Observation::BecameFollower { log, leader_epoch, leader } => {
-            let leader = leader.map_or("nobody".to_string(), |id| id.to_string());
+            let leader = leader.map_or("none".to_string(), |id| id.to_string());
             format!("{log} follows {leader} in epoch {leader_epoch}")
         }
         Observation::IsrProposed { log, from, to, .. } => {

@@ -1,11 +1,11 @@
 //! Each file in `tests/storage/` records the result of some operations on Kafka 4.4.0. The same operations
-//! run against a whole node, and every response, read result and batch on disk must match the file. `play.rs`
-//! executes the operations and `look.rs` describes the log.
+//! run against a whole node, and every response, read result and batch on disk must match the file. `execute.rs`
+//! executes the operations and `describe.rs` describes the log.
 
-mod look;
-mod play;
+mod describe;
+mod execute;
 
-use play::Node;
+use execute::Node;
 
 /// Returns the backticked `name=value` pairs on the line that starts with `beginning`.
 fn configs<'a>(text: &'a str, beginning: &str) -> Vec<(&'a str, &'a str)> {
@@ -21,15 +21,15 @@ fn compare(name: &str, text: &str) {
         if paragraph.starts_with("| step") {
             for row in rows {
                 let cells: Vec<&str> = row.split('|').map(str::trim).collect();
-                assert_eq!(node.carry_out(cells[2]), cells[3], "{name}: {row}");
+                assert_eq!(node.execute(cells[2]), cells[3], "{name}: {row}");
             }
         } else if paragraph.starts_with("| segment") {
             assert_eq!(node.batches(), rows.collect::<Vec<_>>(), "{name}");
         } else if paragraph.starts_with("- ") {
             for line in paragraph.lines() {
                 match line.split_once("reader from the beginning: ") {
-                    Some((who, records)) => {
-                        assert_eq!(node.read(who == "- read_committed "), records, "{name}")
+                    Some((label, records)) => {
+                        assert_eq!(node.read(label == "- read_committed "), records, "{name}")
                     }
                     None => assert_eq!(
                         format!("- log start {} end {}", node.offset(-2).0, node.offset(-1).0),

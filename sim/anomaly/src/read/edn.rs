@@ -63,7 +63,7 @@ impl<'a> Edn<'a> {
     }
 
     /// Consumes `bracket` if it comes next, and returns whether it did.
-    pub fn takes(&mut self, bracket: u8) -> bool {
+    pub fn consume(&mut self, bracket: u8) -> bool {
         let is_next = self.peek() == Some(bracket);
         self.at += usize::from(is_next);
         is_next
@@ -102,7 +102,7 @@ impl<'a> Edn<'a> {
     /// Parses values up to the closing `bracket` and returns their number.
     fn until(&mut self, bracket: u8, tape: &mut Tape, depth: usize) -> Result<usize, EdnError> {
         let mut count = 0;
-        while !self.takes(bracket) {
+        while !self.consume(bracket) {
             let before = tape.tokens.len();
             if self.pair(tape).is_none() {
                 self.value(tape, depth + 1)?;
@@ -125,9 +125,9 @@ impl<'a> Edn<'a> {
 
     /// Parses what follows `#`: a set, a discarded value or a tag.
     fn dispatch(&mut self, tape: &mut Tape, depth: usize) -> Result<(), EdnError> {
-        if self.takes(b'{') {
+        if self.consume(b'{') {
             tape.nest(Token::List, |tape| self.until(b'}', tape, depth).map(drop))
-        } else if self.takes(b'_') {
+        } else if self.consume(b'_') {
             self.value(&mut Tape::default(), depth + 1)
         } else {
             self.word(self.at);

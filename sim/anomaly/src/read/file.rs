@@ -71,9 +71,9 @@ fn json_lines(text: &str, reader: &mut Reader) -> Result<(), HistoryError> {
 /// Parses EDN operations, given either one after another or in a single vector or list.
 fn edn(text: &str, reader: &mut Reader) -> Result<(), HistoryError> {
     let (mut edn, mut tape) = (Edn::new(text), Tape::default());
-    let mut closing = [b"[]", b"()"].into_iter().find(|pair| edn.takes(pair[0])).map(|pair| pair[1]);
+    let mut closing = [b"[]", b"()"].into_iter().find(|pair| edn.consume(pair[0])).map(|pair| pair[1]);
     while edn.peek().is_some() {
-        if closing.take_if(|bracket| edn.takes(*bracket)).is_some() {
+        if closing.take_if(|bracket| edn.consume(*bracket)).is_some() {
             continue;
         }
         let line = edn.line;

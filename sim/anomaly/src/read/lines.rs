@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use ahash::AHashMap;
 
 use super::HistoryError;
-use super::names::Names;
+use super::names::Interner;
 use super::tape::Item;
-use crate::model::{Event, Function, History, Name, Op, Outcome, Sighting};
+use crate::model::{Event, Function, History, Name, Observation, Op, Outcome};
 
 const NO_OPERATION: &str = "not a history operation: expected a map with :process, :type and :f (in JSON: p, ty and f); \
                             from a Jepsen run, use history.edn";
@@ -63,7 +63,7 @@ impl<'a> Fields<'a> {
 /// Builds a history line by line.
 #[derive(Default)]
 pub struct Reader {
-    names: Names,
+    names: Interner,
     ignores_times: bool,
     /// The latest timestamp and its line number.
     clock: Option<(i64, usize)>,
@@ -132,14 +132,15 @@ impl Reader {
             _ => return Err("isolation must be \"read_committed\" or \"read_uncommitted\""),
         };
         history.reports_log_ends = item.get("has_end").is_some_and(Item::is_true);
-        history.is_cut_off = history.reports_log_ends;
+        history.is_truncated = history.reports_log_ends;
         for (key, about) in item.get("keys").into_iter().flat_map(Item::entries) {
             let key = self.names.key(key)?;
             let key = &mut self.names.history.keys[key];
             key.is_compacted = about.get("compacted").is_some_and(Item::is_true);
             let permits = about.get("permits").into_iter().flat_map(Item::entries);
-            key.permits =
-                permits.filter_map(|(what, why)| Some((what.text()?.into(), why.text()?.into()))).collect();
+            key.permits = permits
+                .filter_map(|(what, cause)| Some((what.text()?.into(), cause.text()?.into())))
+                .collect();
             if let Some(setting) = key.permits.remove("doubled") {
                 key.permits.insert("duplicated".to_owned(), setting);
             }
@@ -148,8 +149,8 @@ impl Reader {
     }
 
     fn retention(&mut self, item: Item<'_>) -> Result<(), &'static str> {
-        let told = item.get("key").zip(item.get("log_start").and_then(Item::number));
-        let (key, start) = told.ok_or("a retention line needs \"key\" and \"log_start\"")?;
+        let reported = item.get("key").zip(item.get("log_start").and_then(Item::number));
+        let (key, start) = reported.ok_or("a retention line needs \"key\" and \"log_start\"")?;
         let key = self.names.key(key)?;
         let History { keys, events, .. } = &mut self.names.history;
         if keys[key].log_starts.last().is_none_or(|(_, before)| *before < start) {
@@ -163,8 +164,8 @@ impl Reader {
         let history = &mut self.names.history;
         ends.into_iter().flatten().for_each(|(key, end)| history.keys[key].log_end = Some(end));
         let unsure = item.get("unsure").into_iter().flat_map(Item::items);
-        history.unsure.extend(unsure.filter_map(Item::text).map(str::to_owned));
-        history.is_cut_off = false;
+        history.inconclusive_reasons.extend(unsure.filter_map(Item::text).map(str::to_owned));
+        history.is_truncated = false;
         Ok(())
     }
 
@@ -183,12 +184,12 @@ impl Reader {
             Some("info") => Some(Outcome::Info),
             _ => return Err("the type of an operation must be invoke, ok, fail or info".into()),
         };
-        self.tick(fields.time, line)?;
+        self.check_time(fields.time, line)?;
         let word = fields.function.and_then(Item::text).ok_or(NO_OPERATION)?;
         let Some(function) = self.function(word, line) else {
-            let mut verbs =
+            let mut actions =
                 fields.value.into_iter().flat_map(Item::items).filter_map(|one| one.items().next()?.text());
-            return match verbs.any(|verb| matches!(verb, "send" | "poll")) {
+            return match actions.any(|action| matches!(action, "send" | "poll")) {
                 true => Err(format!(
                     "`{word}` is unknown, so its records would be ignored: call it send, poll or txn"
                 )),
@@ -236,7 +237,7 @@ impl Reader {
         })
     }
 
-    fn tick(&mut self, time: Option<Item<'_>>, line: usize) -> Result<(), String> {
+    fn check_time(&mut self, time: Option<Item<'_>>, line: usize) -> Result<(), String> {
         let Some(time) = time.filter(|_| !self.ignores_times) else { return Ok(()) };
         let time = time.number().ok_or("a timestamp must be an integer number of nanoseconds")?;
         // Jepsen writes -1 if there is no timestamp.
@@ -285,19 +286,21 @@ impl Reader {
             history.ops.push(op);
             return Ok(history.ops.len() - 1);
         };
-        let begun = &history.ops[number];
-        let is_same = begun.function == op.function || (begun.moves_records() && op.moves_records());
+        let invocation = &history.ops[number];
+        let is_same =
+            invocation.function == op.function || (invocation.sends_or_polls() && op.sends_or_polls());
         if op.invoked.is_some() || !is_same {
-            let (name, line) = (history.text(op.process), history.events[begun.last_event()].line);
+            let (name, line) = (history.text(op.process), history.events[invocation.last_event()].line);
             return Err(format!(
                 "client {name} has not completed its operation of line {line}: give each client a unique name, or give \
                  each overlapping operation of one client its own \"call\""
             ));
         }
-        let is_sent = |seen: Sighting| history.seen(&op.sends).any(|told| told.record == seen.record);
-        let says_more = op.is_ok() && !(op.sends.is_empty() && op.reads.is_empty());
-        if says_more && !history.seen(&begun.sends).all(is_sent) {
-            let line = history.events[begun.last_event()].line;
+        let is_sent =
+            |seen: Observation| history.seen(&op.sends).any(|reported| reported.record == seen.record);
+        let lists_records = op.is_ok() && !(op.sends.is_empty() && op.reads.is_empty());
+        if lists_records && !history.seen(&invocation.sends).all(is_sent) {
+            let line = history.events[invocation.last_event()].line;
             return Err(format!(
                 "this operation ends ok without a value that line {line} was to send: list the same keys and values in both lines"
             ));
@@ -309,17 +312,17 @@ impl Reader {
 
 /// Merges a completion into its invocation. Fields that the completion omits keep the invocation's values.
 fn complete(op: &mut Op, completion: Op) {
-    fn keep<T>(said: &mut Vec<T>, before: Vec<T>) {
-        if said.is_empty() {
-            *said = before;
+    fn keep<T>(current: &mut Vec<T>, before: Vec<T>) {
+        if current.is_empty() {
+            *current = before;
         }
     }
-    let begun = std::mem::replace(op, completion);
-    op.invoked = begun.invoked;
-    op.seeks_to_beginning |= begun.seeks_to_beginning;
-    op.group = op.group.or(begun.group);
-    op.generation = op.generation.or(begun.generation);
-    keep(&mut op.sends, begun.sends);
-    keep(&mut op.keys, begun.keys);
-    keep(&mut op.offsets, begun.offsets);
+    let invocation = std::mem::replace(op, completion);
+    op.invoked = invocation.invoked;
+    op.seeks_to_beginning |= invocation.seeks_to_beginning;
+    op.group = op.group.or(invocation.group);
+    op.generation = op.generation.or(invocation.generation);
+    keep(&mut op.sends, invocation.sends);
+    keep(&mut op.keys, invocation.keys);
+    keep(&mut op.offsets, invocation.offsets);
 }

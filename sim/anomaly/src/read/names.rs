@@ -4,7 +4,7 @@ use ahash::AHashMap;
 use broker::ids::Offset;
 
 use super::tape::{Item, Token};
-use crate::model::{History, Key, Name, Op, Record, Sighting};
+use crate::model::{History, Key, Name, Observation, Op, Record};
 
 const SEND: &str =
     "malformed send: expected [send, KEY, OFFSET, VALUE], [send, KEY, [OFFSET, VALUE]] or [send, KEY, VALUE]";
@@ -14,19 +14,19 @@ const MICRO_OPS: &str =
 
 /// A history under construction, with the lookup tables for its interned names.
 #[derive(Default)]
-pub struct Names {
+pub struct Interner {
     pub history: History,
     texts: AHashMap<String, usize>,
     keys: AHashMap<Name, usize>,
     /// The record index of each value. There is one small map per key, since few keys are in use at a time.
     records: Vec<AHashMap<Name, usize>>,
-    sightings: Vec<AHashMap<(Name, Option<Offset>), u32>>,
+    observations: Vec<AHashMap<(Name, Option<Offset>), u32>>,
     /// A lookup cache: for each observed pair of record and offset, the index of the pair that last followed
     /// it in a poll of the same partition, or its own index.
     successors: Vec<u32>,
 }
 
-impl Names {
+impl Interner {
     pub fn name(&mut self, item: Item<'_>) -> Result<Name, &'static str> {
         if let Some(number) = item.number() {
             return Ok(Name::Number(number));
@@ -53,7 +53,7 @@ impl Names {
         Ok(*self.keys.entry(name).or_insert_with(|| {
             self.history.keys.push(Key { name: self.history.text(name), ..Key::default() });
             self.records.push(AHashMap::new());
-            self.sightings.push(AHashMap::new());
+            self.observations.push(AHashMap::new());
             self.history.keys.len() - 1
         }))
     }
@@ -80,7 +80,7 @@ impl Names {
                         }
                         _ => return Err(SEND),
                     };
-                    op.sends.push(self.sighting(key, offset, value)?);
+                    op.sends.push(self.observation(key, offset, value)?);
                 }
                 (Some("poll"), Some(polled)) if polled.is_map() => {
                     // A read takes three tokens.
@@ -107,7 +107,7 @@ impl Names {
                     Some(number) => number,
                     None => {
                         let (offset, value) = record.pair().ok_or(POLL)?;
-                        self.sighting(key, Some(offset), value)?
+                        self.observation(key, Some(offset), value)?
                     }
                 };
                 if let Some(last) = last.replace(number) {
@@ -124,12 +124,12 @@ impl Names {
     fn successor(&self, last: u32, record: Item<'_>) -> Option<u32> {
         let (offset, value) = record.numbers()?;
         let number = self.successors[last as usize];
-        let seen = self.history.sightings[number as usize];
+        let seen = self.history.observations[number as usize];
         (seen.offset == Some(offset) && self.history.records[seen.record].value == Name::Number(value))
             .then_some(number)
     }
 
-    fn sighting(
+    fn observation(
         &mut self,
         key: usize,
         offset: Option<Item<'_>>,
@@ -142,19 +142,19 @@ impl Names {
             _ => return Err("an offset must be a non-negative integer; write null if it is unknown"),
         };
         let value = self.name(value)?;
-        if let Some(known) = self.sightings[key].get(&(value, offset)) {
+        if let Some(known) = self.observations[key].get(&(value, offset)) {
             return Ok(*known);
         }
-        let History { records, sightings, .. } = &mut self.history;
+        let History { records, observations, .. } = &mut self.history;
         let record = *self.records[key].entry(value).or_insert_with(|| {
             records.push(Record { key, value });
             records.len() - 1
         });
         let number =
-            u32::try_from(sightings.len()).map_err(|_| "too many records; split the history by key")?;
-        sightings.push(Sighting { key, record, offset });
+            u32::try_from(observations.len()).map_err(|_| "too many records; split the history by key")?;
+        observations.push(Observation { key, record, offset });
         self.successors.push(number);
-        self.sightings[key].insert((value, offset), number);
+        self.observations[key].insert((value, offset), number);
         Ok(number)
     }
 }

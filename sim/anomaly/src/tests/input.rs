@@ -37,7 +37,7 @@ fn a_history_truncated_within_an_operation_is_reported_as_cut_off() {
 
 #[test]
 fn an_error_has_its_line_and_a_fix() {
-    for (text, line, words) in [
+    for (text, line, description) in [
         (
             JSON.replace("\"t\":8", "\"t\":4"),
             4,
@@ -58,7 +58,7 @@ fn an_error_has_its_line_and_a_fix() {
         ("[".repeat(200), 1, "nested"),
     ] {
         let error = read(text.as_bytes(), false).unwrap_err();
-        assert!(error.line == line && error.what.contains(words), "{words}: {error}");
+        assert!(error.line == line && error.what.contains(description), "{description}: {error}");
     }
 }
 

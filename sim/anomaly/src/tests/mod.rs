@@ -24,31 +24,31 @@ fn history(short: &str) -> History {
             text += &format!("{op}\n");
             continue;
         }
-        let words: Vec<&str> = op.split_whitespace().collect();
-        let line = line(&words);
-        if words[1] == "invoke" {
-            open.insert(words[0]);
-        } else if !open.remove(words[0]) {
-            text += &format!("{}\n", json!({"p": words[0], "ty": "invoke", "f": line["f"]}));
+        let description: Vec<&str> = op.split_whitespace().collect();
+        let line = line(&description);
+        if description[1] == "invoke" {
+            open.insert(description[0]);
+        } else if !open.remove(description[0]) {
+            text += &format!("{}\n", json!({"p": description[0], "ty": "invoke", "f": line["f"]}));
         }
         text += &format!("{line}\n");
     }
     read(text.as_bytes(), false).unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
-fn line(words: &[&str]) -> Value {
-    let mut line = json!({"p": words[0], "ty": words[1], "f": "txn", "mops": [], "keys": []});
+fn line(description: &[&str]) -> Value {
+    let mut line = json!({"p": description[0], "ty": description[1], "f": "txn", "mops": [], "keys": []});
     let number = |text: &str| text.parse::<i64>().ok();
-    for word in &words[2..] {
+    for word in &description[2..] {
         let mut push = |field: &str, value| line[field].as_array_mut().unwrap().push(value);
         match (word.split_at(1), word.split_once('=')) {
-            (("+", _), Some((place, value))) => {
-                push("mops", json!(["send", &place[1..2], number(&place[2..]), value]))
+            (("+", _), Some((position, value))) => {
+                push("mops", json!(["send", &position[1..2], number(&position[2..]), value]))
             }
-            ((key, _), Some((place, value))) => {
-                push("mops", json!(["poll", {key: [[number(&place[1..]), value]]}]))
+            ((key, _), Some((position, value))) => {
+                push("mops", json!(["poll", {key: [[number(&position[1..]), value]]}]))
             }
-            (("@", place), _) => line["offsets"] = json!({&place[..1]: number(&place[1..])}),
+            (("@", position), _) => line["offsets"] = json!({&position[..1]: number(&position[1..])}),
             (("g", generation), _) => (line["group"], line["gen"]) = (json!("g"), json!(number(generation))),
             ((key, ""), _) => push("keys", json!(key)),
             _ => line["f"] = json!(word),

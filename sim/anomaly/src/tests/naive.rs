@@ -33,10 +33,10 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
             let start = clocks[process] + 3;
             clocks[process] = start + 3 * length;
             let mut op = Op { process, outcome, start, end: clocks[process], sends: vec![], reads: vec![] };
-            for (is_send, key, read, place) in micro_ops {
+            for (is_send, key, read, position) in micro_ops {
                 let value =
                     if is_send { *sent.entry(key).and_modify(|n| *n += 1).or_insert(0) } else { read };
-                let offset = (place != 5).then_some(if place < 5 { place } else { value });
+                let offset = (position != 5).then_some(if position < 5 { position } else { value });
                 if is_send { &mut op.sends } else { &mut op.reads }.push(((key, value), offset));
             }
             ops.push(op);
@@ -47,7 +47,7 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
 }
 
 fn short(ops: &[Op]) -> String {
-    let words = |sign: &str, list: &[Seen]| -> String {
+    let description = |sign: &str, list: &[Seen]| -> String {
         let offset = |offset: &Option<usize>| offset.map_or("?".to_owned(), |offset| offset.to_string());
         list.iter().map(|((key, value), at)| format!(" {sign}{key}{}={value}", offset(at))).collect()
     };
@@ -56,7 +56,13 @@ fn short(ops: &[Op]) -> String {
         lines.insert(op.start, format!("{} invoke", op.process));
         lines.insert(
             op.end,
-            format!("{} {}{}{}", op.process, op.outcome, words("+", &op.sends), words("", &op.reads)),
+            format!(
+                "{} {}{}{}",
+                op.process,
+                op.outcome,
+                description("+", &op.sends),
+                description("", &op.reads)
+            ),
         );
     }
     lines.into_values().collect::<Vec<_>>().join(";")
@@ -83,19 +89,19 @@ impl Naive {
 
     /// Returns all records observed at each observed offset of a key.
     fn log(&self, key: char) -> Vec<Vec<Record>> {
-        let said = || {
+        let observed = || {
             self.0.iter().flat_map(|op| op.sends.iter().filter(|_| self.is_committed(op)).chain(&op.reads))
         };
         let mut log: BTreeMap<usize, Vec<Record>> = BTreeMap::new();
         for (record, offset) in
-            said().filter_map(|seen| Some((seen.0, seen.1?))).filter(|seen| seen.0.0 == key)
+            observed().filter_map(|seen| Some((seen.0, seen.1?))).filter(|seen| seen.0.0 == key)
         {
             log.entry(offset).or_default().push(record);
         }
         log.into_values().collect()
     }
 
-    fn places(&self, record: Record) -> Vec<usize> {
+    fn positions(&self, record: Record) -> Vec<usize> {
         (0..)
             .zip(self.log(record.0))
             .filter(|(_, slot)| slot.contains(&record))
@@ -115,13 +121,14 @@ impl Naive {
         let all = self.0.iter().flat_map(|op| op.sends.iter().chain(&op.reads)).map(|seen| seen.0);
         let all: BTreeSet<Record> = all.filter(|record| record.0 == key).collect();
         for &record in &all {
-            let (writer, places) = (self.0.iter().find(|op| has(&op.sends, record)), self.places(record));
-            count(counts, "duplicate", places.len() > 1);
+            let (writer, positions) =
+                (self.0.iter().find(|op| has(&op.sends, record)), self.positions(record));
+            count(counts, "duplicate", positions.len() > 1);
             count(counts, "phantom-read", writer.is_none());
             let Some(writer) = writer else { continue };
             let is_beyond =
-                |other: &Record| self.is_read(*other) && self.places(*other).first() >= places.last();
-            let is_passed = !places.is_empty() && all.iter().any(is_beyond);
+                |other: &Record| self.is_read(*other) && self.positions(*other).first() >= positions.last();
+            let is_passed = !positions.is_empty() && all.iter().any(is_beyond);
             count(counts, "lost-write", !self.is_read(record) && self.is_committed(writer) && is_passed);
             count(counts, "unseen", !self.is_read(record) && writer.outcome == "ok");
             for op in

@@ -74,11 +74,11 @@ fn each_anomaly_is_found_in_its_bad_history_and_not_in_the_near_miss() {
     for (anomaly, severity, ops, pair) in PAIRS {
         let reports = [0, 1].map(|n| checked(&side(pair, n)));
         let [bad, near] = reports.each_ref().map(|report| {
-            let found = report
+            let findings = report
                 .anomalies
                 .iter()
                 .find(|one| one.anomaly == anomaly.name() && one.severity == *severity);
-            (report.verdict, found.map(|one| one.ops.len()))
+            (report.verdict, findings.map(|one| one.ops.len()))
         });
         let verdict = match severity {
             Error => Verdict::Violation,

@@ -10,7 +10,7 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::plan::HostId;
 use engine::trace::Blocked;
 
-use super::cause::{Block, Carryover, Cause};
+use super::cause::{BlockReason, Carryover, Cause};
 use super::quotas::{CONSUMER_RATE, PRODUCER_RATE};
 use super::taint::Consequence;
 use super::{Causes, Taint};
@@ -41,10 +41,10 @@ impl Blocking {
     }
 }
 
-fn by_setting(obstacle: &Option<(String, String)>, subject: Subject) -> Option<Blocking> {
-    let (setting, remedy) = obstacle.clone()?;
+fn blocked_by_setting(blocking_setting: &Option<(String, String)>, subject: Subject) -> Option<Blocking> {
+    let (setting, remedy) = blocking_setting.clone()?;
     Some(Blocking::permanent(Taint::new(
-        Cause::Blocked(Block::Setting { setting, remedy }),
+        Cause::Blocked(BlockReason::Setting { setting, remedy }),
         subject.whole(),
         0,
     )))
@@ -67,25 +67,25 @@ impl Causes {
         let config = model.config();
         let mut all = Vec::new();
         if !model.has_had_controller() {
-            all.extend(by_setting(&config.quorum_obstacle, Subject::Quorum));
+            all.extend(blocked_by_setting(&config.quorum_blocking_setting, Subject::Quorum));
         }
         for consumer in &config.consumers {
-            all.extend(by_setting(&consumer.obstacle, Subject::Client(consumer.host)));
+            all.extend(blocked_by_setting(&consumer.blocking_setting, Subject::Client(consumer.host)));
             all.extend(self.throttled(consumer.host, CONSUMER_RATE, model));
         }
-        config.producers.iter().for_each(|producer| all.extend(self.of_producer(producer, model)));
+        config.producers.iter().for_each(|producer| all.extend(self.producer_blocks(producer, model)));
         for (index, log) in
             model.logs().filter(|(_, log)| log.leaderless.is_some() || log.has_open_transaction())
         {
             all.extend(without_leader(index, model).map(Blocking::permanent));
             all.extend(self.open_transaction(index, log, &all, model));
         }
-        for (name, facts) in &config.groups {
-            all.extend(self.of_group(&name.as_str().into(), facts, &all, model));
+        for (name, spec) in &config.groups {
+            all.extend(self.group_blocks(&name.as_str().into(), spec, &all, model));
         }
         for (key, taint) in &self.groups.stuck {
             let is_over = matches!(taint.cause, Cause::TopicReplaced(_, Carryover::LeaderEpoch))
-                && !model.is_below_old_epoch(&key.1);
+                && !model.is_below_deleted_topic_epoch(&key.1);
             all.extend((!is_over).then(|| Blocking::permanent(taint.clone())));
         }
         all
@@ -93,24 +93,24 @@ impl Causes {
 
     fn throttled(&self, host: HostId, name: &'static str, model: &Model) -> Option<Blocking> {
         let (rate, request) = self.quotas.throttling(host, name, model)?;
-        let cause = Cause::Blocked(Block::Quota(name, *rate));
+        let cause = Cause::Blocked(BlockReason::Quota(name, *rate));
         Some(Blocking::temporary(Taint::caused_by(cause, Subject::Client(host).whole(), request.clone())))
     }
 
     /// Returns what blocks a producer. A standalone producer fails its records and continues, but that of a
     /// consume-transform-produce application cannot skip output.
-    fn of_producer(&self, producer: &ProducerSpec, model: &Model) -> Vec<Blocking> {
+    fn producer_blocks(&self, producer: &ProducerSpec, model: &Model) -> Vec<Blocking> {
         let client = || Subject::Client(producer.host);
         let mut all = Vec::from_iter(self.throttled(producer.host, PRODUCER_RATE, model));
         let Some(group) = model.config().group_of(producer.host) else { return all };
-        all.extend(by_setting(&model.config().groups[group].obstacle, client()));
+        all.extend(blocked_by_setting(&model.config().groups[group].blocking_setting, client()));
         // A re-created topic can have fewer partitions, and a producer without keys stays with its last one (`BuiltInPartitioner`).
-        let number = model.client(producer.host).writes_to;
+        let number = model.client(producer.host).last_partition;
         let last = number.and_then(|number| model.log_of(&TopicPartition::new(&*producer.topic, number)));
         let first = model.log_of(&TopicPartition::new(&*producer.topic, 0));
         let deleted = first.into_iter().chain(last).filter(|log| model.log(*log).is_deleted);
         let deleted = deleted.filter_map(|log| self.taints.of(&Subject::Log(log)).next_back());
-        let cause = || Cause::Blocked(Block::OutputDeleted(producer.topic.as_str().into()));
+        let cause = || Cause::Blocked(BlockReason::OutputDeleted(producer.topic.as_str().into()));
         let deleted = deleted.map(|taint| Taint {
             cause: cause(),
             ..taint.derive_as(Consequence::Transactions, client().whole())
@@ -146,7 +146,7 @@ impl Causes {
         known: &[Blocking],
         model: &Model,
     ) -> Vec<Blocking> {
-        let Some(first) = model.first_undecided(log) else { return Vec::new() };
+        let Some(first) = model.first_unstable_offset(log) else { return Vec::new() };
         let scope = || Subject::Reads(index, Reader::ReadCommitted).over(first..Offset::MAX);
         let batch = log.batch_at(&log.committed, first);
         let state = self.coordinators.lost.iter().find(|lost| {
@@ -175,34 +175,35 @@ impl Causes {
         all
     }
 
-    fn of_group(
+    fn group_blocks(
         &self,
         name: &Arc<str>,
-        facts: &GroupSpec,
+        spec: &GroupSpec,
         known: &[Blocking],
         model: &Model,
     ) -> Vec<Blocking> {
         let group = || Subject::Group(name.clone());
-        let mut all = Vec::from_iter(by_setting(&facts.obstacle, group()));
-        if let Some(feature) =
-            facts.feature.filter(|feature| model.cluster().has_metadata() && !model.cluster().is_on(feature))
+        let mut all = Vec::from_iter(blocked_by_setting(&spec.blocking_setting, group()));
+        if let Some(feature) = spec
+            .feature
+            .filter(|feature| model.cluster().has_metadata() && !model.cluster().is_feature_enabled(feature))
         {
             all.push(Blocking::permanent(Taint::new(
-                Cause::Blocked(Block::FeatureOff(feature)),
+                Cause::Blocked(BlockReason::FeatureOff(feature)),
                 group().whole(),
                 0,
             )));
         }
-        let exits: Option<Vec<_>> = facts.members.iter().map(|member| self.exits.of(*member)).collect();
+        let exits: Option<Vec<_>> = spec.members.iter().map(|member| self.exits.of(*member)).collect();
         let first_exit =
             exits.into_iter().flatten().map(|exit| self.taints.get(exit)).min_by_key(|taint| taint.opened);
         all.extend(first_exit.map(|taint| Blocking::permanent(taint.derive(group().whole()))));
         let throttled =
-            facts.members.iter().filter_map(|member| self.throttled(*member, CONSUMER_RATE, model));
+            spec.members.iter().filter_map(|member| self.throttled(*member, CONSUMER_RATE, model));
         all.extend(throttled.map(|block| block.derive(group().whole())));
         let offsets = model.offsets_log(name);
         let mut writers = model.config().producers.iter().filter(|one| one.transactional_id.is_some());
-        let writes_in_transactions = writers.any(|one| facts.members.contains(&one.host));
+        let writes_in_transactions = writers.any(|one| spec.members.contains(&one.host));
         for block in known {
             let is_changelog = |log: usize| {
                 model
@@ -212,7 +213,7 @@ impl Causes {
                     .is_some_and(|stream| stream.is_changelog(&model.log(log).id.partition.topic))
             };
             match block.taint.scope.subject {
-                Subject::Client(host) if facts.members.contains(&host) => {
+                Subject::Client(host) if spec.members.contains(&host) => {
                     all.push(block.derive(group().whole()))
                 }
                 // Without its offsets no member can start (KIP-447, `UNSTABLE_OFFSET_COMMIT`), and no client can commit.
@@ -227,13 +228,14 @@ impl Causes {
                 _ => {}
             }
         }
-        if facts.is_static {
+        if spec.is_static {
             let missed = model.logs().filter(|(_, log)| {
-                facts.wants(&log.id.partition.topic) && self.groups.standing.misses(name, &log.id.partition)
+                spec.subscribes_to(&log.id.partition.topic)
+                    && self.groups.static_assignments.may_omit(name, &log.id.partition)
             });
             let taint = |log| {
                 Taint::new(
-                    Cause::Blocked(Block::StaticAssignment),
+                    Cause::Blocked(BlockReason::StaticAssignment),
                     Subject::Reads(log, Reader::Group(name.clone())).whole(),
                     0,
                 )

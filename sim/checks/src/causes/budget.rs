@@ -18,35 +18,39 @@
 
 use broker::collections::sort_by_key;
 use broker::ids::Offset;
-use engine::plan::{HostId, KeptBy};
-use engine::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
+use engine::plan::{HostId, ReplicationKeys};
+use engine::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
-use super::cause::{Cause, Copies, LossReason, LossRemedy, Medium};
+use super::cause::{Cause, CopyLimit, LossReason, LossRemedy, StorageFailure};
 use super::{Observed, Taint};
 use crate::anomaly::Subject;
-use crate::model::{LogModel, Lost, Model, Responsible, UncleanShutdown};
+use crate::model::{ContributingEvent, LogModel, LostTail, Model, UncleanShutdown};
 
 /// The reason why the configuration allows a loss of committed records, with the events that led to it.
 #[derive(Debug, Clone)]
-pub(super) struct Allowance {
+pub(super) struct LossAllowance {
     pub reason: LossReason,
-    pub responsible: Vec<Responsible>,
+    pub responsible: Vec<ContributingEvent>,
 }
 
 /// Returns why the unclean election that was just committed may lose records, if it is enabled or an operator
 /// has requested it.
-pub(super) fn of_unclean_election(event: &TraceEvent, log: &LogModel, model: &Model) -> Option<Allowance> {
+pub(super) fn unclean_election_allowance(
+    event: &TraceEvent,
+    log: &LogModel,
+    model: &Model,
+) -> Option<LossAllowance> {
     let (topic, state) = (&log.id.partition.topic, log.partition.as_ref()?);
     let leader = state.leader.filter(|_| model.may_elect_unclean(topic))?;
     let others =
         state.replicas.iter().filter(|node| **node != leader).filter_map(|node| model.host_of(*node));
-    let mut responsible: Vec<Responsible> =
+    let mut responsible: Vec<ContributingEvent> =
         others.filter_map(|host| model.fault_at(host, u64::MAX)).collect();
     sort_by_key(&mut responsible, |fault| fault.event);
     responsible.dedup();
-    let what = format!("unclean election: broker {leader} leads epoch {}", state.leader_epoch);
-    responsible.push(Responsible::event(event, what));
-    Some(Allowance {
+    let description = format!("unclean election: broker {leader} leads epoch {}", state.leader_epoch);
+    responsible.push(ContributingEvent::event(event, description));
+    Some(LossAllowance {
         reason: LossReason::UncleanElection { is_requested: !model.enables_unclean(topic) },
         responsible,
     })
@@ -54,20 +58,28 @@ pub(super) fn of_unclean_election(event: &TraceEvent, log: &LogModel, model: &Mo
 
 /// Returns the reason, other than an unclean election, why the replica on `host` may lack the committed
 /// record at `from`.
-pub(super) fn of_replica(log: &LogModel, host: HostId, from: Offset, model: &Model) -> Option<Allowance> {
+pub(super) fn replica_allowance(
+    log: &LogModel,
+    host: HostId,
+    from: Offset,
+    model: &Model,
+) -> Option<LossAllowance> {
     let raised = || {
-        Some(Allowance { reason: LossReason::MinIsrRaised, responsible: vec![log.committed_early.clone()?] })
+        Some(LossAllowance {
+            reason: LossReason::MinIsrRaised,
+            responsible: vec![log.committed_under_old_min_isr.clone()?],
+        })
     };
-    of_crashes(log, host, from, model).or_else(raised)
+    crash_allowance(log, host, from, model).or_else(raised)
 }
 
 /// The replicas that do not count as copies of one record.
 #[derive(Default)]
 struct Crashes {
     /// The replicas that lost the record.
-    lossy: Vec<(HostId, Responsible)>,
+    lossy: Vec<(HostId, ContributingEvent)>,
     /// The replicas that the controller must assume to have lost the record.
-    unclean: Vec<(HostId, Responsible)>,
+    unclean: Vec<(HostId, ContributingEvent)>,
     has_unregistered: bool,
 }
 
@@ -76,75 +88,76 @@ impl Crashes {
         let mut crashes = Crashes::default();
         for (&host, replica) in &log.replicas {
             let name = || model.name(host);
-            if let Some(&Lost { from, to, event, at, .. }) =
-                replica.lost.as_ref().filter(|lost| lost.has(offset))
+            if let Some(&LostTail { from, to, event, at, .. }) =
+                replica.lost.as_ref().filter(|lost| lost.contains(offset))
             {
                 let medium = if has_new_disk(log, host, model) { "disk" } else { "power" };
-                let what = format!("{} lost offsets {from}..{to} in a {medium} loss", name());
-                crashes.lossy.push((host, Responsible { fault: None, event, at, what }));
+                let description = format!("{} lost offsets {from}..{to} in a {medium} loss", name());
+                crashes.lossy.push((host, ContributingEvent { fault: None, event, at, description }));
             } else if let Some(UncleanShutdown { event, at, is_unregistered }) = replica.unclean_shutdown {
                 crashes.has_unregistered |= is_unregistered;
-                let why = if is_unregistered { "its unregistration" } else { "an unclean shutdown" };
-                let what = format!("{} is not eligible for leadership after {why}", name());
-                crashes.unclean.push((host, Responsible { fault: None, event, at, what }));
+                let reason = if is_unregistered { "its unregistration" } else { "an unclean shutdown" };
+                let description = format!("{} is not eligible for leadership after {reason}", name());
+                crashes.unclean.push((host, ContributingEvent { fault: None, event, at, description }));
             }
         }
         crashes
     }
 }
 
-fn of_crashes(log: &LogModel, host: HostId, from: Offset, model: &Model) -> Option<Allowance> {
-    let own = log.replica(host)?.lost.as_ref().filter(|lost| lost.has(from))?;
+fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) -> Option<LossAllowance> {
+    let own = log.replica(host)?.lost.as_ref().filter(|lost| lost.contains(from))?;
     let (node, has_elr) = (model.node_of(host)?, model.cluster().has_elr());
-    let is_alone = log.partition.as_ref()?.isr == [node];
+    let is_only_isr_member = log.partition.as_ref()?.isr == [node];
     let Crashes { mut lossy, unclean, has_unregistered } = Crashes::of(log, from, model);
     // No replica was in sync or eligible, so the last known leader leads again (KIP-966).
-    let is_last_resort = log.unclean.as_ref().is_some_and(|election| election.leader == node);
+    let is_last_resort = log.unclean_election.as_ref().is_some_and(|election| election.leader == node);
     let damaged = lossy.iter().filter(|(host, _)| is_damaged(log, *host)).count();
     let disks = lossy.iter().filter(|(host, _)| has_new_disk(log, *host, model)).count();
     let remedy = match (damaged, disks) {
         (0, 0) => LossRemedy::Flush,
         (2.., _) => LossRemedy::FlushOnReliableDisks,
-        _ => more_copies(log, lossy.len() + unclean.len() * usize::from(is_last_resort) + 1, model),
+        _ => remedy_with_copies(log, lossy.len() + unclean.len() * usize::from(is_last_resort) + 1, model),
     };
-    let reason = if !has_elr && own.is_last_in_sync.unwrap_or(is_alone) {
+    let reason = if !has_elr && own.is_last_in_sync.unwrap_or(is_only_isr_member) {
         LossReason::LastInSync { has_lost_disk: has_new_disk(log, host, model), remedy }
-    } else if lossy.len() >= log.copies {
+    } else if lossy.len() >= log.guaranteed_copies {
         let medium = match disks {
-            _ if damaged > 0 => Medium::SyncedData,
-            0 => Medium::Power,
-            all if all == lossy.len() => Medium::Disk,
-            _ => Medium::DiskOrPower,
+            _ if damaged > 0 => StorageFailure::SyncedData,
+            0 => StorageFailure::Power,
+            all if all == lossy.len() => StorageFailure::Disk,
+            _ => StorageFailure::DiskOrPower,
         };
-        LossReason::AllCopies { copies: copies(log, model), replicas: lossy.len(), medium, remedy }
-    } else if has_elr && is_last_resort && lossy.len() + unclean.len() >= log.copies {
+        LossReason::AllCopies { copies: copies(log, model), replicas: lossy.len(), failure: medium, remedy }
+    } else if has_elr && is_last_resort && lossy.len() + unclean.len() >= log.guaranteed_copies {
         lossy.extend(unclean);
         LossReason::LastKnownLeader { has_unregistered, is_damaged: is_damaged(log, host), remedy }
     } else {
         return None;
     };
-    let with_fault =
-        |(host, crash): (HostId, Responsible)| model.fault_at(host, crash.event).into_iter().chain([crash]);
-    let mut responsible: Vec<Responsible> = lossy.into_iter().flat_map(with_fault).collect();
+    let with_fault = |(host, crash): (HostId, ContributingEvent)| {
+        model.fault_at(host, crash.event).into_iter().chain([crash])
+    };
+    let mut responsible: Vec<ContributingEvent> = lossy.into_iter().flat_map(with_fault).collect();
     sort_by_key(&mut responsible, |one| one.event);
-    Some(Allowance { reason, responsible })
+    Some(LossAllowance { reason, responsible })
 }
 
-fn copies(log: &LogModel, model: &Model) -> Copies {
-    match log.forgotten_by {
-        Some(setting) => Copies::ClearedBy(setting),
-        None if is_reduced(log, model) => Copies::Reassigned(log.copies),
-        None => Copies::Required(log.copies),
+fn copies(log: &LogModel, model: &Model) -> CopyLimit {
+    match log.elr_cleared_by {
+        Some(setting) => CopyLimit::ClearedBy(setting),
+        None if is_reduced(log, model) => CopyLimit::Reassigned(log.guaranteed_copies),
+        None => CopyLimit::Required(log.guaranteed_copies),
     }
 }
 
 /// Returns the change that would provide this many copies. Syncing does not protect against a lost disk; only
 /// one more copy does.
-fn more_copies(log: &LogModel, copies: usize, model: &Model) -> LossRemedy {
-    let kept_by = KeptBy::of(&log.id.partition.topic);
+fn remedy_with_copies(log: &LogModel, copies: usize, model: &Model) -> LossRemedy {
+    let kept_by = ReplicationKeys::of(&log.id.partition.topic);
     let replicas = log.partition.as_ref().map_or(0, |partition| partition.replicas.len());
     match () {
-        () if log.forgotten_by.is_some() => LossRemedy::ChangeLater,
+        () if log.elr_cleared_by.is_some() => LossRemedy::ChangeLater,
         () if !model.cluster().has_elr() => LossRemedy::EnableElr(kept_by, copies),
         () if is_reduced(log, model) => LossRemedy::Reassign(copies + 1),
         () if copies <= replicas => LossRemedy::MinIsr(kept_by, copies),
@@ -166,24 +179,26 @@ fn is_damaged(log: &LogModel, host: HostId) -> bool {
 }
 
 fn has_new_disk(log: &LogModel, host: HostId, model: &Model) -> bool {
-    model.lost_disk(host) || log.replica(host).is_some_and(|replica| replica.was_wiped)
+    model.was_disk_replaced(host) || log.replica(host).is_some_and(|replica| replica.was_wiped)
 }
 
 /// Returns the cause to record while some voter lacks metadata that was on its replaced disk. Such a voter
 /// can help to elect a leader without them; Kafka requires it to be removed before its disk is replaced
 /// (KIP-853).
-pub(super) fn of_quorum(Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
+pub(super) fn quorum_taint(Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
     if !model.has_replaced_disks() {
         return None;
     }
     let wiped: Vec<HostId> = model.controllers().filter(|host| model.has_lost_metadata(*host)).collect();
-    let is_wipe =
-        matches!(event.fact, Fact::World(WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Wipe) }));
+    let is_wipe = matches!(
+        event.data,
+        EventData::World(WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Wipe) })
+    );
     let lost =
         if is_wipe && event.host.is_some_and(|host| model.was_last_voter(host)) { 0 } else { wiped.len() };
-    let responsible: Vec<Responsible> =
+    let responsible: Vec<ContributingEvent> =
         wiped.iter().filter_map(|host| model.fault_at(*host, u64::MAX)).collect();
     let cause = Cause::MetadataLost { lost, controllers: model.controllers().count() };
     (!responsible.is_empty())
-        .then(|| Taint::new(cause, Subject::Quorum.whole(), event.event).because(responsible))
+        .then(|| Taint::new(cause, Subject::Quorum.whole(), event.event).with_responsible(responsible))
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use engine::history::Acks;
-use engine::plan::KeptBy;
+use engine::plan::ReplicationKeys;
 use reports::model::CauseKind;
 
 use crate::NotIdempotent;
@@ -19,11 +19,11 @@ pub enum Cause {
     /// Retention deleted segments.
     Retention(RetentionRule),
     /// An operator deleted records or a topic.
-    DeletedByRequest(Request),
+    DeletedByRequest(DeletionTarget),
     /// A topic was re-created under the same name (KIP-516, KAFKA-12257).
     TopicReplaced(Arc<str>, Carryover),
     /// A leader or coordinator responded after another had taken over its role.
-    StaleAuthority(Authority),
+    StaleAuthority(StaleRole),
     /// An idempotent producer renumbered the batches that it had in flight (KIP-360).
     SequenceReset(ResetTrigger),
     /// A client's configuration waives a guarantee.
@@ -37,7 +37,7 @@ pub enum Cause {
     /// No replica may lead a partition since `setting` changed (KIP-966).
     NoEligibleLeader { setting: &'static str, had_no_leader: bool },
     /// A client cannot make progress.
-    Blocked(Block),
+    Blocked(BlockReason),
     /// `lost` of `controllers` voters had their disks replaced; `lost` is 0 if an operator had left a single voter.
     MetadataLost { lost: usize, controllers: usize },
     /// A batch was damaged in a closed segment.
@@ -56,14 +56,14 @@ pub enum LossReason {
     /// The last member of the ISR lost records, without eligible leader replicas.
     LastInSync { has_lost_disk: bool, remedy: LossRemedy },
     /// Every replica that was required to have the records lost them.
-    AllCopies { copies: Copies, replicas: usize, medium: Medium, remedy: LossRemedy },
+    AllCopies { copies: CopyLimit, replicas: usize, failure: StorageFailure, remedy: LossRemedy },
     /// No replica was eligible, and the last known leader had lost records.
     LastKnownLeader { has_unregistered: bool, is_damaged: bool, remedy: LossRemedy },
 }
 
 /// Why so few copies of committed records existed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Copies {
+pub enum CopyLimit {
     /// `min.insync.replicas` requires this many copies.
     Required(usize),
     /// A reassignment left this many replicas.
@@ -74,7 +74,7 @@ pub enum Copies {
 
 /// The kind of failure in which the replicas lost records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Medium {
+pub enum StorageFailure {
     Power,
     Disk,
     DiskOrPower,
@@ -87,10 +87,10 @@ pub enum LossRemedy {
     Flush,
     FlushOnReliableDisks,
     ChangeLater,
-    EnableElr(KeptBy, usize),
+    EnableElr(ReplicationKeys, usize),
     Reassign(usize),
-    MinIsr(KeptBy, usize),
-    MoreReplicas { kept_by: KeptBy, copies: usize, needs_brokers: bool },
+    MinIsr(ReplicationKeys, usize),
+    MoreReplicas { kept_by: ReplicationKeys, copies: usize, needs_brokers: bool },
 }
 
 /// The retention rule that deleted segments.
@@ -104,7 +104,7 @@ pub enum RetentionRule {
 
 /// What was deleted on request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Request {
+pub enum DeletionTarget {
     /// `DeleteRecords` (KIP-107).
     Records,
     /// Records that an external client of `serve` deleted.
@@ -124,7 +124,7 @@ pub enum Carryover {
 
 /// The role in which a replaced node responded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Authority {
+pub enum StaleRole {
     /// A stale leader returned an old end offset to a client that had just started (KIP-320).
     Leader,
     /// A stale leader returned an old changelog end offset to a restoring task (`StoreChangelogReader`).
@@ -154,7 +154,7 @@ pub enum ResetTrigger {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientSetting {
     /// The producer is not idempotent. Only a retry duplicates a batch, and with one request in flight it reorders none.
-    NotIdempotent { why: NotIdempotent, may_duplicate: bool, may_reorder: bool },
+    NotIdempotent { reason: NotIdempotent, may_duplicate: bool, may_reorder: bool },
     /// The application sends failed records again.
     Resend,
     /// `auto.offset.reset` skips records: the setting with its value, and the offsets retention in minutes if the group's
@@ -217,7 +217,7 @@ pub enum Expiry {
 
 /// What keeps a client from making progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Block {
+pub enum BlockReason {
     /// A setting under which no progress is possible, and the change that would fix it.
     Setting { setting: String, remedy: String },
     /// This feature is at level 0.

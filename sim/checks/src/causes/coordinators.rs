@@ -13,7 +13,7 @@ use broker::trace::{AppendRole, Observation, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::Fact;
+use engine::trace::EventData;
 
 use super::planned::records_of;
 use super::taint::{Consequence, TaintId};
@@ -23,10 +23,10 @@ use crate::model::{Fork, LogModel, Model};
 
 /// State that a coordinator stored in its log, in the batch at `offset` or an earlier one that was committed with it.
 #[derive(Debug)]
-struct Stored {
+struct StoredState {
     offset: Offset,
     epoch: LeaderEpoch,
-    what: State,
+    content: State,
 }
 
 #[derive(Debug)]
@@ -36,14 +36,14 @@ enum State {
     /// The membership that was reported at this event.
     Membership(Arc<str>, u64),
     /// A state of the transaction of this client.
-    Transaction(HostId, Producer, Begin),
+    Transaction(HostId, Producer, TransactionStart),
 }
 
 type Producer = (ProducerId, ProducerEpoch);
 
 /// Where a transaction begins: the event, and the identity of its first record.
 #[derive(Debug, Clone, Copy, Default)]
-struct Begin {
+struct TransactionStart {
     event: u64,
     record: i64,
 }
@@ -53,9 +53,9 @@ struct Begin {
 struct Transactions {
     /// The last two transactions that the client began. The coordinator may still be working on the earlier
     /// one.
-    recent: [Begin; 2],
+    recent: [TransactionStart; 2],
     /// The earliest possible start of the transaction that the coordinator has in state Ongoing.
-    ongoing: Begin,
+    ongoing: TransactionStart,
     last: Option<(Producer, TransactionState)>,
 }
 
@@ -82,7 +82,7 @@ pub(super) struct LostState {
 #[derive(Debug, Default)]
 pub(super) struct Coordinators {
     /// The stored state that is not known to be lost, by log.
-    stored: VecMap<usize, Vec<Stored>>,
+    stored: VecMap<usize, Vec<StoredState>>,
     /// Commits that a coordinator has accepted and is about to append.
     accepted: Option<(HostId, Arc<str>, Range<u64>)>,
     transactions: VecMap<HostId, Transactions>,
@@ -90,8 +90,8 @@ pub(super) struct Coordinators {
 }
 
 impl Coordinators {
-    pub(super) fn observe(&mut self, seen: Observed<'_>, branch: Option<TaintId>, taints: &mut Taints) {
-        let Observed { event, step, model } = seen;
+    pub(super) fn observe(&mut self, observed: Observed<'_>, branch: Option<TaintId>, taints: &mut Taints) {
+        let Observed { event, step, model } = observed;
         if let (Some(branch), Some(log), Some(fork)) = (branch, step.log, &step.fork) {
             for offsets in transactions_without_marker(model.log(log), fork) {
                 let scope = Subject::Transactions(log).over(offsets);
@@ -100,20 +100,26 @@ impl Coordinators {
             self.derive(log, 0, model, taints);
         }
         let Some(host) = event.host else { return };
-        match &event.fact {
-            Fact::Node(fact) => self.node(host, fact, seen, taints),
-            Fact::Client(HistoryEvent::TransactionBegun) => {
+        match &event.data {
+            EventData::Node(data) => self.on_node_event(host, data, observed, taints),
+            EventData::Client(HistoryEvent::TransactionBegun) => {
                 let record = model.client(host).newest.map_or(0, |newest| newest.0 as i64 + 1);
                 let recent = &mut self.transactions.entry(host).or_default().recent;
-                *recent = [recent[1], Begin { event: event.event, record }];
+                *recent = [recent[1], TransactionStart { event: event.event, record }];
             }
             _ => {}
         }
     }
 
-    fn node(&mut self, host: HostId, fact: &Observation, seen: Observed<'_>, taints: &mut Taints) {
-        let Observed { event, step, model } = seen;
-        match fact {
+    fn on_node_event(
+        &mut self,
+        host: HostId,
+        data: &Observation,
+        observed: Observed<'_>,
+        taints: &mut Taints,
+    ) {
+        let Observed { event, step, model } = observed;
+        match data {
             Observation::OffsetCommitAccepted { group, .. } => {
                 let same = self.accepted.take().filter(|(by, of, _)| (*by, of) == (host, group));
                 let first = same.map_or(event.event, |(.., events)| events.start);
@@ -123,10 +129,10 @@ impl Coordinators {
                 if let Some(((_, group, events), log)) =
                     self.accepted.take_if(|(by, ..)| *by == host).zip(step.log)
                 {
-                    let stored = Stored {
+                    let stored = StoredState {
                         offset: batch.last_offset,
                         epoch: *epoch,
-                        what: State::Commits(group, events),
+                        content: State::Commits(group, events),
                     };
                     self.stored.entry(log).or_default().push(stored);
                 }
@@ -134,8 +140,8 @@ impl Coordinators {
             Observation::GroupAssigned { group, .. }
             | Observation::GroupTarget { group, .. }
             | Observation::GroupMembers { group, .. } => {
-                let what = State::Membership(group.clone(), event.event);
-                self.committed(model.offsets_log(group), host, what, model, taints);
+                let content = State::Membership(group.clone(), event.event);
+                self.record_committed_state(model.offsets_log(group), host, content, model, taints);
             }
             Observation::TransactionChanged {
                 transactional_id, producer_id, producer_epoch, state, ..
@@ -151,20 +157,26 @@ impl Coordinators {
                 if *state == TransactionState::CompleteCommit
                     && log.and_then(|log| model.leader_of(model.log(log))) == Some(host)
                 {
-                    self.recover(own.host, producer, seen, taints);
+                    self.recover(own.host, producer, observed, taints);
                 }
-                self.committed(log, host, State::Transaction(own.host, producer, begin), model, taints);
+                self.record_committed_state(
+                    log,
+                    host,
+                    State::Transaction(own.host, producer, begin),
+                    model,
+                    taints,
+                );
             }
             _ => {}
         }
     }
 
     /// Records state that the coordinator on `host` reports as committed, which places it below its high watermark.
-    fn committed(
+    fn record_committed_state(
         &mut self,
         log: Option<usize>,
         host: HostId,
-        what: State,
+        content: State,
         model: &Model,
         taints: &mut Taints,
     ) {
@@ -174,7 +186,7 @@ impl Coordinators {
         let offset = replica.high_watermark - 1;
         let Some(epoch) = replica.chain.epoch_at(offset) else { return };
         let stored = self.stored.entry(log).or_default();
-        stored.push(Stored { offset, epoch, what });
+        stored.push(StoredState { offset, epoch, content });
         // A stale coordinator may have committed the state on a branch that is already discarded.
         let last = stored.len() - 1;
         if !model.log(log).forks.is_empty() {
@@ -191,17 +203,17 @@ impl Coordinators {
             let holds = |taint: &&Taint| {
                 taint.scope.range.contains(&one.offset) && Some(one.epoch) <= taint.scope.epoch
             };
-            let without_marker = || match one.what {
+            let without_marker = || match one.content {
                 State::Commits(..) => taints.at(&Subject::Transactions(log), one.offset),
                 _ => None,
             };
             match taints.of(&Subject::Branch(log)).rev().find(holds).or_else(without_marker) {
-                Some(parent) => lost.push((Taint { consequence: None, ..parent.clone() }, one.what)),
+                Some(parent) => lost.push((Taint { consequence: None, ..parent.clone() }, one.content)),
                 None => stored.push(one),
             }
         }
-        for (parent, what) in lost {
-            match what {
+        for (parent, content) in lost {
+            match content {
                 State::Commits(group, events) => lose_commits(&parent, &group, &events, model, taints),
                 State::Membership(group, event) => {
                     _ = taints.add(parent.derive(Subject::Membership(group).at(event as i64)))
@@ -217,7 +229,7 @@ impl Coordinators {
         &mut self,
         parent: &Taint,
         client: HostId,
-        (producer, begin): (Producer, Begin),
+        (producer, begin): (Producer, TransactionStart),
         model: &Model,
         taints: &mut Taints,
     ) {
@@ -277,7 +289,7 @@ impl Coordinators {
 impl Transactions {
     /// Records a state that a coordinator reports. Returns where the transaction began, or `None` if nothing
     /// has changed.
-    fn change(&mut self, producer: Producer, state: TransactionState) -> Option<Begin> {
+    fn change(&mut self, producer: Producer, state: TransactionState) -> Option<TransactionStart> {
         let before = self.last.replace((producer, state));
         let was_ongoing = before.is_some_and(|(_, state)| state == TransactionState::Ongoing);
         if state == TransactionState::Ongoing && !was_ongoing {

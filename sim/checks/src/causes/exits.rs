@@ -4,15 +4,15 @@ use broker::collections::VecMap;
 use broker::time::Instant;
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, HostState, StopKind, WorldFact};
+use engine::trace::{EventData, HostState, StopKind, WorldEvent};
 
-use super::cause::{Authority, Block, Cause, SendFailure};
+use super::cause::{BlockReason, Cause, SendFailure, StaleRole};
 use super::planned::records_of;
-use super::sends::{RECORD_TOO_LARGE, too_large};
+use super::sends::{RECORD_TOO_LARGE, exceeded_size_limit};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
-use crate::model::{Model, Responsible};
+use crate::model::{ContributingEvent, Model};
 
 /// What happened to one client since it started.
 #[derive(Debug, Default)]
@@ -33,11 +33,11 @@ pub(super) struct Exits(VecMap<HostId, Incarnation>);
 
 impl Exits {
     /// Processes a client or world event. If the event is a failed send, `failure` is its cause.
-    pub(super) fn observe(&mut self, seen: Observed<'_>, failure: Option<Cause>, taints: &mut Taints) {
-        let Observed { event, model, .. } = seen;
+    pub(super) fn observe(&mut self, observed: Observed<'_>, failure: Option<Cause>, taints: &mut Taints) {
+        let Observed { event, model, .. } = observed;
         let Some(host) = event.host else { return };
-        let exit = match &event.fact {
-            Fact::World(WorldFact::Started { incarnation }) => {
+        let exit = match &event.data {
+            EventData::World(WorldEvent::Started { incarnation }) => {
                 let is_paused = |(_, node)| model.cluster().state(node) == HostState::Paused;
                 let has_late_predecessor = *incarnation > 0
                     && (model.undisturbed_since().is_none() || model.cluster().nodes().any(is_paused));
@@ -46,22 +46,22 @@ impl Exits {
                 let exit = before.and_then(|before| before.exit);
                 return exit.into_iter().for_each(|exit| taints.get_mut(exit).closed = Some(event.event));
             }
-            Fact::Client(
-                fact @ (HistoryEvent::Failed { .. }
+            EventData::Client(
+                data @ (HistoryEvent::Failed { .. }
                 | HistoryEvent::TransactionBegun
                 | HistoryEvent::TransactionEnded { .. }),
             ) => {
-                return self.0.entry(host).or_default().observe(host, fact, failure, model);
+                return self.0.entry(host).or_default().observe(host, data, failure, model);
             }
-            Fact::Client(HistoryEvent::GroupFenced { group, is_written }) => {
+            EventData::Client(HistoryEvent::GroupFenced { group, is_written }) => {
                 let is_overtaken = self.0.get(&host).is_some_and(|own| own.has_late_predecessor);
-                fenced(host, group, *is_written, seen, taints)
-                    .or_else(|| overtaken(host, group, seen).filter(|_| is_overtaken))
+                fenced_by_new_coordinator(host, group, *is_written, observed, taints)
+                    .or_else(|| fenced_by_late_join(host, group, observed).filter(|_| is_overtaken))
             }
-            Fact::World(WorldFact::Stopped { kind: kind @ StopKind::Halt { reason } })
-                if !kind.is_orderly() && model.node_of(host).is_none() =>
+            EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
+                if !kind.is_controlled_shutdown() && model.node_of(host).is_none() =>
             {
-                self.0.entry(host).or_default().halted(host, reason, seen, taints)
+                self.0.entry(host).or_default().exit_taint(host, reason, observed, taints)
             }
             _ => return,
         };
@@ -75,8 +75,8 @@ impl Exits {
 }
 
 impl Incarnation {
-    fn observe(&mut self, host: HostId, fact: &HistoryEvent, failure: Option<Cause>, model: &Model) {
-        match fact {
+    fn observe(&mut self, host: HostId, data: &HistoryEvent, failure: Option<Cause>, model: &Model) {
+        match data {
             HistoryEvent::Failed { error, .. } => _ = self.failures.insert(error.clone(), failure),
             HistoryEvent::TransactionBegun => self.transaction_began = Some(model.now()),
             HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
@@ -93,19 +93,25 @@ impl Incarnation {
         self.has_timed_out |= producers.any(|one| one.host == host && lasted >= one.transaction_timeout);
     }
 
-    fn halted(&mut self, host: HostId, error: &str, seen: Observed<'_>, taints: &Taints) -> Option<Taint> {
-        let Observed { event, model, .. } = seen;
+    fn exit_taint(
+        &mut self,
+        host: HostId,
+        error: &str,
+        observed: Observed<'_>,
+        taints: &Taints,
+    ) -> Option<Taint> {
+        let Observed { event, model, .. } = observed;
         self.end_transaction(host, model);
         let (config, scope) = (model.config(), Subject::Client(host).whole());
         let (name, producer) =
             (config.group_of(host)?, config.producers.iter().find(|one| one.host == host)?);
-        let exit = Responsible::event(event, format!("{} exits: {error}", model.name(host)));
+        let exit = ContributingEvent::event(event, format!("{} exits: {error}", model.name(host)));
         let cause = if let Some(failure) = self.failures.get(error) {
             failure.clone()?
         } else if error == RECORD_TOO_LARGE {
             Cause::SendFailed(SendFailure {
                 error: error.to_owned(),
-                limit: too_large(&producer.limits, producer.limits.largest_record)?,
+                limit: exceeded_size_limit(&producer.limits, producer.limits.max_record_bytes)?,
             })
         } else if let Some(stream) = config.streams.get(name) {
             // The assignor ends an application whose topics are missing or no longer co-partitioned.
@@ -115,16 +121,16 @@ impl Incarnation {
                 .iter()
                 .any(|topic| was_changed(&topic.name, model, taints))
                 .then_some(())?;
-            Cause::Blocked(Block::Exited(error.to_owned()))
+            Cause::Blocked(BlockReason::Exited(error.to_owned()))
         } else if config.groups[name].exits_when_fenced && self.has_timed_out {
-            Cause::Blocked(Block::Exited(error.to_owned()))
+            Cause::Blocked(BlockReason::Exited(error.to_owned()))
         } else {
             // A coordinator that has lost the producer's epoch fences it.
             let newest =
                 model.client(host).newest.map_or(records_of(producer).start, |newest| newest.0 as i64);
             let mut lost = taints.of(&Subject::Records(None)).filter(|taint| taint.consequence.is_some());
             let lost = lost.find(|taint| taint.scope.range.contains(&newest))?;
-            return Some(lost.derive(scope).because([exit]));
+            return Some(lost.derive(scope).with_responsible([exit]));
         };
         Some(Taint::caused_by(cause, scope, exit))
     }
@@ -132,7 +138,7 @@ impl Incarnation {
 
 /// Returns whether an operator has deleted a topic or added partitions to it.
 fn was_changed(topic: &str, model: &Model, taints: &Taints) -> bool {
-    let planned = model.config().topics.get(topic).map(|facts| facts.partitions as usize);
+    let planned = model.config().topics.get(topic).map(|spec| spec.partitions as usize);
     let has_grown = planned.is_some_and(|planned| model.logs_of(topic).count() > planned);
     let is_deleted = |taint: &Taint| matches!(taint.scope.subject, Subject::Log(log) if model.log(log).is_deleted && *model.log(log).id.partition.topic == *topic);
     has_grown || taints.all().iter().any(is_deleted)
@@ -144,37 +150,44 @@ fn was_changed(topic: &str, model: &Model, taints: &Taints) -> bool {
 /// The coordinator of a classic group gives a joining member a new `member.id`, and persists it when the rebalance is over. If
 /// the coordinator fails before that, or the record is lost, its successor knows the old id. Source: recipe P24,
 /// `completeClassicGroupJoin`.
-fn fenced(
+fn fenced_by_new_coordinator(
     host: HostId,
     group: &str,
     is_persisted: bool,
-    seen: Observed<'_>,
+    observed: Observed<'_>,
     taints: &Taints,
 ) -> Option<Taint> {
-    let Observed { event, model, .. } = seen;
+    let Observed { event, model, .. } = observed;
     let (scope, log) = (Subject::Client(host).whole(), model.offsets_log(group)?);
-    let exit = Responsible::event(event, format!("{} is fenced by a new coordinator", model.name(host)));
+    let exit =
+        ContributingEvent::event(event, format!("{} is fenced by a new coordinator", model.name(host)));
     if is_persisted {
         let started = model.client(host).started as i64;
         let lost =
             taints.of(&Subject::Membership(group.into())).rfind(|taint| taint.scope.range.end > started)?;
-        return Some(lost.derive(scope).because([exit]));
+        return Some(lost.derive(scope).with_responsible([exit]));
     }
-    let cause = Cause::StaleAuthority(Authority::UnpersistedMember);
+    let cause = Cause::StaleAuthority(StaleRole::UnpersistedMember);
     let (log, started) = (model.log(log), model.client(host).started);
     let mut others = log.replicas.iter().filter(|(other, _)| Some(**other) != model.leader_of(log));
-    let has_changed = log.taken_over > started || others.any(|(_, replica)| replica.led_until >= started);
+    let has_changed =
+        log.last_takeover_event > started || others.any(|(_, replica)| replica.led_until >= started);
     (log.leaders.len() > 1 && has_changed).then(|| Taint::caused_by(cause, scope, exit))
 }
 
 /// Returns the cause to record for a static member that a delayed JoinGroup of its previous process has
 /// replaced (KIP-345). The request arrives when the fault ends at the latest, and the member learns of it
 /// within a session.
-fn overtaken(host: HostId, group: &str, Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
-    let session = model.config().groups.get(group)?.session.1;
-    let exit = Responsible::event(event, format!("{} is fenced by its previous process", model.name(host)));
+fn fenced_by_late_join(
+    host: HostId,
+    group: &str,
+    Observed { event, model, .. }: Observed<'_>,
+) -> Option<Taint> {
+    let session = model.config().groups.get(group)?.session_timeout.1;
+    let exit =
+        ContributingEvent::event(event, format!("{} is fenced by its previous process", model.name(host)));
     let is_recent = model.undisturbed_since().is_none_or(|since| event.at <= since + session);
     is_recent.then(|| {
-        Taint::caused_by(Cause::StaleAuthority(Authority::LateJoin), Subject::Client(host).whole(), exit)
+        Taint::caused_by(Cause::StaleAuthority(StaleRole::LateJoin), Subject::Client(host).whole(), exit)
     })
 }

@@ -4,13 +4,13 @@
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset};
 use broker::time::Instant;
-use broker::trace::{Election, MetadataFact, Observation};
+use broker::trace::{Election, MetadataEvent, Observation};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
-use super::budget::{self, Allowance};
-use super::cause::{Authority, Cause};
+use super::budget::{self, LossAllowance};
+use super::cause::{Cause, StaleRole};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::EndOfRun;
@@ -19,10 +19,10 @@ use crate::model::{Fork, LogModel, Model};
 
 /// A leader change after which later commits by the previous leaders may be discarded.
 #[derive(Debug)]
-struct Succession {
+struct LeaderChange {
     /// The epoch of the new leader.
     epoch: LeaderEpoch,
-    allowance: Allowance,
+    allowance: LossAllowance,
     /// Whether it is an unclean election whose leader has not taken over yet.
     is_pending: bool,
 }
@@ -36,56 +36,56 @@ struct Branch {
 
 #[derive(Debug, Default)]
 pub(super) struct Forks {
-    successions: VecMap<usize, Vec<Succession>>,
+    leader_changes: VecMap<usize, Vec<LeaderChange>>,
     branches: VecMap<usize, Vec<Branch>>,
 }
 
-fn taint(allowance: Allowance, scope: Scope, event: u64) -> Taint {
-    Taint::new(Cause::CommittedSuffixLost(allowance.reason), scope, event).because(allowance.responsible)
+fn taint(allowance: LossAllowance, scope: Scope, event: u64) -> Taint {
+    Taint::new(Cause::CommittedSuffixLost(allowance.reason), scope, event)
+        .with_responsible(allowance.responsible)
 }
 
 impl Forks {
     /// Processes one event. If it discarded committed records for an allowed reason, returns the recorded
     /// cause.
-    pub(super) fn observe(&mut self, seen: Observed<'_>, taints: &mut Taints) -> Option<TaintId> {
-        let Observed { event, step, model } = seen;
+    pub(super) fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) -> Option<TaintId> {
+        let Observed { event, step, model } = observed;
         if let Some(change) = step.partition.as_ref().filter(|change| change.election == Election::Unclean) {
             let log = model.log(change.log);
-            let elected = budget::of_unclean_election(event, log, model).map(|allowance| Succession {
-                epoch: log.newest_epoch,
-                allowance,
-                is_pending: true,
-            });
-            self.successions.entry(change.log).or_default().extend(elected);
+            let elected = budget::unclean_election_allowance(event, log, model)
+                .map(|allowance| LeaderChange { epoch: log.newest_epoch, allowance, is_pending: true });
+            self.leader_changes.entry(change.log).or_default().extend(elected);
         }
         let opened =
-            step.log.zip(step.fork.as_ref()).and_then(|(log, fork)| self.open(log, fork, seen, taints));
-        if let Some(successions) =
-            step.log.filter(|_| step.took_over.is_some()).and_then(|log| self.successions.get_mut(&log))
+            step.log.zip(step.fork.as_ref()).and_then(|(log, fork)| self.open(log, fork, observed, taints));
+        if let Some(leader_changes) =
+            step.log.filter(|_| step.takeover.is_some()).and_then(|log| self.leader_changes.get_mut(&log))
         {
-            successions.iter_mut().for_each(|succession| succession.is_pending = false);
+            leader_changes.iter_mut().for_each(|leader_change| leader_change.is_pending = false);
         }
-        match &event.fact {
-            Fact::Node(Observation::MetadataCommitted {
-                fact: MetadataFact::BrokerUnfenced { .. }, ..
-            }) if step.is_first => {
+        match &event.data {
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::BrokerUnfenced { .. },
+                ..
+            }) if step.is_new_metadata => {
                 model.logs().for_each(|(log, _)| self.allow_replicas(log, event.event, model, taints));
             }
-            Fact::Node(
+            EventData::Node(
                 Observation::MetadataCommitted { .. }
                 | Observation::IsrCommitted { .. }
                 | Observation::Truncated { .. }
                 | Observation::LogOpened { .. },
             ) => step.log.into_iter().for_each(|log| self.allow_replicas(log, event.event, model, taints)),
-            Fact::Client(HistoryEvent::EndOffset { partition, offset }) => {
-                let stale =
-                    model.log_of(partition).and_then(|log| of_stale_end(model.log(log), *offset, seen));
-                stale.into_iter().for_each(|taint| taints.add_momentary(taint));
+            EventData::Client(HistoryEvent::EndOffset { partition, offset }) => {
+                let stale = model
+                    .log_of(partition)
+                    .and_then(|log| stale_end_offset_taint(model.log(log), *offset, observed));
+                stale.into_iter().for_each(|taint| taints.add_for_current_event(taint));
             }
             _ => {}
         }
         if !self.branches.is_empty() {
-            self.follow(seen, taints);
+            self.update_branches(observed, taints);
         }
         opened
     }
@@ -101,31 +101,37 @@ impl Forks {
     }
 
     /// Returns the recorded causes of the divergent log suffixes that some replica has not truncated yet.
-    pub(super) fn held(&self, log: usize) -> impl Iterator<Item = TaintId> {
+    pub(super) fn untruncated_branches(&self, log: usize) -> impl Iterator<Item = TaintId> {
         let branches = self.branches.get(&log).into_iter().flatten();
         branches.filter(|branch| branch.truncated.is_none()).map(|branch| branch.taint)
     }
 
     /// Returns the reason why the replica on `host` may lack the committed record at `from`.
-    fn allowance(&self, log: usize, host: HostId, from: Offset, model: &Model) -> Option<Allowance> {
-        let mut successions = self.successions.get(&log).into_iter().flatten().rev();
-        let pending = successions.find(|one| one.is_pending).map(|one| one.allowance.clone());
-        pending.or_else(|| budget::of_replica(model.log(log), host, from, model))
+    fn allowance(&self, log: usize, host: HostId, from: Offset, model: &Model) -> Option<LossAllowance> {
+        let mut leader_changes = self.leader_changes.get(&log).into_iter().flatten().rev();
+        let pending = leader_changes.find(|one| one.is_pending).map(|one| one.allowance.clone());
+        pending.or_else(|| budget::replica_allowance(model.log(log), host, from, model))
     }
 
-    fn open(&mut self, log: usize, fork: &Fork, seen: Observed<'_>, taints: &mut Taints) -> Option<TaintId> {
-        let Observed { event, step, model } = seen;
+    fn open(
+        &mut self,
+        log: usize,
+        fork: &Fork,
+        observed: Observed<'_>,
+        taints: &mut Taints,
+    ) -> Option<TaintId> {
+        let Observed { event, step, model } = observed;
         let leader = model.leader_of(model.log(log));
         let of_leader = leader.and_then(|leader| self.allowance(log, leader, fork.offsets.start, model));
-        let successions = self.successions.entry(log).or_default();
-        let allowance = match &step.took_over {
+        let leader_changes = self.leader_changes.entry(log).or_default();
+        let allowance = match &step.takeover {
             Some(_) => {
                 let (epoch, allowance) = (model.log(log).newest_epoch, of_leader?);
-                successions.push(Succession { epoch, allowance: allowance.clone(), is_pending: false });
+                leader_changes.push(LeaderChange { epoch, allowance: allowance.clone(), is_pending: false });
                 allowance
             }
             None if step.is_current_leader => of_leader?,
-            None => successions
+            None => leader_changes
                 .iter()
                 .find(|one| one.epoch > fork.epoch)
                 .map(|one| one.allowance.clone())
@@ -143,18 +149,22 @@ impl Forks {
     /// Records, for this event, the committed records that each replica may lack before any leader has started without them.
     fn allow_replicas(&self, index: usize, event: u64, model: &Model, taints: &mut Taints) {
         let log = model.log(index);
-        let is_pending = self.successions.get(&index).is_some_and(|all| all.iter().any(|one| one.is_pending));
-        if !is_pending && log.committed_early.is_none() && log.replicas.values().all(|one| one.lost.is_none())
+        let is_pending =
+            self.leader_changes.get(&index).is_some_and(|all| all.iter().any(|one| one.is_pending));
+        if !is_pending
+            && log.committed_under_old_min_isr.is_none()
+            && log.replicas.values().all(|one| one.lost.is_none())
         {
             return;
         }
         let nodes = log.partition.iter().flat_map(|state| &state.replicas);
         for host in nodes.filter_map(|node| model.host_of(*node)) {
-            let common = log.replica(host).map_or(0, |replica| replica.chain.common_end(&log.committed));
+            let common =
+                log.replica(host).map_or(0, |replica| replica.chain.divergence_offset(&log.committed));
             if let Some(allowance) = self.allowance(index, host, common.max(log.start), model) {
-                taints.add_momentary(taint(
+                taints.add_for_current_event(taint(
                     allowance,
-                    Subject::Replica(index, host).over(common..log.stated),
+                    Subject::Replica(index, host).over(common..log.max_high_watermark),
                     event,
                 ));
             }
@@ -162,9 +172,9 @@ impl Forks {
     }
 
     /// Closes the branches that this event ends, and reopens those that a replica brings back after a power loss.
-    fn follow(&mut self, Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
-        let index = match &event.fact {
-            Fact::Client(
+    fn update_branches(&mut self, Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
+        let index = match &event.data {
+            EventData::Client(
                 HistoryEvent::Polled { partition, .. }
                 | HistoryEvent::Positioned { partition, .. }
                 | HistoryEvent::Sent { partition, .. }
@@ -182,16 +192,16 @@ impl Forks {
             if taint.closed.is_some() && step.reopened.is_none() {
                 continue;
             }
-            if is_held(log, &taint.scope) {
+            if is_on_any_replica(log, &taint.scope) {
                 (branch.truncated, taint.closed) = (None, None);
                 taint.closed_for.clear();
                 continue;
             }
             let (truncated, end) = (*branch.truncated.get_or_insert(event.at), taint.scope.range.end);
-            if let Some(observer) = leaves(event, truncated, model) {
+            if let Some(observer) = observer_past_branch(event, truncated, model) {
                 taint.closed_for.entry(observer).or_insert(event.event);
             }
-            if log.committed.end() >= end && have_clients_left(index, end, truncated, model) {
+            if log.committed.end() >= end && are_clients_past_branch(index, end, truncated, model) {
                 taint.closed.get_or_insert(event.event);
             }
         }
@@ -199,21 +209,21 @@ impl Forks {
 }
 
 /// Returns whether some replica still has a record of the branch.
-fn is_held(log: &LogModel, branch: &Scope) -> bool {
+fn is_on_any_replica(log: &LogModel, branch: &Scope) -> bool {
     log.replicas.values().any(|replica| {
-        let first = replica.chain.common_end(&log.committed).max(branch.range.start);
+        let first = replica.chain.divergence_offset(&log.committed).max(branch.range.start);
         first < branch.range.end
             && replica.chain.epoch_at(first).is_some_and(|epoch| Some(epoch) <= branch.epoch)
     })
 }
 
 /// Returns the client that, after this event, can get no more responses from a branch that was truncated at that time.
-fn leaves(event: &TraceEvent, truncated: Instant, model: &Model) -> Option<Observer> {
+fn observer_past_branch(event: &TraceEvent, truncated: Instant, model: &Model) -> Option<Observer> {
     let host = event.host?;
-    match &event.fact {
+    match &event.data {
         // A consumer discards what it has fetched when it sets its position.
-        Fact::Client(HistoryEvent::Positioned { .. }) => Some(Observer::Consumer(host)),
-        Fact::Client(HistoryEvent::Sent { partition, .. }) => {
+        EventData::Client(HistoryEvent::Positioned { .. }) => Some(Observer::Consumer(host)),
+        EventData::Client(HistoryEvent::Sent { partition, .. }) => {
             let [(_, oldest), _] = model.client(host).pending(partition)?;
             (oldest > truncated).then_some(Observer::Producer(host))
         }
@@ -222,7 +232,7 @@ fn leaves(event: &TraceEvent, truncated: Instant, model: &Model) -> Option<Obser
 }
 
 /// Returns whether no response from a branch that ended at `end`, and was truncated at that time, can still reach a client.
-fn have_clients_left(log: usize, end: Offset, truncated: Instant, model: &Model) -> bool {
+fn are_clients_past_branch(log: usize, end: Offset, truncated: Instant, model: &Model) -> bool {
     model.clients().all(|(_, client)| {
         let position = client.reads.get(&log).and_then(|read| read.position);
         let pending = client.pending(&model.log(log).id.partition);
@@ -233,12 +243,16 @@ fn have_clients_left(log: usize, end: Offset, truncated: Instant, model: &Model)
 
 /// Returns the cause to record for a ListOffsets response that holds the high watermark of a stale leader. A
 /// client that has just started knows no leader epoch by which to reject it (KIP-320).
-fn of_stale_end(log: &LogModel, end: Offset, Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
+fn stale_end_offset_taint(
+    log: &LogModel,
+    end: Offset,
+    Observed { event, model, .. }: Observed<'_>,
+) -> Option<Taint> {
     let (client, leader) = (event.host?, model.leader_of(log));
     let started = model.client(client).started;
     let mut stale =
         log.replicas.iter().filter(|(host, replica)| Some(**host) != leader && replica.led_until >= started);
     stale.any(|(_, replica)| replica.high_watermark == end).then(|| {
-        Taint::new(Cause::StaleAuthority(Authority::Leader), Subject::Response(client).whole(), event.event)
+        Taint::new(Cause::StaleAuthority(StaleRole::Leader), Subject::Response(client).whole(), event.event)
     })
 }

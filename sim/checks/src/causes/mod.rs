@@ -52,12 +52,12 @@ mod weak_acks;
 use broker::trace::{AppendRole, Observation};
 use engine::history::HistoryEvent;
 use engine::trace::Blocked;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 pub use catalogue::{CAUSES, CauseRow};
 pub use cause::Cause;
 
-pub use taint::{Explained, Taint, Taints};
+pub use taint::{ExplainedPart, Taint, Taints};
 
 use crate::{CheckerConfig, EndOfRun, Model, Step};
 
@@ -108,39 +108,39 @@ impl Causes {
 
     /// Processes one event. Call it after the model is updated and before the checks run.
     pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
-        let (seen, taints) = (Observed { event, step, model }, &mut self.taints);
+        let (observed, taints) = (Observed { event, step, model }, &mut self.taints);
         taints.next_event();
-        if let Some(taint) = budget::of_quorum(seen) {
+        if let Some(taint) = budget::quorum_taint(observed) {
             self.is_metadata_lost = step.is_quorum_incomplete;
-            taints.add_momentary(taint);
+            taints.add_for_current_event(taint);
         }
         if step.log.is_some_and(|log| model.log(log).id.is_metadata())
-            || self.forks.is_empty() && is_routine(seen)
+            || self.forks.is_empty() && is_routine(observed)
         {
             return;
         }
-        self.run_detectors(seen);
+        self.run_detectors(observed);
     }
 
     /// Passes an event to every detector. Not inlined, so that skipping a routine event stays cheap.
     #[inline(never)]
-    fn run_detectors(&mut self, seen: Observed<'_>) {
-        let (Observed { event, step, model }, taints) = (seen, &mut self.taints);
+    fn run_detectors(&mut self, observed: Observed<'_>) {
+        let (Observed { event, step, model }, taints) = (observed, &mut self.taints);
         let leaderless =
             step.partition.as_ref().and_then(|change| blocked::without_leader(change.log, model));
-        leaderless.into_iter().for_each(|taint| taints.add_momentary(taint));
-        let branch = self.forks.observe(seen, taints);
-        self.coordinators.observe(seen, branch, taints);
-        self.weak_acks.observe(seen, taints);
-        retries::observe(seen, taints);
-        self.deletions.observe(seen, taints);
-        self.groups.observe(seen, taints);
-        self.streams.observe(seen, branch, &self.forks, taints);
-        let failure = self.sends.observe(seen, &self.quotas, taints);
-        self.sequences.observe(seen, branch, failure.as_ref(), taints);
-        if !matches!(event.fact, Fact::Node(_)) {
-            self.quotas.observe(seen);
-            self.exits.observe(seen, failure, taints);
+        leaderless.into_iter().for_each(|taint| taints.add_for_current_event(taint));
+        let branch = self.forks.observe(observed, taints);
+        self.coordinators.observe(observed, branch, taints);
+        self.weak_acks.observe(observed, taints);
+        retries::observe(observed, taints);
+        self.deletions.observe(observed, taints);
+        self.groups.observe(observed, taints);
+        self.streams.observe(observed, branch, &self.forks, taints);
+        let failure = self.sends.observe(observed, &self.quotas, taints);
+        self.sequences.observe(observed, branch, failure.as_ref(), taints);
+        if !matches!(event.data, EventData::Node(_)) {
+            self.quotas.observe(observed);
+            self.exits.observe(observed, failure, taints);
         }
     }
 
@@ -168,11 +168,11 @@ impl Causes {
 
 /// Returns whether this is one of the frequent events of normal operation that no detector needs while no log has forked.
 fn is_routine(Observed { event, step, model }: Observed<'_>) -> bool {
-    let is_frequent = match &event.fact {
-        Fact::Node(
+    let is_frequent = match &event.data {
+        EventData::Node(
             Observation::HighWatermark { .. } | Observation::Appended { role: AppendRole::Follower, .. },
         ) => step.log.is_some_and(|log| model.log(log).compacted.end == 0),
-        Fact::Client(HistoryEvent::Sent { .. }) => !model.config().has_streams(),
+        EventData::Client(HistoryEvent::Sent { .. }) => !model.config().has_streams(),
         _ => false,
     };
     is_frequent && step.fork.is_none() && step.deletion.is_none()

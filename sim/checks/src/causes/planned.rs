@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use engine::history::{Acks, Value};
 use engine::plan::HostId;
-use streams::plain::DifferenceCause;
+use streams::reference::DifferenceCause;
 
 use super::cause::{Cause, ClientSetting, QueryRule};
 use super::{Taint, Taints};
@@ -22,10 +22,10 @@ pub(super) fn record(config: &CheckerConfig, taints: &mut Taints) {
     for producer in &config.producers {
         let records = || Subject::Records(None).over(records_of(producer));
         // With `acks=0` there is no response, so any request may be overtaken by one on another connection.
-        if let Some(why) = producer.not_idempotent.filter(|_| producer.acks == Acks::None) {
+        if let Some(reason) = producer.not_idempotent.filter(|_| producer.acks == Acks::None) {
             add(
                 Cause::ClientSetting(ClientSetting::NotIdempotent {
-                    why,
+                    reason,
                     may_duplicate: false,
                     may_reorder: true,
                 }),

@@ -1,33 +1,43 @@
 //! The quotas that an operator has set (KIP-13).
 
 use broker::collections::VecMap;
-use engine::history::SLOWED_FOR;
+use engine::history::THROTTLE_GRACE_PERIOD;
 use engine::plan::HostId;
-use engine::trace::{Fact, WorldFact};
+use engine::trace::{EventData, WorldEvent};
 
 use super::Observed;
-use crate::model::{Model, Responsible};
+use crate::model::{ContributingEvent, Model};
 
 pub(super) const PRODUCER_RATE: &str = "producer_byte_rate";
 pub(super) const CONSUMER_RATE: &str = "consumer_byte_rate";
 
 /// The rate in bytes per second and the request that set it, by client (`None` for the default) and name of the quota.
 #[derive(Debug, Default)]
-pub(super) struct Quotas(VecMap<(Option<String>, String), (u64, Responsible)>);
+pub(super) struct Quotas(VecMap<(Option<String>, String), (u64, ContributingEvent)>);
 
 impl Quotas {
     pub(super) fn observe(&mut self, Observed { event, model, .. }: Observed<'_>) {
-        let Fact::World(WorldFact::FaultFired { id, n, what, .. }) = &event.fact else { return };
+        let EventData::World(WorldEvent::FaultFired { id, n, what: description, .. }) = &event.data else {
+            return;
+        };
         let Some((client, rates)) = model.config().quotas.get(id) else { return };
         for (name, rate) in rates {
-            self.0.insert((client.clone(), name.clone()), (*rate, Responsible::fault(event, id, *n, what)));
+            self.0.insert(
+                (client.clone(), name.clone()),
+                (*rate, ContributingEvent::fault(event, id, *n, description)),
+            );
         }
         self.0.retain(|_, (rate, _)| *rate > 0);
     }
 
     /// Returns the rate of the named quota and the request that set it, if the client was throttled recently.
-    pub(super) fn throttling(&self, host: HostId, name: &str, model: &Model) -> Option<&(u64, Responsible)> {
-        model.client(host).throttled.filter(|until| *until + SLOWED_FOR >= model.now())?;
+    pub(super) fn throttling(
+        &self,
+        host: HostId,
+        name: &str,
+        model: &Model,
+    ) -> Option<&(u64, ContributingEvent)> {
+        model.client(host).throttled_until.filter(|until| *until + THROTTLE_GRACE_PERIOD >= model.now())?;
         let of = |client: Option<String>| self.0.get(&(client, name.to_owned()));
         of(Some(model.name(host))).or_else(|| of(None))
     }

@@ -2,7 +2,7 @@
 
 use broker::ids::TopicPartition;
 use engine::history::{HistoryEvent, Value};
-use engine::trace::Fact;
+use engine::trace::EventData;
 
 use super::cause::{Cause, ClientSetting};
 use super::{Observed, Taint, Taints};
@@ -10,17 +10,17 @@ use crate::anomaly::Subject;
 
 pub(super) fn observe(Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
     let mut add = |partition: &TopicPartition, (first, last): (Value, Value), is_retry| {
-        let Some(writer) = model.config().writer_of(first) else { return };
-        let Some(why) = writer.not_idempotent else { return };
+        let Some(writer) = model.config().producer_of(first) else { return };
+        let Some(reason) = writer.not_idempotent else { return };
         let (may_duplicate, may_reorder) = (is_retry, !(is_retry && writer.retries_in_order));
-        let cause = Cause::ClientSetting(ClientSetting::NotIdempotent { why, may_duplicate, may_reorder });
+        let cause = Cause::ClientSetting(ClientSetting::NotIdempotent { reason, may_duplicate, may_reorder });
         let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
         taints.add(Taint::new(cause, scope, event.event));
     };
-    match &event.fact {
-        Fact::Client(HistoryEvent::Retried { partition, records, .. }) => add(partition, *records, true),
+    match &event.data {
+        EventData::Client(HistoryEvent::Retried { partition, records, .. }) => add(partition, *records, true),
         // The request may still be in flight, and arrive after later ones.
-        Fact::Client(HistoryEvent::Failed { partition, values, is_definite: false, .. }) => values
+        EventData::Client(HistoryEvent::Failed { partition, values, is_definite: false, .. }) => values
             .first()
             .zip(values.last())
             .into_iter()
@@ -29,7 +29,7 @@ pub(super) fn observe(Observed { event, step, model }: Observed<'_>, taints: &mu
     }
     // Requests to two brokers are not ordered.
     if let Some(partition) =
-        step.log.filter(|_| step.took_over.is_some()).map(|log| &model.log(log).id.partition)
+        step.log.filter(|_| step.takeover.is_some()).map(|log| &model.log(log).id.partition)
     {
         let pending =
             model.config().producers.iter().filter_map(|one| model.client(one.host).pending(partition));

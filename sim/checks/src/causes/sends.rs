@@ -8,7 +8,7 @@ use broker::time::{Duration, Instant};
 use broker::wire::ErrorCode;
 use engine::history::{HistoryEvent, Value, error_name};
 use engine::plan::HostId;
-use engine::trace::Fact;
+use engine::trace::EventData;
 
 use super::cause::{Cause, Delay, Limit, SendFailure};
 use super::quotas::{PRODUCER_RATE, Quotas};
@@ -30,35 +30,35 @@ impl Sends {
     /// nothing kept the producer from succeeding.
     pub(super) fn observe(
         &mut self,
-        seen: Observed<'_>,
+        observed: Observed<'_>,
         quotas: &Quotas,
         taints: &mut Taints,
     ) -> Option<Cause> {
-        let Observed { event, model, .. } = seen;
-        let (Fact::Client(fact), Some(host)) = (&event.fact, event.host) else { return None };
-        let (error, limit) = match fact {
+        let Observed { event, model, .. } = observed;
+        let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return None };
+        let (error, limit) = match data {
             HistoryEvent::Failed { partition, error, values, .. } => {
                 let first = *values.first()?;
-                let limits = &model.config().writer_of(first)?.limits;
+                let limits = &model.config().producer_of(first)?.limits;
                 let limit = match Rejection::of(error) {
                     Some(rejection) => rejection.limit(limits, model.past_topic_configs(&partition.topic)),
                     None if self
-                        .stalled_for(first, partition, seen)
-                        .is_some_and(|time| time > limits.recovery) =>
+                        .stalled_for(first, partition, observed)
+                        .is_some_and(|time| time > limits.max_recovery_time) =>
                     {
                         None
                     }
-                    None => exhausted((host, partition), error, limits, quotas, seen),
+                    None => exhausted_limit((host, partition), error, limits, quotas, observed),
                 };
                 (error, limit?)
             }
             HistoryEvent::Refused { value, error, bytes, .. } => {
-                (error, refused(host, (*value, *bytes), error, model)?)
+                (error, client_side_limit(host, (*value, *bytes), error, model)?)
             }
             _ => return None,
         };
         let cause = Cause::SendFailed(SendFailure { error: error.clone(), limit });
-        taints.add_momentary(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
+        taints.add_for_current_event(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
         Some(cause)
     }
 
@@ -79,16 +79,16 @@ impl Sends {
         }
         let is_possible = model.is_writable(log)
             && !log.is_deleted
-            && model.old_logs(partition).next().is_none()
+            && model.deleted_logs(partition).next().is_none()
             && model.cluster().controller().is_some()
             && config.quotas_of(event.host?).next().is_none()
-            && config.writer_of(record)?.transactional_id.is_none();
+            && config.producer_of(record)?.transactional_id.is_none();
         let since = model
             .fault_free_since(event.host.as_slice())?
             .max(first.0)
             .max(log.committed_at)
             .max(log.changed_at);
-        is_possible.then(|| (event.at - since).saturating_sub(config.clocks_lose))
+        is_possible.then(|| (event.at - since).saturating_sub(config.max_clock_loss))
     }
 }
 
@@ -96,7 +96,7 @@ impl Sends {
 pub(super) fn can_be_rejected(producer: &ProducerSpec, model: &Model) -> bool {
     // Without a response, a batch that is too large is never split.
     let limits = SendLimits {
-        largest_record: producer.limits.largest_record.max(producer.limits.batch_size),
+        max_record_bytes: producer.limits.max_record_bytes.max(producer.limits.batch_size),
         ..producer.limits
     };
     Rejection::ALL
@@ -111,10 +111,10 @@ impl Rejection {
         let is_beyond = |time: Duration, limit: i64| time.as_millis() >= u128::try_from(limit).unwrap_or(0);
         configs.iter().find_map(|topic| match self {
             Rejection::MessageTooLarge => {
-                exceeds(own.largest_record, topic.max_message_bytes).then_some(Limit::MessageSize)
+                exceeds(own.max_record_bytes, topic.max_message_bytes).then_some(Limit::MessageSize)
             }
             Rejection::RecordListTooLarge => {
-                exceeds(own.largest_record.max(own.batch_size), topic.segment_bytes)
+                exceeds(own.max_record_bytes.max(own.batch_size), topic.segment_bytes)
                     .then_some(Limit::SegmentSize)
             }
             Rejection::InvalidTimestamp => {
@@ -133,7 +133,7 @@ impl Rejection {
 }
 
 /// Returns the limit on time or attempts that a batch has reached.
-fn exhausted(
+fn exhausted_limit(
     (host, partition): (HostId, &TopicPartition),
     error: &str,
     own: &SendLimits,
@@ -176,17 +176,23 @@ fn delay(host: HostId, partition: &TopicPartition, quotas: &Quotas, model: &Mode
 }
 
 /// Returns the limit for which the producer itself may refuse a record.
-fn refused(host: HostId, (value, bytes): (Value, Option<u64>), error: &str, model: &Model) -> Option<Limit> {
-    let own = &model.config().writer_of(value)?.limits;
+fn client_side_limit(
+    host: HostId,
+    (value, bytes): (Value, Option<u64>),
+    error: &str,
+    model: &Model,
+) -> Option<Limit> {
+    let own = &model.config().producer_of(value)?.limits;
     if error == RECORD_TOO_LARGE {
-        return too_large(own, bytes.unwrap_or(own.largest_record));
+        return exceeded_size_limit(own, bytes.unwrap_or(own.max_record_bytes));
     }
     // At worst, every record in flight has a batch of its own.
-    let most_used = (model.client(host).in_flight + 1).saturating_mul(own.batch_size.max(own.largest_record));
+    let most_used =
+        (model.client(host).in_flight + 1).saturating_mul(own.batch_size.max(own.max_record_bytes));
     if error == BUFFER_EXHAUSTED && most_used <= own.buffer_memory {
         return None;
     }
-    let waited = model.elapsed_on(host, model.client(host).sent_last);
+    let waited = model.elapsed_on(host, model.client(host).last_sent_at);
     (waited >= own.max_block).then_some(Limit::MaxBlock { ms: own.max_block.as_millis() })
 }
 
@@ -197,7 +203,7 @@ pub(super) const RECORD_TOO_LARGE: &str = "RecordTooLargeException";
 const BUFFER_EXHAUSTED: &str = "BufferExhaustedException";
 
 /// Returns the limit of the producer that a record of this size exceeds.
-pub(super) fn too_large(own: &SendLimits, bytes: u64) -> Option<Limit> {
+pub(super) fn exceeded_size_limit(own: &SendLimits, bytes: u64) -> Option<Limit> {
     match own.buffer_memory < own.max_request_size {
         true => (bytes > own.buffer_memory).then_some(Limit::BufferMemory(own.buffer_memory)),
         false => (bytes > own.max_request_size).then_some(Limit::RequestSize(own.max_request_size)),

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
-use broker::trace::{AppendRole, BatchFact, Observation};
+use broker::trace::{AppendRole, BatchSummary, Observation};
 use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::Fact;
+use engine::trace::EventData;
 
 use super::cause::{Carryover, Cause, Expiry, ResetTrigger};
 use super::taint::TaintId;
@@ -17,17 +17,17 @@ use crate::anomaly::Subject;
 use crate::model::Model;
 
 /// A broker recognises a retry of this many of a producer's last batches. Source: `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
-const KNOWN_BATCHES: usize = 5;
+const NUM_BATCHES_TO_RETAIN: usize = 5;
 /// An upper bound on the batches in flight: five for each of several leaders. Source: ours.
 const RECENT_BATCHES: usize = 32;
 
 /// Producer id, producer epoch and first sequence number of a batch.
-type Identity = (ProducerId, ProducerEpoch, i32);
+type BatchIdentity = (ProducerId, ProducerEpoch, i32);
 
 /// A batch that a leader appended.
 #[derive(Debug, Clone, Copy)]
 struct Appended {
-    identity: Identity,
+    identity: BatchIdentity,
     offset: Offset,
     epoch: LeaderEpoch,
     max_timestamp: i64,
@@ -41,7 +41,7 @@ pub(super) struct Sequences {
     /// branch.
     lost: VecMap<(usize, ProducerId), (ProducerEpoch, TaintId)>,
     /// The re-created topics for whose deleted predecessor a client has stale metadata.
-    misled: Vec<(HostId, String)>,
+    stale_metadata: Vec<(HostId, String)>,
 }
 
 /// Records that `cause` may duplicate or reorder the records that the idempotent producer on `host` has in
@@ -50,18 +50,18 @@ fn taint_in_flight(
     cause: Cause,
     (host, partition): (HostId, &TopicPartition),
     refused: Option<Value>,
-    seen: Observed<'_>,
+    observed: Observed<'_>,
     taints: &mut Taints,
 ) {
-    let pending = seen.model.client(host).pending(partition);
+    let pending = observed.model.client(host).pending(partition);
     let is_idempotent =
-        |value: Value| seen.model.config().writer_of(value).is_some_and(|one| one.is_idempotent());
+        |value: Value| observed.model.config().producer_of(value).is_some_and(|one| one.is_idempotent());
     let Some([(oldest, _), (newest, _)]) = pending.filter(|[(oldest, _), _]| is_idempotent(*oldest)) else {
         return;
     };
     let first = refused.map_or(oldest, |refused| oldest.min(refused)).0;
     let scope = Subject::Records(Some(partition.clone())).over(first as i64..newest.0 as i64 + 1);
-    taints.add(Taint::new(cause, scope, seen.event.event));
+    taints.add(Taint::new(cause, scope, observed.event.event));
 }
 
 /// Returns the hosts that write to a topic and have records in flight.
@@ -70,7 +70,7 @@ fn active_writers<'a>(topic: &'a str, model: &'a Model) -> impl Iterator<Item = 
     writers.map(|producer| producer.host).filter(|host| model.client(*host).in_flight > 0)
 }
 
-fn after(cause: &Cause) -> Cause {
+fn reset_after(cause: &Cause) -> Cause {
     Cause::SequenceReset(ResetTrigger::After(Box::new(cause.clone())))
 }
 
@@ -79,12 +79,12 @@ impl Sequences {
     /// `failure` is the cause if it reports a failed send.
     pub(super) fn observe(
         &mut self,
-        seen: Observed<'_>,
+        observed: Observed<'_>,
         branch: Option<TaintId>,
         failure: Option<&Cause>,
         taints: &mut Taints,
     ) {
-        let Observed { event, step, model } = seen;
+        let Observed { event, step, model } = observed;
         if let (Some(branch), Some(log), Some(fork)) = (branch, step.log, &step.fork) {
             let batches = model.log(log).discarded_batches(fork).filter(|batch| batch.producer_id >= 0);
             batches.for_each(|batch| {
@@ -92,42 +92,52 @@ impl Sequences {
             });
         }
         let Some(host) = event.host else { return };
-        match (&event.fact, step.log) {
-            (Fact::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. }), Some(log)) => {
-                self.appended(log, host, batch, seen, taints);
+        match (&event.data, step.log) {
+            (
+                EventData::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. }),
+                Some(log),
+            ) => {
+                self.on_append(log, host, batch, observed, taints);
             }
-            (Fact::Node(_), Some(log)) => removed(log, seen, taints),
-            (Fact::Client(HistoryEvent::OutOfSequence { partition, first, identity, by }), _) => {
-                if let Some(cause) = self.trigger(partition, (*first, *identity), *by, seen, taints) {
-                    taint_in_flight(cause, (host, partition), Some(*first), seen, taints);
+            (EventData::Node(_), Some(log)) => on_records_removed(log, observed, taints),
+            (EventData::Client(HistoryEvent::OutOfSequence { partition, first, identity, by }), _) => {
+                if let Some(cause) = self.reset_cause(partition, (*first, *identity), *by, observed, taints) {
+                    taint_in_flight(cause, (host, partition), Some(*first), observed, taints);
                 }
             }
             // A batch that expires leaves the later sequences alone; one that fails with a broker's error does not (KAFKA-14397).
-            (Fact::Client(HistoryEvent::Failed { partition, error, values, .. }), _)
+            (EventData::Client(HistoryEvent::Failed { partition, error, values, .. }), _)
                 if error != "TimeoutException" =>
             {
                 let Some(failure) = failure else { return };
-                taint_in_flight(after(failure), (host, partition), values.first().copied(), seen, taints);
+                taint_in_flight(
+                    reset_after(failure),
+                    (host, partition),
+                    values.first().copied(),
+                    observed,
+                    taints,
+                );
             }
-            (Fact::Client(HistoryEvent::TopicReplaced { topic, topic_id }), _) => {
-                self.replaced(host, topic, *topic_id, seen, taints)
+            (EventData::Client(HistoryEvent::TopicReplaced { topic, topic_id }), _) => {
+                self.on_topic_replaced(host, topic, *topic_id, observed, taints)
             }
             _ => {}
         }
     }
 
-    fn appended(
+    fn on_append(
         &mut self,
         log: usize,
         host: HostId,
-        batch: &BatchFact,
-        seen: Observed<'_>,
+        batch: &BatchSummary,
+        observed: Observed<'_>,
         taints: &mut Taints,
     ) {
         if batch.base_sequence < 0 {
             return;
         }
-        let (model, identity) = (seen.model, (batch.producer_id, batch.producer_epoch, batch.base_sequence));
+        let (model, identity) =
+            (observed.model, (batch.producer_id, batch.producer_epoch, batch.base_sequence));
         let recent = self.recent.entry((log, batch.producer_id)).or_default();
         let is_in_log = |one: &&Appended| {
             let epoch = model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(one.offset));
@@ -141,7 +151,7 @@ impl Sequences {
                 .find(is_in_log)
                 .is_none_or(|last| model.may_have_expired(last.max_timestamp))
         {
-            expire(log, batch, seen, taints);
+            on_producer_expired(log, batch, observed, taints);
         }
         // A leader that does not continue a sequence does not have it.
         while recent.back().is_some_and(|last| last.identity >= identity) {
@@ -157,58 +167,59 @@ impl Sequences {
     /// Returns the cause for which a broker could legitimately reject a batch with
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER` although the batch may be in the log. A transactional producer aborts
     /// instead of renumbering. Source: `TransactionManager.canRetry`.
-    fn trigger(
+    fn reset_cause(
         &self,
         partition: &TopicPartition,
-        (first, identity): (Value, Identity),
+        (first, identity): (Value, BatchIdentity),
         by: NodeId,
-        seen: Observed<'_>,
+        observed: Observed<'_>,
         taints: &Taints,
     ) -> Option<Cause> {
-        let Observed { event, model, .. } = seen;
-        let writer = model.config().writer_of(first).filter(|writer| writer.transactional_id.is_none())?;
+        let Observed { event, model, .. } = observed;
+        let writer = model.config().producer_of(first).filter(|writer| writer.transactional_id.is_none())?;
         let log = model.log_of(partition)?;
         let earlier = taints.at(&Subject::Records(Some(partition.clone())), first.0 as i64);
         let lost = self.lost.get(&(log, identity.0)).filter(|(epoch, _)| identity.1 <= *epoch);
-        if self.misled.iter().any(|(host, topic)| Some(*host) == event.host && *topic == writer.topic) {
-            Some(after(&Cause::TopicReplaced(partition.topic.clone(), Carryover::Offset)))
+        if self.stale_metadata.iter().any(|(host, topic)| Some(*host) == event.host && *topic == writer.topic)
+        {
+            Some(reset_after(&Cause::TopicReplaced(partition.topic.clone(), Carryover::Offset)))
         } else if let Some((_, branch)) = lost {
-            Some(after(&taints.get(*branch).cause))
+            Some(reset_after(&taints.get(*branch).cause))
         } else if let Some(earlier) = earlier {
             Some(earlier.cause.clone())
         } else if model.leader_of(model.log(log)) != model.host_of(by) {
             Some(Cause::SequenceReset(ResetTrigger::StaleLeader))
         } else {
-            self.is_forgotten(log, identity).then_some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
+            self.is_evicted(log, identity).then_some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
         }
     }
 
     /// Returns whether a batch was appended and followed by as many as a broker remembers, the last of them by a later leader.
     /// `max.in.flight.requests.per.connection` counts separately for each leader. Seen with 4.4.0: `findings/six-batches-double.sh`.
-    fn is_forgotten(&self, log: usize, identity: Identity) -> bool {
+    fn is_evicted(&self, log: usize, identity: BatchIdentity) -> bool {
         let recent = self.recent.get(&(log, identity.0)).into_iter().flatten();
         let epochs: Vec<LeaderEpoch> =
             recent.skip_while(|one| one.identity != identity).map(|one| one.epoch).collect();
-        epochs.len() > KNOWN_BATCHES && epochs.first() < epochs.last()
+        epochs.len() > NUM_BATCHES_TO_RETAIN && epochs.first() < epochs.last()
     }
 
     /// Handles a client that sees a different topic id for a topic name. With stale metadata that is the
     /// deleted topic, which rejects the client's sequence numbers.
-    fn replaced(
+    fn on_topic_replaced(
         &mut self,
         host: HostId,
         topic: &str,
         topic_id: TopicId,
-        seen: Observed<'_>,
+        observed: Observed<'_>,
         taints: &mut Taints,
     ) {
-        self.misled.retain(|(client, name)| (*client, name.as_str()) != (host, topic));
-        let logs = || seen.model.logs_of(topic);
+        self.stale_metadata.retain(|(client, name)| (*client, name.as_str()) != (host, topic));
+        let logs = || observed.model.logs_of(topic);
         if logs().any(|log| !log.is_deleted && log.id.topic_id != topic_id) {
-            self.misled.push((host, topic.to_owned()));
-            let cause = after(&Cause::TopicReplaced(topic.into(), Carryover::Offset));
+            self.stale_metadata.push((host, topic.to_owned()));
+            let cause = reset_after(&Cause::TopicReplaced(topic.into(), Carryover::Offset));
             logs().for_each(|log| {
-                taint_in_flight(cause.clone(), (host, &log.id.partition), None, seen, taints)
+                taint_in_flight(cause.clone(), (host, &log.id.partition), None, observed, taints)
             });
         }
     }
@@ -216,14 +227,14 @@ impl Sequences {
 
 /// Records that the leader may have expired this batch's producer, after which it accepts any sequence number
 /// (`ProducerStateManager.isProducerExpired`).
-fn expire(log: usize, batch: &BatchFact, seen: Observed<'_>, taints: &mut Taints) {
-    let model = seen.model;
+fn on_producer_expired(log: usize, batch: &BatchSummary, observed: Observed<'_>, taints: &mut Taints) {
+    let model = observed.model;
     let cause =
         Cause::StateExpired(Expiry::Producer { ms: model.config().producer_id_expiration.as_millis() });
-    taints.add_momentary(Taint::new(
+    taints.add_for_current_event(Taint::new(
         cause.clone(),
         Subject::Sequences(log).at(batch.base_offset),
-        seen.event.event,
+        observed.event.event,
     ));
     let partition = &model.log(log).id.partition;
     let is_other = |host: &HostId| {
@@ -234,23 +245,23 @@ fn expire(log: usize, batch: &BatchFact, seen: Observed<'_>, taints: &mut Taints
         })
     };
     for host in active_writers(&partition.topic, model).filter(|host| !is_other(host)) {
-        if let Some((first, last)) = model.client(host).abandoned.get(partition) {
+        if let Some((first, last)) = model.client(host).indeterminate.get(partition) {
             let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
-            taints.add(Taint::new(cause.clone(), scope, seen.event.event));
+            taints.add(Taint::new(cause.clone(), scope, observed.event.event));
         }
-        taint_in_flight(cause.clone(), (host, partition), None, seen, taints);
+        taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
     }
 }
 
 /// Handles records that were deleted or compacted away. A replica that starts after them cannot detect the
 /// retry of a batch among them whose response was lost. Source: `truncateFullyAndStartAt`,
 /// `ProducerAppendInfo.checkSequence`.
-fn removed(log: usize, seen: Observed<'_>, taints: &mut Taints) {
-    let Observed { step, model, .. } = seen;
+fn on_records_removed(log: usize, observed: Observed<'_>, taints: &mut Taints) {
+    let Observed { step, model, .. } = observed;
     let (to, cause) = match (&step.deletion, step.removed.last()) {
         (Some(deletion), _) => {
             let Some(taint) = taints.at(&Subject::Log(log), deletion.to - 1) else { return };
-            (deletion.to, after(&taint.cause))
+            (deletion.to, reset_after(&taint.cause))
         }
         (None, Some((last, _))) => (last.offset + 1, Cause::SequenceReset(ResetTrigger::Compaction)),
         (None, None) => return,
@@ -259,7 +270,7 @@ fn removed(log: usize, seen: Observed<'_>, taints: &mut Taints) {
     for host in active_writers(&partition.topic, model) {
         let acked = model.client(host).acked.get(partition);
         if acked.is_none_or(|acked| acked.log != Some(log) || acked.offset + 1 < to) {
-            taint_in_flight(cause.clone(), (host, partition), None, seen, taints);
+            taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
         }
     }
 }

@@ -11,16 +11,16 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{HistoryEvent, StreamEvent, Value};
 use engine::plan::HostId;
-use engine::trace::{Fact, StopKind, WorldFact};
+use engine::trace::{EventData, StopKind, WorldEvent};
 use streams::assignor::TaskId;
 
-use super::cause::{Authority, Cause, ClientSetting, Expiry};
+use super::cause::{Cause, ClientSetting, Expiry, StaleRole};
 use super::forks::Forks;
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
-use crate::model::{Model, Responsible};
-use crate::{EndOfRun, StreamFacts};
+use crate::model::{ContributingEvent, Model};
+use crate::{EndOfRun, StreamSpec};
 
 /// The events in one stream application that can explain wrong results: re-reads, lost records and zombies.
 #[derive(Debug, Default)]
@@ -28,9 +28,9 @@ struct Application {
     /// The highest offset that the application received from each partition.
     highest: VecMap<TopicPartition, Offset>,
     /// The first event at which the application re-read input.
-    read_again: Option<Responsible>,
+    first_reread: Option<ContributingEvent>,
     /// The events at which the application re-read input.
-    repeats: Vec<u64>,
+    rereads: Vec<u64>,
     /// The discarded branches that the application has read or written.
     branches: Vec<TaintId>,
     /// The partitions of each running instance, as far as the instance knows.
@@ -49,32 +49,36 @@ pub(super) struct Streams(VecMap<String, Application>);
 impl Streams {
     pub(super) fn observe(
         &mut self,
-        seen: Observed<'_>,
+        observed: Observed<'_>,
         branch: Option<TaintId>,
         forks: &Forks,
         taints: &mut Taints,
     ) {
-        let Observed { event, step, model } = seen;
+        let Observed { event, step, model } = observed;
         if let Some((branch, log)) = branch.zip(step.log) {
             let affected =
-                model.config().streams.iter().filter(|(name, facts)| uses_branch(name, facts, log, seen));
+                model.config().streams.iter().filter(|(name, spec)| uses_branch(name, spec, log, observed));
             affected.for_each(|(name, _)| self.of(name).use_branch(branch));
         }
         let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
         let application = self.of(name);
-        match &event.fact {
+        match &event.data {
             // The records may come from a stale leader.
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
-                for branch in model.log_of(partition).into_iter().flat_map(|log| forks.held(log)) {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                for branch in
+                    model.log_of(partition).into_iter().flat_map(|log| forks.untruncated_branches(log))
+                {
                     if records.iter().any(|(offset, _)| taints.get(branch).scope.range.contains(offset)) {
                         application.use_branch(branch);
                     }
                 }
             }
-            Fact::Client(HistoryEvent::Stream(told)) => restored(name, host, told, seen, taints),
+            EventData::Client(HistoryEvent::Stream(stream_event)) => {
+                on_store_restored(name, host, stream_event, observed, taints)
+            }
             _ => {}
         }
-        application.observe(host, seen);
+        application.observe(host, observed);
     }
 
     fn of(&mut self, name: &str) -> &mut Application {
@@ -96,8 +100,16 @@ impl Streams {
 
 /// Records a cause if a task restored its store from a stale leader, in which case it cannot detect that rows
 /// are missing (`StoreChangelogReader`).
-fn restored(name: &str, host: HostId, told: &StreamEvent, seen: Observed<'_>, taints: &mut Taints) {
-    let (Observed { event, model, .. }, StreamEvent::RestoredTo { changelog, end, by }) = (seen, told) else {
+fn on_store_restored(
+    name: &str,
+    host: HostId,
+    stream_event: &StreamEvent,
+    observed: Observed<'_>,
+    taints: &mut Taints,
+) {
+    let (Observed { event, model, .. }, StreamEvent::RestoredTo { changelog, end, by }) =
+        (observed, stream_event)
+    else {
         return;
     };
     let Some((index, log)) = model.log_of(changelog).map(|index| (index, model.log(index))) else { return };
@@ -105,9 +117,9 @@ fn restored(name: &str, host: HostId, told: &StreamEvent, seen: Observed<'_>, ta
     if log.last_leader == Some(*by) || log.first_readable(missed.start, missed.end, true).is_none() {
         return;
     }
-    let told = Responsible::event(event, format!("{} {told}", model.name(host)));
+    let stream_event = ContributingEvent::event(event, format!("{} {stream_event}", model.name(host)));
     let store = Subject::Store(index).over(*end..Offset::MAX);
-    let store = Taint::caused_by(Cause::StaleAuthority(Authority::ChangelogLeader), store, told);
+    let store = Taint::caused_by(Cause::StaleAuthority(StaleRole::ChangelogLeader), store, stream_event);
     taints.add(store.derive(Subject::Results(name.into()).over(span(name, index, &missed, &store, model))));
     taints.add(store);
 }
@@ -117,11 +129,11 @@ fn retried_output(name: &str, model: &Model, taints: &Taints) -> Vec<Taint> {
     let mut derived = Vec::new();
     for taint in taints.all() {
         let Subject::Records(Some(partition)) = &taint.scope.subject else { continue };
-        let writer = model.config().writer_of(Value(taint.scope.range.start as u64));
+        let writer = model.config().producer_of(Value(taint.scope.range.start as u64));
         if writer.is_none_or(|writer| model.config().group_of(writer.host) != Some(name)) {
             continue;
         }
-        let last = taint.growth.last().map_or(taint.opened, |(event, _)| *event);
+        let last = taint.extensions.last().map_or(taint.opened, |(event, _)| *event);
         derived.push(taint.derive(Subject::Results(name.into()).over(taint.opened as i64..last as i64 + 1)));
         derived.extend(model.log_of(partition).map(|log| taint.derive(Subject::Store(log).whole())));
     }
@@ -148,29 +160,29 @@ fn log_of(taint: &Taint) -> Option<usize> {
 /// be reading it.
 fn uses_branch(
     name: &str,
-    facts: &StreamFacts,
+    spec: &StreamSpec,
     index: usize,
     Observed { step, model, .. }: Observed<'_>,
 ) -> bool {
     let log = model.log(index);
-    let Some((topic, fork)) = facts.topology.find(&log.id.partition.topic).zip(step.fork.as_ref()) else {
+    let Some((topic, fork)) = spec.topology.find(&log.id.partition.topic).zip(step.fork.as_ref()) else {
         return false;
     };
     let members = model.config().groups[name].members.iter();
     let has_written = members.clone().any(|member| model.client(*member).newest.is_some());
     let mut reads = members.filter_map(|member| model.client(*member).reads.get(&index));
-    facts.topology.topics[topic].is_written && has_written
+    spec.topology.topics[topic].is_written && has_written
         || reads.any(|read| read.position.is_some() || read.highest > fork.offsets.start)
 }
 
 /// Returns whether a recorded cause concerns the transactions or the input offsets of an application.
-fn affects(taint: &Taint, name: &str, facts: &StreamFacts, model: &Model) -> bool {
-    let is_own = |log: usize| facts.topology.find(&model.log(log).id.partition.topic).is_some();
+fn affects(taint: &Taint, name: &str, spec: &StreamSpec, model: &Model) -> bool {
+    let is_own = |log: usize| spec.topology.find(&model.log(log).id.partition.topic).is_some();
     let is_named = |group: &Arc<str>| **group == *name;
     match &taint.scope.subject {
         Subject::Transactions(log) => is_own(*log),
         Subject::Branch(log) => is_own(*log) && taint.cause == Cause::StateExpired(Expiry::EpochStart),
-        Subject::Input(_, group) => is_named(group) && facts.is_exactly_once,
+        Subject::Input(_, group) => is_named(group) && spec.is_exactly_once,
         Subject::Commits(group, None) => is_named(group) && taint.consequence.is_some(),
         _ => false,
     }
@@ -183,15 +195,15 @@ impl Application {
 
     /// Derives what losses and lost transaction markers mean for the application's stores and results.
     fn consequences(&self, name: &str, model: &Model, taints: &Taints) -> Vec<Taint> {
-        let (facts, group) = (&model.config().streams[name], &model.config().groups[name]);
-        let others = taints.all().iter().filter(|taint| affects(taint, name, facts, model));
+        let (spec, group) = (&model.config().streams[name], &model.config().groups[name]);
+        let others = taints.all().iter().filter(|taint| affects(taint, name, spec, model));
         let parents: Vec<&Taint> = self.branches.iter().map(|id| taints.get(*id)).chain(others).collect();
         let topic = |log: usize| &*model.log(log).id.partition.topic;
         // Lost input stays in a local store. If the rows that were written for it are lost too, or a zombie writes them
         // later, the next row of its key is the first to show it.
         let has_lost_output =
-            parents.iter().filter_map(|taint| log_of(taint)).any(|log| !group.wants(topic(log)));
-        let may_show_later = has_lost_output || self.has_zombie && !facts.is_exactly_once;
+            parents.iter().filter_map(|taint| log_of(taint)).any(|log| !group.subscribes_to(topic(log)));
+        let may_show_later = has_lost_output || self.has_zombie && !spec.is_exactly_once;
         let mut derived = Vec::new();
         for parent in parents {
             let range = &parent.scope.range;
@@ -200,7 +212,7 @@ impl Application {
                 events = span(name, log, range, parent, model);
                 let is_processed = model.activity(name, log).is_some_and(|one| one.committed() >= range.end);
                 let is_changed = !matches!(parent.scope.subject, Subject::Input(..));
-                if is_changed && group.wants(topic(log)) && (may_show_later || !is_processed) {
+                if is_changed && group.subscribes_to(topic(log)) && (may_show_later || !is_processed) {
                     events.end = i64::MAX;
                 }
                 derived.extend(
@@ -214,49 +226,50 @@ impl Application {
 
     /// Returns the causes to record for input that was read again without `exactly_once_v2`.
     fn at_least_once(&self, name: &str, end: &EndOfRun, model: &Model) -> Vec<Taint> {
-        let facts = &model.config().streams[name];
-        let Some(first) = self.read_again.as_ref().filter(|_| !facts.is_exactly_once) else {
+        let spec = &model.config().streams[name];
+        let Some(first) = self.first_reread.as_ref().filter(|_| !spec.is_exactly_once) else {
             return Vec::new();
         };
-        let is_in_changelog = self.has_overwritten_changelog(facts, end, model);
+        let is_in_changelog = self.has_overwritten_changelog(spec, end, model);
         let zombie = self.has_zombie.then_some(ClientSetting::ZombieWrite { is_in_changelog });
         let causes = [ClientSetting::AtLeastOnce].into_iter().chain(zombie).map(Cause::ClientSetting);
         let taints = causes.flat_map(|cause| {
-            let scopes = self.repeats.iter().map(|event| Subject::Results(name.into()).at(*event as i64));
+            let scopes = self.rereads.iter().map(|event| Subject::Results(name.into()).at(*event as i64));
             scopes.map(move |scope| Taint::caused_by(cause.clone(), scope, first.clone()))
         });
         taints.collect()
     }
 
     fn observe(&mut self, host: HostId, Observed { event, model, .. }: Observed<'_>) {
-        match &event.fact {
-            Fact::Client(HistoryEvent::Sent { .. }) => *self.unacked.entry(host).or_default() += 1,
-            Fact::Client(HistoryEvent::Acked { values, .. }) => {
+        match &event.data {
+            EventData::Client(HistoryEvent::Sent { .. }) => *self.unacked.entry(host).or_default() += 1,
+            EventData::Client(HistoryEvent::Acked { values, .. }) => {
                 let unacked = self.unacked.entry(host).or_default();
                 *unacked = unacked.saturating_sub(values.len());
             }
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
                 let Some(((first, _), (last, _))) = records.first().zip(records.last()) else { return };
                 let highest = self.highest.entry(partition.clone()).or_insert(-1);
                 if first <= highest {
-                    let what = || format!("{} reads {partition} again from offset {first}", model.name(host));
-                    self.read_again.get_or_insert_with(|| Responsible::event(event, what()));
-                    self.repeats.push(event.event);
+                    let description =
+                        || format!("{} reads {partition} again from offset {first}", model.name(host));
+                    self.first_reread.get_or_insert_with(|| ContributingEvent::event(event, description()));
+                    self.rereads.push(event.event);
                 }
                 *highest = *last.max(highest);
             }
-            Fact::Client(HistoryEvent::GroupAssigned { partitions, .. }) => {
+            EventData::Client(HistoryEvent::GroupAssigned { partitions, .. }) => {
                 self.assignments.remove(&host);
                 self.has_zombie |= self.assignments.values().flatten().any(|one| partitions.contains(one));
                 self.assignments.insert(host, partitions.clone());
             }
-            Fact::Client(HistoryEvent::Stream(StreamEvent::Opened { task })) => {
+            EventData::Client(HistoryEvent::Stream(StreamEvent::Opened { task })) => {
                 self.owners.entry(*task).or_default().push((host, model.client(host).newest));
             }
-            Fact::Client(HistoryEvent::Stream(StreamEvent::Closed { is_clean: false, .. })) => {
+            EventData::Client(HistoryEvent::Stream(StreamEvent::Closed { is_clean: false, .. })) => {
                 self.has_zombie = true
             }
-            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 self.has_zombie |= self.unacked.remove(&host).is_some_and(|unacked| unacked > 0);
                 self.assignments.remove(&host);
             }
@@ -266,15 +279,15 @@ impl Application {
 
     /// Returns whether a changelog holds a row of an earlier owner of its task after a row of a later owner, or may have held
     /// one before it was compacted.
-    fn has_overwritten_changelog(&self, facts: &StreamFacts, end: &EndOfRun, model: &Model) -> bool {
+    fn has_overwritten_changelog(&self, spec: &StreamSpec, end: &EndOfRun, model: &Model) -> bool {
         self.owners.iter().any(|(&(part, partition), owners)| {
             let owner_of = |value: Value| {
-                let writer = model.config().writer_of(value)?.host;
+                let writer = model.config().producer_of(value)?.host;
                 owners.iter().rposition(|(host, before)| *host == writer && *before < Some(value))
             };
-            facts.topology.parts[part as usize].stores.iter().any(|store| {
+            spec.topology.subtopologies[part as usize].stores.iter().any(|store| {
                 let changelog =
-                    TopicPartition::new(facts.topology.topics[*store].name.clone(), partition as i32);
+                    TopicPartition::new(spec.topology.topics[*store].name.clone(), partition as i32);
                 let rows = end.contents.get(&changelog).into_iter().flatten();
                 let is_compacted =
                     model.log_of(&changelog).is_some_and(|log| model.log(log).compacted.end > 0);
@@ -289,13 +302,13 @@ mod tests {
     use super::*;
     use crate::NotIdempotent;
     use crate::anomaly::{Anomaly, AnomalyKind};
-    use crate::fixture::{TraceBuilder, copying, partition, values};
+    use crate::fixture::{TraceBuilder, partition, transform_config, values};
 
     #[test]
     fn a_retry_explains_only_duplicates_of_its_own_application_at_that_time() {
-        let (trace, mut taints) = (TraceBuilder::started(copying()), Taints::default());
+        let (trace, mut taints) = (TraceBuilder::started(transform_config()), Taints::default());
         let setting = ClientSetting::NotIdempotent {
-            why: NotIdempotent::Disabled,
+            reason: NotIdempotent::Disabled,
             may_duplicate: true,
             may_reorder: true,
         };
@@ -310,7 +323,7 @@ mod tests {
             (AnomalyKind::MissingResult, 40..60, false),
         ] {
             let anomaly = Anomaly::new(kind, [Subject::Results("copy".into()).over(events)], String::new());
-            assert_eq!(taints.explain(&anomaly, 100).rest.is_empty(), expected, "{anomaly:?}");
+            assert_eq!(taints.explain(&anomaly, 100).unexplained.is_empty(), expected, "{anomaly:?}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use reports::model::Anomaly as Harm;
 
-use super::cause::{Authority, Cause, ClientSetting, Expiry, QueryRule};
+use super::cause::{Cause, ClientSetting, Expiry, QueryRule, StaleRole};
 use crate::anomaly::AnomalyKind::{self, *};
 
 /// A kind of anomaly, and how a report lists it. `None`: it is only counted, because it harms no application or another
@@ -17,7 +17,7 @@ const ABORTED: Option<Harm> = Some(Harm::Aborted);
 const FAILED: Option<Harm> = Some(Harm::Failed);
 
 /// The kinds of anomaly that can result when a client stops making progress.
-const NO_PROGRESS: &[Entry] = &[(Stalled, None), (Unread, UNREAD), (NotCopied, None)];
+const NO_PROGRESS: &[Entry] = &[(Stalled, None), (Unread, UNREAD), (OutputNotProduced, None)];
 
 /// The ways in which the state or the results of a stream application can be wrong.
 const WRONG_RESULTS: &[Entry] = &[
@@ -46,7 +46,7 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
                 (OffsetMissing, LOST),
                 (OlderOffsetMissing, None),
                 (AbortedRead, ABORTED),
-                (CopyMissing, LOST),
+                (OutputNotDelivered, LOST),
             ],
             WRONG_RESULTS,
             NO_PROGRESS,
@@ -58,8 +58,8 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
             (LostAfterRead, None),
             (Unread, LOST),
             (Skipped, None),
-            (NotCopied, None),
-            (CopyMissing, None),
+            (OutputNotProduced, None),
+            (OutputNotDelivered, None),
         ]],
         Cause::DeletedByRequest(_) => &[
             &[
@@ -70,21 +70,21 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
                 (OlderOffsetMissing, None),
                 (Exited, None),
             ],
-            &[(Skipped, None), (CopyMissing, None), (Unread, None), (NotCopied, None)],
+            &[(Skipped, None), (OutputNotDelivered, None), (Unread, None), (OutputNotProduced, None)],
         ],
         Cause::TopicReplaced(..) => {
-            &[&[(Duplicate, DUPLICATED), (Skipped, None), (CopyMissing, None)], NO_PROGRESS]
+            &[&[(Duplicate, DUPLICATED), (Skipped, None), (OutputNotDelivered, None)], NO_PROGRESS]
         }
-        Cause::StaleAuthority(Authority::Leader) => &[&[(Rewind, None)]],
-        Cause::StaleAuthority(Authority::ChangelogLeader) => &[WRONG_RESULTS],
-        Cause::StaleAuthority(Authority::Coordinator) => &[&[
+        Cause::StaleAuthority(StaleRole::Leader) => &[&[(Rewind, None)]],
+        Cause::StaleAuthority(StaleRole::ChangelogLeader) => &[WRONG_RESULTS],
+        Cause::StaleAuthority(StaleRole::Coordinator) => &[&[
             (OffsetRewound, None),
             (OffsetMissing, None),
             (OlderOffsetMissing, None),
             (Duplicate, DUPLICATED),
             (ChangedResult, LOST),
         ]],
-        Cause::StaleAuthority(Authority::UnpersistedMember | Authority::LateJoin) => {
+        Cause::StaleAuthority(StaleRole::UnpersistedMember | StaleRole::LateJoin) => {
             &[&[(Exited, None)], NO_PROGRESS]
         }
         Cause::SequenceReset(_) => &[RETRY_APPENDED],
@@ -94,7 +94,7 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
         Cause::Repartitioned(_) => {
             &[&[(Reordered, REORDERED), (Conflict, None), (Exited, None)], NO_PROGRESS]
         }
-        Cause::NoEligibleLeader { .. } => &[&[(Lost, LOST), (CopyMissing, None)], NO_PROGRESS],
+        Cause::NoEligibleLeader { .. } => &[&[(Lost, LOST), (OutputNotDelivered, None)], NO_PROGRESS],
         Cause::Blocked(_) => &[&[(Unresolved, FAILED), (Exited, None)], NO_PROGRESS],
         Cause::MetadataLost { .. } => &[&[(Lost, LOST), (Incomplete, None)]],
         Cause::DiskDamaged => &[&[(Damaged, Some(Harm::Damaged))]],
@@ -110,7 +110,7 @@ fn of_setting(setting: &ClientSetting) -> &'static [&'static [Entry]] {
         ClientSetting::NotIdempotent { .. } => &[&[(Duplicate, DUPLICATED), (Reordered, REORDERED)]],
         ClientSetting::Resend => &[&[(Resent, DUPLICATED)]],
         ClientSetting::OffsetReset { .. } | ClientSetting::EarlyCommit => {
-            &[&[(Unread, UNREAD), (NotCopied, None)]]
+            &[&[(Unread, UNREAD), (OutputNotProduced, None)]]
         }
         ClientSetting::ReadUncommitted => &[&[(AbortedRead, ABORTED)]],
         ClientSetting::AtLeastOnce => &[&[(Duplicate, DUPLICATED), (ChangedResult, LOST)]],
@@ -132,9 +132,11 @@ fn of_expiry(expiry: Expiry) -> &'static [&'static [Entry]] {
         ]],
         Expiry::Producer { .. } => &[&[(SequenceGap, None)], RETRY_APPENDED],
         Expiry::Tombstone { .. } => &[&[(Unread, UNREAD)]],
-        Expiry::Marker => {
-            &[&[(AbortedRead, ABORTED), (Skipped, UNREAD), (CopyMissing, LOST)], WRONG_RESULTS, NO_PROGRESS]
-        }
+        Expiry::Marker => &[
+            &[(AbortedRead, ABORTED), (Skipped, UNREAD), (OutputNotDelivered, LOST)],
+            WRONG_RESULTS,
+            NO_PROGRESS,
+        ],
         Expiry::EpochStart => &[&[(Conflict, ABORTED), (Lost, LOST), (Skipped, None), (Unread, UNREAD)]],
     }
 }

@@ -7,7 +7,7 @@ use reports::model::Anomaly as Harm;
 
 use super::{Cause, table};
 use crate::anomaly::{Anomaly, Observer, Scope, Subject};
-use crate::model::Responsible;
+use crate::model::ContributingEvent;
 
 /// An indirect effect of a cause on transactions, which the cause's description mentions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,9 +35,9 @@ pub struct Taint {
     /// The clients for which the cause stopped applying early, each with the number of that trace event.
     pub closed_for: VecMap<Observer, u64>,
     /// The faults and events that led to this occurrence of the cause, oldest first.
-    pub responsible: Vec<Responsible>,
+    pub responsible: Vec<ContributingEvent>,
     /// Each later trace event that extended the range of `scope`, with the previous end of the range.
-    pub growth: Vec<(u64, i64)>,
+    pub extensions: Vec<(u64, i64)>,
 }
 
 impl Taint {
@@ -51,18 +51,18 @@ impl Taint {
             closed: None,
             closed_for: VecMap::new(),
             responsible: Vec::new(),
-            growth: Vec::new(),
+            extensions: Vec::new(),
         }
     }
 
     /// Creates an occurrence of `cause` that can explain anomalies in `scope` from the event `responsible`
     /// on.
-    pub fn caused_by(cause: Cause, scope: Scope, responsible: Responsible) -> Taint {
-        Taint::new(cause, scope, responsible.event).because([responsible])
+    pub fn caused_by(cause: Cause, scope: Scope, responsible: ContributingEvent) -> Taint {
+        Taint::new(cause, scope, responsible.event).with_responsible([responsible])
     }
 
     /// Adds faults or events that led to this occurrence of the cause.
-    pub fn because(mut self, responsible: impl IntoIterator<Item = Responsible>) -> Taint {
+    pub fn with_responsible(mut self, responsible: impl IntoIterator<Item = ContributingEvent>) -> Taint {
         self.responsible.extend(responsible);
         self
     }
@@ -70,7 +70,7 @@ impl Taint {
     /// Returns a copy that applies the same cause to another scope, such as the offset commits in a lost
     /// batch.
     pub fn derive(&self, scope: Scope) -> Taint {
-        Taint { scope, closed: None, closed_for: VecMap::new(), growth: Vec::new(), ..self.clone() }
+        Taint { scope, closed: None, closed_for: VecMap::new(), extensions: Vec::new(), ..self.clone() }
     }
 
     /// Returns a copy that applies the same cause to another scope and mentions `consequence` in its
@@ -80,16 +80,17 @@ impl Taint {
     }
 
     fn extend(&mut self, next: &Taint) {
-        let (end, last) = (self.scope.range.end, self.growth.last().map_or(self.opened, |(event, _)| *event));
+        let (end, last) =
+            (self.scope.range.end, self.extensions.last().map_or(self.opened, |(event, _)| *event));
         if next.scope.range.end > end {
-            self.growth.extend((next.opened > last).then_some((next.opened, end)));
+            self.extensions.extend((next.opened > last).then_some((next.opened, end)));
             self.scope.range.end = next.scope.range.end;
         }
     }
 
     /// Returns the range of `scope` as it was at a trace event, without later extensions.
     fn range_at(&self, event: u64) -> Range<i64> {
-        let later = self.growth.get(self.growth.partition_point(|(grown, _)| *grown <= event));
+        let later = self.extensions.get(self.extensions.partition_point(|(grown, _)| *grown <= event));
         self.scope.range.start..later.map_or(self.scope.range.end, |(_, end)| *end)
     }
 
@@ -116,7 +117,7 @@ pub struct TaintId(usize);
 
 /// A part of an anomaly that one recorded cause explains.
 #[derive(Debug)]
-pub struct Explained<'a> {
+pub struct ExplainedPart<'a> {
     /// The recorded cause that explains this part of the anomaly.
     pub taint: &'a Taint,
     /// The kind of harm under which a report lists this part, or `None` if it is only counted.
@@ -129,9 +130,9 @@ pub struct Explained<'a> {
 #[derive(Debug, Default)]
 pub struct Explanation<'a> {
     /// The explained parts, the oldest cause first.
-    pub parts: Vec<Explained<'a>>,
+    pub parts: Vec<ExplainedPart<'a>>,
     /// The parts that no cause explains.
-    pub rest: Vec<Range<i64>>,
+    pub unexplained: Vec<Range<i64>>,
 }
 
 /// All recorded occurrences of causes in a run, indexed by the log, group or client that they affect.
@@ -140,7 +141,7 @@ pub struct Taints {
     all: Vec<Taint>,
     by_subject: VecMap<Subject, Vec<TaintId>>,
     /// The recorded causes that apply to the current trace event only.
-    momentary: Vec<Taint>,
+    single_event: Vec<Taint>,
 }
 
 impl Taints {
@@ -161,13 +162,13 @@ impl Taints {
     }
 
     /// Records a cause that only explains anomalies of the current event.
-    pub(super) fn add_momentary(&mut self, taint: Taint) {
-        self.momentary.push(taint);
+    pub(super) fn add_for_current_event(&mut self, taint: Taint) {
+        self.single_event.push(taint);
     }
 
     /// Drops the causes that applied to the previous trace event only.
     pub(super) fn next_event(&mut self) {
-        self.momentary.clear();
+        self.single_event.clear();
     }
 
     pub(super) fn get(&self, id: TaintId) -> &Taint {
@@ -187,8 +188,8 @@ impl Taints {
     }
 
     /// Returns the newest recorded cause that covers this offset, record id or event number of a subject.
-    pub(super) fn at(&self, subject: &Subject, point: i64) -> Option<&Taint> {
-        self.of(subject).rev().find(|taint| taint.scope.range.contains(&point))
+    pub(super) fn at(&self, subject: &Subject, position: i64) -> Option<&Taint> {
+        self.of(subject).rev().find(|taint| taint.scope.range.contains(&position))
     }
 
     /// Returns all recorded causes, oldest first, except those that apply to a single trace event.
@@ -202,12 +203,12 @@ impl Taints {
     /// when the anomaly happened, and it had not closed before the anomaly's earlier observation. The oldest taint wins.
     pub fn explain(&self, anomaly: &Anomaly, now: u64) -> Explanation<'_> {
         let whole = anomaly.scopes.first().map_or(0..1, |first| first.range.clone());
-        let happened = anomaly.happened.unwrap_or(now);
+        let happened = anomaly.occurred_at.unwrap_or(now);
         let since = anomaly.since.unwrap_or(happened);
         let mut candidates = Vec::new();
         for scope in &anomaly.scopes {
-            let momentary = self.momentary.iter().filter(|taint| taint.scope.subject == scope.subject);
-            for taint in self.of(&scope.subject).chain(momentary) {
+            let single_event = self.single_event.iter().filter(|taint| taint.scope.subject == scope.subject);
+            for taint in self.of(&scope.subject).chain(single_event) {
                 let closed =
                     anomaly.observer.and_then(|one| taint.closed_for.get(&one).copied()).or(taint.closed);
                 let is_open = taint.opened <= happened && closed.is_none_or(|closed| since <= closed);
@@ -215,11 +216,11 @@ impl Taints {
                     continue;
                 };
                 let entry = table::lookup(&taint.cause, anomaly.kind);
-                candidates.extend(entry.map(|(_, harm)| Explained { taint, harm: *harm, range }));
+                candidates.extend(entry.map(|(_, harm)| ExplainedPart { taint, harm: *harm, range }));
             }
         }
         sort_by_key(&mut candidates, |candidate| candidate.taint.opened);
-        let mut explanation = Explanation { parts: Vec::new(), rest: vec![whole] };
+        let mut explanation = Explanation { parts: Vec::new(), unexplained: vec![whole] };
         candidates.into_iter().for_each(|candidate| explanation.subtract(&candidate));
         explanation
     }
@@ -241,17 +242,17 @@ fn covered(taint: &Taint, event: u64, scope: &Scope, whole: &Range<i64>) -> Opti
 
 impl<'a> Explanation<'a> {
     /// Moves what a taint covers from the unexplained parts to the explained ones.
-    fn subtract(&mut self, by: &Explained<'a>) {
-        for part in std::mem::take(&mut self.rest) {
+    fn subtract(&mut self, by: &ExplainedPart<'a>) {
+        for part in std::mem::take(&mut self.unexplained) {
             let range = part.start.max(by.range.start)..part.end.min(by.range.end);
             if range.is_empty() {
-                self.rest.push(part);
+                self.unexplained.push(part);
                 continue;
             }
-            self.rest.extend(
+            self.unexplained.extend(
                 [part.start..range.start, range.end..part.end].into_iter().filter(|one| !one.is_empty()),
             );
-            self.parts.push(Explained { range, ..*by });
+            self.parts.push(ExplainedPart { range, ..*by });
         }
     }
 }

@@ -1,36 +1,36 @@
 //! The text of each cause and of its remedy. No logic depends on these sentences.
 
-use engine::history::{Acks, STANDING, STAYS_PAUSED};
-use engine::plan::KeptBy;
-use streams::plain::DifferenceCause;
+use engine::history::{Acks, STALE_ASSIGNMENT, STAYS_PAUSED};
+use engine::plan::ReplicationKeys;
+use streams::reference::DifferenceCause;
 
 use super::cause::{
-    Authority, Block, Carryover, Cause, ClientSetting, Copies, Delay, Expiry, Limit, LossReason, LossRemedy,
-    Medium, QueryRule, Request, ResetTrigger, RetentionRule, SendFailure,
+    BlockReason, Carryover, Cause, ClientSetting, CopyLimit, Delay, DeletionTarget, Expiry, Limit,
+    LossReason, LossRemedy, QueryRule, ResetTrigger, RetentionRule, SendFailure, StaleRole, StorageFailure,
 };
 use super::taint::{Consequence, Taint};
 use crate::NotIdempotent;
 
 /// The description of a cause, for reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Text {
+pub struct CauseDescription {
     /// The setting or event that allows the anomaly.
     pub reason: String,
     /// The change that would prevent it, if there is one.
     pub remedy: Option<String>,
 }
 
-fn text(reason: impl Into<String>, remedy: impl Into<String>) -> Text {
-    Text { reason: reason.into(), remedy: Some(remedy.into()) }
+fn text(reason: impl Into<String>, remedy: impl Into<String>) -> CauseDescription {
+    CauseDescription { reason: reason.into(), remedy: Some(remedy.into()) }
 }
 
-fn without_remedy(reason: impl Into<String>) -> Text {
-    Text { reason: reason.into(), remedy: None }
+fn without_remedy(reason: impl Into<String>) -> CauseDescription {
+    CauseDescription { reason: reason.into(), remedy: None }
 }
 
 impl Taint {
     /// Returns the description of the cause and its remedy, including any indirect effect on transactions.
-    pub fn text(&self) -> Text {
+    pub fn text(&self) -> CauseDescription {
         let mut text = self.cause.text();
         text.reason += match self.consequence {
             None => "",
@@ -43,18 +43,18 @@ impl Taint {
 
 impl Cause {
     /// Returns the reason and the remedy.
-    pub fn text(&self) -> Text {
+    pub fn text(&self) -> CauseDescription {
         match self {
             Cause::CommittedSuffixLost(reason) => loss(*reason),
             Cause::WeakAck(acks) => text(format!("acks={}", number(*acks)), "acks=all"),
             Cause::Retention(rule) => retention(*rule),
-            Cause::DeletedByRequest(Request::Records) => {
+            Cause::DeletedByRequest(DeletionTarget::Records) => {
                 without_remedy("deletion of records by a DeleteRecords request")
             }
-            Cause::DeletedByRequest(Request::External) => {
+            Cause::DeletedByRequest(DeletionTarget::External) => {
                 without_remedy("deletion of records by an external client")
             }
-            Cause::DeletedByRequest(Request::Topic(topic)) => {
+            Cause::DeletedByRequest(DeletionTarget::Topic(topic)) => {
                 without_remedy(format!("deletion of {topic} by request"))
             }
             Cause::TopicReplaced(topic, carryover) => replaced(topic, *carryover),
@@ -72,7 +72,7 @@ impl Cause {
             Cause::MetadataLost { lost: 0, .. } => {
                 text("the disk of the only voter was replaced", "a quorum of 3")
             }
-            Cause::MetadataLost { lost, controllers } => Text {
+            Cause::MetadataLost { lost, controllers } => CauseDescription {
                 reason: format!("the disks of {lost} of {controllers} controllers were replaced"),
                 remedy: (*controllers == 1).then(|| "a quorum of 3".to_owned()),
             },
@@ -92,7 +92,7 @@ fn number(acks: Acks) -> &'static str {
     }
 }
 
-fn loss(reason: LossReason) -> Text {
+fn loss(reason: LossReason) -> CauseDescription {
     match reason {
         LossReason::UncleanElection { is_requested: true } => {
             without_remedy("an unclean leader election requested by an operator")
@@ -110,7 +110,7 @@ fn loss(reason: LossReason) -> Text {
         LossReason::LastInSync { has_lost_disk: false, remedy } => {
             text("power loss of the last in-sync replica", loss_remedy(remedy))
         }
-        LossReason::AllCopies { copies, replicas, medium, remedy } => {
+        LossReason::AllCopies { copies, replicas, failure: medium, remedy } => {
             text(all_copies(copies, replicas, medium), loss_remedy(remedy))
         }
         LossReason::LastKnownLeader { has_unregistered, is_damaged, remedy } => {
@@ -124,19 +124,19 @@ fn loss(reason: LossReason) -> Text {
     }
 }
 
-fn all_copies(copies: Copies, replicas: usize, medium: Medium) -> String {
+fn all_copies(copies: CopyLimit, replicas: usize, medium: StorageFailure) -> String {
     let enough = match copies {
-        Copies::ClearedBy(setting) => format!("{setting} changed while replicas were out of sync"),
-        Copies::Reassigned(1) => "a reassignment left 1 copy".to_owned(),
-        Copies::Reassigned(count) => format!("a reassignment left {count} copies"),
-        Copies::Required(1) => "1 copy was enough for acks=all".to_owned(),
-        Copies::Required(count) => format!("{count} copies were enough for acks=all"),
+        CopyLimit::ClearedBy(setting) => format!("{setting} changed while replicas were out of sync"),
+        CopyLimit::Reassigned(1) => "a reassignment left 1 copy".to_owned(),
+        CopyLimit::Reassigned(count) => format!("a reassignment left {count} copies"),
+        CopyLimit::Required(1) => "1 copy was enough for acks=all".to_owned(),
+        CopyLimit::Required(count) => format!("{count} copies were enough for acks=all"),
     };
     let medium = match medium {
-        Medium::Power => "power",
-        Medium::Disk => "disk",
-        Medium::DiskOrPower => "disk or power",
-        Medium::SyncedData => "power, with a disk that lost synced data",
+        StorageFailure::Power => "power",
+        StorageFailure::Disk => "disk",
+        StorageFailure::DiskOrPower => "disk or power",
+        StorageFailure::SyncedData => "power, with a disk that lost synced data",
     };
     match replicas {
         1 => format!("{enough}, and 1 replica lost its {medium}"),
@@ -151,19 +151,19 @@ fn loss_remedy(remedy: LossRemedy) -> String {
             "flush.messages=1 on disks that do not lose synced data".to_owned()
         }
         LossRemedy::ChangeLater => "changing it later".to_owned(),
-        LossRemedy::EnableElr(KeptBy { min_isr, .. }, copies) => {
+        LossRemedy::EnableElr(ReplicationKeys { min_isr, .. }, copies) => {
             format!("eligible.leader.replicas.version=1 with {min_isr}={copies}")
         }
         LossRemedy::Reassign(replicas) => format!("a reassignment to {replicas} replicas"),
-        LossRemedy::MinIsr(KeptBy { min_isr, .. }, copies) => format!("{min_isr}={copies}"),
-        LossRemedy::MoreReplicas { kept_by: KeptBy { factor, min_isr }, copies, needs_brokers } => {
+        LossRemedy::MinIsr(ReplicationKeys { min_isr, .. }, copies) => format!("{min_isr}={copies}"),
+        LossRemedy::MoreReplicas { kept_by: ReplicationKeys { factor, min_isr }, copies, needs_brokers } => {
             let brokers = if needs_brokers { " on more brokers" } else { "" };
             format!("{factor}={} with {min_isr}={copies}{brokers}", copies + 1)
         }
     }
 }
 
-fn retention(rule: RetentionRule) -> Text {
+fn retention(rule: RetentionRule) -> CauseDescription {
     match rule {
         RetentionRule::Bytes(bytes) => text(format!("retention.bytes={bytes}"), "retention.bytes=-1"),
         RetentionRule::Age { ms, is_backdated } => {
@@ -173,7 +173,7 @@ fn retention(rule: RetentionRule) -> Text {
     }
 }
 
-fn replaced(topic: &str, carryover: Carryover) -> Text {
+fn replaced(topic: &str, carryover: Carryover) -> CauseDescription {
     match carryover {
         Carryover::Offset => without_remedy(format!("{topic} was deleted and re-created")),
         Carryover::LeaderEpoch => {
@@ -185,25 +185,25 @@ fn replaced(topic: &str, carryover: Carryover) -> Text {
     }
 }
 
-fn stale(authority: Authority) -> Text {
+fn stale(authority: StaleRole) -> CauseDescription {
     match authority {
-        Authority::Leader => without_remedy("a stale leader returned an old end offset"),
-        Authority::ChangelogLeader => {
+        StaleRole::Leader => without_remedy("a stale leader returned an old end offset"),
+        StaleRole::ChangelogLeader => {
             without_remedy("a store was restored from a stale leader of its changelog")
         }
-        Authority::Coordinator => without_remedy("a stale coordinator returned an old offset"),
-        Authority::LateJoin => text(
+        StaleRole::Coordinator => without_remedy("a stale coordinator returned an old offset"),
+        StaleRole::LateJoin => text(
             "group.instance.id, and a delayed JoinGroup request of the member's previous process",
             "a group without group.instance.id",
         ),
-        Authority::UnpersistedMember => text(
+        StaleRole::UnpersistedMember => text(
             "group.instance.id, and a coordinator that failed before it had persisted a new member",
             "a group without group.instance.id",
         ),
     }
 }
 
-fn reset(trigger: &ResetTrigger) -> Text {
+fn reset(trigger: &ResetTrigger) -> CauseDescription {
     match trigger {
         ResetTrigger::StaleLeader => {
             without_remedy("a stale leader rejected a sequence number, and the producer reset its sequences")
@@ -221,16 +221,19 @@ fn reset(trigger: &ResetTrigger) -> Text {
             }
             Cause::SendFailed(failure) => {
                 let failed = failed(failure);
-                Text { reason: format!("a sequence number reset after {}", failed.reason), ..failed }
+                CauseDescription {
+                    reason: format!("a sequence number reset after {}", failed.reason),
+                    ..failed
+                }
             }
             other => other.text(),
         },
     }
 }
 
-fn client_setting(setting: &ClientSetting) -> Text {
+fn client_setting(setting: &ClientSetting) -> CauseDescription {
     match setting {
-        ClientSetting::NotIdempotent { why, .. } => not_idempotent(*why),
+        ClientSetting::NotIdempotent { reason, .. } => not_idempotent(*reason),
         ClientSetting::Resend => without_remedy(
             "the application resent records whose send had failed, although they had been written",
         ),
@@ -254,9 +257,9 @@ fn client_setting(setting: &ClientSetting) -> Text {
     }
 }
 
-fn not_idempotent(why: NotIdempotent) -> Text {
+fn not_idempotent(reason: NotIdempotent) -> CauseDescription {
     const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
-    let (setting, remedy) = match why {
+    let (setting, remedy) = match reason {
         NotIdempotent::Disabled => return text("enable.idempotence=false", "enable.idempotence=true"),
         NotIdempotent::Acks(acks) => (format!("acks={}", number(acks)), "acks=all".to_owned()),
         NotIdempotent::NoRetries => ("retries=0".to_owned(), "retries=2147483647".to_owned()),
@@ -265,7 +268,7 @@ fn not_idempotent(why: NotIdempotent) -> Text {
     text(format!("{setting} disables idempotence"), remedy)
 }
 
-fn failed(SendFailure { error, limit }: &SendFailure) -> Text {
+fn failed(SendFailure { error, limit }: &SendFailure) -> CauseDescription {
     let (setting, remedy) = match limit {
         Limit::DeliveryTimeout { ms, .. } => {
             (format!("delivery.timeout.ms={ms}"), "a longer delivery.timeout.ms")
@@ -293,7 +296,7 @@ fn failed(SendFailure { error, limit }: &SendFailure) -> Text {
     }
 }
 
-fn expired(expiry: Expiry) -> Text {
+fn expired(expiry: Expiry) -> CauseDescription {
     match expiry {
         Expiry::Offsets { minutes } => {
             text(format!("offsets.retention.minutes={minutes}"), "a longer offsets.retention.minutes")
@@ -320,19 +323,19 @@ fn expired(expiry: Expiry) -> Text {
     }
 }
 
-fn blocked(block: &Block) -> Text {
+fn blocked(block: &BlockReason) -> CauseDescription {
     match block {
-        Block::Setting { setting, remedy } => text(setting, remedy),
-        Block::FeatureOff(name) => text(format!("{name}=0"), format!("{name}=1")),
-        Block::Quota(name, rate) => text(format!("{name}={rate}"), format!("a larger {name}")),
-        Block::LeftPaused => text(STAYS_PAUSED.0, STAYS_PAUSED.1),
-        Block::StaticAssignment => text(STANDING.0, STANDING.1),
-        Block::OutputDeleted(topic) => without_remedy(format!("deletion of {topic} by request")),
-        Block::Exited(error) => without_remedy(error),
+        BlockReason::Setting { setting, remedy } => text(setting, remedy),
+        BlockReason::FeatureOff(name) => text(format!("{name}=0"), format!("{name}=1")),
+        BlockReason::Quota(name, rate) => text(format!("{name}={rate}"), format!("a larger {name}")),
+        BlockReason::LeftPaused => text(STAYS_PAUSED.0, STAYS_PAUSED.1),
+        BlockReason::StaticAssignment => text(STALE_ASSIGNMENT.0, STALE_ASSIGNMENT.1),
+        BlockReason::OutputDeleted(topic) => without_remedy(format!("deletion of {topic} by request")),
+        BlockReason::Exited(error) => without_remedy(error),
     }
 }
 
-fn query(rule: &QueryRule) -> Text {
+fn query(rule: &QueryRule) -> CauseDescription {
     const GRACE: &str = "a longer GRACE PERIOD";
     match rule {
         QueryRule::Row(DifferenceCause::Late) => {

@@ -5,7 +5,7 @@ use broker::collections::VecMap;
 use broker::time::Instant;
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::Fact;
+use engine::trace::EventData;
 
 use super::cause::Cause;
 use super::planned::records_of;
@@ -33,22 +33,22 @@ pub(super) struct WeakAcks {
 }
 
 impl WeakAcks {
-    pub(super) fn observe(&mut self, seen: Observed<'_>, taints: &mut Taints) {
-        let Observed { event, step, model } = seen;
-        if let Fact::Client(HistoryEvent::Acked { acks: Acks::Leader, .. }) = event.fact {
+    pub(super) fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) {
+        let Observed { event, step, model } = observed;
+        if let EventData::Client(HistoryEvent::Acked { acks: Acks::Leader, .. }) = event.data {
             self.failovers.retain_mut(|failover| {
-                let is_over = event.host == Some(failover.producer) && failover.is_over(seen);
+                let is_over = event.host == Some(failover.producer) && failover.is_over(observed);
                 taints.get_mut(failover.taint).closed = is_over.then_some(event.event);
                 !is_over
             });
         }
-        self.observe_early_send(seen, taints);
+        self.observe_early_send(observed, taints);
         let Some((index, log)) = step.log.map(|index| (index, model.log(index))) else { return };
         let before = step.partition.as_ref().and_then(|change| change.before.as_ref());
         let has_new_epoch = before.is_some_and(|before| before.leader_epoch != log.newest_epoch);
         // A leader that loses power may be the only replica, and lead again in the same epoch.
         if has_new_epoch || step.reopened.is_some() {
-            self.open(index, seen, taints);
+            self.open(index, observed, taints);
         }
     }
 
@@ -56,12 +56,12 @@ impl WeakAcks {
     /// started yet. The broker then closes the connection (`KafkaApis.handleProduceRequest`), which also loses
     /// the batches that the producer sends within the next round trip.
     fn observe_early_send(&mut self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
-        let (Fact::Client(HistoryEvent::Acked { acks: Acks::None, partition, values, .. }), Some(host)) =
-            (&event.fact, event.host)
+        let (EventData::Client(HistoryEvent::Acked { acks: Acks::None, partition, values, .. }), Some(host)) =
+            (&event.data, event.host)
         else {
             return;
         };
-        if model.log_of(partition).is_none_or(|log| model.log(log).taken_over == 0) {
+        if model.log_of(partition).is_none_or(|log| model.log(log).last_takeover_event == 0) {
             self.disconnected_until.insert(host, event.at + model.config().round_trip);
         }
         if self.disconnected_until.get(&host).is_some_and(|until| event.at <= *until) {
@@ -97,8 +97,9 @@ impl WeakAcks {
 /// Records, for each producer with `acks=0`, that its records may be lost, unless nothing at all has happened that could lose one.
 pub(super) fn finish(model: &Model, taints: &mut Taints) {
     let config = model.config();
-    let is_operated =
-        !config.deletions.is_empty() || !config.growths.is_empty() || !config.settings.changes.is_empty();
+    let is_operated = !config.topic_deletions.is_empty()
+        || !config.partition_additions.is_empty()
+        || !config.settings.changes.is_empty();
     for producer in config.producers.iter().filter(|producer| producer.acks == Acks::None) {
         let is_first_incarnation = model
             .client(producer.host)
@@ -108,7 +109,7 @@ pub(super) fn finish(model: &Model, taints: &mut Taints) {
             && !is_operated
             && config.quotas_of(producer.host).next().is_none()
             && is_first_incarnation
-            && model.runs(producer.host)
+            && model.is_running(producer.host)
             && !sends::can_be_rejected(producer, model);
         if !is_safe {
             taints.add(Taint::new(
@@ -146,7 +147,7 @@ mod tests {
     fn acks_0_explains_a_loss_only_after_a_fault() {
         for has_fault in [false, true] {
             let mut config = config().with_producer(|one| one.acks = Acks::None);
-            config.deletions.clear();
+            config.topic_deletions.clear();
             config.settings.changes.clear();
             let (mut trace, mut taints) = (TraceBuilder::started(config), Taints::default());
             if has_fault {
@@ -161,7 +162,7 @@ mod tests {
     fn a_send_before_the_first_leader_explains_losses_for_one_round_trip() {
         for (ms, expected) in [(50, CheckResult::PermittedLoss), (150, CheckResult::Violated)] {
             let mut config = config().with_producer(|one| one.acks = Acks::None);
-            config.deletions.clear();
+            config.topic_deletions.clear();
             config.settings.changes.clear();
             let mut trace = TraceBuilder::started(config);
             let sent = |number, values| HistoryEvent::Acked {
@@ -173,7 +174,7 @@ mod tests {
             };
             // Partition 1 has no leader yet. Partition 0 loses two records, of which the first is explained.
             trace.client(PRODUCER, sent(1, values(0..1))).client(PRODUCER, sent(0, values(1..2)));
-            trace.wait(ms).client(PRODUCER, sent(0, values(2..3))).hold(0, None, Vec::new());
+            trace.wait(ms).client(PRODUCER, sent(0, values(2..3))).add_final_records(0, None, Vec::new());
             assert_eq!(trace.outcome("writes-succeed"), expected, "{ms} ms later");
         }
     }

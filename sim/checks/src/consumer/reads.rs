@@ -11,12 +11,12 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{Acks, HistoryEvent, PositionReason, Value};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 
+use crate::dense_map::DenseMap;
 use crate::model::{LogModel, SUMMARISED};
-use crate::table::Table;
 use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation};
 
 /// Checks that a consumer neither re-reads nor skips records. Source: H-3, Jepsen's `nonmonotonic-poll` and
@@ -39,12 +39,12 @@ struct Position {
 }
 
 /// Reports the committed records of `offsets` that a consumer's position has passed without delivering them.
-fn skipped(
+fn report_skipped(
     (reader, log): (HostId, usize),
     offsets: Range<Offset>,
     since: u64,
     model: &Model,
-    found: &mut Findings,
+    findings: &mut Findings,
 ) {
     let LogModel { id, committed, .. } = model.log(log);
     let is_read_committed = model.config().reads_transactions(reader, &id.partition.topic);
@@ -62,23 +62,23 @@ fn skipped(
     let scopes = Scope::of_unread(log, first..end, is_read_committed)
         .into_iter()
         .filter(|scope| scope.subject != Subject::Log(log));
-    found.anomaly(
+    findings.anomaly(
         Anomaly::new(AnomalyKind::Skipped, scopes, summary)
             .at(log, first..end)
-            .of_readable(is_read_committed)
+            .counting_readable(is_read_committed)
             .since(since)
             .seen_by(Observer::Consumer(reader)),
     );
 }
 
 impl ReadsMonotonic {
-    fn polled(
+    fn on_poll(
         &mut self,
         event: &TraceEvent,
         (host, partition): (HostId, &TopicPartition),
         records: &[(Offset, Value)],
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
         let Some((first, _)) = records.first() else { return };
         let position = self
@@ -87,30 +87,30 @@ impl ReadsMonotonic {
             .or_insert(Position { next: *first, since: event.event });
         let Position { mut next, since } = *position;
         for &(offset, _) in records {
-            found.compared(1);
+            findings.count_comparison(1);
             if offset < next {
                 let summary = format!(
                     "a consumer received offset {offset} of {partition}, expected offset {next} or higher"
                 );
-                found.violation(
-                    Violation::seen_at(event, model, model.log_of(partition), summary)
+                findings.violation(
+                    Violation::detected_at(event, model, model.log_of(partition), summary)
                         .with_offsets(offset, offset + 1),
                 );
             } else if let Some(log) = (offset > next).then(|| model.log_of(partition)).flatten() {
-                skipped((host, log), next..offset, since, model, found);
+                report_skipped((host, log), next..offset, since, model, findings);
             }
             next = offset + 1;
         }
         *position = Position { next, since: event.event };
     }
 
-    fn positioned(
+    fn on_position_change(
         &mut self,
         event: &TraceEvent,
         (host, partition): (HostId, &TopicPartition),
         (offset, reason): (Offset, PositionReason),
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
         // A committed offset may have been read at any earlier time.
         let since = if reason == PositionReason::Committed { 0 } else { event.event };
@@ -121,20 +121,27 @@ impl ReadsMonotonic {
         if matches!(reason, PositionReason::Start | PositionReason::Reset)
             && model.config().resets_to_earliest(host)
         {
-            found.evaluations += 1;
-            skipped((host, index), log.start.max(model.end_of_old(partition))..offset, 0, model, found);
+            findings.evaluations += 1;
+            report_skipped(
+                (host, index),
+                log.start.max(model.deleted_topic_end(partition))..offset,
+                0,
+                model,
+                findings,
+            );
         }
         let Some(Position { next, since }) = before.filter(|_| reason == PositionReason::Reset) else {
             return;
         };
-        found.evaluations += 1;
+        findings.evaluations += 1;
         // A position at the log end offset is valid: the consumer waits for more records.
         if (log.start..=log.committed.end()).contains(&next) {
             let summary = format!(
                 "{partition}: auto.offset.reset moved a consumer to offset {offset}, although its position {next} was in range"
             );
             let anomaly = Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(index).at(next - 1)], summary);
-            found.anomaly(anomaly.at(index, next..next + 1).since(since).seen_by(Observer::Consumer(host)));
+            findings
+                .anomaly(anomaly.at(index, next..next + 1).since(since).seen_by(Observer::Consumer(host)));
         }
     }
 }
@@ -144,39 +151,41 @@ impl Check for ReadsMonotonic {
         Interest::POLLED.and(Interest::POSITIONED).and(Interest::OTHER_CLIENT).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        match &event.fact {
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
-                self.polled(event, (host, partition), records, model, found)
+        match &event.data {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                self.on_poll(event, (host, partition), records, model, findings)
             }
-            Fact::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
-                self.positioned(event, (host, partition), (*offset, *reason), model, found);
+            EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
+                self.on_position_change(event, (host, partition), (*offset, *reason), model, findings);
             }
             // Stale metadata can also switch the consumer back to the deleted topic.
-            Fact::Client(HistoryEvent::TopicReplaced { topic, .. }) => {
-                let is_its = |partition: &TopicPartition| *partition.topic == **topic;
-                self.positions.retain(|(reader, partition), _| *reader != host || !is_its(partition));
+            EventData::Client(HistoryEvent::TopicReplaced { topic, .. }) => {
+                let is_of_topic = |partition: &TopicPartition| *partition.topic == **topic;
+                self.positions.retain(|(reader, partition), _| *reader != host || !is_of_topic(partition));
             }
-            Fact::World(WorldFact::Started { .. }) => self.positions.retain(|(reader, _), _| *reader != host),
+            EventData::World(WorldEvent::Started { .. }) => {
+                self.positions.retain(|(reader, _), _| *reader != host)
+            }
             _ => {}
         }
     }
 
-    fn observe_deleted_topic(&mut self, event: &TraceEvent, _model: &Model, found: &mut Findings) {
-        if let Fact::Client(HistoryEvent::Polled { records, .. }) = &event.fact {
-            found.skip(records.len() as u64, "the records were read from a deleted topic");
+    fn observe_deleted_topic(&mut self, event: &TraceEvent, _model: &Model, findings: &mut Findings) {
+        if let EventData::Client(HistoryEvent::Polled { records, .. }) = &event.data {
+            findings.skip(records.len() as u64, "the records were read from a deleted topic");
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
-        self.positions.retain(|(_, partition), _| !gone.had(partition));
+        self.positions.retain(|(_, partition), _| !deletion.includes(partition));
     }
 }
 
@@ -190,47 +199,48 @@ impl Check for ReadsMonotonic {
 /// nothing about what it has read since.
 #[derive(Debug, Default)]
 pub struct HighWatermarkVisible {
-    seen: VecMap<(HostId, TopicPartition), Seen>,
+    seen: VecMap<(HostId, TopicPartition), ClientView>,
 }
 
 /// What a client knows of a partition.
 #[derive(Debug, Default)]
-struct Seen {
+struct ClientView {
     /// The highest end offset that the client has seen, and the event at which it saw it.
     end: (Offset, u64),
     /// Whether the client has restarted since, and so knows no leader epoch from that time.
-    is_forgotten: bool,
+    has_restarted: bool,
     /// The offset at which the client resumes, if it is a committed offset or one of a deleted topic and
     /// nothing has been read there yet.
-    goes_on_at: Option<Offset>,
+    resume_offset: Option<Offset>,
     /// The client's position.
     position: Option<Offset>,
 }
 
 impl HighWatermarkVisible {
-    fn seen(&mut self, host: HostId, partition: &TopicPartition) -> &mut Seen {
+    fn seen(&mut self, host: HostId, partition: &TopicPartition) -> &mut ClientView {
         self.seen.entry((host, partition.clone())).or_default()
     }
 
-    fn polled(
+    fn on_poll(
         &mut self,
         event: &TraceEvent,
         (host, log): (HostId, usize),
         last: Offset,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
-        let LogModel { id, stated, .. } = model.log(log);
+        let LogModel { id, max_high_watermark, .. } = model.log(log);
         let seen = self.seen(host, &id.partition);
         let end = if last >= seen.end.0 { (last + 1, event.event) } else { seen.end };
-        *seen = Seen { end, is_forgotten: false, goes_on_at: None, position: Some(last + 1) };
-        if last >= *stated {
+        *seen = ClientView { end, has_restarted: false, resume_offset: None, position: Some(last + 1) };
+        if last >= *max_high_watermark {
             let (name, partition) = (model.name(host), &id.partition);
             let summary = format!(
-                "{name} read {partition} up to offset {last}, but only offsets below {stated} were ever committed"
+                "{name} read {partition} up to offset {last}, but only offsets below {max_high_watermark} were ever committed"
             );
-            found.violation(
-                Violation::seen_at(event, model, Some(log), summary).with_offsets(*stated, last + 1),
+            findings.violation(
+                Violation::detected_at(event, model, Some(log), summary)
+                    .with_offsets(*max_high_watermark, last + 1),
             );
         }
     }
@@ -243,26 +253,26 @@ impl HighWatermarkVisible {
         end: Offset,
         model: &Model,
     ) -> Option<Anomaly> {
-        let LogModel { id, stated, .. } = model.log(log);
+        let LogModel { id, max_high_watermark, .. } = model.log(log);
         // ListOffsets identifies a topic by name, so a broker with stale metadata returns the end of the
         // deleted topic.
-        if *stated < end && end <= model.end_of_old(&id.partition) {
+        if *max_high_watermark < end && end <= model.deleted_topic_end(&id.partition) {
             return None;
         }
         let known = self.seen(host, &id.partition);
         let (seen, since) = known.end;
         if end >= seen {
-            (known.end, known.is_forgotten) = ((end, event.event), false);
+            (known.end, known.has_restarted) = ((end, event.event), false);
             return None;
         }
         let mut anomaly = rewind((host, log), end..seen, seen, model).since(since);
-        anomaly.scopes.extend(known.is_forgotten.then(|| Subject::Response(host).whole()));
+        anomaly.scopes.extend(known.has_restarted.then(|| Subject::Response(host).whole()));
         Some(anomaly)
     }
 
     /// Handles an OffsetsForLeaderEpoch response that moved the position back to `end`, where the leader's
     /// log diverges.
-    fn truncated(
+    fn on_truncation(
         &mut self,
         event: &TraceEvent,
         (host, log): (HostId, usize),
@@ -271,10 +281,11 @@ impl HighWatermarkVisible {
     ) -> Option<Anomaly> {
         let partition = &model.log(log).id.partition;
         let known = self.seen(host, partition);
-        let (position, goes_on_at, (seen, since)) =
-            (known.position.replace(end), known.goes_on_at.take(), known.end);
-        let is_of_old = goes_on_at.is_some_and(|offset| offset <= model.end_of_old(partition));
-        if end >= seen || is_of_old {
+        let (position, resume_offset, (seen, since)) =
+            (known.position.replace(end), known.resume_offset.take(), known.end);
+        let is_of_deleted_topic =
+            resume_offset.is_some_and(|offset| offset <= model.deleted_topic_end(partition));
+        if end >= seen || is_of_deleted_topic {
             return None;
         }
         known.end = (end, event.event);
@@ -284,7 +295,7 @@ impl HighWatermarkVisible {
             seen,
             model,
         );
-        Some(anomaly.since(if position == Some(seen) && goes_on_at.is_none() { since } else { 0 }))
+        Some(anomaly.since(if position == Some(seen) && resume_offset.is_none() { since } else { 0 }))
     }
 }
 
@@ -306,56 +317,60 @@ impl Check for HighWatermarkVisible {
         Interest::POLLED.and(Interest::POSITIONED).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        let Fact::Client(
-            fact @ (HistoryEvent::Polled { partition, .. }
+        let EventData::Client(
+            data @ (HistoryEvent::Polled { partition, .. }
             | HistoryEvent::Positioned { partition, .. }
             | HistoryEvent::EndOffset { partition, .. }),
-        ) = &event.fact
+        ) = &event.data
         else {
             let own = self.seen.iter_mut().filter(|((reader, _), _)| *reader == host);
-            return own.for_each(|(_, seen)| seen.is_forgotten = true);
+            return own.for_each(|(_, seen)| seen.has_restarted = true);
         };
         let Some(at) = model.log_of(partition).map(|log| (host, log)) else { return };
-        let anomaly = match *fact {
+        let anomaly = match *data {
             HistoryEvent::Polled { ref records, .. } => {
-                records.last().into_iter().for_each(|(last, _)| self.polled(event, at, *last, model, found));
+                records
+                    .last()
+                    .into_iter()
+                    .for_each(|(last, _)| self.on_poll(event, at, *last, model, findings));
                 None
             }
             HistoryEvent::EndOffset { offset, .. } => self.end_offset(event, at, offset, model),
             HistoryEvent::Positioned { offset, reason: PositionReason::TruncationDetected, .. } => {
-                self.truncated(event, at, offset, model)
+                self.on_truncation(event, at, offset, model)
             }
             HistoryEvent::Positioned { offset, reason, .. } => {
                 let seen = self.seen(host, partition);
                 seen.position = Some(offset);
-                seen.goes_on_at = (reason == PositionReason::Committed).then_some(offset).or(seen.goes_on_at);
+                seen.resume_offset =
+                    (reason == PositionReason::Committed).then_some(offset).or(seen.resume_offset);
                 return;
             }
             _ => return,
         };
-        found.compared(1);
-        anomaly.into_iter().for_each(|anomaly| found.anomaly(anomaly));
+        findings.count_comparison(1);
+        anomaly.into_iter().for_each(|anomaly| findings.anomaly(anomaly));
     }
 
-    fn observe_deleted_topic(&mut self, event: &TraceEvent, _model: &Model, _found: &mut Findings) {
-        let (Fact::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
-            (&event.fact, event.host)
+    fn observe_deleted_topic(&mut self, event: &TraceEvent, _model: &Model, _findings: &mut Findings) {
+        let (EventData::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
+            (&event.data, event.host)
         else {
             return;
         };
-        self.seen(host, partition).goes_on_at = records.last().map(|(last, _)| last + 1);
+        self.seen(host, partition).resume_offset = records.last().map(|(last, _)| last + 1);
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
-        self.seen.retain(|(_, partition), _| !gone.had(partition));
+        self.seen.retain(|(_, partition), _| !deletion.includes(partition));
     }
 }
 
@@ -364,22 +379,22 @@ impl Check for HighWatermarkVisible {
 
 #[derive(Debug, Default)]
 pub struct OffsetsConsistent {
-    values: VecMap<TopicPartition, Table>,
+    values: VecMap<TopicPartition, DenseMap>,
     /// By log, the last event at which a client saw each offset that lies in a fork.
-    told_at: VecMap<usize, Table>,
+    last_seen_at: VecMap<usize, DenseMap>,
 }
 
 impl OffsetsConsistent {
-    fn told(
+    fn observe_offsets(
         &mut self,
         event: &TraceEvent,
         partition: &TopicPartition,
         records: impl Iterator<Item = (Offset, Value)>,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
         if !self.values.contains_key(partition) {
-            self.values.insert(partition.clone(), Table::default());
+            self.values.insert(partition.clone(), DenseMap::default());
         }
         let Some(table) = self.values.get_mut(partition) else { return };
         let log = model.log_of(partition);
@@ -387,15 +402,15 @@ impl OffsetsConsistent {
         let summarised = log.map_or(0, |log| model.log(log).summary.end);
         for (offset, value) in records {
             if offset < summarised {
-                found.skip(1, SUMMARISED);
+                findings.skip(1, SUMMARISED);
                 continue;
             }
-            found.examined += 1;
+            findings.examined += 1;
             let forked = forked.filter(|log| model.log(*log).is_forked_at(offset));
-            let since =
-                forked.and_then(|log| self.told_at.entry(log).or_default().set(offset as u64, event.event));
+            let since = forked
+                .and_then(|log| self.last_seen_at.entry(log).or_default().set(offset as u64, event.event));
             let Some(old) = table.set(offset as u64, value.0).map(Value) else { continue };
-            found.evaluations += 1;
+            findings.evaluations += 1;
             if old == value {
                 continue;
             }
@@ -409,10 +424,11 @@ impl OffsetsConsistent {
             let branch = log.map(|log| Subject::Branch(log).at(offset));
             // A leader that treats a new batch as a retry acknowledges it at the offset of an older batch of
             // the same producer.
-            let mistaken =
+            let false_duplicate =
                 (old.load() == value.load()).then(|| Subject::Records(None).at(old.max(value).0 as i64));
-            let anomaly = Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(mistaken), summary);
-            found.anomaly(anomaly.at(log, offset..offset + 1).since(since.unwrap_or(0)));
+            let anomaly =
+                Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(false_duplicate), summary);
+            findings.anomaly(anomaly.at(log, offset..offset + 1).since(since.unwrap_or(0)));
         }
     }
 }
@@ -422,9 +438,9 @@ impl Check for OffsetsConsistent {
         Interest::ACKED.and(Interest::POLLED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        match &event.fact {
-            Fact::Client(HistoryEvent::Acked {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::Client(HistoryEvent::Acked {
                 partition,
                 acks: Acks::All,
                 base_offset: Some(base),
@@ -432,23 +448,23 @@ impl Check for OffsetsConsistent {
                 ..
             }) => {
                 let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
-                self.told(event, partition, records, model, found);
+                self.observe_offsets(event, partition, records, model, findings);
             }
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
-                self.told(event, partition, records.iter().copied(), model, found);
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                self.observe_offsets(event, partition, records.iter().copied(), model, findings);
             }
             _ => {}
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
-        self.values.retain(|partition, _| !gone.had(partition));
+        self.values.retain(|partition, _| !deletion.includes(partition));
     }
 
     fn summarise(&mut self, log: usize, model: &Model) {
@@ -462,7 +478,7 @@ impl Check for OffsetsConsistent {
 #[cfg(test)]
 mod tests {
     use broker::ids::TopicId;
-    use broker::trace::BatchFact;
+    use broker::trace::BatchSummary;
     use engine::history::{HistoryEvent, PositionReason};
     use engine::trace::CrashMode;
 
@@ -478,7 +494,7 @@ mod tests {
         fn committed() -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1));
-            trace.write(0, &[1, 2], BatchFact { is_control: true, ..batch(2, 1, 0, 2) });
+            trace.write(0, &[1, 2], BatchSummary { is_control: true, ..batch(2, 1, 0, 2) });
             trace.write(0, &[1, 2], batch(3, 2, 0, 3)).commit(0, 0, 0, 5);
             trace
         }
@@ -496,8 +512,8 @@ mod tests {
         #[test]
         fn only_read_committed_consumers_may_skip_aborted_records() {
             for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
-                let mut config = copying();
-                config.groups.values_mut().for_each(|group| group.transforms_to = Some("orders".to_owned()));
+                let mut config = transform_config();
+                config.groups.values_mut().for_each(|group| group.output_topic = Some("orders".to_owned()));
                 config.consumers[0].is_read_committed = is_read_committed;
                 let mut trace = TraceBuilder::started(config);
                 trace.write(0, &[1, 2], batch(0, 1, 0, 1)).transaction(1, true).write(
@@ -569,7 +585,7 @@ mod tests {
             trace
         }
 
-        fn told(offset: Offset) -> HistoryEvent {
+        fn observe_offsets(offset: Offset) -> HistoryEvent {
             HistoryEvent::EndOffset { partition: partition(), offset }
         }
 
@@ -577,20 +593,20 @@ mod tests {
         fn increasing_end_offsets_are_accepted() {
             let mut trace = committed();
             trace
-                .client(CONSUMER, told(2))
+                .client(CONSUMER, observe_offsets(2))
                 .poll(0, values(1..4))
-                .client(CONSUMER, told(3))
-                .client(PRODUCER, told(1));
+                .client(CONSUMER, observe_offsets(3))
+                .client(PRODUCER, observe_offsets(1));
             assert_eq!(trace.outcome(NAME), CheckResult::Held, "each client is tracked separately");
         }
 
         #[test]
         fn r17_an_end_offset_below_one_already_seen_is_rejected() {
             let mut trace = committed();
-            trace.poll(0, values(1..4)).client(CONSUMER, told(2));
+            trace.poll(0, values(1..4)).client(CONSUMER, observe_offsets(2));
             assert_eq!(trace.verdict(NAME).violations[0].offsets, Some((2, 2)));
             let mut trace = committed();
-            trace.client(CONSUMER, told(5)).client(CONSUMER, told(4));
+            trace.client(CONSUMER, observe_offsets(5)).client(CONSUMER, observe_offsets(4));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
@@ -617,7 +633,7 @@ mod tests {
         }
 
         #[test]
-        fn a_truncation_at_an_offset_of_a_deleted_topic_says_nothing_of_the_new_one() {
+        fn a_truncation_at_an_offset_of_a_deleted_topic_does_not_apply_to_the_new_one() {
             for (committed, expected) in [(5, CheckResult::Held), (6, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
@@ -663,7 +679,7 @@ mod tests {
                 trace
                     .create(&topic, topic_id, 3)
                     .client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id });
-                trace.client(CONSUMER, told(end)).client(CONSUMER, told(3));
+                trace.client(CONSUMER, observe_offsets(end)).client(CONSUMER, observe_offsets(3));
                 assert_eq!(trace.outcome(NAME), expected, "{end}");
             }
         }
@@ -673,7 +689,7 @@ mod tests {
             let mut trace = committed();
             let reason = PositionReason::TruncationDetected;
             trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 4, reason });
-            trace.client(CONSUMER, told(3));
+            trace.client(CONSUMER, observe_offsets(3));
             assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
     }

@@ -5,7 +5,7 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use engine::history::{HistoryEvent, PositionReason};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::LogModel;
@@ -14,7 +14,7 @@ use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation};
 /// A consumer's progress: its next offset, the hash of the log below that, and the leader epoch of the last
 /// record.
 #[derive(Debug, Clone, Copy)]
-struct Mark {
+struct ReadPosition {
     next: Offset,
     hash: u64,
     epoch: LeaderEpoch,
@@ -37,53 +37,62 @@ struct Mark {
 /// `auto.offset.reset`, which would skip or repeat other records (`SubscriptionState.maybeCompleteValidation`).
 #[derive(Debug, Default)]
 pub struct TruncationNoticed {
-    marks: VecMap<(HostId, TopicPartition), Mark>,
+    positions: VecMap<(HostId, TopicPartition), ReadPosition>,
 }
 
 impl TruncationNoticed {
     /// Returns whether the records from `first` on belong to a log that diverges from what this consumer has
     /// read.
-    fn is_another(mark: Mark, first: Offset, log: usize, model: &Model) -> bool {
+    fn has_diverged(position: ReadPosition, first: Offset, log: usize, model: &Model) -> bool {
         let log = model.log(log);
         let leader = log.last_leader.and_then(|node| log.replica(model.host_of(node)?));
-        if leader.is_some_and(|leader| mark.next <= leader.start) {
+        if leader.is_some_and(|leader| position.next <= leader.start) {
             return false;
         }
         let held = log
             .replicas
             .values()
             .flat_map(|replica| replica.before_truncations.iter().chain([&replica.chain]));
-        let mut known = held.chain(&log.former);
-        !log.committed.holds(mark.next, mark.hash)
-            && !known.any(|chain| chain.holds(mark.next, mark.hash) && chain.end() > first)
+        let mut known = held.chain(&log.former_chains);
+        !log.committed.has_hash_at(position.next, position.hash)
+            && !known.any(|chain| chain.has_hash_at(position.next, position.hash) && chain.end() > first)
     }
 
     /// Returns whether the consumer's last records were truncated, and position validation must have shown that.
     /// Without a new leader epoch nothing is validated, and the consumer may get `OFFSET_OUT_OF_RANGE`.
-    fn must_seek(mark: Mark, log: &LogModel, model: &Model) -> bool {
-        log.start < mark.next
-            && log.forks.iter().any(|fork| fork.holds(mark.next - 1, mark.epoch))
+    fn must_seek(position: ReadPosition, log: &LogModel, model: &Model) -> bool {
+        log.start < position.next
+            && log.forks.iter().any(|fork| fork.contains_batch(position.next - 1, position.epoch))
             && !log.has_resumed_epoch
-            && model.old_logs(&log.id.partition).next().is_none()
+            && model.deleted_logs(&log.id.partition).next().is_none()
     }
 
     /// Returns the anomaly of a consumer that continues at `first`. It has a scope only if no leader's
     /// response showed the divergence.
-    fn unnoticed(mark: Mark, host: HostId, first: Offset, index: usize, model: &Model) -> Anomaly {
-        let (log, name, next) = (model.log(index), model.name(host), mark.next);
+    fn undetected_truncation(
+        position: ReadPosition,
+        host: HostId,
+        first: Offset,
+        index: usize,
+        model: &Model,
+    ) -> Anomaly {
+        let (log, name, next) = (model.log(index), model.name(host), position.next);
         let summary = format!(
             "{name} continued at offset {first} of {} without detecting that the records it read below offset {next} were truncated",
             log.id.partition
         );
-        let fork = log.forks.iter().find(|fork| fork.holds(next - 1, mark.epoch));
+        let fork = log.forks.iter().find(|fork| fork.contains_batch(next - 1, position.epoch));
         match fork
-            .filter(|_| log.committed.epoch_end(mark.epoch) >= next)
+            .filter(|_| log.committed.epoch_end(position.epoch) >= next)
             .map(|fork| fork.offsets.start..next)
         {
             Some(unread) => {
                 let anomaly =
                     Anomaly::new(AnomalyKind::Unread, [Subject::Branch(index).over(unread.clone())], summary);
-                anomaly.of(log.committed.data_between(unread.start, next)).at(index, unread).since(0)
+                anomaly
+                    .with_record_count(log.committed.count_data_records(unread.start, next))
+                    .at(index, unread)
+                    .since(0)
             }
             None => Anomaly::new(AnomalyKind::Unread, [], summary).at(index, next..first + 1),
         }
@@ -95,53 +104,53 @@ impl Check for TruncationNoticed {
         Interest::POLLED.and(Interest::POSITIONED).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        let (partition, records) = match &event.fact {
-            Fact::Client(HistoryEvent::Polled { partition, records }) => (partition, records),
-            Fact::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
-                if let Some(mark) = self.marks.remove(&(host, partition.clone()))
+        let (partition, records) = match &event.data {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => (partition, records),
+            EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
+                if let Some(position) = self.positions.remove(&(host, partition.clone()))
                     && *reason == PositionReason::Reset
                     && let Some(log) = model.log_of(partition)
-                    && Self::must_seek(mark, model.log(log), model)
+                    && Self::must_seek(position, model.log(log), model)
                 {
                     let summary = format!(
                         "{partition} was truncated below offset {}: {} reset its position to offset {offset}, expected a seek to the divergence offset",
-                        mark.next,
+                        position.next,
                         model.name(host)
                     );
-                    found.violation(Violation::seen_at(event, model, Some(log), summary));
+                    findings.violation(Violation::detected_at(event, model, Some(log), summary));
                 }
                 return;
             }
-            Fact::World(_) => return self.marks.retain(|(reader, _), _| *reader != host),
+            EventData::World(_) => return self.positions.retain(|(reader, _), _| *reader != host),
             _ => return,
         };
         let (Some((first, _)), Some((last, _))) = (records.first(), records.last()) else { return };
         let Some(log) = model.log_of(partition) else { return };
-        found.examined += records.len() as u64;
+        findings.examined += records.len() as u64;
         let key = (host, partition.clone());
-        if let Some(mark) = self.marks.remove(&key) {
-            found.evaluations += 1;
-            if Self::is_another(mark, *first, log, model) {
-                found.anomaly(Self::unnoticed(mark, host, *first, log, model));
+        if let Some(position) = self.positions.remove(&key) {
+            findings.evaluations += 1;
+            if Self::has_diverged(position, *first, log, model) {
+                findings.anomaly(Self::undetected_truncation(position, host, *first, log, model));
             }
         }
         // The hash is known only at batch boundaries.
         let committed = &model.log(log).committed;
         if let (Some(hash), Some(epoch)) = (committed.hash_at(last + 1), committed.epoch_at(*last)) {
-            self.marks.insert(key, Mark { next: last + 1, hash, epoch });
+            self.positions.insert(key, ReadPosition { next: last + 1, hash, epoch });
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
-        self.marks.retain(|(_, partition), _| !gone.had(partition));
+        self.positions.retain(|(_, partition), _| !deletion.includes(partition));
     }
 }
 

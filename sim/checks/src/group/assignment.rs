@@ -9,12 +9,12 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::ids::{LogId, TopicPartition};
-use broker::trace::{MemberFact, Observation};
+use broker::trace::{MemberSnapshot, Observation};
 use engine::history::HistoryEvent;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use super::Epochs;
-use super::beginnings::Beginnings;
+use super::restarts::GroupRestarts;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -25,7 +25,7 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 pub struct GroupOwners {
     generations: VecMap<Arc<str>, Generation>,
 
-    beginnings: Beginnings,
+    restarts: GroupRestarts,
 }
 
 /// The last committed generation of a group.
@@ -40,60 +40,62 @@ struct Generation {
     offsets: VecMap<TopicPartition, bool>,
     /// Whether a member has stopped or revoked its assignment, or the coordinator has removed the last
     /// member.
-    is_left: bool,
+    has_member_left: bool,
 }
 
 impl GroupOwners {
     /// Tracks the member events that determine whether its group may be deleted.
-    fn hear_member(&mut self, event: &TraceEvent, model: &Model) {
+    fn on_member_event(&mut self, event: &TraceEvent, model: &Model) {
         let group = event.host.and_then(|host| model.config().group_of(host));
         let Some(last) = group.and_then(|group| self.generations.get_mut(group)) else { return };
-        match &event.fact {
-            Fact::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
+        match &event.data {
+            EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
                 offsets
                     .iter()
                     .for_each(|(partition, _)| _ = last.offsets.entry(partition.clone()).or_insert(true));
             }
-            Fact::Client(HistoryEvent::GroupRevoked { .. })
-            | Fact::World(WorldFact::Stopped { .. } | WorldFact::Paused) => last.is_left = true,
+            EventData::Client(HistoryEvent::GroupRevoked { .. })
+            | EventData::World(WorldEvent::Stopped { .. } | WorldEvent::Paused) => {
+                last.has_member_left = true
+            }
             _ => {}
         }
     }
 
     /// Tracks the coordinator events that determine whether a group may be deleted.
-    fn hear_coordinator(&mut self, fact: &Observation) {
+    fn on_coordinator_event(&mut self, data: &Observation) {
         let (Observation::GroupEmpty { group }
         | Observation::OffsetForgotten { group, .. }
-        | Observation::OffsetCommitAccepted { group, .. }) = fact
+        | Observation::OffsetCommitAccepted { group, .. }) = data
         else {
             return;
         };
         let Some(last) = self.generations.get_mut(group) else { return };
-        match fact {
+        match data {
             Observation::OffsetForgotten { partition, .. } => {
                 _ = last.offsets.insert(partition.clone(), false)
             }
             // Acknowledgements count again from now on. Until now, one could have been for an offset that was
             // removed.
             Observation::OffsetCommitAccepted { partition, .. } => {
-                last.offsets.retain(|other, is_there| *is_there || other != partition);
+                last.offsets.retain(|other, is_stored| *is_stored || other != partition);
             }
-            _ => last.is_left = true,
+            _ => last.has_member_left = true,
         }
     }
 
     /// Forgets the last generation if the group may have been deleted and re-created: it had no offsets, and
     /// none of its previous members is among `members`.
-    fn forget_if_over(&mut self, group: &str, members: &[Arc<str>]) {
+    fn forget_if_deleted(&mut self, group: &str, members: &[Arc<str>]) {
         let is_kept = |last: &Generation| {
-            let has_offsets = last.offsets.values().any(|is_there| *is_there);
-            !last.is_left || has_offsets || last.members.iter().any(|one| members.contains(one))
+            let has_offsets = last.offsets.values().any(|is_stored| *is_stored);
+            !last.has_member_left || has_offsets || last.members.iter().any(|one| members.contains(one))
         };
         self.generations.retain(|other, last| **other != *group || is_kept(last));
     }
 
     /// Records a generation. Returns the previous one and the event that reported it.
-    fn follow(
+    fn record_generation(
         &mut self,
         group: &Arc<str>,
         (number, event): (i32, u64),
@@ -102,33 +104,33 @@ impl GroupOwners {
         let mut last = self.generations.remove(group);
         let offsets = last.as_mut().map(|last| std::mem::take(&mut last.offsets)).unwrap_or_default();
         self.generations
-            .insert(group.clone(), Generation { number, event, members, offsets, is_left: false });
+            .insert(group.clone(), Generation { number, event, members, offsets, has_member_left: false });
         last.map(|last| (last.number, last.event))
     }
 }
 
 /// Returns whether these are exactly the partitions of a whole topic, each once. This is the fast path for
 /// large groups.
-fn is_whole(owned: &[(i32, usize)]) -> bool {
+fn covers_topic_once(owned: &[(i32, usize)]) -> bool {
     let mut is_owned = vec![false; owned.len()];
     let mut is_new = |number: i32| {
-        let place = usize::try_from(number).ok().and_then(|number| is_owned.get_mut(number));
-        place.is_some_and(|is_owned| !std::mem::replace(is_owned, true))
+        let slot = usize::try_from(number).ok().and_then(|number| is_owned.get_mut(number));
+        slot.is_some_and(|is_owned| !std::mem::replace(is_owned, true))
     };
     owned.iter().all(|(number, _)| is_new(*number))
 }
 
 /// Returns a description of a partition that is assigned to two members, if there is one.
-fn shared(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Option<String> {
+fn find_double_assignment(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Option<String> {
     // By topic: the partition numbers, each with the index of its member.
     let mut owned: VecMap<&str, Vec<(i32, usize)>> = VecMap::new();
-    for (place, (_, share)) in assignment.iter().enumerate() {
-        for neighbours in share.chunk_by(|one, next| Arc::ptr_eq(&one.topic, &next.topic)) {
-            let numbers = neighbours.iter().map(|partition| (partition.partition, place));
+    for (slot, (_, assigned)) in assignment.iter().enumerate() {
+        for neighbours in assigned.chunk_by(|one, next| Arc::ptr_eq(&one.topic, &next.topic)) {
+            let numbers = neighbours.iter().map(|partition| (partition.partition, slot));
             owned.entry(&neighbours[0].topic).or_default().extend(numbers);
         }
     }
-    owned.into_iter().filter(|(_, owned)| !is_whole(owned)).find_map(|(topic, mut owned)| {
+    owned.into_iter().filter(|(_, owned)| !covers_topic_once(owned)).find_map(|(topic, mut owned)| {
         owned.sort_unstable();
         let twice = owned.windows(2).find(|pair| pair[0].0 == pair[1].0)?;
         let ((number, one), (_, other)) = (twice[0], twice[1]);
@@ -147,9 +149,10 @@ fn duplicate_static_member(
     let group = model.config().groups.get(group).filter(|group| group.is_static)?;
     group.members.iter().find_map(|host| {
         let instance = format!("{}-", model.name(*host));
-        let places = assignment.iter().filter(|(member, _)| member.starts_with(&instance)).count();
-        (places > 1)
-            .then(|| format!("static member {} appears {places} times in the assignment", model.name(*host)))
+        let occurrences = assignment.iter().filter(|(member, _)| member.starts_with(&instance)).count();
+        (occurrences > 1).then(|| {
+            format!("static member {} appears {occurrences} times in the assignment", model.name(*host))
+        })
     })
 }
 
@@ -162,53 +165,54 @@ impl Check for GroupOwners {
             .and(Interest::PAUSED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         if step.fork.is_some() {
             // The offsets that keep a group from being deleted may be gone.
             let own = self.generations.iter_mut().filter(|(group, _)| model.offsets_log(group) == step.log);
             own.for_each(|(_, last)| last.offsets.clear());
         }
-        if let Some(group) = self.beginnings.observe(event, model) {
+        if let Some(group) = self.restarts.observe(event, model) {
             self.generations.remove(group);
         }
-        let (group, generation, assignment) = match &event.fact {
-            Fact::Node(
+        let (group, generation, assignment) = match &event.data {
+            EventData::Node(
                 Observation::GroupAssigned { group, generation, assignment }
                 | Observation::GroupTarget { group, group_epoch: generation, assignment },
             ) => (group, generation, assignment),
-            Fact::Client(_) | Fact::World(_) => return self.hear_member(event, model),
+            EventData::Client(_) | EventData::World(_) => return self.on_member_event(event, model),
             // The group restarts from epoch 0, under any protocol.
-            Fact::Node(Observation::GroupMembers { group, group_epoch: 0, .. }) => {
+            EventData::Node(Observation::GroupMembers { group, group_epoch: 0, .. }) => {
                 self.generations.remove(group);
                 return;
             }
-            Fact::Node(fact) => return self.hear_coordinator(fact),
+            EventData::Node(data) => return self.on_coordinator_event(data),
         };
         let members: Vec<Arc<str>> = assignment.iter().map(|(member, _)| member.clone()).collect();
-        self.forget_if_over(group, &members);
+        self.forget_if_deleted(group, &members);
         // A stale coordinator may report late what was committed long ago.
         if !event.host.is_some_and(|host| model.is_coordinator(host, group)) {
             return;
         }
-        found.compared(assignment.iter().map(|(_, share)| share.len() as u64).sum::<u64>());
-        let last = self.follow(group, (*generation, event.event), members);
+        findings.count_comparison(assignment.iter().map(|(_, assigned)| assigned.len() as u64).sum::<u64>());
+        let last = self.record_generation(group, (*generation, event.event), members);
         if let Some((last, reported)) = last.filter(|(last, _)| last >= generation) {
-            found.anomaly(rewind(
+            findings.anomaly(membership_rewind(
                 group,
                 reported,
                 format!("group {group}: generation {generation} was committed after generation {last}, expected a higher one"),
             ));
         }
-        if let Some(wrong) = shared(assignment).or_else(|| duplicate_static_member(group, assignment, model))
+        if let Some(problem) =
+            find_double_assignment(assignment).or_else(|| duplicate_static_member(group, assignment, model))
         {
-            let summary = format!("group {group}, generation {generation}: {wrong}");
-            found.violation(Violation::seen_at(event, model, None, summary));
+            let summary = format!("group {group}, generation {generation}: {problem}");
+            findings.violation(Violation::detected_at(event, model, None, summary));
         }
     }
 }
 
 /// Returns the anomaly of a group whose coordinator contradicts the membership that was reported at an earlier event.
-pub(super) fn rewind(group: &Arc<str>, reported: u64, summary: String) -> Anomaly {
+pub(super) fn membership_rewind(group: &Arc<str>, reported: u64, summary: String) -> Anomaly {
     Anomaly::new(AnomalyKind::Rewind, [Subject::Membership(group.clone()).at(reported as i64)], summary)
 }
 
@@ -222,12 +226,12 @@ pub(super) fn rewind(group: &Arc<str>, reported: u64, summary: String) -> Anomal
 pub struct GroupEpochs {
     /// The epochs of each group, and the event at which they were last reported.
     groups: VecMap<Arc<str>, (Epochs, u64)>,
-    beginnings: Beginnings,
+    restarts: GroupRestarts,
 }
 
 /// Returns what is wrong with the epoch of a member whose previous epoch, if any, was `before`. A negative
 /// epoch means that a static member has left temporarily.
-fn wrong(member: &MemberFact, before: Option<i32>, group_epoch: i32) -> Option<String> {
+fn check_member_epoch(member: &MemberSnapshot, before: Option<i32>, group_epoch: i32) -> Option<String> {
     let (id, epoch) = (&member.member, member.epoch?);
     if epoch > group_epoch {
         return Some(format!("member {id} has epoch {epoch}, which is above the group epoch"));
@@ -241,10 +245,10 @@ impl Check for GroupEpochs {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let restarted = self.beginnings.observe(event, model);
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let restarted = self.restarts.observe(event, model);
         self.groups.retain(|group, _| restarted != Some(group));
-        let Fact::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) = &event.fact
+        let EventData::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) = &event.data
         else {
             return;
         };
@@ -254,18 +258,18 @@ impl Check for GroupEpochs {
         if *group_epoch == 0 {
             return;
         }
-        found.compared(members.len() as u64);
+        findings.count_comparison(members.len() as u64);
         let ((last, epochs), reported) = self.groups.entry(group.clone()).or_default();
         let reported = std::mem::replace(reported, event.event);
-        let mut wrongs = Vec::new();
+        let mut problems = Vec::new();
         let may_have_joined = *is_all && group_epoch > last;
         if group_epoch < last {
-            wrongs.push(format!("the group epoch decreased from {last} to {group_epoch}"));
+            problems.push(format!("the group epoch decreased from {last} to {group_epoch}"));
         }
-        wrongs.extend(members.iter().filter_map(|member| {
+        problems.extend(members.iter().filter_map(|member| {
             let is_new = may_have_joined && member.epoch == Some(0);
             let before = epochs.get(&member.member).copied().filter(|_| !is_new);
-            wrong(member, before, *group_epoch)
+            check_member_epoch(member, before, *group_epoch)
         }));
         *last = *group_epoch;
         if *is_all {
@@ -277,8 +281,12 @@ impl Check for GroupEpochs {
                 None => _ = epochs.remove(&member.member),
             }
         }
-        for wrong in wrongs {
-            found.anomaly(rewind(group, reported, format!("group {group}, epoch {group_epoch}: {wrong}")));
+        for problem in problems {
+            findings.anomaly(membership_rewind(
+                group,
+                reported,
+                format!("group {group}, epoch {group_epoch}: {problem}"),
+            ));
         }
     }
 }
@@ -289,16 +297,16 @@ impl Check for GroupEpochs {
 #[derive(Debug, Default)]
 pub struct GroupSingleHolder {
     /// The partition owners, by group.
-    holders: VecMap<Arc<str>, Holders>,
+    owners: VecMap<Arc<str>, PartitionOwners>,
 }
 
 /// The partitions of the members of one group.
 #[derive(Debug, Default)]
-struct Holders {
+struct PartitionOwners {
     /// The member that was last reported to have each partition. It may have released it since.
     latest: VecMap<PartitionKey, Arc<str>>,
     /// The partitions that each member has now, sorted.
-    shares: VecMap<Arc<str>, Vec<PartitionKey>>,
+    assignments: VecMap<Arc<str>, Vec<PartitionKey>>,
 }
 
 /// A partition, ordered so that names are rarely compared. Streams groups give no topic ids.
@@ -308,11 +316,11 @@ fn key(log: &LogId) -> PartitionKey {
     (log.partition.partition, log.topic_id.as_u128(), log.partition.topic.clone())
 }
 
-impl Holders {
+impl PartitionOwners {
     /// Records that a member has a partition. Returns another member that still has it.
     fn claim(&mut self, member: &Arc<str>, partition: PartitionKey) -> Option<Arc<str>> {
         let other = self.latest.insert(partition.clone(), member.clone()).filter(|other| other != member)?;
-        self.shares.get(&other)?.binary_search(&partition).is_ok().then_some(other)
+        self.assignments.get(&other)?.binary_search(&partition).is_ok().then_some(other)
     }
 }
 
@@ -321,30 +329,35 @@ impl Check for GroupSingleHolder {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::GroupMembers { group, is_all, members, .. }) = &event.fact else {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::GroupMembers { group, is_all, members, .. }) = &event.data else {
             return;
         };
         if !event.host.is_some_and(|host| model.is_coordinator(host, group)) {
             return;
         }
-        let holders = self.holders.entry(group.clone()).or_default();
+        let owners = self.owners.entry(group.clone()).or_default();
         if *is_all {
-            *holders = Holders::default();
+            *owners = PartitionOwners::default();
         }
         // A partition can be released and assigned in one event.
         for member in members {
-            let mut share: Vec<PartitionKey> = member.partitions.iter().map(key).collect();
-            share.sort_unstable();
-            holders.shares.insert(member.member.clone(), share);
+            let mut assigned: Vec<PartitionKey> = member.partitions.iter().map(key).collect();
+            assigned.sort_unstable();
+            owners.assignments.insert(member.member.clone(), assigned);
         }
         for member in members {
-            found.compared(member.partitions.len() as u64);
+            findings.count_comparison(member.partitions.len() as u64);
             for log in &member.partitions {
-                if let Some(other) = holders.claim(&member.member, key(log)) {
+                if let Some(other) = owners.claim(&member.member, key(log)) {
                     let summary =
                         format!("group {group}: {log} is owned by both {other} and {}", member.member);
-                    found.violation(Violation::seen_at(event, model, model.log_of(&log.partition), summary));
+                    findings.violation(Violation::detected_at(
+                        event,
+                        model,
+                        model.log_of(&log.partition),
+                        summary,
+                    ));
                 }
             }
         }
@@ -360,23 +373,23 @@ impl Check for GroupSubscribed {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(
             Observation::GroupAssigned { group, generation, assignment }
             | Observation::GroupTarget { group, group_epoch: generation, assignment },
-        ) = &event.fact
+        ) = &event.data
         else {
             return;
         };
-        let Some(facts) = model.config().groups.get(&**group) else { return };
-        found.evaluations += 1;
-        for (member, share) in assignment {
-            found.examined += share.len() as u64;
-            if let Some(other) = share.iter().find(|partition| !facts.wants(&partition.topic)) {
+        let Some(spec) = model.config().groups.get(&**group) else { return };
+        findings.evaluations += 1;
+        for (member, assigned) in assignment {
+            findings.examined += assigned.len() as u64;
+            if let Some(other) = assigned.iter().find(|partition| !spec.subscribes_to(&partition.topic)) {
                 let summary = format!(
                     "group {group}, generation {generation}: {member} is assigned {other}, but no member subscribes to that topic"
                 );
-                found.violation(Violation::seen_at(event, model, model.log_of(other), summary));
+                findings.violation(Violation::detected_at(event, model, model.log_of(other), summary));
             }
         }
     }
@@ -422,11 +435,12 @@ mod tests {
                 (&[7], &[9, 7], true),
                 (&[7], &[9, i32::MAX, -1], false),
             ];
-            let share = |numbers: &[i32]| numbers.iter().map(|n| TopicPartition::new("orders", *n)).collect();
+            let assigned =
+                |numbers: &[i32]| numbers.iter().map(|n| TopicPartition::new("orders", *n)).collect();
             for (one, other, is_shared) in cases {
                 let assignment: [(Arc<str>, Vec<TopicPartition>); 2] =
-                    [("a".into(), share(one)), ("b".into(), share(other))];
-                assert_eq!(shared(&assignment).is_some(), is_shared, "{one:?} {other:?}");
+                    [("a".into(), assigned(one)), ("b".into(), assigned(other))];
+                assert_eq!(find_double_assignment(&assignment).is_some(), is_shared, "{one:?} {other:?}");
             }
         }
 
@@ -441,7 +455,12 @@ mod tests {
                 [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
             {
                 let mut trace = TraceBuilder::started(CheckerConfig { unclean_by_default, ..group_config() });
-                trace.coordinate(0).persist_group(0).assigned(2, &["a"]).forget_group().assigned(2, &["b"]);
+                trace
+                    .coordinate(0)
+                    .persist_group(0)
+                    .assigned(2, &["a"])
+                    .lose_group_record()
+                    .assigned(2, &["b"]);
                 assert_eq!(trace.outcome("group-owners"), wanted);
             }
         }
@@ -450,11 +469,11 @@ mod tests {
         fn a_group_whose_offsets_were_deleted_with_their_topic_ends_with_its_last_member() {
             for (has_committed_again, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
-                trace.coordinate(0).assigned(2, &["a"]).accepted("a", 2, 1).forgotten().saved(1);
+                trace.coordinate(0).assigned(2, &["a"]).accepted("a", 2, 1).offset_deleted().commit_acked(1);
                 if has_committed_again {
-                    trace.accepted("a", 2, 1).saved(1);
+                    trace.accepted("a", 2, 1).commit_acked(1);
                 }
-                trace.world(CONSUMER, WorldFact::Paused).assigned(1, &["b"]);
+                trace.world(CONSUMER, WorldEvent::Paused).assigned(1, &["b"]);
                 assert_eq!(trace.outcome("group-owners"), wanted, "{has_committed_again}");
             }
         }
@@ -486,7 +505,7 @@ mod tests {
         fn outcome(steps: &[(i32, Option<i32>)]) -> CheckResult {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0);
-            steps.iter().for_each(|(group, member)| _ = trace.has(*group, &[("a", *member, &[])]));
+            steps.iter().for_each(|(group, member)| _ = trace.update_members(*group, &[("a", *member, &[])]));
             trace.outcome("group-epochs")
         }
 
@@ -499,11 +518,11 @@ mod tests {
                 let mut trace = TraceBuilder::started(group_config());
                 trace
                     .coordinate(0)
-                    .has(1, &[("a", Some(1), &[])])
-                    .has(3, &[("a", None, &[]), ("b", Some(3), &[])]);
-                trace.coordinate(1).has(0, &[]).coordinate(next);
+                    .update_members(1, &[("a", Some(1), &[])])
+                    .update_members(3, &[("a", None, &[]), ("b", Some(3), &[])]);
+                trace.coordinate(1).update_members(0, &[]).coordinate(next);
                 let members =
-                    vec![MemberFact { member: found.into(), epoch: Some(1), partitions: Vec::new() }];
+                    vec![MemberSnapshot { member: found.into(), epoch: Some(1), partitions: Vec::new() }];
                 trace.node(
                     next as u32,
                     Observation::GroupMembers { group: GROUP.into(), group_epoch: 1, is_all: true, members },
@@ -530,7 +549,10 @@ mod tests {
                 [(3, 0, CheckResult::Held), (3, 1, CheckResult::Violated), (2, 0, CheckResult::Violated)]
             {
                 let mut trace = TraceBuilder::started(group_config());
-                trace.coordinate(0).has(2, &[("a", Some(2), &[])]).finds(epoch, &[("a", Some(member), &[])]);
+                trace
+                    .coordinate(0)
+                    .update_members(2, &[("a", Some(2), &[])])
+                    .load_members(epoch, &[("a", Some(member), &[])]);
                 assert_eq!(trace.outcome("group-epochs"), wanted, "{epoch} {member}");
             }
         }
@@ -550,9 +572,9 @@ mod tests {
                 trace
                     .coordinate(0)
                     .persist_group(0)
-                    .has(3, &[("a", Some(3), &[])])
-                    .forget_group()
-                    .has(2, &[("a", Some(2), &[])]);
+                    .update_members(3, &[("a", Some(3), &[])])
+                    .lose_group_record()
+                    .update_members(2, &[("a", Some(2), &[])]);
                 assert_eq!(trace.outcome("group-epochs"), wanted);
             }
         }
@@ -569,7 +591,7 @@ mod tests {
         fn outcome(steps: &[&[Member<'_>]]) -> CheckResult {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0);
-            steps.iter().for_each(|members| _ = trace.has(9, members));
+            steps.iter().for_each(|members| _ = trace.update_members(9, members));
             trace.outcome("group-single-holder")
         }
 
@@ -588,9 +610,9 @@ mod tests {
         #[test]
         fn a_reelected_coordinator_is_not_checked_until_it_learns_of_its_election() {
             let mut trace = TraceBuilder::started(group_config());
-            trace.coordinate(0).has(9, &[("a", Some(1), &[0])]);
-            trace.elect_coordinator(None, 1).has(9, &[("a", None, &[])]);
-            trace.elect_coordinator(Some(0), 2).has(9, &[("b", Some(2), &[0])]);
+            trace.coordinate(0).update_members(9, &[("a", Some(1), &[0])]);
+            trace.elect_coordinator(None, 1).update_members(9, &[("a", None, &[])]);
+            trace.elect_coordinator(Some(0), 2).update_members(9, &[("b", Some(2), &[0])]);
             assert_eq!(trace.outcome("group-single-holder"), CheckResult::Held);
         }
 

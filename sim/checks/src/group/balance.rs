@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker::ids::TopicPartition;
 use broker::trace::Observation;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, Findings, GroupSpec, Interest, Model, Step, Violation};
 
@@ -22,7 +22,7 @@ fn imbalance(assignment: &[(Arc<str>, Vec<TopicPartition>)], group: &GroupSpec) 
     let most = assignment.iter().map(|(_, partitions)| partitions.len()).max()?;
     assignment.iter().filter(|(_, few)| few.len() + 1 < most).find_map(|(taker, few)| {
         let may_take = |one: &&TopicPartition| {
-            group.all_want(&one.topic) || few.iter().any(|own| own.topic == one.topic)
+            group.all_subscribe_to(&one.topic) || few.iter().any(|own| own.topic == one.topic)
         };
         assignment.iter().filter(|(_, many)| few.len() + 1 < many.len()).find_map(|(owner, many)| {
             let (partition, many, few) = (many.iter().find(may_take)?, many.len(), few.len());
@@ -39,19 +39,20 @@ impl Check for GroupBalanced {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::GroupTarget { group, group_epoch, assignment }) = &event.fact else {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::GroupTarget { group, group_epoch, assignment }) = &event.data else {
             return;
         };
         let config = model.config();
-        let Some(facts) = config.groups.get(&**group) else { return };
-        if config.is_open || !facts.is_uniform || facts.has_classic_members || assignment.len() < 2 {
+        let Some(spec) = config.groups.get(&**group) else { return };
+        if config.has_external_clients || !spec.is_uniform || spec.has_classic_members || assignment.len() < 2
+        {
             return;
         }
-        found.compared(assignment.len() as u64);
-        if let Some(wrong) = imbalance(assignment, facts) {
-            let summary = format!("group {group}, epoch {group_epoch}: {wrong}");
-            found.violation(Violation::seen_at(event, model, None, summary));
+        findings.count_comparison(assignment.len() as u64);
+        if let Some(problem) = imbalance(assignment, spec) {
+            let summary = format!("group {group}, epoch {group_epoch}: {problem}");
+            findings.violation(Violation::detected_at(event, model, None, summary));
         }
     }
 }

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::ids::{LogId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use broker::trace::{MemberFact, Observation};
+use broker::trace::{MemberSnapshot, Observation};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use super::Epochs;
-use super::assignment::rewind;
+use super::assignment::membership_rewind;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::model::{Commit, GroupPartition, LogModel};
 use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation, WHOLE_TOPIC};
@@ -36,10 +36,16 @@ pub struct CommittedOffsetsDurable {
 
 impl CommittedOffsetsDurable {
     /// The time that a coordinator needs to learn of a deletion and to recover from an earlier fault.
-    const PROPAGATION: Duration = Duration::from_secs(30);
+    const PROPAGATION_TIME: Duration = Duration::from_secs(30);
 
-    /// Returns whether an offset was committed only for a deleted topic, and the coordinator must have removed it by `asked_at`.
-    fn is_of_deleted(&self, key: &GroupPartition, offset: Offset, asked_at: Instant, model: &Model) -> bool {
+    /// Returns whether an offset was committed only for a deleted topic, and the coordinator must have removed it by `requested_at`.
+    fn is_of_deleted_topic(
+        &self,
+        key: &GroupPartition,
+        offset: Offset,
+        requested_at: Instant,
+        model: &Model,
+    ) -> bool {
         let Some(&(event, at)) = self.deleted.get(&*key.1.topic) else { return false };
         let Some(log) = model.offsets_log(&key.0).map(|log| model.log(log)) else { return false };
         let commit = model.commits(key).iter().rev().find(|commit| commit.offset == offset);
@@ -47,41 +53,41 @@ impl CommittedOffsetsDurable {
         let is_plain = !model.config().has_transactional_producers();
         commit.is_some_and(|commit| commit.event < event)
             && is_plain
-            && asked_at > at + Self::PROPAGATION
-            && model.is_fault_free_for(model.now() - at + Self::PROPAGATION, &[])
+            && requested_at > at + Self::PROPAGATION_TIME
+            && model.is_fault_free_for(model.now() - at + Self::PROPAGATION_TIME, &[])
             && model.is_writable(log)
             && log.changed_at < at
     }
 }
 
 /// Reports an acknowledged commit that no coordinator has accepted.
-fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, found: &mut Findings) {
+fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, findings: &mut Findings) {
     if !model.commits(key).iter().rev().any(|commit| commit.offset == offset) {
         let summary = format!(
             "group {}, {}: OffsetCommit for offset {offset} succeeded, but no coordinator stored it",
             key.0, key.1
         );
-        found.anomaly(Anomaly::new(AnomalyKind::OffsetMissing, [], summary).in_log(model.log_of(&key.1)));
+        findings.anomaly(Anomaly::new(AnomalyKind::OffsetMissing, [], summary).in_log(model.log_of(&key.1)));
     }
 }
 
-/// Checks the offset that `client` received for an OffsetFetch request sent at `asked_at`.
+/// Checks the offset that `client` received for an OffsetFetch request sent at `requested_at`.
 fn check_fetched(
     client: HostId,
     key: &GroupPartition,
-    (offset, asked_at): (Option<Offset>, Instant),
+    (offset, requested_at): (Option<Offset>, Instant),
     model: &Model,
-    found: &mut Findings,
+    findings: &mut Findings,
 ) {
     let ((group, partition), commits) = (key, model.commits(key));
-    let report = |kind, scopes: Vec<Scope>, what: String| {
-        Anomaly::new(kind, scopes, format!("group {group}, {partition}: OffsetFetch returned {what}"))
+    let report = |kind, scopes: Vec<Scope>, description: String| {
+        Anomaly::new(kind, scopes, format!("group {group}, {partition}: OffsetFetch returned {description}"))
             .in_log(model.log_of(partition))
     };
     let later =
         match offset.map(|offset| (offset, commits.iter().rposition(|commit| commit.offset == offset))) {
             Some((offset, None)) => {
-                return found.anomaly(report(
+                return findings.anomaly(report(
                     AnomalyKind::OffsetRewound,
                     Vec::new(),
                     format!("{offset}, which was never committed"),
@@ -90,7 +96,7 @@ fn check_fetched(
             Some((_, Some(index))) => &commits[index + 1..],
             None => commits,
         };
-    let mut missing = later.iter().filter(|commit| commit.acked_at.is_some_and(|at| at <= asked_at));
+    let mut missing = later.iter().filter(|commit| commit.acked_at.is_some_and(|at| at <= requested_at));
     let Some(last) = missing.next_back() else { return };
     let anomaly = |commit: &Commit| {
         let (kind, returned) = offset
@@ -101,15 +107,15 @@ fn check_fetched(
             Scope::of_commit(key, commit.event).into_iter().chain([Subject::Response(client).whole()]);
         report(kind, scopes.collect(), format!("{returned}, but {} was committed", commit.offset))
     };
-    let place = TopicPartition::new(format!("group {group}"), WHOLE_TOPIC);
-    found.anomaly(Anomaly {
+    let reported_partition = TopicPartition::new(format!("group {group}"), WHOLE_TOPIC);
+    findings.anomaly(Anomaly {
         offsets: Some(offset.unwrap_or(0)..last.offset),
-        ..anomaly(last).listed_as(place)
+        ..anomaly(last).reported_under(reported_partition)
     });
     // A loss of the newest commits does not explain that older ones are missing too.
     let oldest =
         missing.next().map(|oldest| Anomaly { kind: AnomalyKind::OlderOffsetMissing, ..anomaly(oldest) });
-    oldest.into_iter().for_each(|oldest| found.anomaly(oldest));
+    oldest.into_iter().for_each(|oldest| findings.anomaly(oldest));
 }
 
 impl Check for CommittedOffsetsDurable {
@@ -117,40 +123,50 @@ impl Check for CommittedOffsetsDurable {
         Interest::GROUP_CLIENT
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        match (&event.fact, event.host) {
-            (Fact::Client(HistoryEvent::OffsetsFetched { group, asked_at, offsets, .. }), Some(host)) => {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        match (&event.data, event.host) {
+            (
+                EventData::Client(HistoryEvent::OffsetsFetched {
+                    group, sent_at: requested_at, offsets, ..
+                }),
+                Some(host),
+            ) => {
                 for (partition, offset) in offsets {
                     let key = (group.clone(), partition.clone());
-                    found.compared(1);
-                    check_fetched(host, &key, (*offset, *asked_at), model, found);
+                    findings.count_comparison(1);
+                    check_fetched(host, &key, (*offset, *requested_at), model, findings);
                     if let Some(offset) =
-                        offset.filter(|offset| self.is_of_deleted(&key, *offset, *asked_at, model))
+                        offset.filter(|offset| self.is_of_deleted_topic(&key, *offset, *requested_at, model))
                     {
                         let summary = format!(
                             "group {group}, {partition}: OffsetFetch returned {offset}, which was committed for a deleted topic; expected no offset"
                         );
-                        found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+                        findings.violation(Violation::detected_at(
+                            event,
+                            model,
+                            model.log_of(partition),
+                            summary,
+                        ));
                     }
                 }
             }
-            (Fact::Client(HistoryEvent::OffsetsCommitted { group, offsets }), _) => {
+            (EventData::Client(HistoryEvent::OffsetsCommitted { group, offsets }), _) => {
                 for (partition, offset) in offsets {
-                    check_acked(&(group.clone(), partition.clone()), *offset, model, found);
+                    check_acked(&(group.clone(), partition.clone()), *offset, model, findings);
                 }
             }
             _ => {}
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
-        self.deleted.insert(gone.topic.clone(), (event.event, event.at));
+        self.deleted.insert(deletion.topic.clone(), (event.event, event.at));
     }
 }
 
@@ -167,12 +183,12 @@ pub struct CommitsBehindReads {
 
 impl CommitsBehindReads {
     /// Updates the group's highest position if this event advances a member.
-    fn follow(&mut self, event: &TraceEvent, model: &Model) {
-        let (partition, reached) = match &event.fact {
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
+    fn track_position(&mut self, event: &TraceEvent, model: &Model) {
+        let (partition, reached) = match &event.data {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
                 (partition, records.last().map_or(0, |(offset, _)| offset + 1))
             }
-            Fact::Client(HistoryEvent::Positioned { partition, offset, .. }) => (partition, *offset),
+            EventData::Client(HistoryEvent::Positioned { partition, offset, .. }) => (partition, *offset),
             _ => return,
         };
         if let Some(group) = event.host.and_then(|host| model.config().group_of(host)) {
@@ -187,14 +203,14 @@ impl Check for CommitsBehindReads {
         Interest::GROUP.and(Interest::POLLED).and(Interest::POSITIONED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) = &event.fact
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) = &event.data
         else {
-            return self.follow(event, model);
+            return self.track_position(event, model);
         };
-        found.examined += 1;
+        findings.examined += 1;
         let Some(reached) = self.positions.get(&(group.clone(), partition.clone())) else { return };
-        found.evaluations += 1;
+        findings.evaluations += 1;
         if offset > reached && !has_no_readable_records(group, partition, (*reached, *offset), model) {
             let summary = format!(
                 "group {group} committed offset {offset} for {partition}, but its members have read only up to offset {reached}"
@@ -205,14 +221,14 @@ impl Check for CommitsBehindReads {
                 .and_then(|log| model.log(log).first_readable(*reached, *offset, true))
                 .unwrap_or(*reached);
             let scopes = scopes
-                .filter(|_| log.is_some_and(|log| *offset <= model.log(log).stated))
+                .filter(|_| log.is_some_and(|log| *offset <= model.log(log).max_high_watermark))
                 .map(|subject| subject.at(first));
-            found.anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, summary).in_log(log));
+            findings.anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, summary).in_log(log));
         }
     }
 
-    fn observe_deleted_topic(&mut self, event: &TraceEvent, model: &Model, _found: &mut Findings) {
-        self.follow(event, model);
+    fn observe_deleted_topic(&mut self, event: &TraceEvent, model: &Model, _findings: &mut Findings) {
+        self.track_position(event, model);
     }
 }
 
@@ -225,10 +241,11 @@ fn has_no_readable_records(
     model: &Model,
 ) -> bool {
     let is_read_committed = model.config().groups.get(group).is_some_and(|group| group.is_read_committed);
-    let is_empty =
-        |log: &LogModel| to <= log.stated && log.first_readable(from, to, is_read_committed).is_none();
+    let is_empty = |log: &LogModel| {
+        to <= log.max_high_watermark && log.first_readable(from, to, is_read_committed).is_none()
+    };
     model.log_of(partition).is_some_and(|index| is_empty(model.log(index)))
-        || model.old_logs(partition).any(is_empty)
+        || model.deleted_logs(partition).any(is_empty)
 }
 
 /// Checks that a coordinator accepts offset commits only from a member of the last committed generation, or
@@ -246,23 +263,29 @@ pub struct CommitFencing {
     consumers: VecMap<Arc<str>, Epochs>,
     /// By group and member: the epoch since which the member has owned each of its partitions, or 0 if the
     /// assignment was not observed.
-    held_since: VecMap<GroupMember, Vec<(LogId, i32)>>,
+    owned_since: VecMap<GroupMember, Vec<(LogId, i32)>>,
     /// The event at which each group's membership was last reported.
     reported: VecMap<Arc<str>, u64>,
 }
 
 impl CommitFencing {
-    fn take_members(&mut self, group: &Arc<str>, group_epoch: i32, is_all: bool, members: &[MemberFact]) {
+    fn update_members(
+        &mut self,
+        group: &Arc<str>,
+        group_epoch: i32,
+        is_all: bool,
+        members: &[MemberSnapshot],
+    ) {
         let (last, known) = self.consumers.entry(group.clone()).or_default();
         *last = group_epoch;
         if is_all {
             known.clear();
             // Later epochs were lost with the log's tail and will be reused.
-            let held = self.held_since.iter_mut().filter(|((of, _), _)| of == group);
+            let held = self.owned_since.iter_mut().filter(|((of, _), _)| of == group);
             held.for_each(|(_, held)| held.retain(|(_, since)| *since <= group_epoch));
         }
         for member in members {
-            let held = self.held_since.entry((group.clone(), member.member.clone())).or_default();
+            let held = self.owned_since.entry((group.clone(), member.member.clone())).or_default();
             let key = |log: &LogId| (log.topic_id, log.partition.partition, log.partition.topic.clone());
             let before: VecMap<_, _> = held.iter().map(|(log, since)| (key(log), *since)).collect();
             let now = member.epoch.filter(|_| !is_all).unwrap_or(0);
@@ -284,58 +307,64 @@ impl Check for CommitFencing {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let (group, partition, member, generation) = match &event.fact {
-            Fact::Node(Observation::GroupAssigned { group, generation, assignment }) => {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (group, partition, member, generation) = match &event.data {
+            EventData::Node(Observation::GroupAssigned { group, generation, assignment }) => {
                 let members = assignment.iter().map(|(member, _)| member.clone()).collect();
                 self.current.insert(group.clone(), (*generation, members));
                 self.consumers.remove(group);
                 self.reported.insert(group.clone(), event.event);
                 return;
             }
-            Fact::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) => {
+            EventData::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) => {
                 if event.host.is_some_and(|host| model.is_coordinator(host, group)) {
                     self.current.remove(group);
                     self.reported.insert(group.clone(), event.event);
-                    self.take_members(group, *group_epoch, *is_all, members);
+                    self.update_members(group, *group_epoch, *is_all, members);
                 }
                 return;
             }
-            Fact::Node(Observation::OffsetCommitAccepted {
-                group, partition, member, generation, ..
+            EventData::Node(Observation::OffsetCommitAccepted {
+                group,
+                partition,
+                member,
+                generation,
+                ..
             }) => (group, partition, member, *generation),
             _ => return,
         };
-        found.examined += 1;
+        findings.examined += 1;
         if !event.host.is_some_and(|host| model.is_coordinator(host, group)) {
             return;
         }
         // A KIP-848 consumer that uses manual assignment has a member id, but no epoch and no group
         // membership.
-        let has_place = self.consumers.get(group).is_some_and(|(_, epochs)| epochs.contains_key(member))
+        let is_in_group = self.consumers.get(group).is_some_and(|(_, epochs)| epochs.contains_key(member))
             || self.current.get(group).is_some_and(|(_, members)| members.contains(member));
-        if member.is_empty() || (generation < 0 && !has_place) {
+        if member.is_empty() || (generation < 0 && !is_in_group) {
             return;
         }
         if let Some((last, epochs)) = self.consumers.get(group) {
-            found.evaluations += 1;
+            findings.evaluations += 1;
             let epoch = epochs.get(member);
-            let has_it_since = || {
-                let mut held = self.held_since.get(&(group.clone(), member.clone())).into_iter().flatten();
+            let has_owned_since = || {
+                let mut held = self.owned_since.get(&(group.clone(), member.clone())).into_iter().flatten();
                 held.any(|(log, since)| log.partition == *partition && *since <= generation)
             };
-            if generation <= *last && epoch.is_none_or(|epoch| generation < *epoch && !has_it_since()) {
+            if generation <= *last && epoch.is_none_or(|epoch| generation < *epoch && !has_owned_since()) {
                 let is = epoch
                     .map_or("it is not a member".to_owned(), |epoch| format!("its current epoch is {epoch}"));
                 let summary = format!(
                     "group {group}: an offset commit for {partition} from {member} with epoch {generation} was accepted, but {is}"
                 );
-                found.anomaly(rewind(group, self.reported[group], summary).in_log(model.log_of(partition)));
+                findings.anomaly(
+                    membership_rewind(group, self.reported[group], summary).in_log(model.log_of(partition)),
+                );
             }
             return;
         }
         let Some((current, members)) = self.current.get(group) else { return };
-        found.evaluations += 1;
+        findings.evaluations += 1;
         // A static member rejoins with a new member id in the same generation.
         let may_be_new = model.config().groups.get(&**group).is_some_and(|known| known.is_static);
         let is_member =
@@ -345,7 +374,9 @@ impl Check for CommitFencing {
                 "group {group}: an offset commit for {partition} from {member} with generation {generation} was accepted, but it is \
                  not from a member of the current generation {current}"
             );
-            found.anomaly(rewind(group, self.reported[group], summary).in_log(model.log_of(partition)));
+            findings.anomaly(
+                membership_rewind(group, self.reported[group], summary).in_log(model.log_of(partition)),
+            );
         }
     }
 }
@@ -354,7 +385,7 @@ impl Check for CommitFencing {
 mod tests {
     use broker::ids::TopicId;
     use broker::time::Duration;
-    use engine::trace::{CrashMode, StopKind, WorldFact};
+    use engine::trace::{CrashMode, StopKind, WorldEvent};
 
     use super::super::fixture::{GROUP, group_config};
     use crate::fixture::{CONSUMER, TraceBuilder, batch, values};
@@ -365,8 +396,11 @@ mod tests {
         for (had, wanted) in [(&[0], CheckResult::Held), (&[1], CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(group_config());
             // The group's state from before the loss does not count.
-            trace.coordinate(0).has(5, &[("a", Some(5), &[0])]).finds(1, &[]);
-            trace.has(2, &[("a", Some(2), had)]).has(3, &[("a", Some(3), &[0, 1])]).accepted("a", 2, 5);
+            trace.coordinate(0).update_members(5, &[("a", Some(5), &[0])]).load_members(1, &[]);
+            trace
+                .update_members(2, &[("a", Some(2), had)])
+                .update_members(3, &[("a", Some(3), &[0, 1])])
+                .accepted("a", 2, 5);
             assert_eq!(trace.outcome("commit-fencing"), wanted);
         }
     }
@@ -378,8 +412,8 @@ mod tests {
         fn an_acknowledged_commit_was_accepted() {
             for (accepted, expected) in [(5, CheckResult::Held), (4, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
-                let asked_at = trace.coordinate(0).accepted("a", 1, accepted).saved(5).at();
-                trace.told(asked_at, Some(accepted));
+                let requested_at = trace.coordinate(0).accepted("a", 1, accepted).commit_acked(5).at();
+                trace.offset_fetched(requested_at, Some(accepted));
                 assert_eq!(trace.outcome("committed-offsets-durable"), expected, "{accepted}");
             }
         }
@@ -388,9 +422,9 @@ mod tests {
         fn the_offsets_of_a_deleted_topic_are_removed_in_a_fault_free_cluster() {
             for (wait_ms, expected) in [(29_000, CheckResult::Held), (31_000, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
-                trace.coordinate(0).accepted("a", 1, 5).saved(5).replace_topic(true);
-                let asked_at = trace.wait(wait_ms).at();
-                trace.told(asked_at, Some(5));
+                trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).replace_topic(true);
+                let requested_at = trace.wait(wait_ms).at();
+                trace.offset_fetched(requested_at, Some(5));
                 assert_eq!(trace.outcome("committed-offsets-durable"), expected, "{wait_ms} ms");
             }
         }
@@ -399,62 +433,82 @@ mod tests {
 
         /// Runs a trace in which 5 and 9 are committed, only 5 is acknowledged, and OffsetFetch returns
         /// `offset`.
-        fn told(offset: Option<i64>) -> CheckResult {
+        fn fetch_outcome(offset: Option<i64>) -> CheckResult {
             let mut trace = TraceBuilder::started(group_config());
-            trace.coordinate(0).accepted("a", 1, 5).saved(5).accepted("a", 1, 9);
+            trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).accepted("a", 1, 9);
             let now = trace.at();
-            trace.told(now, offset);
+            trace.offset_fetched(now, offset);
             trace.outcome(NAME)
         }
 
         #[test]
         fn the_last_known_offset_and_a_later_one_are_accepted() {
-            assert_eq!((told(Some(5)), told(Some(9))), (CheckResult::Held, CheckResult::Held));
+            assert_eq!(
+                (fetch_outcome(Some(5)), fetch_outcome(Some(9))),
+                (CheckResult::Held, CheckResult::Held)
+            );
             let mut trace = TraceBuilder::started(group_config());
             let before = trace.coordinate(0).at();
-            trace.accepted("a", 1, 5).saved(5).told(before, None);
+            trace.accepted("a", 1, 5).commit_acked(5).offset_fetched(before, None);
             assert_eq!(trace.outcome(NAME), CheckResult::Held, "requested before anything was committed");
         }
 
         #[test]
         fn g_8_missing_older_and_never_committed_offsets_are_rejected() {
-            assert_eq!((told(None), told(Some(7))), (CheckResult::Violated, CheckResult::Violated));
+            assert_eq!(
+                (fetch_outcome(None), fetch_outcome(Some(7))),
+                (CheckResult::Violated, CheckResult::Violated)
+            );
             // A stale coordinator may return an old offset: museum/swarm-groups, seed 16, with two brokers down.
             for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::PermittedLoss)] {
                 let mut trace = TraceBuilder::started(group_config());
-                trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9).coordinate(coordinator);
+                trace
+                    .coordinate(0)
+                    .accepted("a", 1, 5)
+                    .accepted("a", 1, 9)
+                    .commit_acked(9)
+                    .coordinate(coordinator);
                 let now = trace.at();
-                trace.told(now, Some(5));
+                trace.offset_fetched(now, Some(5));
                 assert_eq!(trace.outcome(NAME), wanted);
             }
         }
 
         /// Runs a trace in which 5 is committed, the topic is deleted, and 7 is committed before the
         /// coordinator learns of the deletion, if it does. OffsetFetch then returns `offset`.
-        fn told_of_new_topic(is_heard: bool, offset: Option<i64>) -> CheckResult {
+        fn fetch_outcome_after_recreation(is_deletion_applied: bool, offset: Option<i64>) -> CheckResult {
             let mut trace = TraceBuilder::started(group_config());
-            trace.coordinate(0).accepted("a", 1, 5).saved(5).replace_topic(true).accepted("a", 1, 7).saved(7);
-            if is_heard {
-                trace.forgotten();
+            trace
+                .coordinate(0)
+                .accepted("a", 1, 5)
+                .commit_acked(5)
+                .replace_topic(true)
+                .accepted("a", 1, 7)
+                .commit_acked(7);
+            if is_deletion_applied {
+                trace.offset_deleted();
             }
             let now = trace.at();
-            trace.told(now, offset);
+            trace.offset_fetched(now, offset);
             trace.outcome(NAME)
         }
 
         #[test]
         fn a_coordinator_may_remove_offsets_when_it_learns_of_a_topic_deletion() {
-            let told = told_of_new_topic;
+            let fetch_outcome = fetch_outcome_after_recreation;
             assert_eq!(
-                (told(true, Some(7)), told(true, None)),
+                (fetch_outcome(true, Some(7)), fetch_outcome(true, None)),
                 (CheckResult::Held, CheckResult::PermittedLoss)
             );
-            assert_eq!((told(false, Some(7)), told(false, None)), (CheckResult::Held, CheckResult::Violated));
-            assert_eq!(told(true, Some(9)), CheckResult::Violated);
+            assert_eq!(
+                (fetch_outcome(false, Some(7)), fetch_outcome(false, None)),
+                (CheckResult::Held, CheckResult::Violated)
+            );
+            assert_eq!(fetch_outcome(true, Some(9)), CheckResult::Violated);
             // Nothing was deleted.
             let mut trace = TraceBuilder::started(group_config());
-            let now = trace.coordinate(0).accepted("a", 1, 5).saved(5).forgotten().at();
-            trace.told(now, None);
+            let now = trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).offset_deleted().at();
+            trace.offset_fetched(now, None);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
@@ -466,12 +520,12 @@ mod tests {
                 (true, true, CheckResult::Violated),
             ] {
                 let mut trace = TraceBuilder::started(group_config());
-                trace.coordinate(0).accepted("a", 1, 5).replace_topic(knows_the_new_one).forgotten();
+                trace.coordinate(0).accepted("a", 1, 5).replace_topic(knows_the_new_one).offset_deleted();
                 if is_committed_again {
                     trace.accepted("a", 1, 5);
                 }
-                let now = trace.saved(5).at();
-                trace.told(now, None);
+                let now = trace.commit_acked(5).at();
+                trace.offset_fetched(now, None);
                 assert_eq!(trace.outcome(NAME), wanted, "{knows_the_new_one} {is_committed_again}");
             }
         }
@@ -480,10 +534,10 @@ mod tests {
         fn a_new_coordinator_may_not_know_yet_that_the_last_offset_was_committed() {
             for (start, wanted) in [(1, CheckResult::PermittedLoss), (0, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
-                trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9);
-                trace.elect_coordinator(Some(0), 1).begin_to_coordinate(0, 1, start);
+                trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).commit_acked(9);
+                trace.elect_coordinator(Some(0), 1).become_coordinator(0, 1, start);
                 let now = trace.at();
-                trace.told(now, Some(5));
+                trace.offset_fetched(now, Some(5));
                 assert_eq!(trace.outcome(NAME), wanted);
             }
         }
@@ -495,12 +549,12 @@ mod tests {
                 offsets_retention: Duration::from_secs(60),
                 ..group_config()
             });
-            trace.coordinate(0).world(CONSUMER, WorldFact::Started { incarnation: 0 });
-            trace.accepted("a", 1, 9).saved(9);
-            trace.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) }).wait(ms);
-            trace.world(CONSUMER, WorldFact::Started { incarnation: 1 });
+            trace.coordinate(0).world(CONSUMER, WorldEvent::Started { incarnation: 0 });
+            trace.accepted("a", 1, 9).commit_acked(9);
+            trace.world(CONSUMER, WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) }).wait(ms);
+            trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });
             let now = trace.at();
-            trace.told(now, None);
+            trace.offset_fetched(now, None);
             trace.outcome(NAME)
         }
 
@@ -509,9 +563,9 @@ mod tests {
         fn after(meanwhile: impl Fn(&mut TraceBuilder) -> &mut TraceBuilder) -> CheckResult {
             let offsets_retention = Duration::from_secs(60);
             let mut trace = TraceBuilder::started(CheckerConfig { offsets_retention, ..group_config() });
-            trace.coordinate(0).accepted("a", 1, 9).saved(9);
+            trace.coordinate(0).accepted("a", 1, 9).commit_acked(9);
             let now = meanwhile(&mut trace).at();
-            trace.told(now, None);
+            trace.offset_fetched(now, None);
             trace.outcome(NAME)
         }
 
@@ -526,7 +580,11 @@ mod tests {
                 // The retention of a consumer group's offsets is measured from their commit time.
                 let (out, back) = ([("a", None, &[][..])], [("a", Some(3), &[][..])]);
                 assert_eq!(
-                    after(|trace| trace.wait(ms - 1_000).has(2, &out).wait(1_000).has(3, &back)),
+                    after(|trace| trace
+                        .wait(ms - 1_000)
+                        .update_members(2, &out)
+                        .wait(1_000)
+                        .update_members(3, &back)),
                     wanted
                 );
             }
@@ -545,8 +603,8 @@ mod tests {
                 generation: 1,
             };
             let result = after(|trace| {
-                trace.node(0, old.clone()).wait(99_000).accepted("a", 1, 10).saved(10);
-                trace.has(2, &[("a", None, &[])]).has(3, &[("a", Some(3), &[])])
+                trace.node(0, old.clone()).wait(99_000).accepted("a", 1, 10).commit_acked(10);
+                trace.update_members(2, &[("a", None, &[])]).update_members(3, &[("a", Some(3), &[])])
             });
             assert_eq!(result, CheckResult::Violated);
         }
@@ -661,7 +719,7 @@ mod tests {
                 let mut trace = TraceBuilder::started(config);
                 trace.coordinate(0).persist_group(0).assigned(1, &["a"]);
                 if is_lost {
-                    trace.forget_group();
+                    trace.lose_group_record();
                 }
                 trace.accepted("b", 1, 0);
                 assert_eq!(trace.outcome("commit-fencing"), wanted, "{is_lost}");
@@ -683,7 +741,9 @@ mod tests {
         fn g_7_in_a_consumer_group_each_member_has_an_epoch_of_its_own() {
             let outcome = |member: &str, epoch: i32| {
                 let mut trace = TraceBuilder::started(group_config());
-                trace.coordinate(0).has(5, &[("a", Some(4), &[0]), ("b", Some(5), &[1]), ("c", None, &[])]);
+                trace
+                    .coordinate(0)
+                    .update_members(5, &[("a", Some(4), &[0]), ("b", Some(5), &[1]), ("c", None, &[])]);
                 trace.accepted(member, epoch, 0);
                 trace.outcome("commit-fencing")
             };
@@ -696,10 +756,10 @@ mod tests {
             let outcome = |member: &str, generation: i32| {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).assigned(3, &["a", "-b"]);
-                trace.has(4, &[("a", Some(3), &[0]), ("b", Some(3), &[]), ("c", Some(4), &[])]);
+                trace.update_members(4, &[("a", Some(3), &[0]), ("b", Some(3), &[]), ("c", Some(4), &[])]);
                 // The group is classic again, and an assignment was committed that the coordinator never
                 // reported.
-                trace.has(4, &[("c", None, &[])]).accepted(member, generation, 0);
+                trace.update_members(4, &[("c", None, &[])]).accepted(member, generation, 0);
                 trace.outcome("commit-fencing")
             };
             assert_eq!((outcome("a", 3), outcome("d", 5)), (CheckResult::Held, CheckResult::Held));

@@ -7,7 +7,8 @@ use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LogId, NodeId, Offset, TopicId, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{
-    AppendRole, Election, LeaderView, MemberFact, MetadataFact, Observation, PartitionFact, TruncationReason,
+    AppendRole, Election, LeaderView, MemberSnapshot, MetadataEvent, Observation, PartitionSnapshot,
+    TruncationReason,
 };
 use engine::history::{HistoryEvent, PositionReason};
 use engine::plan::HostId;
@@ -37,7 +38,7 @@ fn offsets() -> LogId {
 impl TraceBuilder {
     /// Elects this broker leader of the only partition of the offsets topic, and makes it take over.
     pub fn coordinate(&mut self, leader: i32) -> &mut TraceBuilder {
-        self.elect_coordinator(Some(leader), leader).begin_to_coordinate(leader as u32, leader, 0)
+        self.elect_coordinator(Some(leader), leader).become_coordinator(leader as u32, leader, 0)
     }
 
     /// Makes broker 0 commit the offsets topic up to `to`, which is its log end offset.
@@ -49,7 +50,7 @@ impl TraceBuilder {
     }
 
     /// Makes this broker take over as the leader of the offsets topic's partition.
-    pub fn begin_to_coordinate(&mut self, host: u32, epoch: i32, epoch_start: Offset) -> &mut TraceBuilder {
+    pub fn become_coordinator(&mut self, host: u32, epoch: i32, epoch_start: Offset) -> &mut TraceBuilder {
         let (log, leader_epoch, partition_epoch) = (offsets(), epoch, epoch);
         self.node(host, Observation::BecameLeader { log, leader_epoch, partition_epoch, epoch_start })
     }
@@ -61,11 +62,11 @@ impl TraceBuilder {
 
     /// Elects broker 1 uncleanly, without the record of [`TraceBuilder::persist_group`]. Broker 0 then truncates
     /// that record and leads again.
-    pub fn forget_group(&mut self) -> &mut TraceBuilder {
-        self.change_coordinator(Election::Unclean, Some(1), 1).begin_to_coordinate(1, 1, 0);
+    pub fn lose_group_record(&mut self) -> &mut TraceBuilder {
+        self.change_coordinator(Election::Unclean, Some(1), 1).become_coordinator(1, 1, 0);
         let reason = TruncationReason::DivergingEpoch;
         self.node(0, Observation::Truncated { log: offsets(), from: 1, to: 0, reason });
-        self.elect_coordinator(Some(0), 2).begin_to_coordinate(0, 2, 0)
+        self.elect_coordinator(Some(0), 2).become_coordinator(0, 2, 0)
     }
 
     /// Makes broker 0, the coordinator in epoch 0, append a record that is committed `ms` milliseconds later.
@@ -86,7 +87,7 @@ impl TraceBuilder {
     ) -> &mut TraceBuilder {
         let log = offsets();
         let brokers = vec![NodeId(0), NodeId(1), NodeId(2)];
-        let state = PartitionFact {
+        let state = PartitionSnapshot {
             leader: leader.map(NodeId),
             leader_epoch: epoch,
             partition_epoch: epoch,
@@ -99,26 +100,26 @@ impl TraceBuilder {
             removing: vec![],
             is_recovering: false,
         };
-        self.meta(MetadataFact::PartitionChanged { log, election, state })
+        self.commit_metadata(MetadataEvent::PartitionChanged { log, election, state })
     }
 
     /// Commits an assignment. Each name is a member that gets partition 0, or nothing if the name starts with
     /// a dash.
     pub fn assigned(&mut self, generation: i32, members: &[&str]) -> &mut TraceBuilder {
-        let share = |name: &&str| if name.starts_with('-') { Vec::new() } else { vec![partition()] };
+        let assigned = |name: &&str| if name.starts_with('-') { Vec::new() } else { vec![partition()] };
         let assignment =
-            members.iter().map(|name| (Arc::from(name.trim_start_matches('-')), share(name))).collect();
+            members.iter().map(|name| (Arc::from(name.trim_start_matches('-')), assigned(name))).collect();
         self.node(0, Observation::GroupAssigned { group: GROUP.into(), generation, assignment })
     }
 
     /// Commits the state of some members of a consumer group: their epochs (`None` if they have left) and
     /// partitions.
-    pub fn has(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut TraceBuilder {
+    pub fn update_members(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut TraceBuilder {
         self.members(group_epoch, false, members)
     }
 
     /// Makes a coordinator load the state of all members of a consumer group from the log.
-    pub fn finds(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut TraceBuilder {
+    pub fn load_members(&mut self, group_epoch: i32, members: &[Member<'_>]) -> &mut TraceBuilder {
         self.members(group_epoch, true, members)
     }
 
@@ -128,7 +129,7 @@ impl TraceBuilder {
                 partition: TopicPartition::new("orders", *number),
                 topic_id: TopicId::from_u128(7),
             };
-            MemberFact {
+            MemberSnapshot {
                 member: Arc::from(*member),
                 epoch: *epoch,
                 partitions: numbers.iter().map(log).collect(),
@@ -145,21 +146,21 @@ impl TraceBuilder {
     }
 
     /// Makes a coordinator remove the offset because the topic was deleted.
-    pub fn forgotten(&mut self) -> &mut TraceBuilder {
+    pub fn offset_deleted(&mut self) -> &mut TraceBuilder {
         self.node(0, Observation::OffsetForgotten { group: GROUP.into(), partition: partition() })
     }
 
     /// Acknowledges an offset commit to the member.
-    pub fn saved(&mut self, offset: Offset) -> &mut TraceBuilder {
+    pub fn commit_acked(&mut self, offset: Offset) -> &mut TraceBuilder {
         let offsets = vec![(partition(), offset)];
         self.client(CONSUMER, HistoryEvent::OffsetsCommitted { group: GROUP.into(), offsets })
     }
 
-    /// Gives the member broker 0's response to an OffsetFetch request sent at `asked_at`.
-    pub fn told(&mut self, asked_at: Instant, offset: Option<Offset>) -> &mut TraceBuilder {
+    /// Gives the member broker 0's response to an OffsetFetch request sent at `sent_at`.
+    pub fn offset_fetched(&mut self, requested_at: Instant, offset: Option<Offset>) -> &mut TraceBuilder {
         let offsets = vec![(partition(), offset)];
         let (group, by) = (GROUP.into(), NodeId(0));
-        self.client(CONSUMER, HistoryEvent::OffsetsFetched { group, by, asked_at, offsets })
+        self.client(CONSUMER, HistoryEvent::OffsetsFetched { group, by, sent_at: requested_at, offsets })
     }
 
     pub fn positioned(&mut self, offset: Offset) -> &mut TraceBuilder {
@@ -170,9 +171,9 @@ impl TraceBuilder {
     /// Deletes and re-creates the topic. The member learns of it if `is_known`.
     pub fn replace_topic(&mut self, is_known: bool) -> &mut TraceBuilder {
         let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
-        self.operate(DELETE_TOPIC)
+        self.fire_admin_fault(DELETE_TOPIC)
             .delete_topic()
-            .meta(MetadataFact::TopicCreated { topic: topic.clone(), topic_id });
+            .commit_metadata(MetadataEvent::TopicCreated { topic: topic.clone(), topic_id });
         if is_known {
             self.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
         }

@@ -14,7 +14,7 @@ use broker::ids::Offset;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -38,9 +38,9 @@ impl Check for HeartbeatFencing {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let (Some(host), Fact::Node(fact)) = (event.host, &event.fact) else { return };
-        match fact {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
+        match data {
             Observation::GroupMembers { group, is_all, members, .. } => {
                 let known = self.0.entry((host, group.clone())).or_default();
                 if *is_all {
@@ -61,7 +61,7 @@ impl Check for HeartbeatFencing {
             }
             Observation::HeartbeatInOtherEpoch { group, member, epoch } => {
                 let Some(known) = self.0.get(&(host, group.clone())) else { return };
-                found.compared(1);
+                findings.count_comparison(1);
                 let expected = match known.get(member) {
                     None => "expected UNKNOWN_MEMBER_ID".to_owned(),
                     Some(MemberEpochs { current, .. }) if epoch > current => {
@@ -75,7 +75,7 @@ impl Check for HeartbeatFencing {
                 let summary = format!(
                     "group {group}: a heartbeat of {member} in epoch {epoch} is accepted, {expected}"
                 );
-                found.violation(Violation::seen_at(event, model, model.offsets_log(group), summary));
+                findings.violation(Violation::detected_at(event, model, model.offsets_log(group), summary));
             }
             _ => {}
         }
@@ -121,31 +121,32 @@ impl Check for RevocationsBounded {
         Interest::GROUP.and(Interest::BECAME_LEADER).and(Interest::HIGH_WATERMARK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Some(host), Fact::Node(fact)) = (event.host, &event.fact) else { return };
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
         let config = model.config();
-        match fact {
+        match data {
             Observation::BecameLeader { log, .. } if *log.partition.topic == *OFFSETS_TOPIC => {
                 self.forget(host, |group| model.offsets_log(group) == step.log);
             }
             Observation::GroupMembers { group, is_all: true, .. } => {
                 self.forget(host, |other| other == group)
             }
-            Observation::GroupTarget { group, group_epoch, .. } if !config.is_open => {
+            Observation::GroupTarget { group, group_epoch, .. } if !config.has_external_clients => {
                 self.target_epochs.insert((host, group.clone()), *group_epoch);
             }
             Observation::GroupMembers { group, members, .. } => {
-                let facts = config.groups.get(&**group).filter(|facts| !facts.has_classic_members);
-                let Some((facts, target)) = facts.zip(self.target_epochs.get(&(host, group.clone()))) else {
+                let spec = config.groups.get(&**group).filter(|spec| !spec.has_classic_members);
+                let Some((spec, target)) = spec.zip(self.target_epochs.get(&(host, group.clone()))) else {
                     return;
                 };
                 for member in members {
                     let key = (host, group.clone(), member.member.clone());
                     if self.revoking.remove(&key).is_some() {
-                        found.compared(1);
+                        findings.count_comparison(1);
                     }
                     if member.epoch.is_some_and(|epoch| (1..*target).contains(&epoch)) {
-                        let counts_after = (event.at + facts.rejoin.saturating_add(config.clocks_lose), 0);
+                        let counts_after =
+                            (event.at + spec.rebalance_timeout.saturating_add(config.max_clock_loss), 0);
                         self.revoking.insert(key, Revocation { since: event.at, commits: 0, counts_after });
                     }
                 }
@@ -163,14 +164,14 @@ impl Check for RevocationsBounded {
                     revocation.commits += 1;
                     revocation.counts_after = (event.at + Duration::from_secs(1), *log_end);
                     if revocation.commits == Self::COMMITS {
-                        found.compared(1);
+                        findings.count_comparison(1);
                         let summary = format!(
                             "group {group}: {member} has not revoked its partitions after {} ms, expected \
                              the coordinator to remove it after the rebalance timeout of {} ms",
                             (event.at - revocation.since).as_millis(),
-                            config.groups[&**group].rejoin.as_millis()
+                            config.groups[&**group].rebalance_timeout.as_millis()
                         );
-                        found.violation(Violation::seen_at(event, model, step.log, summary));
+                        findings.violation(Violation::detected_at(event, model, step.log, summary));
                     }
                 }
             }
@@ -200,7 +201,7 @@ mod tests {
         {
             let mut trace = TraceBuilder::with(group_config());
             for epoch in [2, 3, 5, 5] {
-                trace.has(epoch, &[("a", Some(epoch), &[0])]);
+                trace.update_members(epoch, &[("a", Some(epoch), &[0])]);
             }
             heartbeat(&mut trace, member, epoch);
             assert_eq!(trace.outcome("heartbeat-fencing"), expected, "{member} {epoch}");
@@ -210,7 +211,7 @@ mod tests {
     #[test]
     fn cg_6_the_previous_epoch_of_a_loaded_member_is_unknown() {
         let mut trace = TraceBuilder::with(group_config());
-        trace.has(2, &[("a", Some(2), &[0])]).finds(5, &[("a", Some(5), &[0])]);
+        trace.update_members(2, &[("a", Some(2), &[0])]).load_members(5, &[("a", Some(5), &[0])]);
         heartbeat(&mut trace, "a", 4);
         assert_eq!(trace.outcome("heartbeat-fencing"), Held);
     }
@@ -219,13 +220,13 @@ mod tests {
     /// partition.
     fn revoking() -> TraceBuilder {
         let mut config = group_config();
-        config.groups.get_mut(GROUP).expect("the fixture has it").rejoin = Duration::from_secs(10);
+        config.groups.get_mut(GROUP).expect("the fixture has it").rebalance_timeout = Duration::from_secs(10);
         let mut trace = TraceBuilder::started(config);
         let assignment = vec![("a".into(), Vec::new())];
         trace
             .coordinate(0)
             .node(0, Observation::GroupTarget { group: GROUP.into(), group_epoch: 3, assignment });
-        trace.has(3, &[("a", Some(2), &[0])]);
+        trace.update_members(3, &[("a", Some(2), &[0])]);
         trace
     }
 
@@ -237,7 +238,7 @@ mod tests {
     fn cg_8_a_member_revokes_in_time_or_is_removed() {
         for (epoch, expected) in [(Some(3), Held), (None, Held), (Some(2), Violated)] {
             let mut trace = revoking();
-            trace.wait(9_000).has(3, &[("a", epoch, &[])]);
+            trace.wait(9_000).update_members(3, &[("a", epoch, &[])]);
             commit_every_two_seconds(&mut trace, 7);
             assert_eq!(trace.outcome("revocations-bounded"), expected, "{epoch:?}");
         }
@@ -253,7 +254,7 @@ mod tests {
     #[test]
     fn cg_8_the_timeout_restarts_when_the_group_is_loaded() {
         let mut trace = revoking();
-        commit_every_two_seconds(trace.wait(9_000).finds(3, &[("a", Some(2), &[0])]), 4);
+        commit_every_two_seconds(trace.wait(9_000).load_members(3, &[("a", Some(2), &[0])]), 4);
         assert_eq!(trace.outcome("revocations-bounded"), Vacuous);
     }
 }

@@ -4,11 +4,11 @@
 //! |---|---|
 //! | `assignment.rs` | `group-owners`, `group-subscribed`, `group-single-holder`, `group-epochs` |
 //! | `balance.rs` | `group-balanced` |
-//! | `beginnings.rs` | when a group may restart from epoch 0 |
+//! | `restarts.rs` | when a group may restart from epoch 0 |
 //! | `commits.rs` | `commit-fencing`, `committed-offsets-durable`, `commits-behind-reads` |
-//! | `due.rs` | the offsets from which a group is expected to read |
+//! | `expected_starts.rs` | the offsets from which a group is expected to read |
 //! | `fixture.rs` | traces of a group, for tests |
-//! | `hand_over.rs` | `group-resumes`, `group-hands-over` |
+//! | `handover.rs` | `group-resumes`, `group-hands-over` |
 //! | `members.rs` | `heartbeat-fencing`, `revocations-bounded` |
 //! | `reads_all.rs` | `group-reads-all` |
 //! | `retained.rs` | `group-keeps-partitions` |
@@ -16,13 +16,13 @@
 
 mod assignment;
 mod balance;
-mod beginnings;
 mod commits;
+mod restarts;
 
-mod due;
+mod expected_starts;
 #[cfg(test)]
 pub mod fixture;
-mod hand_over;
+mod handover;
 mod members;
 mod reads_all;
 mod retained;
@@ -32,8 +32,8 @@ pub use assignment::{GroupEpochs, GroupOwners, GroupSingleHolder, GroupSubscribe
 pub use balance::GroupBalanced;
 pub use commits::{CommitFencing, CommitsBehindReads, CommittedOffsetsDurable};
 
-pub use due::Due;
-pub use hand_over::{GroupHandsOver, GroupResumes};
+pub use expected_starts::ExpectedStarts;
+pub use handover::{GroupHandsOver, GroupResumes};
 pub use members::{HeartbeatFencing, RevocationsBounded};
 pub use reads_all::GroupReadsAll;
 pub use retained::GroupKeepsPartitions;

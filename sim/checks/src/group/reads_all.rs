@@ -7,9 +7,9 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{HistoryEvent, PositionReason, Value};
 use engine::plan::HostId;
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
-use super::due::Due;
+use super::expected_starts::ExpectedStarts;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::model::{GroupPartition, LogModel};
 use crate::ranges::RangeSet;
@@ -17,7 +17,7 @@ use crate::{Check, EndOfRun, Findings, Interest, Model, Step, TopicDeletion};
 
 /// What the members of a group received of one partition.
 #[derive(Debug, Default)]
-struct Read {
+struct GroupProgress {
     /// The first offset that the group is expected to read.
     start: Option<Offset>,
     /// The offsets that were delivered to an application that takes time to process them.
@@ -25,14 +25,14 @@ struct Read {
     /// The offsets that a member has finished processing.
     done: RangeSet,
     /// The highest offset that the group has committed, or at which a member started by `auto.offset.reset`.
-    passed: Offset,
+    advanced_to: Offset,
     /// The highest offset that the group has received, committed or started at.
     reached: Offset,
     /// The ranges that the group skipped without receiving them, in ascending order, each with the event.
     jumps: Vec<(Range<Offset>, u64)>,
 }
 
-impl Read {
+impl GroupProgress {
     fn jump(&mut self, to: Offset, event: u64) {
         if to > self.reached {
             self.jumps.push((std::mem::replace(&mut self.reached, to)..to, event));
@@ -43,15 +43,15 @@ impl Read {
     fn processed(&mut self, mut from: Offset, to: Offset) {
         for (gap, end) in self.received.gaps(from, to).into_iter().chain([(to, to)]) {
             if from < gap {
-                self.done.fill(from, gap);
+                self.done.insert_range(from, gap);
             }
             from = end;
         }
     }
 
-    fn pass(&mut self, offset: Offset, event: u64) {
+    fn advance_to(&mut self, offset: Offset, event: u64) {
         self.jump(offset, event);
-        self.passed = self.passed.max(offset);
+        self.advanced_to = self.advanced_to.max(offset);
     }
 
     /// Returns the unprocessed offset ranges in `from..to`, each with the trace event at which the group
@@ -74,67 +74,69 @@ impl Read {
     }
 }
 
-/// Every committed record from where a group began ([`Due`]) was delivered to one of its members and processed, at least once:
+/// Every committed record from where a group began ([`ExpectedStarts`]) was delivered to one of its members and processed, at least once:
 /// up to the end of the log if the run has settled, and otherwise up to the group's committed offset. Source: G-9.
 ///
 /// A transactional application has processed a record when the transaction that it was read for has not aborted.
 #[derive(Debug, Default)]
 pub struct GroupReadsAll {
-    due: Due,
-    read: VecMap<GroupPartition, Read>,
+    expected_start: ExpectedStarts,
+    read: VecMap<GroupPartition, GroupProgress>,
     /// What members have received and not finished: partition, first offset and end.
-    at_work: VecMap<HostId, Vec<(TopicPartition, Offset, Offset)>>,
+    in_progress: VecMap<HostId, Vec<(TopicPartition, Offset, Offset)>>,
 }
 
 impl GroupReadsAll {
-    fn of(&mut self, group: &str, partition: &TopicPartition) -> &mut Read {
+    fn progress_mut(&mut self, group: &str, partition: &TopicPartition) -> &mut GroupProgress {
         self.read.entry((Arc::from(group), partition.clone())).or_default()
     }
 
-    fn polled(
+    fn on_poll(
         &mut self,
         (host, group, partition): (HostId, &str, &TopicPartition),
         (records, event): (&[(Offset, Value)], u64),
         model: &Model,
     ) {
-        let facts = &model.config().groups[group];
+        let spec = &model.config().groups[group];
         let read = self.read.entry((Arc::from(group), partition.clone())).or_default();
         for run in records.chunk_by(|one, next| one.0 + 1 == next.0) {
             let (from, to) = (run[0].0, run[run.len() - 1].0 + 1);
             read.jump(from, event);
             read.reached = read.reached.max(to);
-            match facts.takes_time || facts.transforms_to.is_some() {
+            match spec.has_processing_time || spec.output_topic.is_some() {
                 true => {
-                    read.received.fill(from, to);
-                    self.at_work.entry(host).or_default().push((partition.clone(), from, to));
+                    read.received.insert_range(from, to);
+                    self.in_progress.entry(host).or_default().push((partition.clone(), from, to));
                 }
-                false => read.done.fill(from, to),
+                false => read.done.insert_range(from, to),
             }
         }
     }
 
     /// Ends a member's work on what it has received, and marks those records as done if `is_done`.
-    fn end_work(&mut self, host: HostId, group: &str, is_done: bool) {
-        for (partition, from, to) in self.at_work.remove(&host).filter(|_| is_done).unwrap_or_default() {
-            self.of(group, &partition).done.fill(from, to);
+    fn finish_processing(&mut self, host: HostId, group: &str, is_done: bool) {
+        for (partition, from, to) in self.in_progress.remove(&host).filter(|_| is_done).unwrap_or_default() {
+            self.progress_mut(group, &partition).done.insert_range(from, to);
         }
     }
 
     /// Reports what a group has not received of one log.
-    fn check(&mut self, group: &str, log: usize, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn check(&mut self, group: &str, log: usize, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let (partition, committed) = (&model.log(log).id.partition, model.log(log).committed.end());
-        let (due, is_read_committed) =
-            (self.due.from(group, partition), model.config().groups[group].is_read_committed);
-        let (read, state) = (&*self.of(group, partition), model.log(log));
-        let to = if end.is_drained { committed } else { committed.min(state.start.max(read.passed)) };
-        let from = read.start.unwrap_or(due);
-        found.evaluations += u64::from(read.start.is_some() || from < to);
+        let (expected_start, is_read_committed) = (
+            self.expected_start.start_offset(group, partition),
+            model.config().groups[group].is_read_committed,
+        );
+        let (read, state) = (&*self.progress_mut(group, partition), model.log(log));
+        let to = if end.is_drained { committed } else { committed.min(state.start.max(read.advanced_to)) };
+        let from = read.start.unwrap_or(expected_start);
+        findings.evaluations += u64::from(read.start.is_some() || from < to);
         for (gap, jump) in read.gaps(from, to) {
             let Some(first) = state.first_readable(gap.start, gap.end, is_read_committed) else { continue };
-            let summary = match first < read.passed || jump.is_some() {
+            let summary = match first < read.advanced_to || jump.is_some() {
                 true => format!(
                     "group {group} advanced to offset {} of {partition}, but no member processed offset {first}",
-                    read.passed.max(gap.end)
+                    read.advanced_to.max(gap.end)
                 ),
                 false => format!(
                     "group {group} stopped reading {partition} at offset {first}, expected it to reach the \
@@ -143,20 +145,20 @@ impl GroupReadsAll {
             };
             let scopes = Scope::of_unread_by(group, log, first..gap.end, is_read_committed);
             let anomaly = Anomaly::new(AnomalyKind::Unread, scopes, summary).at(log, first..gap.end);
-            found.anomaly(dated(anomaly.of_readable(is_read_committed), jump, state));
+            findings.anomaly(with_skip_event(anomaly.counting_readable(is_read_committed), jump, state));
         }
     }
 }
 
 /// Dates the anomaly of a gap by the event at which the group jumped over it, so that no later cause explains it.
-fn dated(mut anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
+fn with_skip_event(mut anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
     let Some(event) = jump else { return anomaly.since(0) };
     // What blocks a group does not make it skip records.
     anomaly.scopes.retain(|scope| !matches!(scope.subject, Subject::Group(_)));
     // A later fork or a lost marker can make an offset readable after the group has passed it.
-    let is_same_branch = log.forks.is_empty() || log.taken_over < event;
+    let is_same_branch = log.forks.is_empty() || log.last_takeover_event < event;
     match is_same_branch && log.compacted.missed_markers.is_empty() && log.compacted.stale.is_empty() {
-        true => anomaly.happened(event),
+        true => anomaly.occurred_at(event),
         false => anomaly.since(event),
     }
 }
@@ -167,68 +169,70 @@ impl Check for GroupReadsAll {
         client.and(Interest::TRANSACTION).and(Interest::STARTED).and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some((host, group)) = event.host.and_then(|host| Some((host, model.config().group_of(host)?)))
         else {
             return;
         };
-        self.due.observe(event, model);
-        let is_transform = || model.config().groups[group].transforms_to.is_some();
-        match &event.fact {
-            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+        self.expected_start.observe(event, model);
+        let is_transform = || model.config().groups[group].output_topic.is_some();
+        match &event.data {
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 // The outcome of its transaction is unknown; `exactly-once` checks the output.
-                self.end_work(host, group, is_transform());
+                self.finish_processing(host, group, is_transform());
             }
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
-                found.examined += records.len() as u64;
-                self.polled((host, group, partition), (records, event.event), model);
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                findings.examined += records.len() as u64;
+                self.on_poll((host, group, partition), (records, event.event), model);
             }
-            Fact::Client(HistoryEvent::Processed { partition, offsets: (from, to) }) => {
-                self.of(group, partition).processed(*from, *to);
+            EventData::Client(HistoryEvent::Processed { partition, offsets: (from, to) }) => {
+                self.progress_mut(group, partition).processed(*from, *to);
                 // After a failed record, the rest of the poll has to be received again.
-                let at_work = self.at_work.entry(host).or_default();
-                at_work.retain(|(other, first, _)| other != partition || !(*from..*to).contains(first));
+                let in_progress = self.in_progress.entry(host).or_default();
+                in_progress.retain(|(other, first, _)| other != partition || !(*from..*to).contains(first));
             }
-            Fact::Client(HistoryEvent::TransactionEnded { is_committed }) => {
-                self.end_work(host, group, *is_committed != Some(false));
+            EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {
+                self.finish_processing(host, group, *is_committed != Some(false));
             }
-            Fact::Client(HistoryEvent::Positioned {
+            EventData::Client(HistoryEvent::Positioned {
                 partition,
                 offset,
                 reason: PositionReason::Start | PositionReason::Reset,
             }) => {
-                let due = self.due.from(group, partition).min(*offset);
-                let read = self.of(group, partition);
-                read.start.get_or_insert(due);
-                read.pass(*offset, event.event);
+                let expected_start = self.expected_start.start_offset(group, partition).min(*offset);
+                let read = self.progress_mut(group, partition);
+                read.start.get_or_insert(expected_start);
+                read.advance_to(*offset, event.event);
             }
-            Fact::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
+            EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
                 for (partition, offset) in offsets {
-                    self.of(group, partition).pass(*offset, event.event);
+                    self.progress_mut(group, partition).advance_to(*offset, event.event);
                 }
             }
             _ => {}
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
-        self.read.retain(|(_, partition), _| !gone.had(partition));
-        self.at_work.values_mut().for_each(|at_work| at_work.retain(|(partition, ..)| !gone.had(partition)));
-        self.due.topic_gone(&gone.topic);
+        self.read.retain(|(_, partition), _| !deletion.includes(partition));
+        self.in_progress
+            .values_mut()
+            .for_each(|in_progress| in_progress.retain(|(partition, ..)| !deletion.includes(partition)));
+        self.expected_start.on_topic_deleted(&deletion.topic);
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (group, facts) in &model.config().groups {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (group, spec) in &model.config().groups {
             // A running member will finish the records that it has received.
-            facts.members.iter().for_each(|member| self.end_work(*member, group, true));
-            for (log, _) in model.logs().filter(|(_, log)| facts.wants(&log.id.partition.topic)) {
-                self.check(group, log, end, model, found);
+            spec.members.iter().for_each(|member| self.finish_processing(*member, group, true));
+            for (log, _) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
+                self.check(group, log, end, model, findings);
             }
         }
     }
@@ -268,7 +272,7 @@ mod tests {
         for (from, count) in runs {
             trace.poll(*from, values(0..*count));
         }
-        trace.saved(8);
+        trace.commit_acked(8);
         trace.verdict_undrained(NAME).result
     }
 
@@ -292,7 +296,7 @@ mod tests {
     fn g_9_a_group_has_read_to_the_end_once_the_run_has_drained() {
         for (read, expected) in [(10, CheckResult::Held), (9, CheckResult::Violated)] {
             let mut trace = started(group_config());
-            trace.positioned(0).poll(0, values(0..read)).saved(8);
+            trace.positioned(0).poll(0, values(0..read)).commit_acked(8);
             assert_eq!(trace.outcome(NAME), expected, "{read}");
         }
     }
@@ -301,12 +305,15 @@ mod tests {
     /// member may then crash.
     fn half_done(in_background: bool, dies: bool) -> CheckResult {
         let mut trace = started(config(|group| {
-            (group.takes_time, group.works_in_background, group.auto_commits) = (true, in_background, true);
+            (group.has_processing_time, group.processes_in_background, group.auto_commits) =
+                (true, in_background, true);
         }));
         trace.positioned(0).poll(0, values(0..3)).poll(3, values(3..8));
-        trace.client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, 3) }).saved(8);
+        trace
+            .client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, 3) })
+            .commit_acked(8);
         if dies {
-            trace.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) });
+            trace.world(CONSUMER, WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) });
         }
         trace.verdict_undrained(NAME).result
     }
@@ -314,11 +321,11 @@ mod tests {
     #[test]
     fn the_records_after_a_failed_one_are_not_done() {
         for (processed, expected) in [(8, CheckResult::Held), (3, CheckResult::Violated)] {
-            let mut trace = started(config(|group| group.takes_time = true));
+            let mut trace = started(config(|group| group.has_processing_time = true));
             trace.positioned(0).poll(0, values(0..8));
             trace
                 .client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, processed) })
-                .saved(8);
+                .commit_acked(8);
             assert_eq!(trace.verdict_undrained(NAME).result, expected, "{processed}");
         }
     }
@@ -348,9 +355,9 @@ mod tests {
     #[test]
     fn only_a_group_that_resets_to_latest_may_skip_records_each_time_it_begins() {
         let skipping = |resets_to_latest| {
-            let mut trace = started(config(|group| group.skips = latest(resets_to_latest)));
-            trace.positioned(2).poll(2, values(0..2)).accepted("a", 1, 4).saved(4);
-            trace.positioned(8).poll(8, values(0..2)).accepted("a", 1, 10).saved(10);
+            let mut trace = started(config(|group| group.skipping_reset_policy = latest(resets_to_latest)));
+            trace.positioned(2).poll(2, values(0..2)).accepted("a", 1, 4).commit_acked(4);
+            trace.positioned(8).poll(8, values(0..2)).accepted("a", 1, 10).commit_acked(10);
             trace
         };
         let found = permitted(skipping(true));
@@ -365,10 +372,13 @@ mod tests {
             (61, "offsets.retention.minutes=1 and auto.offset.reset=latest"),
             (59, "auto.offset.reset=latest"),
         ] {
-            let mut trace = started(config(|group| group.skips = latest(true)));
-            trace.coordinate(0).positioned(0).poll(0, values(0..2)).accepted("a", 1, 2).saved(2);
+            let mut trace = started(config(|group| group.skipping_reset_policy = latest(true)));
+            trace.coordinate(0).positioned(0).poll(0, values(0..2)).accepted("a", 1, 2).commit_acked(2);
             trace.crash(CONSUMER, CrashMode::Process).wait(away_s * 1_000);
-            trace.world(CONSUMER, WorldFact::Started { incarnation: 1 }).positioned(8).poll(8, values(8..10));
+            trace
+                .world(CONSUMER, WorldEvent::Started { incarnation: 1 })
+                .positioned(8)
+                .poll(8, values(8..10));
             assert_eq!(permitted(trace), [unread(6, reason)], "{away_s} s");
         }
     }
@@ -376,10 +386,11 @@ mod tests {
     #[test]
     fn records_written_before_the_first_member_started_are_not_expected() {
         const LATE: u32 = CONSUMER + 1;
-        let mut config = config(|group| (group.skips, group.members) = (latest(true), vec![HostId(LATE)]));
+        let mut config =
+            config(|group| (group.skipping_reset_policy, group.members) = (latest(true), vec![HostId(LATE)]));
         config.hosts.push(config.hosts[CONSUMER as usize].clone());
         let mut trace = started(config);
-        trace.world(LATE, WorldFact::Started { incarnation: 0 });
+        trace.world(LATE, WorldEvent::Started { incarnation: 0 });
         trace.write(0, &[1, 2], batch(10, 3, 0, 2)).commit(0, 0, 10, 13);
         let (partition, reason) = (partition(), PositionReason::Start);
         trace.client(LATE, HistoryEvent::Positioned { partition, offset: 13, reason });
@@ -390,12 +401,14 @@ mod tests {
     fn a_reset_by_duration_skips_only_older_records() {
         for (age_s, expected) in [(61, CheckResult::PermittedLoss), (59, CheckResult::Violated)] {
             let mut trace = started(config(|group| {
-                group.skips = Some("auto.offset.reset=by_duration:PT1M".to_owned());
+                group.skipping_reset_policy = Some("auto.offset.reset=by_duration:PT1M".to_owned());
                 group.reset_duration = Some(broker::time::Duration::from_secs(60));
             }));
             trace.write(0, &[1, 2], batch(10, 3, 0, 2)).commit(0, 0, 10, 13).wait(age_s * 1_000);
             let (partition, reason) = (partition(), PositionReason::Start);
-            trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 13, reason }).saved(13);
+            trace
+                .client(CONSUMER, HistoryEvent::Positioned { partition, offset: 13, reason })
+                .commit_acked(13);
             assert_eq!(trace.outcome(NAME), expected, "{age_s} s");
         }
     }
@@ -403,26 +416,30 @@ mod tests {
     #[test]
     fn a_read_committed_group_resets_no_further_than_an_open_transaction() {
         for (offset, expected) in [(10, CheckResult::PermittedLoss), (12, CheckResult::Violated)] {
-            let mut trace =
-                started(config(|group| (group.skips, group.is_read_committed) = (latest(true), true)));
-            let open = broker::trace::BatchFact { producer_id: 9, ..batch(10, 2, 0, 2) };
+            let mut trace = started(config(|group| {
+                (group.skipping_reset_policy, group.is_read_committed) = (latest(true), true)
+            }));
+            let open = broker::trace::BatchSummary { producer_id: 9, ..batch(10, 2, 0, 2) };
             trace.write(0, &[1, 2], open).commit(0, 0, 10, 12);
             trace.node(0, Observation::FirstUndecided { log: log(), offset: Some(10) });
             let (partition, reason) = (partition(), PositionReason::Start);
-            trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset, reason }).saved(offset);
+            trace
+                .client(CONSUMER, HistoryEvent::Positioned { partition, offset, reason })
+                .commit_acked(offset);
             assert_eq!(trace.verdict_undrained(NAME).result, expected, "{offset}");
         }
     }
 
     #[test]
     fn records_deleted_by_retention_and_skipped_records_are_counted_separately() {
-        let config = config(|group| group.skips = latest(true)).with_setting("retention.ms", "1");
+        let config =
+            config(|group| group.skipping_reset_policy = latest(true)).with_setting("retention.ms", "1");
         let mut trace = started(config);
-        trace.positioned(0).poll(0, values(0..2)).saved(2);
+        trace.positioned(0).poll(0, values(0..2)).commit_acked(2);
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
         let (partition, reason) = (partition(), PositionReason::Reset);
         trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 9, reason });
-        trace.poll(9, values(0..1)).saved(10);
+        trace.poll(9, values(0..1)).commit_acked(10);
         let deleted = (Harm::Lost, 3, "retention.ms=1".to_owned());
         assert_eq!(permitted(trace), [deleted, unread(4, "auto.offset.reset=latest")]);
     }
@@ -433,7 +450,12 @@ mod tests {
         trace.write(0, &[], batch(10, 1, 0, 7)).commit(0, 0, 10, 11);
         trace.change(broker::trace::Election::Unclean, Some(1), 1, &[1]).lead(1, 1, 10);
         assert!(trace.model().logs().any(|(_, log)| log.is_forked_at(10)));
-        trace.positioned(0).poll(0, values(0..2)).poll(5, values(5..10)).saved(10).advance_start(1, 0, 5);
+        trace
+            .positioned(0)
+            .poll(0, values(0..2))
+            .poll(5, values(5..10))
+            .commit_acked(10)
+            .advance_start(1, 0, 5);
         assert_eq!(trace.outcome(NAME), CheckResult::Violated);
     }
 
@@ -441,7 +463,7 @@ mod tests {
     fn retention_loses_only_unread_records() {
         let config = group_config().with_setting("retention.ms", "1");
         let mut trace = started(config);
-        trace.positioned(0).poll(0, values(0..2)).saved(2);
+        trace.positioned(0).poll(0, values(0..2)).commit_acked(2);
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
         let result = trace.verdict_undrained(NAME);
         let [loss] = &result.permitted[..] else { panic!("{result:?}") };
@@ -453,7 +475,8 @@ mod tests {
     fn a_group_blocked_by_a_setting_leaves_the_rest_unread() {
         let reason = "max.poll.interval.ms=300000 is less than the work on one poll (420s)";
         let mut trace = started(config(|group| {
-            (group.takes_time, group.obstacle) = (true, Some((reason.to_owned(), String::new())));
+            (group.has_processing_time, group.blocking_setting) =
+                (true, Some((reason.to_owned(), String::new())));
         }));
         let processed = HistoryEvent::Processed { partition: partition(), offsets: (0, 1) };
         trace.positioned(0).poll(0, values(0..1)).client(CONSUMER, processed).poll(0, values(0..1));
@@ -466,8 +489,8 @@ mod tests {
     fn a_blocked_transactional_application_has_read_only_what_it_committed() {
         for (is_committed, wanted) in [(Some(true), 6), (Some(false), 10)] {
             let mut trace = started(config(|group| {
-                group.transforms_to = Some("copies".to_owned());
-                group.obstacle = Some(("a setting".to_owned(), String::new()));
+                group.output_topic = Some("copies".to_owned());
+                group.blocking_setting = Some(("a setting".to_owned(), String::new()));
             }));
             trace.positioned(0).poll(0, values(0..4));
             trace.client(CONSUMER, HistoryEvent::TransactionEnded { is_committed });
@@ -495,21 +518,22 @@ mod tests {
     fn kafka_12257_an_old_offset_skips_the_start_of_a_recreated_topic() {
         let mut trace = started(group_config());
         let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
-        trace.positioned(0).poll(0, values(0..4)).saved(4);
-        trace.operate(DELETE_TOPIC).delete_topic().create(&topic, topic_id, 10);
+        trace.positioned(0).poll(0, values(0..4)).commit_acked(4);
+        trace.fire_admin_fault(DELETE_TOPIC).delete_topic().create(&topic, topic_id, 10);
         trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
-        trace.poll(4, values(20..26)).saved(10);
+        trace.poll(4, values(20..26)).commit_acked(10);
         assert_eq!(permitted(trace), [unread(4, "orders was deleted and re-created")]);
     }
 
     #[test]
     fn a_member_may_start_at_the_end_of_a_recreated_topic_only_with_reset_to_latest() {
         for (is_latest, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
-            let mut trace = TraceBuilder::started(config(|group| group.skips = latest(is_latest)));
+            let mut trace =
+                TraceBuilder::started(config(|group| group.skipping_reset_policy = latest(is_latest)));
             let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
             trace.delete_topic().create("orders", topic_id, 8).positioned(5);
             trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
-            trace.poll(5, values(20..23)).saved(8);
+            trace.poll(5, values(20..23)).commit_acked(8);
             assert_eq!(trace.outcome(NAME), wanted, "{is_latest}");
         }
     }

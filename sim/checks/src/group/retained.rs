@@ -6,9 +6,9 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::TopicPartition;
-use broker::trace::{MemberFact, Observation};
+use broker::trace::{MemberSnapshot, Observation};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -31,7 +31,7 @@ struct Group {
 }
 
 impl Group {
-    fn retarget(&mut self, epoch: i32, assignment: &[(Arc<str>, Vec<TopicPartition>)]) {
+    fn set_target(&mut self, epoch: i32, assignment: &[(Arc<str>, Vec<TopicPartition>)]) {
         self.target_epoch = epoch;
         for (member, target) in assignment {
             if let Some(kept) = self.kept.get_mut(member).filter(|kept| *kept != target) {
@@ -42,7 +42,12 @@ impl Group {
     }
 
     /// Records a member's current partitions. Returns a partition that it lost but should have kept.
-    fn update(&mut self, member: &MemberFact, model: &Model, found: &mut Findings) -> Option<TopicPartition> {
+    fn update(
+        &mut self,
+        member: &MemberSnapshot,
+        model: &Model,
+        findings: &mut Findings,
+    ) -> Option<TopicPartition> {
         let Some(epoch) = member.epoch.filter(|epoch| *epoch > 0) else {
             self.kept.remove(&member.member);
             return None;
@@ -50,20 +55,20 @@ impl Group {
         let kept = self.kept.entry(member.member.clone()).or_default();
         let held = || member.partitions.iter().map(|log| &log.partition);
         if !kept.is_empty() {
-            found.compared(kept.len() as u64);
+            findings.count_comparison(kept.len() as u64);
         }
         if held().eq(kept.iter()) {
             return None;
         }
         let has: VecSet<&TopicPartition> = held().collect();
-        let is_deleted = |topic: &str| model.config().deletions.values().any(|other| other == topic);
-        let taken = kept.iter().find(|one| !has.contains(one) && !is_deleted(&one.topic)).cloned();
+        let is_deleted = |topic: &str| model.config().topic_deletions.values().any(|other| other == topic);
+        let revoked = kept.iter().find(|one| !has.contains(one) && !is_deleted(&one.topic)).cloned();
         if epoch == self.target_epoch {
             *kept = held().cloned().collect();
         } else {
             kept.retain(|partition| has.contains(&partition));
         }
-        taken
+        revoked
     }
 }
 
@@ -72,9 +77,9 @@ impl Check for GroupKeepsPartitions {
         Interest::GROUP.and(Interest::BECAME_LEADER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let (Some(host), Fact::Node(fact)) = (event.host, &event.fact) else { return };
-        match fact {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
+        match data {
             Observation::BecameLeader { log, .. } if *log.partition.topic == *OFFSETS_TOPIC => {
                 self.0.retain(|(other, _), _| *other != host);
             }
@@ -85,19 +90,19 @@ impl Check for GroupKeepsPartitions {
             }
             Observation::GroupTarget { group, group_epoch, assignment } => {
                 let config = model.config();
-                if !config.is_open && !config.streams.contains_key(&**group) {
-                    self.0.entry((host, group.clone())).or_default().retarget(*group_epoch, assignment);
+                if !config.has_external_clients && !config.streams.contains_key(&**group) {
+                    self.0.entry((host, group.clone())).or_default().set_target(*group_epoch, assignment);
                 }
             }
             Observation::GroupMembers { group, members, .. } => {
                 let Some(known) = self.0.get_mut(&(host, group.clone())) else { return };
                 for member in members {
-                    let Some(taken) = known.update(member, model, found) else { continue };
+                    let Some(revoked) = known.update(member, model, findings) else { continue };
                     let summary = format!(
-                        "group {group}: {} lost {taken}, which is still in its target assignment",
+                        "group {group}: {} lost {revoked}, which is still in its target assignment",
                         member.member
                     );
-                    found.violation(Violation::seen_at(event, model, model.log_of(&taken), summary));
+                    findings.violation(Violation::detected_at(event, model, model.log_of(&revoked), summary));
                 }
             }
             _ => {}
@@ -113,20 +118,20 @@ mod tests {
     use crate::group::fixture::{GROUP, group_config};
 
     fn target(trace: &mut TraceBuilder, group_epoch: i32, numbers: &[i32]) {
-        let share = numbers.iter().map(|number| TopicPartition::new("orders", *number)).collect();
-        let assignment = vec![("a".into(), share)];
+        let assigned = numbers.iter().map(|number| TopicPartition::new("orders", *number)).collect();
+        let assignment = vec![("a".into(), assigned)];
         trace.node(0, Observation::GroupTarget { group: GROUP.into(), group_epoch, assignment });
     }
 
     /// Returns a trace in which member `a` has partitions 0 and 1, and must revoke 1.
     fn revoking() -> TraceBuilder {
         let mut config = group_config();
-        config.deletions.clear();
+        config.topic_deletions.clear();
         let mut trace = TraceBuilder::with(config);
         target(&mut trace, 1, &[0, 1]);
-        trace.has(1, &[("a", Some(1), &[0, 1])]);
+        trace.update_members(1, &[("a", Some(1), &[0, 1])]);
         target(&mut trace, 2, &[0]);
-        trace.has(2, &[("a", Some(1), &[0, 1])]);
+        trace.update_members(2, &[("a", Some(1), &[0, 1])]);
         trace
     }
 
@@ -136,7 +141,7 @@ mod tests {
             [(Some(2), &[0][..], Held), (None, &[], Held), (Some(1), &[1], Violated)]
         {
             let mut trace = revoking();
-            trace.has(2, &[("a", epoch, has)]);
+            trace.update_members(2, &[("a", epoch, has)]);
             assert_eq!(trace.outcome("group-keeps-partitions"), expected, "{epoch:?} {has:?}");
         }
     }
@@ -145,14 +150,14 @@ mod tests {
     fn cg_7_a_revocation_may_complete_after_the_partition_has_returned_to_the_target() {
         let mut trace = revoking();
         target(&mut trace, 3, &[1]);
-        trace.has(3, &[("a", Some(1), &[0])]);
+        trace.update_members(3, &[("a", Some(1), &[0])]);
         assert_eq!(trace.outcome("group-keeps-partitions"), Held);
     }
 
     #[test]
     fn a_coordinator_may_load_an_older_assignment() {
         let mut trace = revoking();
-        trace.finds(1, &[("a", Some(1), &[])]).has(1, &[("a", Some(1), &[1])]);
+        trace.load_members(1, &[("a", Some(1), &[])]).update_members(1, &[("a", Some(1), &[1])]);
         assert_eq!(trace.outcome("group-keeps-partitions"), Held);
     }
 }

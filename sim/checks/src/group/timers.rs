@@ -9,14 +9,14 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use crate::{Check, CheckerConfig, Findings, GroupSpec, Interest, Model, Step, Violation};
 
 /// After a disturbance, the time for a member's requests to time out and for it to find its coordinator again.
 const RECOVERY: Duration = Duration::from_secs(120);
 
-/// A coordinator expires a session no earlier than [`GroupSpec::shortest_session`] after a member stopped or a
+/// A coordinator expires a session no earlier than [`GroupSpec::min_session_duration`] after a member stopped or a
 /// [disturbance](Model::disturbed_for) began. Source: CG-3; `session.timeout.ms`, KIP-848.
 #[derive(Debug, Default)]
 pub struct SessionsLegal {
@@ -28,7 +28,8 @@ impl SessionsLegal {
     /// Returns how long ago the earliest event was that can have interrupted a member's heartbeats.
     fn interrupted_for(&self, name: &str, group: &GroupSpec, model: &Model) -> Duration {
         // A new coordinator and a rebalance each start the session again.
-        let within = group.session.1 * 2 + group.rejoin + model.config().clocks_lose + RECOVERY;
+        let within =
+            group.session_timeout.1 * 2 + group.rebalance_timeout + model.config().max_clock_loss + RECOVERY;
         let stops = self
             .stops
             .get(name)
@@ -45,32 +46,39 @@ impl Check for SessionsLegal {
         Interest::OTHER_NODE.and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let config = model.config();
-        match &event.fact {
-            Fact::World(_) => {
+        match &event.data {
+            EventData::World(_) => {
                 let group = event.host.and_then(|host| config.group_of(host));
                 group
                     .into_iter()
                     .for_each(|group| self.stops.entry(group.to_owned()).or_default().push(event.at));
             }
-            Fact::Node(Observation::SessionExpired { group: name }) => {
+            EventData::Node(Observation::SessionExpired { group: name }) => {
                 // A static member that exceeds `max.poll.interval.ms` stops its heartbeats without leaving.
                 let is_regular = |group: &&GroupSpec| {
-                    group.work < group.rejoin && config.has_reliable_network() && !config.has_quotas()
+                    group.max_processing_time < group.rebalance_timeout
+                        && config.has_reliable_network()
+                        && !config.has_quotas()
                 };
                 let Some(group) = config.groups.get(&**name).filter(is_regular) else { return };
                 let elapsed = self.interrupted_for(name, group, model);
-                found.compared(1);
-                if elapsed + config.clocks_gain + config.clocks_lose < group.shortest_session {
-                    let (setting, session) = &group.session;
+                findings.count_comparison(1);
+                if elapsed + config.max_clock_gain + config.max_clock_loss < group.min_session_duration {
+                    let (setting, session) = &group.session_timeout;
                     let summary = format!(
                         "group {name}: a member's session expired at most {} ms after a fault could have \
                          stopped its heartbeats, expected it to last {setting}={}",
                         elapsed.as_millis(),
                         session.as_millis()
                     );
-                    found.violation(Violation::seen_at(event, model, model.offsets_log(name), summary));
+                    findings.violation(Violation::detected_at(
+                        event,
+                        model,
+                        model.offsets_log(name),
+                        summary,
+                    ));
                 }
             }
             _ => {}
@@ -101,14 +109,14 @@ impl AutoCommitsRun {
         let log = model.log(model.offsets_log(name)?);
         let changed_at = self.changed_at.get(name).map_or(log.changed_at, |at| log.changed_at.max(*at));
         let is_stable = group.auto_commits
-            && !group.takes_time
-            && group.transforms_to.is_none()
+            && !group.has_processing_time
+            && group.output_topic.is_none()
             && !config.streams.contains_key(name)
-            && config.deletions.is_empty()
+            && config.topic_deletions.is_empty()
             && !config.has_quotas()
             && model.is_writable(log)
-            && model.now() - changed_at > group.session.1 + Self::SLACK
-            && model.is_fault_free_for(group.rejoin + RECOVERY, &group.members);
+            && model.now() - changed_at > group.session_timeout.1 + Self::SLACK
+            && model.is_fault_free_for(group.rebalance_timeout + RECOVERY, &group.members);
         is_stable.then_some(group)
     }
 }
@@ -124,37 +132,37 @@ impl Check for AutoCommitsRun {
         if self.applies { members.and(Interest::TICK) } else { Interest::NOTHING }
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        match &event.fact {
-            Fact::Client(HistoryEvent::Polled { .. }) => {
+        match &event.data {
+            EventData::Client(HistoryEvent::Polled { .. }) => {
                 self.uncommitted.entry(host).or_insert(event.at);
                 return;
             }
-            Fact::Client(HistoryEvent::OffsetsCommitted { .. }) => {
-                found.compared(1);
+            EventData::Client(HistoryEvent::OffsetsCommitted { .. }) => {
+                findings.count_comparison(1);
                 self.uncommitted.remove(&host);
                 return;
             }
-            Fact::World(WorldFact::Stopped { kind }) if kind.is_orderly() => {
+            EventData::World(WorldEvent::Stopped { kind }) if kind.is_controlled_shutdown() => {
                 if self.uncommitted.contains_key(&host) && self.stable_group(host, model).is_some() {
                     let summary = format!(
                         "{} closed without committing the offsets of its last poll, although \
                          enable.auto.commit=true",
                         model.name(host)
                     );
-                    found.violation(Violation::seen_at(event, model, None, summary));
+                    findings.violation(Violation::detected_at(event, model, None, summary));
                 }
             }
-            Fact::World(WorldFact::Stopped { kind: StopKind::End }) => return,
-            Fact::World(_) | Fact::Client(HistoryEvent::GroupAssigned { .. }) => {}
+            EventData::World(WorldEvent::Stopped { kind: StopKind::End }) => return,
+            EventData::World(_) | EventData::Client(HistoryEvent::GroupAssigned { .. }) => {}
             _ => return,
         }
         self.uncommitted.remove(&host);
         self.changed_at.extend(model.config().group_of(host).map(|group| (group.to_owned(), event.at)));
     }
 
-    fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let waiting = self
             .uncommitted
             .iter()
@@ -173,7 +181,7 @@ impl Check for AutoCommitsRun {
                 waited.as_millis(),
                 interval.as_millis()
             );
-            found.violation(Violation::seen_at(event, model, None, summary));
+            findings.violation(Violation::detected_at(event, model, None, summary));
             self.uncommitted.remove(&host);
         }
     }
@@ -192,7 +200,7 @@ mod tests {
     fn a_session_does_not_expire_early() {
         for (ms, expected) in [(4_000, Held), (3_000, Violated)] {
             let config = group_config().with_group(|group| {
-                (group.shortest_session, group.rejoin) = (Duration::from_secs(4), RECOVERY)
+                (group.min_session_duration, group.rebalance_timeout) = (Duration::from_secs(4), RECOVERY)
             });
             let mut trace = TraceBuilder::started(config);
             trace
@@ -207,9 +215,9 @@ mod tests {
     fn uncommitted() -> TraceBuilder {
         let mut config = group_config()
             .with_group(|group| (group.auto_commits, group.commit_interval) = (true, Duration::from_secs(5)));
-        config.deletions.clear();
+        config.topic_deletions.clear();
         let mut trace = TraceBuilder::started(config);
-        trace.coordinate(0).wait(20_000).saved(0).poll(0, values(0..2));
+        trace.coordinate(0).wait(20_000).commit_acked(0).poll(0, values(0..2));
         trace
     }
 
@@ -227,7 +235,7 @@ mod tests {
         for (commits, expected) in [(true, Held), (false, Violated)] {
             let mut trace = uncommitted();
             if commits {
-                trace.saved(2);
+                trace.commit_acked(2);
             }
             trace.halt(CONSUMER, "controlled shutdown");
             assert_eq!(trace.outcome("auto-commits-run"), expected, "{commits}");

@@ -10,12 +10,12 @@ use std::ops::Range;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset};
-use broker::trace::{Election, MetadataFact, Observation, PartitionFact};
+use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot};
 use engine::plan::HostId;
-use engine::trace::{Cluster, Fact, HostState, TraceEvent};
+use engine::trace::{Cluster, EventData, HostState, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
-use crate::model::{Chain, LogModel, PartitionStep};
+use crate::model::{HashChain, LogModel, PartitionStep};
 use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation};
 
 /// Checks that a replica whose recovered log is shorter than before is not in the committed ISR, not an
@@ -41,18 +41,18 @@ impl UncleanExclusion {
         node: NodeId,
         change: Option<&PartitionStep>,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) -> Option<String> {
         let host = model.host_of(node)?;
-        if !self.lossy.contains(&(index, host)) || !is_known(model.cluster(), node, host) {
+        if !self.lossy.contains(&(index, host)) || !is_registered(model.cluster(), node, host) {
             return None;
         }
         let log = model.log(index);
         let state = log.partition.as_ref()?;
-        let is_alone = state.isr == [node] && state.elr.is_empty();
-        let is_last_one = !model.cluster().has_elr() && is_alone;
-        let was_eligible = model.lost_elr() && state.elr.contains(&node);
-        let is_chosen = change.is_some_and(|change| change.election == Election::Unclean)
+        let is_only_candidate = state.isr == [node] && state.elr.is_empty();
+        let is_last_one = !model.cluster().has_elr() && is_only_candidate;
+        let was_eligible = model.was_elr_disabled() && state.elr.contains(&node);
+        let is_elected_uncleanly = change.is_some_and(|change| change.election == Election::Unclean)
             && model.may_elect_unclean(&log.id.partition.topic);
         // No replica was in sync or eligible, so the last known leader leads again, even if it lost records
         // (KIP-966).
@@ -63,17 +63,17 @@ impl UncleanExclusion {
                 && state.isr == [node]
                 && before.is_some_and(|before| before.last_known_elr == [node])
         });
-        if is_last_one || was_eligible || is_chosen || is_last_known {
+        if is_last_one || was_eligible || is_elected_uncleanly || is_last_known {
             self.lossy.remove(&(index, host));
             return None;
         }
-        let place = match () {
+        let role = match () {
             () if state.leader == Some(node) => "leads",
             () if state.isr.contains(&node) => "is in the ISR of",
             () if state.elr.contains(&node) => "is an eligible leader replica of",
             () => return None,
         };
-        found.evaluations += 1;
+        findings.evaluations += 1;
         let start = log.epoch_start.unwrap_or(0);
         let replica = log.replica(host);
         let end = replica.map_or(0, |replica| replica.chain.end());
@@ -83,7 +83,7 @@ impl UncleanExclusion {
         (!has_all).then(|| {
             let committed = log.committed.end();
             format!(
-                "broker {node} lost the tail of its log but {place} {} with log end offset {end}; the committed offset is \
+                "broker {node} lost the tail of its log but {role} {} with log end offset {end}; the committed offset is \
                  {committed} and the leader's epoch starts at {start}",
                 log.id
             )
@@ -92,8 +92,10 @@ impl UncleanExclusion {
 }
 
 /// Returns whether the broker is up and has registered its current incarnation with the controller.
-fn is_known(cluster: &Cluster, node: NodeId, host: HostId) -> bool {
-    cluster.state(host) != HostState::Down && cluster.broker(node).is_some() && !cluster.is_returning(node)
+fn is_registered(cluster: &Cluster, node: NodeId, host: HostId) -> bool {
+    cluster.state(host) != HostState::Down
+        && cluster.broker(node).is_some()
+        && !cluster.has_stale_registration(node)
 }
 
 impl Check for UncleanExclusion {
@@ -101,48 +103,51 @@ impl Check for UncleanExclusion {
         Interest::LOG_OPENED.and(Interest::METADATA)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(observation) = &event.fact else { return };
-        found.examined += 1;
-        let mut wrong = Vec::new();
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(observation) = &event.data else { return };
+        findings.examined += 1;
+        let mut problem = Vec::new();
         match (observation, step.log.zip(event.host)) {
-            (Observation::MetadataCommitted { fact, .. }, _) if step.is_first => {
+            (Observation::MetadataCommitted { record: data, .. }, _) if step.is_new_metadata => {
                 if let Some(change) = &step.partition {
                     let state = model.log(change.log).partition.iter();
                     let members: Vec<NodeId> =
                         state.flat_map(|state| state.isr.iter().chain(&state.elr).copied()).collect();
                     let evaluated = members
                         .into_iter()
-                        .map(|node| self.evaluate(change.log, node, Some(change), model, found));
-                    wrong.extend(evaluated.flatten().map(|what| (change.log, what)));
-                } else if let MetadataFact::BrokerUnfenced { broker } = fact {
+                        .map(|node| self.evaluate(change.log, node, Some(change), model, findings));
+                    problem.extend(evaluated.flatten().map(|description| (change.log, description)));
+                } else if let MetadataEvent::BrokerUnfenced { broker } = data {
                     let host = model.host_of(*broker);
-                    let of_it = self.lossy.iter().filter(|(_, lossy)| Some(*lossy) == host);
-                    let logs: Vec<usize> = of_it.map(|(log, _)| *log).collect();
+                    let matching = self.lossy.iter().filter(|(_, lossy)| Some(*lossy) == host);
+                    let logs: Vec<usize> = matching.map(|(log, _)| *log).collect();
                     for log in logs {
-                        wrong.extend(self.evaluate(log, *broker, None, model, found).map(|what| (log, what)));
+                        problem.extend(
+                            self.evaluate(log, *broker, None, model, findings)
+                                .map(|description| (log, description)),
+                        );
                     }
                 }
             }
             (_, Some((index, host))) if !model.log(index).id.is_metadata() => {
-                let lost = step.reopened.as_ref().is_some_and(|log| log.same_as_before < log.before_end);
+                let lost = step.reopened.as_ref().is_some_and(|log| log.unchanged_end < log.previous_end);
                 if lost {
                     self.lossy.insert((index, host));
                 }
             }
             _ => {}
         }
-        for (index, summary) in wrong {
-            found.violation(Violation::seen_at(event, model, Some(index), summary));
+        for (index, summary) in problem {
+            findings.violation(Violation::detected_at(event, model, Some(index), summary));
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        _gone: &TopicDeletion,
+        _deletion: &TopicDeletion,
         _event: &TraceEvent,
         model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
         self.lossy.retain(|(log, _)| !model.log(*log).is_deleted);
     }
@@ -161,13 +166,13 @@ pub struct CandidatesComplete {
 }
 
 impl CandidatesComplete {
-    fn evaluate(&mut self, index: usize, node: NodeId, model: &Model, found: &mut Findings) {
+    fn evaluate(&mut self, index: usize, node: NodeId, model: &Model, findings: &mut Findings) {
         let log = model.log(index);
         let Some(host) = model.host_of(node).filter(|_| model.is_serving(node)) else { return };
-        found.compared(1);
-        let empty = Chain::default();
+        findings.count_comparison(1);
+        let empty = HashChain::default();
         let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
-        let (from, to) = (chain.common_end(&log.committed).max(log.start), log.committed.end());
+        let (from, to) = (chain.divergence_offset(&log.committed).max(log.start), log.committed.end());
         // Deleted records are not required.
         if chain.contains(&log.committed) || from >= to {
             self.incomplete.remove(&(index, node));
@@ -177,22 +182,22 @@ impl CandidatesComplete {
             return;
         }
         let is_in_sync = log.partition.as_ref().is_none_or(|state| state.isr.contains(&node));
-        let place = if is_in_sync { "ISR" } else { "eligible leader replicas" };
+        let role = if is_in_sync { "ISR" } else { "eligible leader replicas" };
         let summary = format!(
-            "broker {node} is in the committed {place} of {} but lacks the committed offsets {from}..{to}",
+            "broker {node} is in the committed {role} of {} but lacks the committed offsets {from}..{to}",
             log.id
         );
-        found.anomaly(
+        findings.anomaly(
             Anomaly::new(AnomalyKind::Incomplete, [Subject::Replica(index, host).over(from..to)], summary)
                 .at(index, from..to),
         );
     }
 
-    fn evaluate_all(&mut self, index: usize, model: &Model, found: &mut Findings) {
-        let candidates = |state: &'_ PartitionFact| state.isr.iter().chain(&state.elr).copied().collect();
+    fn evaluate_all(&mut self, index: usize, model: &Model, findings: &mut Findings) {
+        let candidates = |state: &'_ PartitionSnapshot| state.isr.iter().chain(&state.elr).copied().collect();
         let members: Vec<NodeId> = model.log(index).partition.as_ref().map_or_else(Vec::new, candidates);
         for member in &members {
-            self.evaluate(index, *member, model, found);
+            self.evaluate(index, *member, model, findings);
         }
     }
 }
@@ -206,15 +211,15 @@ impl Check for CandidatesComplete {
         Interest::METADATA.and(Interest::ISR_COMMITTED).and(Interest::TRUNCATED).and(Interest::LOG_OPENED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(observation) = &event.fact else { return };
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(observation) = &event.data else { return };
         if let Some(change) = &step.partition {
-            return self.evaluate_all(change.log, model, found);
+            return self.evaluate_all(change.log, model, findings);
         }
         match observation {
             Observation::IsrCommitted { .. } => {
                 if let Some(index) = step.log {
-                    self.evaluate_all(index, model, found);
+                    self.evaluate_all(index, model, findings);
                 }
             }
             Observation::Truncated { .. } | Observation::LogOpened { .. } => {
@@ -223,15 +228,15 @@ impl Check for CandidatesComplete {
                     return;
                 };
                 if is_candidate(model.log(index), node) {
-                    self.evaluate(index, node, model, found);
+                    self.evaluate(index, node, model, findings);
                 }
             }
-            Observation::MetadataCommitted { fact: MetadataFact::BrokerUnfenced { broker }, .. }
-                if step.is_first =>
+            Observation::MetadataCommitted { record: MetadataEvent::BrokerUnfenced { broker }, .. }
+                if step.is_new_metadata =>
             {
                 for (index, log) in model.logs() {
                     if is_candidate(log, *broker) {
-                        self.evaluate(index, *broker, model, found);
+                        self.evaluate(index, *broker, model, findings);
                     }
                 }
             }
@@ -250,12 +255,12 @@ impl Check for LeaderComplete {
         Interest::BECAME_LEADER.and(Interest::HIGH_WATERMARK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        found.evaluations += u64::from(step.took_over.is_some());
-        found.examined += u64::from(step.took_over.is_some());
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        findings.evaluations += u64::from(step.takeover.is_some());
+        findings.examined += u64::from(step.takeover.is_some());
         // A stale leader's branch is not a loss by this leader; `acked-writes-durable` reports what was
         // acknowledged there.
-        let fork = step.fork.as_ref().filter(|_| step.took_over.is_some() || step.is_current_leader);
+        let fork = step.fork.as_ref().filter(|_| step.takeover.is_some() || step.is_current_leader);
         let Some(((fork, index), host)) = fork.zip(step.log).zip(event.host) else { return };
         let (LogModel { id, newest_epoch: epoch, .. }, Range { start: from, end: to }) =
             (model.log(index), fork.offsets.clone());
@@ -267,8 +272,10 @@ impl Check for LeaderComplete {
             "{name} became leader of {partition} in epoch {epoch} without the committed offsets {from}..{to}"
         );
         let scope = Scope { epoch: Some(fork.epoch), ..Subject::Branch(index).over(from..to) };
-        found.anomaly(
-            Anomaly::new(AnomalyKind::Lost, [scope], summary).at(index, from..to).of((to - from) as u64),
+        findings.anomaly(
+            Anomaly::new(AnomalyKind::Lost, [scope], summary)
+                .at(index, from..to)
+                .with_record_count((to - from) as u64),
         );
     }
 }
@@ -276,7 +283,7 @@ impl Check for LeaderComplete {
 #[cfg(test)]
 mod tests {
     use broker::ids::NodeId;
-    use broker::trace::{Election, MetadataFact, Observation};
+    use broker::trace::{Election, MetadataEvent, Observation};
     use engine::trace::CrashMode;
 
     use crate::fixture::*;
@@ -395,17 +402,17 @@ mod tests {
         #[test]
         fn p_3_a_member_that_truncates_a_committed_record_is_rejected() {
             let mut trace = committed();
-            trace.cut(1, 2, 0);
+            trace.truncate(1, 2, 0);
             assert_eq!(trace.outcome("candidates-complete"), CheckResult::Violated);
         }
 
         #[test]
         fn p_3_an_eligible_leader_replica_that_lacks_a_committed_record_is_rejected() {
-            for (cut, expected) in [(2, CheckResult::Held), (0, CheckResult::Violated)] {
+            for (truncated, expected) in [(2, CheckResult::Held), (0, CheckResult::Violated)] {
                 let mut trace = committed();
-                trace.elect(Some(0), 0, &[0]).cut(1, 2, cut);
+                trace.elect(Some(0), 0, &[0]).truncate(1, 2, truncated);
                 trace.register_partition(|state| state.elr = nodes(&[1]));
-                assert_eq!(trace.outcome("candidates-complete"), expected, "truncated to {cut}");
+                assert_eq!(trace.outcome("candidates-complete"), expected, "truncated to {truncated}");
             }
         }
 
@@ -419,7 +426,7 @@ mod tests {
                 let mut trace = TraceBuilder::started(config());
                 trace.elect(Some(0), 0, &[0, 1]).write(0, followers, batch(0, 2, 0, 1));
                 trace.elect(Some(1), 1, &[1]).lead(1, 1, begins_at).commit(0, 0, 0, 2);
-                trace.cut(1, begins_at, 0);
+                trace.truncate(1, begins_at, 0);
                 assert_eq!(trace.outcome("candidates-complete"), expected, "{followers:?}");
             }
         }
@@ -467,7 +474,7 @@ mod tests {
                 .write(0, &[1, 2], batch(0, 2, 0, 1))
                 .write(0, &[1, 2], batch(2, 2, 0, 2))
                 .commit(0, 0, 0, 4);
-            trace.cut(1, 4, batches * 2).crash(0, CrashMode::Process);
+            trace.truncate(1, 4, batches * 2).crash(0, CrashMode::Process);
             trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, batches * 2);
             trace
         }
@@ -482,13 +489,13 @@ mod tests {
             let result = takeover(1).verdict("leader-complete");
             assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
             assert_eq!(result.violations[0].offsets, Some((2, 3)));
-            assert!(result.violations[0].steps.iter().any(|step| step.what.contains("(crash-0)")));
+            assert!(result.violations[0].steps.iter().any(|step| step.description.contains("(crash-0)")));
         }
 
         #[test]
         fn one_loss_is_reported_once() {
             let mut trace = takeover(1);
-            trace.cut(2, 4, 2).elect(Some(2), 2, &[2]).lead(2, 2, 2);
+            trace.truncate(2, 4, 2).elect(Some(2), 2, &[2]).lead(2, 2, 2);
             assert_eq!(trace.verdict("leader-complete").violations.len(), 1);
         }
 
@@ -504,7 +511,7 @@ mod tests {
             assert_eq!((result.permitted[0].records, result.permitted[0].offsets), (3, (0, 2)));
             let causes = &result.permitted[0].responsible;
             assert_eq!(causes[0].fault.as_deref(), Some("crash-0#1"));
-            assert!(causes[1].what.contains("unclean election"));
+            assert!(causes[1].description.contains("unclean election"));
         }
 
         #[test]
@@ -605,7 +612,7 @@ mod tests {
         #[test]
         fn an_unregistered_broker_is_not_a_copy_until_it_is_in_sync_again() {
             let unregistered = |trace: &mut TraceBuilder| {
-                trace.meta(MetadataFact::BrokerUnregistered { broker: NodeId(1) }).register(1);
+                trace.commit_metadata(MetadataEvent::BrokerUnregistered { broker: NodeId(1) }).register(1);
             };
             assert_eq!(last_leader_loses(unregistered, true).result, CheckResult::PermittedLoss);
             let back = |trace: &mut TraceBuilder| {
@@ -623,8 +630,12 @@ mod tests {
                 let forgets = |trace: &mut TraceBuilder| {
                     trace.register_partition(|state| (state.isr, state.elr) = (nodes(&[0]), nodes(&[1])));
                     let (resource, value) = ("broker".to_owned(), Some("1".to_owned()));
-                    let changed = MetadataFact::ConfigChanged { resource, name: name.to_owned(), value };
-                    trace.wait(10).meta(changed).at_once().register_partition(|state| state.elr = vec![]);
+                    let changed = MetadataEvent::ConfigChanged { resource, name: name.to_owned(), value };
+                    trace
+                        .wait(10)
+                        .commit_metadata(changed)
+                        .at_same_time()
+                        .register_partition(|state| state.elr = vec![]);
                 };
                 assert_eq!(last_leader_loses(forgets, true).result, wanted, "{name}");
             }
@@ -661,8 +672,8 @@ mod tests {
             ] {
                 let result = losing(1, &[(1, modes[0]), (0, modes[1])]);
                 let reason = format!("2 copies were enough for acks=all, and 2 replicas lost their {lost}");
-                let told = &result.permitted[0];
-                assert_eq!((&told.reason, told.prevented_by.as_deref()), (&reason, Some(remedy)));
+                let permitted = &result.permitted[0];
+                assert_eq!((&permitted.reason, permitted.prevented_by.as_deref()), (&reason, Some(remedy)));
             }
         }
 
@@ -675,9 +686,9 @@ mod tests {
             trace.crash(0, CrashMode::Wipe).open(0, 1, &[]).register(0);
             trace.register_partition(|state| state.leader_epoch = 1).lead(0, 1, 0);
             let result = trace.verdict("leader-complete");
-            let told = &result.permitted[0];
-            assert_eq!(told.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
-            assert_eq!(told.prevented_by.as_deref(), Some("a reassignment to 3 replicas"));
+            let permitted = &result.permitted[0];
+            assert_eq!(permitted.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
+            assert_eq!(permitted.prevented_by.as_deref(), Some("a reassignment to 3 replicas"));
         }
     }
 }

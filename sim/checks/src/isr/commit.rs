@@ -5,22 +5,22 @@
 
 use broker::collections::VecSet;
 use broker::ids::{LeaderEpoch, NodeId};
-use broker::trace::{LeaderView, Observation, PartitionFact};
+use broker::trace::{LeaderView, Observation, PartitionSnapshot};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::model::LogModel;
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 /// What the leader of a partition has reported about its ISR.
 #[derive(Debug, Clone, Default)]
-struct Leading {
+struct LeaderState {
     epoch: LeaderEpoch,
     host: Option<HostId>,
     committed: Vec<NodeId>,
     /// Every replica that the leader has proposed for the ISR since the last committed one.
     proposed: Vec<NodeId>,
-    asked: bool,
+    has_proposal: bool,
 }
 
 /// Checks that the leader of the newest epoch, while its ISR has at least `min.insync.replicas` members,
@@ -30,33 +30,39 @@ struct Leading {
 #[derive(Debug, Default)]
 pub struct QuorumSuperset {
     /// The leader's state, by log.
-    leading: Vec<Leading>,
+    leader_state: Vec<LeaderState>,
     reported: VecSet<(usize, LeaderEpoch)>,
 }
 
 impl QuorumSuperset {
-    fn leading(&mut self, log: usize) -> &mut Leading {
-        if log >= self.leading.len() {
-            self.leading.resize(log + 1, Leading::default());
+    fn leader_state(&mut self, log: usize) -> &mut LeaderState {
+        if log >= self.leader_state.len() {
+            self.leader_state.resize(log + 1, LeaderState::default());
         }
-        &mut self.leading[log]
+        &mut self.leader_state[log]
     }
 
     /// Checks an ISR that the controller commits while a broker leads. Describes any replicas that the leader
     /// does not wait for.
-    fn committed(&mut self, log: usize, state: &PartitionFact, found: &mut Findings) -> Option<String> {
-        let leading = self.leading.get(log).filter(|leading| leading.host.is_some())?;
-        if leading.epoch != state.leader_epoch || leading.committed.len() < min_isr(state) {
+    fn check_committed_isr(
+        &mut self,
+        log: usize,
+        state: &PartitionSnapshot,
+        findings: &mut Findings,
+    ) -> Option<String> {
+        let leader_state = self.leader_state.get(log).filter(|leader_state| leader_state.host.is_some())?;
+        if leader_state.epoch != state.leader_epoch || leader_state.committed.len() < min_isr(state) {
             return None;
         }
-        found.evaluations += 1;
-        let counts =
-            |member: &NodeId| leading.committed.contains(member) || leading.proposed.contains(member);
-        let strangers: Vec<i32> =
+        findings.evaluations += 1;
+        let counts = |member: &NodeId| {
+            leader_state.committed.contains(member) || leader_state.proposed.contains(member)
+        };
+        let unawaited: Vec<i32> =
             candidates(state).filter(|member| !counts(member)).map(|node| node.0).collect();
-        (!strangers.is_empty()).then(|| {
+        (!unawaited.is_empty()).then(|| {
             format!(
-                "the controller committed replicas {strangers:?} to the ISR or ELR, but the leader's high \
+                "the controller committed replicas {unawaited:?} to the ISR or ELR, but the leader's high \
                  watermark does not wait for them"
             )
         })
@@ -66,14 +72,14 @@ impl QuorumSuperset {
         &mut self,
         log: usize,
         view: &LeaderView,
-        state: Option<&PartitionFact>,
-        is_early: bool,
-        found: &mut Findings,
+        state: Option<&PartitionSnapshot>,
+        uses_old_min_isr: bool,
+        findings: &mut Findings,
     ) -> Option<String> {
-        if (view.isr.len() as i64) < i64::from(view.min_isr) || is_early {
+        if (view.isr.len() as i64) < i64::from(view.min_isr) || uses_old_min_isr {
             return None;
         }
-        found.evaluations += 1;
+        findings.evaluations += 1;
         let lacking: Vec<i32> = state
             .filter(|state| state.leader_epoch == view.leader_epoch)
             .into_iter()
@@ -85,9 +91,10 @@ impl QuorumSuperset {
         if !lacking.is_empty() {
             return Some(format!("the leader's maximal ISR {:?} lacks {lacking:?}", ids(&view.maximal_isr)));
         }
-        let leading = self.leading.get(log).filter(|leading| leading.epoch == view.leader_epoch)?;
-        let is_more = view.maximal_isr.iter().any(|member| !view.isr.contains(member));
-        (is_more && !leading.asked).then(|| {
+        let leader_state =
+            self.leader_state.get(log).filter(|leader_state| leader_state.epoch == view.leader_epoch)?;
+        let has_extra_members = view.maximal_isr.iter().any(|member| !view.isr.contains(member));
+        (has_extra_members && !leader_state.has_proposal).then(|| {
             let (isr, maximal) = (ids(&view.isr), ids(&view.maximal_isr));
             format!(
                 "the leader's maximal ISR {maximal:?} differs from its ISR {isr:?}, although it proposed no change"
@@ -97,11 +104,11 @@ impl QuorumSuperset {
 }
 
 /// Returns the replicas that the controller may elect: the ISR and the eligible leader replicas.
-fn candidates(state: &PartitionFact) -> impl Iterator<Item = NodeId> {
+fn candidates(state: &PartitionSnapshot) -> impl Iterator<Item = NodeId> {
     state.isr.iter().chain(&state.elr).copied()
 }
 
-fn min_isr(state: &PartitionFact) -> usize {
+fn min_isr(state: &PartitionSnapshot) -> usize {
     usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len())
 }
 
@@ -120,10 +127,13 @@ impl Check for QuorumSuperset {
             .and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(observation) = &event.fact else {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(observation) = &event.data else {
             let stopped = event.host;
-            self.leading.iter_mut().filter(|leading| leading.host == stopped).for_each(|l| l.host = None);
+            self.leader_state
+                .iter_mut()
+                .filter(|leader_state| leader_state.host == stopped)
+                .for_each(|l| l.host = None);
             return;
         };
         let (Some(index), host) = (step.log, event.host) else { return };
@@ -131,38 +141,39 @@ impl Check for QuorumSuperset {
         if log.id.is_metadata() {
             return;
         }
-        let wrong = match observation {
+        let problem = match observation {
             Observation::BecameLeader { leader_epoch, .. } if *leader_epoch == log.newest_epoch => {
-                *self.leading(index) = Leading { epoch: *leader_epoch, host: None, ..Leading::default() };
+                *self.leader_state(index) =
+                    LeaderState { epoch: *leader_epoch, host: None, ..LeaderState::default() };
                 None
             }
             Observation::IsrCommitted { leader_epoch, isr, .. } if *leader_epoch == log.newest_epoch => {
                 let (epoch, committed) = (*leader_epoch, isr.clone());
-                *self.leading(index) = Leading { epoch, host, committed, ..Leading::default() };
+                *self.leader_state(index) = LeaderState { epoch, host, committed, ..LeaderState::default() };
                 None
             }
             Observation::IsrProposed { leader_epoch, to, .. } if *leader_epoch == log.newest_epoch => {
-                let leading = self.leading(index);
-                leading.proposed.extend(to);
-                leading.asked = true;
+                let leader_state = self.leader_state(index);
+                leader_state.proposed.extend(to);
+                leader_state.has_proposal = true;
                 None
             }
             Observation::HighWatermark { leader: Some(view), .. } if step.is_current_leader => {
-                self.moved(index, view, log.partition.as_ref(), log.is_early(view), found)
+                self.moved(index, view, log.partition.as_ref(), log.uses_old_min_isr(view), findings)
             }
             Observation::MetadataCommitted { .. } => log
                 .partition
                 .as_ref()
                 .filter(|_| step.partition.is_some())
-                .and_then(|now| self.committed(index, now, found)),
+                .and_then(|now| self.check_committed_isr(index, now, findings)),
             _ => None,
         };
-        found.examined += 1;
-        if let Some(what) = wrong
+        findings.examined += 1;
+        if let Some(description) = problem
             && self.reported.insert((index, log.newest_epoch))
         {
-            let summary = format!("{} (epoch {}): {what}", log.id, log.newest_epoch);
-            found.violation(Violation::seen_at(event, model, Some(index), summary));
+            let summary = format!("{} (epoch {}): {description}", log.id, log.newest_epoch);
+            findings.violation(Violation::detected_at(event, model, Some(index), summary));
         }
     }
 }
@@ -179,7 +190,8 @@ pub struct HighWatermarkOnQuorum {
 
 /// Returns the lowest effective `min.insync.replicas` that the plan and the operator's changes allow a leader to use.
 fn planned_min_isr(log: &LogModel, model: &Model) -> i32 {
-    let configs = model.topic_configs(&log.id.partition.topic).iter().filter(|_| !model.config().is_open);
+    let configs =
+        model.topic_configs(&log.id.partition.topic).iter().filter(|_| !model.config().has_external_clients);
     let lowest = configs.map(|config| config.min_insync_replicas).min().unwrap_or(0);
     lowest.min(i32::try_from(log.fewest_replicas).unwrap_or(0))
 }
@@ -189,8 +201,9 @@ impl Check for HighWatermarkOnQuorum {
         Interest::PARTITION_HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::HighWatermark { from, to, leader: Some(view), .. }) = &event.fact else {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::HighWatermark { from, to, leader: Some(view), .. }) = &event.data
+        else {
             return;
         };
         let (Some(index), Some(host)) = (step.log, event.host) else { return };
@@ -199,21 +212,21 @@ impl Check for HighWatermarkOnQuorum {
             return;
         }
         let Some(leader) = log.replica(host) else { return };
-        found.evaluations += 1;
-        let border = leader.chain.border(*to);
-        let hash = leader.chain.hash_at(border);
+        findings.evaluations += 1;
+        let boundary = leader.chain.batch_boundary(*to);
+        let hash = leader.chain.hash_at(boundary);
         let committed = log.partition.iter().flat_map(|partition| partition.isr.iter().copied());
         let others = committed.filter(|member| !view.maximal_isr.contains(member));
         let members = view.maximal_isr.iter().copied().chain(others);
         let lacks = |member: &NodeId| {
             let Some(at) = model.host_of(*member) else { return false };
-            let Some(replica) = log.replica(at) else { return border > 0 };
+            let Some(replica) = log.replica(at) else { return boundary > 0 };
             // A replica that lost power had the records when it fetched, and the controller will learn of the
             // crash.
-            let is_lossy = replica.power.is_some() || replica.lost.is_some();
-            !is_lossy && replica.chain.is_anchored() && replica.chain.hash_at(border) != hash
+            let is_lossy = replica.power_loss.is_some() || replica.lost.is_some();
+            !is_lossy && replica.chain.is_anchored() && replica.chain.hash_at(boundary) != hash
         };
-        found.examined += members.clone().count() as u64;
+        findings.examined += members.clone().count() as u64;
         let mut missing: Vec<i32> = members.filter(lacks).map(|member| member.0).collect();
         missing.sort_unstable();
         let min_isr = view.min_isr.max(planned_min_isr(log, model));
@@ -232,7 +245,9 @@ impl Check for HighWatermarkOnQuorum {
             return;
         };
         if self.reported.insert((index, view.leader_epoch)) {
-            found.violation(Violation::seen_at(event, model, Some(index), summary).with_offsets(*from, *to));
+            findings.violation(
+                Violation::detected_at(event, model, Some(index), summary).with_offsets(*from, *to),
+            );
         }
     }
 }

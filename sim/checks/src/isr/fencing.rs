@@ -3,8 +3,8 @@
 use broker::collections::VecSet;
 use broker::ids::NodeId;
 use broker::time::Duration;
-use broker::trace::{MetadataFact, Observation};
-use engine::trace::{Fact, TraceEvent};
+use broker::trace::{MetadataEvent, Observation};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -23,7 +23,7 @@ pub struct FencingLegal {
 const RECONNECT: Duration = Duration::from_secs(10);
 
 /// Returns why fencing a broker now would be too early, if it would.
-fn wrong(model: &Model) -> Option<String> {
+fn check_session_expired(model: &Model) -> Option<String> {
     let config = model.config();
     let session = config.broker_session_timeout;
     let interval = config.settings.nodes.iter().map(|node| node.heartbeat_interval).max().unwrap_or_default();
@@ -47,30 +47,32 @@ impl Check for FencingLegal {
         Interest::METADATA.and(Interest::OTHER_NODE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        match &event.fact {
-            Fact::Node(Observation::BrokerState { state: broker::node::SHUTTING_DOWN }) => {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::Node(Observation::BrokerState { state: broker::node::SHUTTING_DOWN }) => {
                 self.active.retain(|node| model.host_of(*node) != event.host);
             }
-            Fact::Node(Observation::MetadataCommitted { fact, .. }) if step.is_first => match fact {
-                MetadataFact::BrokerUnfenced { broker } => _ = self.active.insert(*broker),
-                MetadataFact::BrokerRegistered { broker, .. }
-                | MetadataFact::BrokerShuttingDown { broker } => _ = self.active.remove(broker),
-                MetadataFact::BrokerFenced { broker }
-                    if self.active.remove(broker) && model.has_settled_controller() =>
-                {
-                    found.compared(1);
-                    if let Some(wrong) = wrong(model) {
-                        found.violation(Violation::seen_at(
-                            event,
-                            model,
-                            None,
-                            format!("broker {broker} {wrong}"),
-                        ));
+            EventData::Node(Observation::MetadataCommitted { record: data, .. }) if step.is_new_metadata => {
+                match data {
+                    MetadataEvent::BrokerUnfenced { broker } => _ = self.active.insert(*broker),
+                    MetadataEvent::BrokerRegistered { broker, .. }
+                    | MetadataEvent::BrokerShuttingDown { broker } => _ = self.active.remove(broker),
+                    MetadataEvent::BrokerFenced { broker }
+                        if self.active.remove(broker) && model.has_settled_controller() =>
+                    {
+                        findings.count_comparison(1);
+                        if let Some(problem) = check_session_expired(model) {
+                            findings.violation(Violation::detected_at(
+                                event,
+                                model,
+                                None,
+                                format!("broker {broker} {problem}"),
+                            ));
+                        }
                     }
+                    _ => {}
                 }
-                _ => {}
-            },
+            }
             _ => {}
         }
     }
@@ -84,13 +86,13 @@ mod tests {
     use crate::CheckResult::{Held, Vacuous, Violated};
     use crate::fixture::*;
 
-    const FENCED: MetadataFact = MetadataFact::BrokerFenced { broker: NodeId(1) };
+    const FENCED: MetadataEvent = MetadataEvent::BrokerFenced { broker: NodeId(1) };
 
     #[test]
     fn a_session_expires_no_earlier_than_two_heartbeat_intervals_before_its_timeout() {
         for (ms, expected) in [(5_100, Held), (4_900, Violated)] {
             let mut trace = TraceBuilder::started(config());
-            trace.wait(10_000).crash(1, CrashMode::Process).wait(ms).meta(FENCED);
+            trace.wait(10_000).crash(1, CrashMode::Process).wait(ms).commit_metadata(FENCED);
             assert_eq!(trace.outcome("fencing-legal"), expected, "{ms} ms");
         }
     }
@@ -99,7 +101,7 @@ mod tests {
     fn an_earlier_fault_explains_no_fencing_once_the_cluster_has_recovered() {
         for (ms, expected) in [(27_000, Held), (29_000, Violated)] {
             let mut trace = TraceBuilder::started(config());
-            trace.crash(2, CrashMode::Process).wait(ms).meta(FENCED);
+            trace.crash(2, CrashMode::Process).wait(ms).commit_metadata(FENCED);
             assert_eq!(trace.outcome("fencing-legal"), expected, "{ms} ms");
         }
     }
@@ -107,7 +109,9 @@ mod tests {
     #[test]
     fn a_broker_that_shuts_down_is_fenced_at_once() {
         let mut trace = TraceBuilder::started(config());
-        trace.node(1, Observation::BrokerState { state: broker::node::SHUTTING_DOWN }).meta(FENCED);
+        trace
+            .node(1, Observation::BrokerState { state: broker::node::SHUTTING_DOWN })
+            .commit_metadata(FENCED);
         assert_eq!(trace.outcome("fencing-legal"), Vacuous);
     }
 }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use broker::collections::VecSet;
 use broker::ids::NodeId;
 use broker::time::Instant;
-use broker::trace::{MetadataFact, Observation, PartitionFact};
-use engine::trace::{Fact, TraceEvent};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::model::{LogModel, PartitionStep};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
@@ -29,7 +29,7 @@ pub struct CandidatesKept {
     /// The topics whose eligible leader replicas a change of `min.insync.replicas` or of a feature cleared at that instant
     /// (ELR-5); `None` stands for all.
     cleared: Vec<Option<String>>,
-    suspects: Vec<(NodeId, Omission, Violation)>,
+    pending_violations: Vec<(NodeId, Omission, Violation)>,
 }
 
 #[derive(Debug)]
@@ -47,7 +47,13 @@ fn can_lead(node: NodeId, log: &LogModel, model: &Model) -> bool {
 }
 
 impl CandidatesKept {
-    fn changed(&mut self, event: &TraceEvent, change: &PartitionStep, model: &Model, found: &mut Findings) {
+    fn on_partition_changed(
+        &mut self,
+        event: &TraceEvent,
+        change: &PartitionStep,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
         let log = model.log(change.log);
         let (Some(before), Some(now)) = (&change.before, &log.partition) else { return };
         let candidates =
@@ -58,9 +64,9 @@ impl CandidatesKept {
         if unclean_leader.is_none() && !(is_too_small && model.cluster().has_elr()) {
             return;
         }
-        found.compared(1);
+        findings.count_comparison(1);
         for node in candidates {
-            let (omission, what) = match unclean_leader {
+            let (omission, description) = match unclean_leader {
                 Some(leader) if can_lead(node, log, model) => (
                     Omission::NotElected,
                     format!(
@@ -76,14 +82,18 @@ impl CandidatesKept {
                 ),
                 _ => continue,
             };
-            let summary = format!("{}: {what}", log.id);
-            self.suspects.push((node, omission, Violation::seen_at(event, model, Some(change.log), summary)));
+            let summary = format!("{}: {description}", log.id);
+            self.pending_violations.push((
+                node,
+                omission,
+                Violation::detected_at(event, model, Some(change.log), summary),
+            ));
         }
     }
 
     /// Reports the omissions that no record of the last instant justifies.
-    fn decide(&mut self, found: &mut Findings) {
-        for (node, omission, violation) in self.suspects.drain(..) {
+    fn report_pending(&mut self, findings: &mut Findings) {
+        for (node, omission, violation) in self.pending_violations.drain(..) {
             let is_justified = match omission {
                 Omission::NotElected => self.stopped.contains(&node),
                 Omission::NotEligible { topic } => {
@@ -91,13 +101,13 @@ impl CandidatesKept {
                 }
             };
             if !is_justified && !self.registered.contains(&node) {
-                found.violation(violation);
+                findings.violation(violation);
             }
         }
     }
 }
 
-fn is_candidate(state: &PartitionFact, node: NodeId) -> bool {
+fn is_candidate(state: &PartitionSnapshot, node: NodeId) -> bool {
     state.isr.contains(&node) || state.elr.contains(&node)
 }
 
@@ -106,39 +116,43 @@ impl Check for CandidatesKept {
         Interest::METADATA.and(Interest::TICK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(Observation::MetadataCommitted { fact, .. }), true) = (&event.fact, step.is_first)
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(Observation::MetadataCommitted { record: data, .. }), true) =
+            (&event.data, step.is_new_metadata)
         else {
             return;
         };
         if event.at > self.at {
-            self.decide(found);
+            self.report_pending(findings);
             *self = CandidatesKept { at: event.at, ..CandidatesKept::default() };
         }
-        match fact {
-            MetadataFact::BrokerFenced { broker } | MetadataFact::BrokerShuttingDown { broker } => {
+        match data {
+            MetadataEvent::BrokerFenced { broker } | MetadataEvent::BrokerShuttingDown { broker } => {
                 _ = self.stopped.insert(*broker)
             }
-            MetadataFact::BrokerRegistered { broker, .. } | MetadataFact::BrokerUnregistered { broker } => {
+            MetadataEvent::BrokerRegistered { broker, .. } | MetadataEvent::BrokerUnregistered { broker } => {
                 _ = self.registered.insert(*broker)
             }
-            MetadataFact::FeatureChanged { .. } => self.cleared.push(None),
-            MetadataFact::ConfigChanged { resource, name, .. } if name == "min.insync.replicas" => {
+            MetadataEvent::FeatureChanged { .. } => self.cleared.push(None),
+            MetadataEvent::ConfigChanged { resource, name, .. } if name == "min.insync.replicas" => {
                 self.cleared.push(resource.strip_prefix("topic ").map(str::to_owned))
             }
-            _ => step.partition.iter().for_each(|change| self.changed(event, change, model, found)),
+            _ => step
+                .partition
+                .iter()
+                .for_each(|change| self.on_partition_changed(event, change, model, findings)),
         }
     }
 
-    fn tick(&mut self, event: &TraceEvent, _model: &Model, found: &mut Findings) {
+    fn tick(&mut self, event: &TraceEvent, _model: &Model, findings: &mut Findings) {
         if event.at > self.at {
-            self.decide(found);
+            self.report_pending(findings);
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, _model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, _model: &Model, findings: &mut Findings) {
         if end.at > self.at {
-            self.decide(found);
+            self.report_pending(findings);
         }
     }
 }
@@ -152,10 +166,10 @@ mod tests {
     /// Runs a trace that changes the partition and commits `record` in the same batch.
     fn outcome(
         mut trace: TraceBuilder,
-        change: impl FnOnce(&mut PartitionFact),
-        record: MetadataFact,
+        change: impl FnOnce(&mut PartitionSnapshot),
+        record: MetadataEvent,
     ) -> CheckResult {
-        trace.wait(10).register_partition(change).at_once().meta(record);
+        trace.wait(10).register_partition(change).at_same_time().commit_metadata(record);
         run_quorum(&mut trace, 0..1);
         trace.outcome("candidates-kept")
     }
@@ -165,12 +179,12 @@ mod tests {
         for (isr, expected) in [(&[0][..], Held), (&[0, 1], Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, isr);
-            let elect = |state: &mut PartitionFact| {
+            let elect = |state: &mut PartitionSnapshot| {
                 (state.leader, state.isr, state.is_recovering) = (Some(NodeId(2)), nodes(&[2]), true);
                 state.leader_epoch += 1;
             };
             assert_eq!(
-                outcome(trace, elect, MetadataFact::BrokerFenced { broker: NodeId(0) }),
+                outcome(trace, elect, MetadataEvent::BrokerFenced { broker: NodeId(0) }),
                 expected,
                 "{isr:?}"
             );
@@ -180,21 +194,21 @@ mod tests {
     #[test]
     fn a_replica_stays_eligible_unless_its_broker_registers_again_or_min_isr_changes() {
         let broker = NodeId(1);
-        let min_isr_of = |topic| MetadataFact::ConfigChanged {
+        let min_isr_of = |topic| MetadataEvent::ConfigChanged {
             resource: format!("topic {topic}"),
             name: "min.insync.replicas".to_owned(),
             value: None,
         };
         for (elr, record, expected) in [
-            (&[1][..], MetadataFact::BrokerFenced { broker }, Held),
-            (&[], MetadataFact::BrokerFenced { broker }, Violated),
+            (&[1][..], MetadataEvent::BrokerFenced { broker }, Held),
+            (&[], MetadataEvent::BrokerFenced { broker }, Violated),
             (&[], min_isr_of("orders"), Held),
             (&[], min_isr_of("other"), Violated),
-            (&[], MetadataFact::BrokerRegistered { broker, broker_epoch: 99 }, Held),
+            (&[], MetadataEvent::BrokerRegistered { broker, broker_epoch: 99 }, Held),
         ] {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", 1).elect(Some(0), 0, &[0, 1]);
-            let shrink = |state: &mut PartitionFact| (state.isr, state.elr) = (nodes(&[0]), nodes(elr));
+            let shrink = |state: &mut PartitionSnapshot| (state.isr, state.elr) = (nodes(&[0]), nodes(elr));
             assert_eq!(outcome(trace, shrink, record), expected, "{elr:?}");
         }
     }

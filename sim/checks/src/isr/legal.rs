@@ -2,8 +2,8 @@
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId};
-use broker::trace::{Election, Observation, PartitionFact};
-use engine::trace::{Fact, TraceEvent};
+use broker::trace::{Election, Observation, PartitionSnapshot};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::PartitionStep;
@@ -27,126 +27,136 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 #[derive(Debug, Default)]
 pub struct IsrLegal {
     /// The last ISR that the leader of each log proposed.
-    proposed: VecMap<usize, Proposed>,
+    proposed: VecMap<usize, IsrProposal>,
 }
 
 /// An ISR that a leader proposed.
 #[derive(Debug)]
-struct Proposed {
+struct IsrProposal {
     by: Option<NodeId>,
     leader_epoch: LeaderEpoch,
     isr: Vec<NodeId>,
 }
 
-fn wrong(
+fn check_partition_state(
     model: &Model,
     change: &PartitionStep,
-    now: &PartitionFact,
-    asked: Option<&Proposed>,
+    current: &PartitionSnapshot,
+    proposal: Option<&IsrProposal>,
 ) -> Option<String> {
-    wrong_min_isr(model, change, now)
-        .or_else(|| wrong_isr(model, now))
-        .or_else(|| wrong_elr(now))
-        .or_else(|| wrong_step(model, change, now, asked))
+    check_min_isr(model, change, current)
+        .or_else(|| check_isr(model, current))
+        .or_else(|| check_elr(current))
+        .or_else(|| check_transition(model, change, current, proposal))
 }
 
 /// Returns a violation message unless the controller's `min.insync.replicas` is one that the plan or an
 /// operator has set.
-fn wrong_min_isr(model: &Model, change: &PartitionStep, now: &PartitionFact) -> Option<String> {
+fn check_min_isr(model: &Model, change: &PartitionStep, current: &PartitionSnapshot) -> Option<String> {
     let configs = model.topic_configs(&model.log(change.log).id.partition.topic);
-    let expected = configs.last().filter(|_| !model.config().is_open)?.min_insync_replicas;
-    let is_set = configs.iter().any(|config| config.min_insync_replicas == now.min_isr);
-    (!is_set).then(|| format!("the controller uses min.insync.replicas={}, expected {expected}", now.min_isr))
+    let expected = configs.last().filter(|_| !model.config().has_external_clients)?.min_insync_replicas;
+    let is_set = configs.iter().any(|config| config.min_insync_replicas == current.min_isr);
+    (!is_set)
+        .then(|| format!("the controller uses min.insync.replicas={}, expected {expected}", current.min_isr))
 }
 
-fn wrong_isr(model: &Model, now: &PartitionFact) -> Option<String> {
-    let stranger = now.isr.iter().find(|member| !now.replicas.contains(member));
+fn check_isr(model: &Model, current: &PartitionSnapshot) -> Option<String> {
+    let non_replica = current.isr.iter().find(|member| !current.replicas.contains(member));
     let is_fenced = |member: &&NodeId| model.cluster().is_fenced(**member) != Some(false);
-    let fenced = now.isr.iter().find(is_fenced).filter(|_| now.isr.len() > 1);
+    let fenced = current.isr.iter().find(is_fenced).filter(|_| current.isr.len() > 1);
 
-    if let Some(stranger) = stranger {
-        return Some(format!("broker {stranger} is in the ISR but is not a replica"));
+    if let Some(non_replica) = non_replica {
+        return Some(format!("broker {non_replica} is in the ISR but is not a replica"));
     }
     if let Some(fenced) = fenced {
         return Some(format!("fenced broker {fenced} is in the ISR"));
     }
-    if now.isr.iter().enumerate().any(|(i, member)| now.isr[..i].contains(member)) {
+    if current.isr.iter().enumerate().any(|(i, member)| current.isr[..i].contains(member)) {
         return Some("a broker is in the ISR twice".to_owned());
     }
-    let leader = now.leader?;
+    let leader = current.leader?;
     if is_fenced(&&leader) {
         return Some(format!("leader {leader} is fenced"));
     }
-    (!now.isr.contains(&leader)).then(|| format!("leader {leader} is not in the ISR"))
+    (!current.isr.contains(&leader)).then(|| format!("leader {leader} is not in the ISR"))
 }
 
-fn wrong_elr(now: &PartitionFact) -> Option<String> {
-    if let Some(stranger) = now.elr.iter().find(|member| !now.replicas.contains(member)) {
-        return Some(format!("broker {stranger} is an eligible leader replica but is not a replica"));
+fn check_elr(current: &PartitionSnapshot) -> Option<String> {
+    if let Some(non_replica) = current.elr.iter().find(|member| !current.replicas.contains(member)) {
+        return Some(format!("broker {non_replica} is an eligible leader replica but is not a replica"));
     }
-    if let Some(both) = now.elr.iter().find(|member| now.isr.contains(member)) {
+    if let Some(both) = current.elr.iter().find(|member| current.isr.contains(member)) {
         return Some(format!("broker {both} is both in the ISR and an eligible leader replica"));
     }
-    let min_isr = usize::try_from(now.min_isr).unwrap_or(0).min(now.replicas.len());
-    let is_large_enough = !now.isr.is_empty() && now.isr.len() >= min_isr;
-    (is_large_enough && !now.elr.is_empty()).then(|| {
+    let min_isr = usize::try_from(current.min_isr).unwrap_or(0).min(current.replicas.len());
+    let is_large_enough = !current.isr.is_empty() && current.isr.len() >= min_isr;
+    (is_large_enough && !current.elr.is_empty()).then(|| {
         "there are eligible leader replicas although the ISR has min.insync.replicas members".to_owned()
     })
 }
 
-fn wrong_step(
+fn check_transition(
     model: &Model,
     change: &PartitionStep,
-    now: &PartitionFact,
-    asked: Option<&Proposed>,
+    current: &PartitionSnapshot,
+    proposal: Option<&IsrProposal>,
 ) -> Option<String> {
     let before = change.before.as_ref()?;
-    if now.leader_epoch < before.leader_epoch || now.partition_epoch <= before.partition_epoch {
+    if current.leader_epoch < before.leader_epoch || current.partition_epoch <= before.partition_epoch {
         return Some(format!(
             "(leader epoch, partition epoch) changed from ({}, {}) to ({}, {}), expected no lower leader epoch and a higher partition epoch",
-            before.leader_epoch, before.partition_epoch, now.leader_epoch, now.partition_epoch
+            before.leader_epoch, before.partition_epoch, current.leader_epoch, current.partition_epoch
         ));
     }
-    if now.leader.is_some() && now.leader != before.leader && now.leader_epoch == before.leader_epoch {
-        return Some(format!("the leader changed within leader epoch {}", now.leader_epoch));
+    if current.leader.is_some()
+        && current.leader != before.leader
+        && current.leader_epoch == before.leader_epoch
+    {
+        return Some(format!("the leader changed within leader epoch {}", current.leader_epoch));
     }
     let is_last_known = |leader: &NodeId| {
         before.last_known_elr == [*leader]
-            && (has_no_eligible_leader(before) || forgets_lost(model, before, now))
+            && (has_no_eligible_leader(before) || removes_unavailable_elr(model, before, current))
     };
     let may_lead = |leader: &NodeId| {
         let has_all = before.isr.contains(leader) || before.elr.contains(leader);
-        has_all || is_last_known(leader) || completes(before, now, *leader, asked)
+        has_all || is_last_known(leader) || completes_reassignment(before, current, *leader, proposal)
     };
-    let leader = now.leader.filter(|leader| now.leader != before.leader && !may_lead(leader));
-    let is_unclean = change.election == Election::Unclean && !now.leader.as_ref().is_some_and(is_last_known);
+    let leader = current.leader.filter(|leader| current.leader != before.leader && !may_lead(leader));
+    let is_unclean =
+        change.election == Election::Unclean && !current.leader.as_ref().is_some_and(is_last_known);
     ((leader.is_some() || is_unclean) && !model.may_elect_unclean(&model.log(change.log).id.partition.topic))
-        .then(|| format!("the leader of epoch {} was elected although it may lack records, and unclean leader election is disabled", now.leader_epoch))
+        .then(|| format!("the leader of epoch {} was elected although it may lack records, and unclean leader election is disabled", current.leader_epoch))
 }
 
 /// Returns whether this record completes a reassignment and the old leader proposed the new one for the ISR.
 /// The new leader is either an added replica, or an existing one that caught up last.
-fn completes(before: &PartitionFact, now: &PartitionFact, leader: NodeId, asked: Option<&Proposed>) -> bool {
-    let is_settled = |state: &PartitionFact| state.adding.is_empty() && state.removing.is_empty();
-    let is_last = !is_settled(before) && is_settled(now);
-    let is_asked = asked.is_some_and(|asked| {
-        let is_by_leader = asked.by == before.leader && asked.leader_epoch == before.leader_epoch;
-        is_by_leader && asked.isr.contains(&leader)
+fn completes_reassignment(
+    before: &PartitionSnapshot,
+    current: &PartitionSnapshot,
+    leader: NodeId,
+    proposal: Option<&IsrProposal>,
+) -> bool {
+    let is_settled = |state: &PartitionSnapshot| state.adding.is_empty() && state.removing.is_empty();
+    let is_last = !is_settled(before) && is_settled(current);
+    let is_proposed = proposal.is_some_and(|proposal| {
+        let is_by_leader = proposal.by == before.leader && proposal.leader_epoch == before.leader_epoch;
+        is_by_leader && proposal.isr.contains(&leader)
     });
-    is_last && is_asked && now.isr.contains(&leader)
+    is_last && is_proposed && current.isr.contains(&leader)
 }
 
 /// Returns whether the only eligible leader replica is on an unavailable broker, and this record removes it.
-fn forgets_lost(model: &Model, before: &PartitionFact, now: &PartitionFact) -> bool {
+fn removes_unavailable_elr(model: &Model, before: &PartitionSnapshot, current: &PartitionSnapshot) -> bool {
     let [lost] = before.elr[..] else { return false };
     // A replica whose log directory has failed stays eligible without being fenced, until its broker
     // registers again.
-    let is_away = model.cluster().is_returning(lost)
+    let is_unavailable = model.cluster().has_stale_registration(lost)
         || model.cluster().broker(lost).is_none_or(|broker| broker.is_fenced || broker.is_shutting_down);
-    before.isr.is_empty() && is_away && !now.elr.contains(&lost) && !now.isr.contains(&lost)
+    before.isr.is_empty() && is_unavailable && !current.elr.contains(&lost) && !current.isr.contains(&lost)
 }
 
-fn has_no_eligible_leader(before: &PartitionFact) -> bool {
+fn has_no_eligible_leader(before: &PartitionSnapshot) -> bool {
     before.isr.is_empty() && before.elr.is_empty()
 }
 
@@ -155,41 +165,43 @@ impl Check for IsrLegal {
         Interest::METADATA.and(Interest::ISR_PROPOSED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        if let (Fact::Node(Observation::IsrProposed { leader_epoch, to, .. }), Some(index)) =
-            (&event.fact, step.log)
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        if let (EventData::Node(Observation::IsrProposed { leader_epoch, to, .. }), Some(index)) =
+            (&event.data, step.log)
         {
             let by = event.host.and_then(|host| model.node_of(host));
             // The controller rejects proposals from a stale leader.
             if self.proposed.get(&index).is_none_or(|known| known.leader_epoch <= *leader_epoch) {
-                self.proposed.insert(index, Proposed { by, leader_epoch: *leader_epoch, isr: to.clone() });
+                self.proposed.insert(index, IsrProposal { by, leader_epoch: *leader_epoch, isr: to.clone() });
             }
             return;
         }
         let Some(change) = &step.partition else { return };
         let log = model.log(change.log);
-        let Some(now) = &log.partition else { return };
-        found.compared(now.isr.len() as u64);
-        if now.has_no_eligible_leader(true) {
+        let Some(current) = &log.partition else { return };
+        findings.count_comparison(current.isr.len() as u64);
+        if current.has_no_eligible_leader(true) {
             let summary = format!(
                 "{}: the ISR is empty, and there is no eligible leader replica or last known leader",
                 log.id
             );
-            found.anomaly(
+            findings.anomaly(
                 Anomaly::new(AnomalyKind::Stalled, [Subject::Log(change.log).whole()], summary)
                     .in_log(change.log),
             );
         }
-        if let Some(what) = wrong(model, change, now, self.proposed.get(&change.log)) {
-            let summary = format!("{}: {what}", log.id);
-            found.violation(Violation::seen_at(event, model, Some(change.log), summary));
+        if let Some(description) =
+            check_partition_state(model, change, current, self.proposed.get(&change.log))
+        {
+            let summary = format!("{}: {description}", log.id);
+            findings.violation(Violation::detected_at(event, model, Some(change.log), summary));
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use broker::trace::MetadataFact;
+    use broker::trace::MetadataEvent;
 
     use super::*;
     use crate::CheckResult;
@@ -206,8 +218,12 @@ mod tests {
                 state.leader_epoch += 1;
             });
             let (resource, value) = ("topic orders".to_owned(), Some("2".to_owned()));
-            let changed = MetadataFact::ConfigChanged { resource, name: name.to_owned(), value };
-            trace.wait(10).meta(changed).at_once().register_partition(|state| state.elr = vec![]);
+            let changed = MetadataEvent::ConfigChanged { resource, name: name.to_owned(), value };
+            trace
+                .wait(10)
+                .commit_metadata(changed)
+                .at_same_time()
+                .register_partition(|state| state.elr = vec![]);
             assert_eq!(trace.outcome("isr-legal"), wanted, "{name}");
         }
     }
@@ -230,18 +246,17 @@ mod tests {
     fn shrinking_expanding_and_electing_is_accepted() {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0, 1]).elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]);
-        trace.meta(MetadataFact::BrokerFenced { broker: NodeId(2) }).elect(None, 2, &[1]);
+        trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(2) }).elect(None, 2, &[1]);
         assert_eq!(trace.outcome("isr-legal"), CheckResult::Held);
     }
 
     #[test]
     fn the_last_member_may_be_fenced() {
         let mut trace = TraceBuilder::started(config());
-        trace.elect(Some(0), 0, &[0]).meta(MetadataFact::BrokerFenced { broker: NodeId(0) }).elect(
-            None,
-            1,
-            &[0],
-        );
+        trace
+            .elect(Some(0), 0, &[0])
+            .commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) })
+            .elect(None, 1, &[0]);
         assert_eq!(trace.outcome("isr-legal"), CheckResult::Held);
     }
 
@@ -286,14 +301,14 @@ mod tests {
         }
     }
 
-    /// Runs a trace in which a reassignment replaces broker 0, the leader, with broker 2. `asked` is the ISR
+    /// Runs a trace in which a reassignment replaces broker 0, the leader, with broker 2. `proposal` is the ISR
     /// that broker 0 proposed, and `change` edits the record.
-    fn reassigned(asked: &[i32], change: impl FnOnce(&mut PartitionFact)) -> CheckResult {
+    fn reassigned(proposal: &[i32], change: impl FnOnce(&mut PartitionSnapshot)) -> CheckResult {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| {
             (state.adding, state.removing) = (nodes(&[2]), nodes(&[0]));
         });
-        let (from, to) = (nodes(&[0, 1]), nodes(asked));
+        let (from, to) = (nodes(&[0, 1]), nodes(proposal));
         trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
         trace.register_partition(|state| {
             (state.leader, state.leader_epoch) = (Some(NodeId(2)), 1);
@@ -311,16 +326,16 @@ mod tests {
 
     #[test]
     fn ctl_7_an_existing_replica_that_caught_up_last_may_lead_at_once() {
-        for (asked, expected) in [(&[0, 1, 2][..], CheckResult::Held), (&[0, 1], CheckResult::Violated)] {
+        for (proposal, expected) in [(&[0, 1, 2][..], CheckResult::Held), (&[0, 1], CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| state.removing = nodes(&[0]));
-            let (from, to) = (nodes(&[0, 1]), nodes(asked));
+            let (from, to) = (nodes(&[0, 1]), nodes(proposal));
             trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
             trace.register_partition(|state| {
                 (state.leader, state.leader_epoch, state.removing) = (Some(NodeId(2)), 1, vec![]);
                 (state.replicas, state.isr) = (nodes(&[2, 1]), nodes(&[1, 2]));
             });
-            assert_eq!(trace.outcome("isr-legal"), expected, "{asked:?}");
+            assert_eq!(trace.outcome("isr-legal"), expected, "{proposal:?}");
         }
     }
 
@@ -331,20 +346,20 @@ mod tests {
             CheckResult::Violated,
             "the leader did not propose it for the ISR"
         );
-        let goes_on = |state: &mut PartitionFact| state.removing = nodes(&[1]);
+        let goes_on = |state: &mut PartitionSnapshot| state.removing = nodes(&[1]);
         assert_eq!(reassigned(&[0, 1, 2], goes_on), CheckResult::Violated);
     }
 
     /// Runs a trace in which broker 1 is eligible and broker 2 is the last known leader. One record leaves
     /// only `stays` eligible and elects broker 2.
-    fn last_leader(away: Option<MetadataFact>, stays: &[i32]) -> CheckResult {
+    fn last_leader(away: Option<MetadataEvent>, stays: &[i32]) -> CheckResult {
         let mut trace = TraceBuilder::started(config());
         trace.register_partition(|state| {
             (state.isr, state.elr, state.last_known_elr) = (vec![], nodes(&[1]), nodes(&[2]));
             state.leader = None;
         });
         if let Some(away) = away {
-            trace.meta(away);
+            trace.commit_metadata(away);
         }
         trace.register_partition(|state| {
             (state.leader, state.leader_epoch) = (Some(NodeId(2)), 1);
@@ -356,7 +371,7 @@ mod tests {
     #[test]
     fn elr_4_the_last_leader_follows_the_lost_eligible_replica_in_one_record() {
         let broker = NodeId(1);
-        for away in [MetadataFact::BrokerFenced { broker }, MetadataFact::BrokerShuttingDown { broker }] {
+        for away in [MetadataEvent::BrokerFenced { broker }, MetadataEvent::BrokerShuttingDown { broker }] {
             assert_eq!(last_leader(Some(away.clone()), &[]), CheckResult::Held);
             assert_eq!(last_leader(Some(away), &[1]), CheckResult::Violated, "it has what was acknowledged");
         }
@@ -366,7 +381,7 @@ mod tests {
     #[test]
     fn p_10_a_fenced_member_and_a_forbidden_unclean_election_are_rejected() {
         let mut trace = TraceBuilder::started(config());
-        trace.meta(MetadataFact::BrokerFenced { broker: NodeId(2) }).elect(Some(0), 0, &[0, 2]);
+        trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(2) }).elect(Some(0), 0, &[0, 2]);
         assert_eq!(trace.outcome("isr-legal"), CheckResult::Violated);
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0]).elect(Some(1), 1, &[1]);
@@ -381,10 +396,10 @@ mod tests {
             (1, true, CheckResult::Held),
             (3, true, CheckResult::Violated),
         ] {
-            let topic = scenarios::model::Configured::Topic("orders".to_owned());
+            let topic = scenarios::model::AlterTarget::Topic("orders".to_owned());
             let mut trace = TraceBuilder::started(config().with_change(topic, "min.insync.replicas", "1"));
             if is_requested {
-                trace.operate(CONFIGURE);
+                trace.fire_admin_fault(CONFIGURE);
             }
             trace.register_partition(|state| state.min_isr = min_isr);
             assert_eq!(trace.outcome("isr-legal"), expected, "{min_isr} {is_requested}");

@@ -10,7 +10,7 @@ use broker::ids::{LeaderEpoch, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::{AppendRole, Election, Observation};
 use engine::plan::HostId;
-use engine::trace::{Fact, HostState, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
 
 use crate::model::PartitionStep;
 use crate::model::is_instant;
@@ -18,13 +18,13 @@ use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, Vio
 
 /// What is known of the leader of one partition.
 #[derive(Debug, Clone, Default)]
-struct Leading {
+struct LeaderState {
     /// The leader of the newest epoch, while it runs.
     host: Option<HostId>,
     /// The leader epoch, as known to the leader.
     epoch: LeaderEpoch,
     /// Whether the leader has proposed an ISR change and is waiting for the response.
-    is_asking: bool,
+    has_pending_proposal: bool,
     /// The ISR members that lag and make no progress, each with the time since when.
     stuck: BTreeMap<NodeId, Instant>,
 }
@@ -39,39 +39,41 @@ struct Leading {
 pub struct IsrShrinks {
     max_lag: Duration,
     /// The leader's state, by log.
-    leading: Vec<Leading>,
+    leader_state: Vec<LeaderState>,
 }
 
 impl IsrShrinks {
     /// The extra time allowed for a fetch in flight and for a late timer.
     const SLACK: Duration = Duration::from_secs(2);
 
-    fn leading(&mut self, log: usize) -> &mut Leading {
-        if log >= self.leading.len() {
-            self.leading.resize(log + 1, Leading::default());
+    fn leader_state(&mut self, log: usize) -> &mut LeaderState {
+        if log >= self.leader_state.len() {
+            self.leader_state.resize(log + 1, LeaderState::default());
         }
-        &mut self.leading[log]
+        &mut self.leader_state[log]
     }
 
     /// Starts tracking a leader that has no pending ISR change.
     fn begin(&mut self, log: usize, host: HostId, now: Instant, model: &Model) {
         let epoch = model.log(log).newest_epoch;
-        *self.leading(log) = Leading { host: Some(host), epoch, ..Leading::default() };
-        self.look(log, now, model);
+        *self.leader_state(log) = LeaderState { host: Some(host), epoch, ..LeaderState::default() };
+        self.mark_lagging(log, now, model);
     }
 
     /// Marks lagging ISR members as stuck from now on, unless they already are.
-    fn look(&mut self, log: usize, now: Instant, model: &Model) {
-        let leading = self.leading(log);
-        let (Some(leader), Some(state)) = (leading.host, &model.log(log).partition) else { return };
+    fn mark_lagging(&mut self, log: usize, now: Instant, model: &Model) {
+        let leader_state = self.leader_state(log);
+        let (Some(leader), Some(state)) = (leader_state.host, &model.log(log).partition) else { return };
         // A stale leader cannot change the ISR, and the new leader (possibly the same broker in a new epoch)
         // may not know yet that it leads.
-        let is_stale = state.leader != model.node_of(leader) || leading.epoch != model.log(log).newest_epoch;
-        if is_stale || leading.is_asking || model.cluster().state(leader) == HostState::Paused {
+        let is_stale =
+            state.leader != model.node_of(leader) || leader_state.epoch != model.log(log).newest_epoch;
+        if is_stale || leader_state.has_pending_proposal || model.cluster().state(leader) == HostState::Paused
+        {
             return;
         }
         let replica = |host| model.log(log).replica(host);
-        let wanted = replica(leader).map_or(0, |replica| replica.chain.end());
+        let leader_end = replica(leader).map_or(0, |replica| replica.chain.end());
         // The leader still assumes the log end offset of the last fetch, even if a crash has lost records
         // since.
         let known_end = |member: NodeId| {
@@ -80,8 +82,8 @@ impl IsrShrinks {
             Some(replica.chain.end().max(lost.map_or(0, |lost| lost.to)))
         };
         for member in &state.isr {
-            if !leading.stuck.contains_key(member) && known_end(*member).unwrap_or(0) < wanted {
-                leading.stuck.insert(*member, now);
+            if !leader_state.stuck.contains_key(member) && known_end(*member).unwrap_or(0) < leader_end {
+                leader_state.stuck.insert(*member, now);
             }
         }
     }
@@ -93,64 +95,70 @@ impl IsrShrinks {
         member: Option<NodeId>,
         event: &TraceEvent,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
-        if self.leading(log).stuck.is_empty() {
+        if self.leader_state(log).stuck.is_empty() {
             return;
         }
         let max_lag = self.max_lag + model.nodes_clock_loss();
-        let leading = self.leading(log);
-        let is_it = |id: &NodeId, _: &mut Instant| member.is_none_or(|member| member == *id);
-        let over: Vec<(NodeId, Instant)> = leading.stuck.extract_if(.., is_it).collect();
-        let leader = leading.host.and_then(|host| model.node_of(host));
+        let leader_state = self.leader_state(log);
+        let is_match = |id: &NodeId, _: &mut Instant| member.is_none_or(|member| member == *id);
+        let over: Vec<(NodeId, Instant)> = leader_state.stuck.extract_if(.., is_match).collect();
+        let leader = leader_state.host.and_then(|host| model.node_of(host));
         if model.log(log).is_deleted || leader.is_some_and(|leader| model.is_offline(model.log(log), leader))
         {
             return;
         }
-        found.evaluations += over.len() as u64;
+        findings.evaluations += over.len() as u64;
         for (member, since) in over.into_iter().filter(|(_, since)| event.at - *since > max_lag) {
             let summary = format!(
                 "broker {member} stayed in the ISR of {} although it had replicated nothing since {since}, \
                  longer than replica.lag.time.max.ms allows",
                 model.log(log).id
             );
-            found.violation(Violation::seen_at(event, model, Some(log), summary));
+            findings.violation(Violation::detected_at(event, model, Some(log), summary));
         }
     }
 
-    fn node(
+    fn on_node_event(
         &mut self,
         event: &TraceEvent,
         observation: &Observation,
         step: &Step,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
         let (Some(log), Some(host)) = (step.log, event.host) else { return };
-        let is_leader = |leading: &Leading| leading.host == Some(host);
+        let is_leader = |leader_state: &LeaderState| leader_state.host == Some(host);
         let newest = model.log(log).newest_epoch;
         match observation {
-            Observation::Appended { role: AppendRole::Leader(_), .. } if is_leader(self.leading(log)) => {
-                self.look(log, event.at, model);
+            Observation::Appended { role: AppendRole::Leader(_), .. }
+                if is_leader(self.leader_state(log)) =>
+            {
+                self.mark_lagging(log, event.at, model);
             }
             Observation::Appended { role: AppendRole::Follower, .. } => {
-                self.evaluate(log, model.node_of(host), event, model, found);
-                self.look(log, event.at, model);
+                self.evaluate(log, model.node_of(host), event, model, findings);
+                self.mark_lagging(log, event.at, model);
             }
             Observation::BecameLeader { leader_epoch, .. } if *leader_epoch == newest => {
                 self.begin(log, host, event.at, model);
             }
             Observation::IsrProposed { leader_epoch, .. } if *leader_epoch == newest => {
-                *self.leading(log) =
-                    Leading { host: Some(host), epoch: newest, is_asking: true, ..Leading::default() };
+                *self.leader_state(log) = LeaderState {
+                    host: Some(host),
+                    epoch: newest,
+                    has_pending_proposal: true,
+                    ..LeaderState::default()
+                };
             }
             Observation::IsrCommitted { leader_epoch, .. } if *leader_epoch == newest => {
                 self.begin(log, host, event.at, model);
             }
             // The controller has changed the partition, which ends the wait.
             Observation::MetadataCommitted { .. } if step.partition.is_some() => {
-                self.evaluate(log, None, event, model, found);
-                self.look(log, event.at, model);
+                self.evaluate(log, None, event, model, findings);
+                self.mark_lagging(log, event.at, model);
             }
             _ => {}
         }
@@ -158,14 +166,16 @@ impl IsrShrinks {
 
     /// Handles a host that stops, pauses or resumes. The partitions that it leads then wait for the leader,
     /// not for its followers.
-    fn world(&mut self, host: HostId, event: &TraceEvent, model: &Model, found: &mut Findings) {
+    fn on_world_event(&mut self, host: HostId, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let led: Vec<usize> =
-            (0..self.leading.len()).filter(|log| self.leading[*log].host == Some(host)).collect();
+            (0..self.leader_state.len()).filter(|log| self.leader_state[*log].host == Some(host)).collect();
         for log in led {
-            self.evaluate(log, None, event, model, found);
-            match &event.fact {
-                Fact::World(WorldFact::Stopped { .. }) => self.leading[log] = Leading::default(),
-                _ => self.look(log, event.at, model),
+            self.evaluate(log, None, event, model, findings);
+            match &event.data {
+                EventData::World(WorldEvent::Stopped { .. }) => {
+                    self.leader_state[log] = LeaderState::default()
+                }
+                _ => self.mark_lagging(log, event.at, model),
             }
         }
     }
@@ -187,11 +197,13 @@ impl Check for IsrShrinks {
             .and(Interest::PAUSED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        found.examined += 1;
-        match (&event.fact, event.host) {
-            (Fact::Node(observation), _) => self.node(event, observation, step, model, found),
-            (Fact::World(_), Some(host)) => self.world(host, event, model, found),
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        findings.examined += 1;
+        match (&event.data, event.host) {
+            (EventData::Node(observation), _) => {
+                self.on_node_event(event, observation, step, model, findings)
+            }
+            (EventData::World(_), Some(host)) => self.on_world_event(host, event, model, findings),
             _ => {}
         }
     }
@@ -200,12 +212,12 @@ impl Check for IsrShrinks {
 /// Checks that no broker is removed twice from the ISR of a partition during fault-free periods. Source: ours
 /// (ISR flapping; liveness of REP-6, REP-7).
 ///
-/// A fault-free period begins [`IsrStable::SETTLES`] plus `replica.lag.time.max.ms` after the last fault
+/// A fault-free period begins [`IsrStable::RECOVERY_TIME`] plus `replica.lag.time.max.ms` after the last fault
 /// fired or healed, or a host started. There is none if network latency alone can make a follower or a
 /// heartbeat late.
 #[derive(Debug, Default)]
 pub struct IsrStable {
-    settles: Duration,
+    recovery_time: Duration,
     /// The faults that have fired and not yet healed.
     active: VecSet<(String, u32)>,
     last_fault_at: Instant,
@@ -216,26 +228,26 @@ pub struct IsrStable {
 
 impl IsrStable {
     /// How long the cluster may take to recover from the last fault: sessions, registrations, elections.
-    const SETTLES: Duration = Duration::from_secs(20);
+    const RECOVERY_TIME: Duration = Duration::from_secs(20);
     /// How often a replica may leave the ISR in fault-free periods. Once can be due to a slow link.
-    const FREE: u32 = 1;
+    const ALLOWED_SHRINKS: u32 = 1;
     fn is_fault_free(&self, now: Instant, model: &Model) -> bool {
         let hosts = 0..model.config().hosts.len() as u32;
         let mut nodes = hosts.map(engine::plan::HostId).filter(|host| model.node_of(*host).is_some());
         model.config().has_steady_network
             && self.active.is_empty()
-            && now - self.last_fault_at >= self.settles
-            && nodes.all(|node| model.runs(node))
+            && now - self.last_fault_at >= self.recovery_time
+            && nodes.all(|node| model.is_running(node))
     }
 
-    fn world(&mut self, event: &TraceEvent, fact: &WorldFact) {
-        match fact {
+    fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent) {
+        match data {
             // The end of the run stops every host, which must not end the fault-free period.
-            WorldFact::Stopped { kind: StopKind::End } => return,
-            WorldFact::FaultFired { id, n, kind, .. } if !is_instant(kind) => {
+            WorldEvent::Stopped { kind: StopKind::End } => return,
+            WorldEvent::FaultFired { id, n, kind, .. } if !is_instant(kind) => {
                 self.active.insert((id.clone(), *n));
             }
-            WorldFact::FaultHealed { id, n } => {
+            WorldEvent::FaultHealed { id, n } => {
                 self.active.remove(&(id.clone(), *n));
             }
             _ => {}
@@ -245,33 +257,38 @@ impl IsrStable {
 
     /// Counts the replicas that this change removes from the ISR. Describes one that has now left too often
     /// without a fault.
-    fn leaves(&mut self, change: &PartitionStep, model: &Model, found: &mut Findings) -> Option<String> {
+    fn count_shrinks(
+        &mut self,
+        change: &PartitionStep,
+        model: &Model,
+        findings: &mut Findings,
+    ) -> Option<String> {
         let log = model.log(change.log);
         let (before, now) = (change.before.as_ref()?, log.partition.as_ref()?);
         if change.election == Election::Unclean {
             return None;
         }
-        let gone =
+        let removed =
             before.isr.iter().filter(|member| !now.isr.contains(member) && now.replicas.contains(member));
-        let mut often = None;
-        for member in gone {
-            found.evaluations += 1;
+        let mut flapping = None;
+        for member in removed {
+            findings.evaluations += 1;
             let times = self.left.entry((change.log, *member)).or_default();
             *times += 1;
-            if *times == Self::FREE + 1 {
-                often = Some(*member);
+            if *times == Self::ALLOWED_SHRINKS + 1 {
+                flapping = Some(*member);
             }
         }
-        let member = often?;
-        let times = Self::FREE + 1;
+        let member = flapping?;
+        let times = Self::ALLOWED_SHRINKS + 1;
         Some(format!("broker {member} left the ISR of {} {times} times while no fault was active", log.id))
     }
 }
 
 impl Check for IsrStable {
     fn new(config: &CheckerConfig) -> Self {
-        let settles = Self::SETTLES + config.replica_lag_time;
-        IsrStable { settles, ..IsrStable::default() }
+        let recovery_time = Self::RECOVERY_TIME + config.replica_lag_time;
+        IsrStable { recovery_time, ..IsrStable::default() }
     }
 
     fn interest(&self) -> Interest {
@@ -282,25 +299,25 @@ impl Check for IsrStable {
             .and(Interest::PAUSED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        if let Fact::World(fact) = &event.fact {
-            return self.world(event, fact);
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        if let EventData::World(data) = &event.data {
+            return self.on_world_event(event, data);
         }
         let Some(change) = &step.partition else { return };
-        found.examined += 1;
+        findings.examined += 1;
         if !self.is_fault_free(event.at, model) {
             return;
         }
         self.was_fault_free = true;
-        if let Some(summary) = self.leaves(change, model, found) {
-            found.violation(Violation::seen_at(event, model, Some(change.log), summary));
+        if let Some(summary) = self.count_shrinks(change, model, findings) {
+            findings.violation(Violation::detected_at(event, model, Some(change.log), summary));
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         // A fault-free period in which no replica left the ISR counts as an evaluation.
         if self.was_fault_free || self.is_fault_free(end.at, model) {
-            found.evaluations += model.logs().filter(|(_, log)| log.partition.is_some()).count() as u64;
+            findings.evaluations += model.logs().filter(|(_, log)| log.partition.is_some()).count() as u64;
         }
     }
 }
@@ -328,16 +345,16 @@ mod tests {
 
         #[test]
         fn rep_7_a_stalled_member_that_stays_in_the_isr_is_rejected() {
-            for (ms, wanted) in [(16_000, CheckResult::Held), (18_000, CheckResult::Violated)] {
+            for (ms, leader_end) in [(16_000, CheckResult::Held), (18_000, CheckResult::Violated)] {
                 let mut trace = stuck();
                 trace.wait(ms).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
-                assert_eq!(trace.outcome(NAME), wanted, "{ms}");
+                assert_eq!(trace.outcome(NAME), leader_end, "{ms}");
             }
         }
 
         #[test]
         fn a_leader_does_not_know_what_a_crashed_member_lost_until_it_fetches() {
-            for (is_written, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+            for (is_written, leader_end) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 1, 0, 1)).write(0, &[1, 2], batch(1, 1, 0, 2));
                 trace.crash(2, CrashMode::Power).open(2, 1, &[batch(0, 1, 0, 1)]);
@@ -346,7 +363,7 @@ mod tests {
                     trace.write(0, &[1], batch(2, 1, 0, 3));
                 }
                 trace.wait(18_000).elect(Some(0), 0, &[0, 1]);
-                assert_eq!(trace.outcome(NAME), wanted, "{is_written}");
+                assert_eq!(trace.outcome(NAME), leader_end, "{is_written}");
             }
         }
 
@@ -363,30 +380,33 @@ mod tests {
         /// plan any-640024259.
         #[test]
         fn a_leader_unaware_of_its_next_epoch_need_not_shrink_the_isr() {
-            for (has_heard, wanted) in [(false, CheckResult::Vacuous), (true, CheckResult::Violated)] {
+            for (knows_new_epoch, leader_end) in
+                [(false, CheckResult::Vacuous), (true, CheckResult::Violated)]
+            {
                 let mut trace = TraceBuilder::started(config());
                 trace.elect(Some(0), 1, &[0, 1, 2]);
-                if has_heard {
+                if knows_new_epoch {
                     trace.lead(0, 1, 0);
                 }
                 trace.write(0, &[1], batch(0, 1, 0, 1)).wait(60_000);
                 trace.append(2, AppendRole::Follower, batch(0, 1, 0, 1));
-                assert_eq!(trace.outcome(NAME), wanted, "{has_heard}");
+                assert_eq!(trace.outcome(NAME), leader_end, "{knows_new_epoch}");
             }
         }
 
         #[test]
         fn a_leader_with_a_pending_proposal_or_a_pause_is_accepted() {
-            let asks = Observation::IsrProposed {
+            let proposes = Observation::IsrProposed {
                 log: log(),
                 leader_epoch: 0,
                 from: nodes(&[0, 1, 2]),
                 to: nodes(&[0, 1]),
             };
-            let exemptions: [Fact; 2] = [Fact::Node(asks), Fact::World(WorldFact::Paused)];
+            let exemptions: [EventData; 2] =
+                [EventData::Node(proposes), EventData::World(WorldEvent::Paused)];
             for exemption in exemptions {
                 let mut trace = stuck();
-                trace.wait(12_000).fact(Some(HostId(0).0), exemption);
+                trace.wait(12_000).event(Some(HostId(0).0), exemption);
                 trace.wait(60_000).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
                 assert_eq!(trace.outcome(NAME), CheckResult::Held);
             }
@@ -415,7 +435,7 @@ mod tests {
         fn a_fault_free_period_without_isr_shrinks_counts_at_the_end_of_the_run() {
             for (ms, expected) in [(60_000, CheckResult::Held), (1_000, CheckResult::Vacuous)] {
                 let mut trace = TraceBuilder::started(config());
-                trace.wait(ms).world(0, WorldFact::Stopped { kind: StopKind::End });
+                trace.wait(ms).world(0, WorldEvent::Stopped { kind: StopKind::End });
                 assert_eq!(trace.outcome(NAME), expected, "{ms}");
             }
         }
@@ -438,14 +458,14 @@ mod tests {
         fn isr_shrinks_during_and_soon_after_faults_are_not_checked() {
             let mut trace = TraceBuilder::started(config());
             flap(&mut trace, 5);
-            let fired = WorldFact::FaultFired {
+            let fired = WorldEvent::FaultFired {
                 id: "slow".to_owned(),
                 n: 1,
                 kind: "link".to_owned(),
                 what: String::new(),
                 targets: vec![HostId(2)],
             };
-            trace.fact(None, Fact::World(fired));
+            trace.event(None, EventData::World(fired));
             flap(trace.wait(60_000), 5);
             assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
         }

@@ -40,15 +40,16 @@ impl Check for HighWatermarkAdvances {
         Interest::TICK
     }
 
-    fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let Some(fault_free_since) = model.fault_free_since(&[]) else { return };
         let bound = model.config().replica_lag_time * 3 / 2 + model.nodes_clock_loss() + Self::SLACK;
         if event.at - fault_free_since <= bound {
             return;
         }
-        found.compared(1);
+        findings.count_comparison(1);
         for (index, log) in model.logs() {
-            let Some(waited) = log.waits_since().map(|since| event.at - since.max(log.changed_at)) else {
+            let Some(waited) = log.uncommitted_since().map(|since| event.at - since.max(log.changed_at))
+            else {
                 continue;
             };
             if waited > bound
@@ -64,7 +65,7 @@ impl Check for HighWatermarkAdvances {
                     waited.as_millis(),
                     bound.as_millis()
                 );
-                found.violation(Violation::seen_at(event, model, Some(index), summary));
+                findings.violation(Violation::detected_at(event, model, Some(index), summary));
             }
         }
     }

@@ -3,7 +3,7 @@
 use broker::collections::sort_by_key;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use crate::model::LogModel;
 use crate::{Check, CheckerConfig, EndOfRun, EvidenceStep, Findings, Interest, Model, Step, Violation};
@@ -25,26 +25,26 @@ enum Outage {
 impl Outage {
     const ALL: [Outage; 2] = [Outage::Leaderless, Outage::Unavailable];
 
-    fn bound(self) -> &'static str {
+    fn bound_name(self) -> &'static str {
         match self {
             Outage::Leaderless => "max_leaderless",
             Outage::Unavailable => "max_unavailable",
         }
     }
 
-    fn words(self) -> &'static str {
+    fn description(self) -> &'static str {
         match self {
             Outage::Leaderless => "had no leader",
             Outage::Unavailable => "was unavailable for acks=all writes",
         }
     }
 
-    fn holds(self, log: &LogModel, model: &Model) -> bool {
+    fn is_active(self, log: &LogModel, model: &Model) -> bool {
         let Some(state) = &log.partition else { return false };
         let runs = |node: &broker::ids::NodeId| {
             model.is_serving(*node)
                 && !model.is_offline(log, *node)
-                && model.host_of(*node).is_some_and(|host| model.runs(host))
+                && model.host_of(*node).is_some_and(|host| model.is_running(host))
         };
         let is_leaderless = !state.leader.as_ref().is_some_and(runs);
         let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
@@ -64,21 +64,24 @@ pub struct Availability {
 impl Availability {
     /// Returns whether the scenario sets either bound.
     pub fn is_bounded(config: &CheckerConfig) -> bool {
-        Outage::ALL.iter().any(|outage| config.bound(NAME, outage.bound()).is_some())
+        Outage::ALL.iter().any(|outage| config.bound(NAME, outage.bound_name()).is_some())
     }
 
-    fn look(&mut self, log: usize, event: &TraceEvent, model: &Model, found: &mut Findings) {
+    fn update_outages(&mut self, log: usize, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         if self.since.len() <= log {
             self.since.resize(log + 1, [None; 2]);
         }
-        found.evaluations += 1;
+        findings.evaluations += 1;
         for (index, outage) in Outage::ALL.into_iter().enumerate() {
-            let is_out = outage.holds(model.log(log), model);
+            let is_out = outage.is_active(model.log(log), model);
             match (is_out, self.since[log][index]) {
                 (true, None) => self.since[log][index] = Some((event.at, event.event)),
                 (false, Some(_)) => {
-                    if let Some((since, summary)) = self.over(log, index, event.at, model) {
-                        found.violation(begun(Violation::seen_at(event, model, Some(log), summary), since));
+                    if let Some((since, summary)) = self.exceeded_bound(log, index, event.at, model) {
+                        findings.violation(with_outage_start(
+                            Violation::detected_at(event, model, Some(log), summary),
+                            since,
+                        ));
                     }
                     self.since[log][index] = None;
                 }
@@ -88,7 +91,7 @@ impl Availability {
     }
 
     /// Returns the start and a violation message if the outage that ends now exceeded its bound.
-    fn over(
+    fn exceeded_bound(
         &self,
         log: usize,
         index: usize,
@@ -98,14 +101,14 @@ impl Availability {
         let since = self.since.get(log)?[index]?;
         let (lasted, bound) = (now - since.0, self.bounds[index]?);
         (lasted > bound).then(|| {
-            let (partition, words) = (&model.log(log).id.partition, Outage::ALL[index].words());
+            let (partition, description) = (&model.log(log).id.partition, Outage::ALL[index].description());
             let (ms, allowed) = (lasted.as_millis(), bound.as_millis());
-            (since, format!("{partition} {words} for {ms} ms, expected at most {allowed} ms"))
+            (since, format!("{partition} {description} for {ms} ms, expected at most {allowed} ms"))
         })
     }
 }
 
-fn begun(mut violation: Violation, (at, event): (Instant, u64)) -> Violation {
+fn with_outage_start(mut violation: Violation, (at, event): (Instant, u64)) -> Violation {
     violation.steps.push(EvidenceStep::new(event, at, None, "the partition becomes unavailable".to_owned()));
     sort_by_key(&mut violation.steps, |step| step.event);
     violation
@@ -113,7 +116,8 @@ fn begun(mut violation: Violation, (at, event): (Instant, u64)) -> Violation {
 
 impl Check for Availability {
     fn new(config: &CheckerConfig) -> Self {
-        let bounds = Outage::ALL.map(|outage| config.bound(NAME, outage.bound()).map(Duration::from_micros));
+        let bounds =
+            Outage::ALL.map(|outage| config.bound(NAME, outage.bound_name()).map(Duration::from_micros));
         Availability { bounds, ..Availability::default() }
     }
 
@@ -128,25 +132,28 @@ impl Check for Availability {
             .and(Interest::OTHER_NODE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        match (&event.fact, &step.partition) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        match (&event.data, &step.partition) {
             // The end of the run stops every host. Open outages are checked in `finish`.
-            (Fact::World(WorldFact::Stopped { kind: StopKind::End }), _) => {}
-            (_, Some(change)) => self.look(change.log, event, model, found),
-            (Fact::Node(fact), None)
-                if !step.is_first && !matches!(fact, Observation::LogDirFailed { .. }) => {}
+            (EventData::World(WorldEvent::Stopped { kind: StopKind::End }), _) => {}
+            (_, Some(change)) => self.update_outages(change.log, event, model, findings),
+            (EventData::Node(data), None)
+                if !step.is_new_metadata && !matches!(data, Observation::LogDirFailed { .. }) => {}
             _ => {
                 let logs: Vec<usize> = model.logs().map(|(index, _)| index).collect();
-                logs.into_iter().for_each(|log| self.look(log, event, model, found));
+                logs.into_iter().for_each(|log| self.update_outages(log, event, model, findings));
             }
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let logs: Vec<usize> = model.logs().map(|(index, _)| index).collect();
         for (log, index) in logs.into_iter().flat_map(|log| [(log, 0), (log, 1)]) {
-            if let Some((since, summary)) = self.over(log, index, end.at, model) {
-                found.violation(begun(Violation::seen_at_end(end, model, Some(log), summary), since));
+            if let Some((since, summary)) = self.exceeded_bound(log, index, end.at, model) {
+                findings.violation(with_outage_start(
+                    Violation::detected_at_end(end, model, Some(log), summary),
+                    since,
+                ));
             }
         }
     }

@@ -6,9 +6,9 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
-use broker::trace::{MetadataFact, Observation, PartitionFact};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use crate::model::PartitionStep;
 use crate::{Check, Findings, Interest, Model, Step, Violation};
@@ -22,38 +22,43 @@ type Epochs = (LeaderEpoch, Option<PartitionEpoch>);
 pub struct EpochsMonotone {
     brokers: VecMap<NodeId, BrokerEpoch>,
     /// The epochs that each broker has applied, by log.
-    obeyed: VecMap<(usize, HostId), Epochs>,
+    applied: VecMap<(usize, HostId), Epochs>,
 }
 
 impl EpochsMonotone {
-    fn registered(&mut self, broker: NodeId, epoch: BrokerEpoch, found: &mut Findings) -> Option<String> {
-        found.evaluations += 1;
+    fn check_broker_epoch(
+        &mut self,
+        broker: NodeId,
+        epoch: BrokerEpoch,
+        findings: &mut Findings,
+    ) -> Option<String> {
+        findings.evaluations += 1;
         let before = self.brokers.insert(broker, epoch).filter(|before| *before >= epoch)?;
         Some(format!(
             "broker {broker} registered with broker epoch {epoch}, expected one above its previous epoch {before}"
         ))
     }
 
-    fn obeys(
+    fn check_applied_epochs(
         &mut self,
         host: HostId,
         index: usize,
         now: Epochs,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) -> Option<String> {
-        found.evaluations += 1;
+        findings.evaluations += 1;
         let key = (index, host);
-        let kept = self.obeyed.get(&key).and_then(|(_, partition)| *partition);
-        let before = self.obeyed.insert(key, (now.0, now.1.or(kept)))?;
-        let what = wrong(before, now)?;
-        Some(format!("{} on {}: {what}", model.log(index).id, model.name(host)))
+        let kept = self.applied.get(&key).and_then(|(_, partition)| *partition);
+        let before = self.applied.insert(key, (now.0, now.1.or(kept)))?;
+        let description = check_epoch_change(before, now)?;
+        Some(format!("{} on {}: {description}", model.log(index).id, model.name(host)))
     }
 }
 
 /// Returns what is wrong with a change from the epochs `before` to `now`. The partition epoch is not always
 /// reported.
-fn wrong(before: Epochs, now: Epochs) -> Option<String> {
+fn check_epoch_change(before: Epochs, now: Epochs) -> Option<String> {
     if now.0 < before.0 {
         return Some(format!("the leader epoch decreased to {} from {}", now.0, before.0));
     }
@@ -76,44 +81,43 @@ impl Check for EpochsMonotone {
             .and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        let Fact::Node(observation) = &event.fact else {
-            if matches!(event.fact, Fact::World(WorldFact::Started { .. })) {
-                self.obeyed.retain(|(_, obeying), _| *obeying != host);
+        let EventData::Node(observation) = &event.data else {
+            if matches!(event.data, EventData::World(WorldEvent::Started { .. })) {
+                self.applied.retain(|(_, other), _| *other != host);
             }
             return;
         };
-        let wrong = match (observation, step.log) {
-            (Observation::MetadataCommitted { fact, .. }, _) if step.is_first => match fact {
-                MetadataFact::BrokerRegistered { broker, broker_epoch } => {
-                    self.registered(*broker, *broker_epoch, found)
+        let problem = match (observation, step.log) {
+            (Observation::MetadataCommitted { record: data, .. }, _) if step.is_new_metadata => match data {
+                MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
+                    self.check_broker_epoch(*broker, *broker_epoch, findings)
                 }
                 _ => step.partition.as_ref().and_then(|change| {
                     let log = model.log(change.log);
                     let (before, now) = (change.before.as_ref()?, log.partition.as_ref()?);
-                    found.evaluations += 1;
+                    findings.evaluations += 1;
                     let old = (before.leader_epoch, Some(before.partition_epoch));
-                    let what = wrong(old, (now.leader_epoch, Some(now.partition_epoch)))?;
-                    Some(format!("{}: {what} in the committed metadata", log.id))
+                    let description = check_epoch_change(old, (now.leader_epoch, Some(now.partition_epoch)))?;
+                    Some(format!("{}: {description} in the committed metadata", log.id))
                 }),
             },
             (Observation::BecameLeader { leader_epoch, partition_epoch, .. }, Some(index))
-            | (Observation::IsrCommitted { leader_epoch, partition_epoch, .. }, Some(index)) => {
-                self.obeys(host, index, (*leader_epoch, Some(*partition_epoch)), model, found)
-            }
+            | (Observation::IsrCommitted { leader_epoch, partition_epoch, .. }, Some(index)) => self
+                .check_applied_epochs(host, index, (*leader_epoch, Some(*partition_epoch)), model, findings),
             (Observation::BecameFollower { leader_epoch, .. }, Some(index)) => {
-                self.obeys(host, index, (*leader_epoch, None), model, found)
+                self.check_applied_epochs(host, index, (*leader_epoch, None), model, findings)
             }
             (Observation::LogDeleted { .. } | Observation::LogCreated { .. }, Some(index)) => {
-                self.obeyed.remove(&(index, host));
+                self.applied.remove(&(index, host));
                 return;
             }
             _ => return,
         };
-        found.examined += 1;
-        if let Some(summary) = wrong {
-            found.violation(Violation::seen_at(event, model, step.log, summary));
+        findings.examined += 1;
+        if let Some(summary) = problem {
+            findings.violation(Violation::detected_at(event, model, step.log, summary));
         }
     }
 }
@@ -125,11 +129,11 @@ impl Check for EpochsMonotone {
 #[derive(Debug, Default)]
 pub struct LastKnownLeaderKept;
 
-fn has_no_candidate(state: &PartitionFact) -> bool {
+fn has_no_candidate(state: &PartitionSnapshot) -> bool {
     state.isr.is_empty() && state.elr.is_empty()
 }
 
-fn forgets(model: &Model, change: &PartitionStep, now: &PartitionFact) -> Option<String> {
+fn check_last_known_leader(model: &Model, change: &PartitionStep, now: &PartitionSnapshot) -> Option<String> {
     let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
     let before = change.before.as_ref();
     if model.log(change.log).leaderless.is_some() {
@@ -165,19 +169,20 @@ impl Check for LastKnownLeaderKept {
         Interest::METADATA
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let Some(change) = &step.partition else { return };
         let log = model.log(change.log);
         let Some(now) = &log.partition else { return };
-        found.examined += 1;
-        let concerns = |state: &PartitionFact| has_no_candidate(state) || !state.last_known_elr.is_empty();
+        findings.examined += 1;
+        let concerns =
+            |state: &PartitionSnapshot| has_no_candidate(state) || !state.last_known_elr.is_empty();
         if !concerns(now) && !change.before.as_ref().is_some_and(concerns) {
             return;
         }
-        found.evaluations += 1;
-        if let Some(what) = forgets(model, change, now) {
-            let summary = format!("{} {what}", log.id);
-            found.violation(Violation::seen_at(event, model, Some(change.log), summary));
+        findings.evaluations += 1;
+        if let Some(description) = check_last_known_leader(model, change, now) {
+            let summary = format!("{} {description}", log.id);
+            findings.violation(Violation::detected_at(event, model, Some(change.log), summary));
         }
     }
 }
@@ -194,8 +199,9 @@ impl Check for OneLeader {
         Interest::LEADER_APPENDED.and(Interest::BECAME_LEADER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Some(index), Some(host), Fact::Node(observation)) = (step.log, event.host, &event.fact) else {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (Some(index), Some(host), EventData::Node(observation)) = (step.log, event.host, &event.data)
+        else {
             return;
         };
         let log = model.log(index);
@@ -203,43 +209,43 @@ impl Check for OneLeader {
             return;
         }
         let name = model.name(host);
-        let (epoch, wrong) = match observation {
+        let (epoch, problem) = match observation {
             Observation::Appended { role: broker::trace::AppendRole::Leader(epoch), .. } => {
-                let wrong = step.rival.map(|rival| {
+                let problem = step.other_leader.map(|other_leader| {
                     format!(
                         "{name} and {} both appended as leader of {} in epoch {epoch}",
-                        model.name(rival),
+                        model.name(other_leader),
                         log.id
                     )
                 });
-                (*epoch, wrong)
+                (*epoch, problem)
             }
             Observation::BecameLeader { leader_epoch, .. } => {
                 let committed = log.leaders.get(leader_epoch).copied();
                 let is_wrong = committed.is_none() || committed != model.node_of(host);
-                let wrong = is_wrong.then(|| {
+                let problem = is_wrong.then(|| {
                     let leader = committed.map_or("none".to_owned(), |node| format!("broker {node}"));
                     format!(
                         "{name} became leader of {} in epoch {leader_epoch}, but the committed leader of that epoch is {leader}",
                         log.id
                     )
                 });
-                (*leader_epoch, wrong)
+                (*leader_epoch, problem)
             }
             _ => return,
         };
-        found.compared(1);
-        if let Some(summary) = wrong
+        findings.count_comparison(1);
+        if let Some(summary) = problem
             && self.reported.insert((index, epoch))
         {
-            found.violation(Violation::seen_at(event, model, Some(index), summary));
+            findings.violation(Violation::detected_at(event, model, Some(index), summary));
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use broker::trace::MetadataFact;
+    use broker::trace::MetadataEvent;
     use engine::trace::CrashMode;
 
     use super::*;
@@ -287,11 +293,11 @@ mod tests {
         #[test]
         fn p_11_a_reused_broker_epoch_is_rejected() {
             let mut trace = TraceBuilder::started(config());
-            let again = |broker_epoch| MetadataFact::BrokerRegistered { broker: NodeId(1), broker_epoch };
+            let again = |broker_epoch| MetadataEvent::BrokerRegistered { broker: NodeId(1), broker_epoch };
             trace
-                .meta(again(50))
-                .meta(MetadataFact::BrokerUnregistered { broker: NodeId(1) })
-                .meta(again(50));
+                .commit_metadata(again(50))
+                .commit_metadata(MetadataEvent::BrokerUnregistered { broker: NodeId(1) })
+                .commit_metadata(again(50));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
     }
@@ -338,7 +344,7 @@ mod tests {
         #[test]
         fn r12b_a_fenced_last_leader_that_is_elected_is_rejected() {
             let mut trace = without_candidates(&[0]);
-            trace.meta(MetadataFact::BrokerFenced { broker: NodeId(0) });
+            trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) });
             elected(&mut trace);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }

@@ -7,7 +7,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, NodeId};
 use broker::trace::{AppendRole, FetchSessionPartition, Observation};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -15,7 +15,7 @@ use crate::{Check, Findings, Interest, Model, Step, Violation};
 #[derive(Debug, Clone, Copy, Default)]
 struct Fetcher {
     /// Whether the broker has reported a fetcher state in this incarnation. Otherwise the state is unknown.
-    is_stated: bool,
+    is_reported: bool,
     target: Option<(NodeId, LeaderEpoch)>,
     /// The leader epoch that the broker has applied.
     epoch: LeaderEpoch,
@@ -45,7 +45,13 @@ impl FetcherState {
     }
 }
 
-fn targets(model: &Model, log: usize, host: HostId, target: NodeId, epoch: LeaderEpoch) -> Option<String> {
+fn check_target(
+    model: &Model,
+    log: usize,
+    host: HostId,
+    target: NodeId,
+    epoch: LeaderEpoch,
+) -> Option<String> {
     if model.node_of(host) == Some(target) {
         return Some(format!("fetches from itself in epoch {epoch}"));
     }
@@ -57,8 +63,8 @@ fn targets(model: &Model, log: usize, host: HostId, target: NodeId, epoch: Leade
     })
 }
 
-fn appends(fetcher: &Fetcher, role: AppendRole) -> Option<String> {
-    if !fetcher.is_stated {
+fn check_append(fetcher: &Fetcher, role: AppendRole) -> Option<String> {
+    if !fetcher.is_reported {
         return None;
     }
     match (role, fetcher.target) {
@@ -67,9 +73,9 @@ fn appends(fetcher: &Fetcher, role: AppendRole) -> Option<String> {
         }
         (AppendRole::Follower, None) => Some("appends as a follower without an active fetcher".to_owned()),
         (AppendRole::Follower, Some((target, epoch))) if epoch < fetcher.epoch => {
-            let obeyed = fetcher.epoch;
+            let current_epoch = fetcher.epoch;
             Some(format!(
-                "appends records fetched from broker {target} in epoch {epoch}, but its current leader epoch is {obeyed}"
+                "appends records fetched from broker {target} in epoch {epoch}, but its current leader epoch is {current_epoch}"
             ))
         }
         _ => None,
@@ -85,24 +91,24 @@ impl Check for FetcherState {
             .and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        if matches!(event.fact, Fact::World(WorldFact::Started { .. })) {
+        if matches!(event.data, EventData::World(WorldEvent::Started { .. })) {
             let rows = self.fetchers.iter_mut().filter_map(|row| row.get_mut(host.0 as usize));
             rows.for_each(|fetcher| *fetcher = Fetcher::default());
         }
-        let (Fact::Node(observation), Some(index)) = (&event.fact, step.log) else { return };
+        let (EventData::Node(observation), Some(index)) = (&event.data, step.log) else { return };
         if model.log(index).id.is_metadata() {
             return;
         }
         let fetcher = self.fetcher(index, host);
-        let (wrong, is_evaluated) = match observation {
+        let (problem, is_evaluated) = match observation {
             Observation::FetcherChanged { leader_epoch, leader, .. } => {
                 let target = leader.map(|leader| (leader, *leader_epoch));
-                (fetcher.is_stated, fetcher.target) = (true, target);
-                (target.and_then(|(leader, epoch)| targets(model, index, host, leader, epoch)), true)
+                (fetcher.is_reported, fetcher.target) = (true, target);
+                (target.and_then(|(leader, epoch)| check_target(model, index, host, leader, epoch)), true)
             }
-            Observation::Appended { role, .. } => (appends(fetcher, *role), fetcher.is_stated),
+            Observation::Appended { role, .. } => (check_append(fetcher, *role), fetcher.is_reported),
             Observation::BecameLeader { leader_epoch, .. }
             | Observation::BecameFollower { leader_epoch, .. } => {
                 fetcher.epoch = *leader_epoch;
@@ -110,13 +116,13 @@ impl Check for FetcherState {
             }
             _ => return,
         };
-        found.examined += 1;
-        found.evaluations += u64::from(is_evaluated);
-        if let Some(what) = wrong
+        findings.examined += 1;
+        findings.evaluations += u64::from(is_evaluated);
+        if let Some(description) = problem
             && self.reported.insert((index, host))
         {
-            let summary = format!("{} {what} ({})", model.name(host), model.log(index).id);
-            found.violation(Violation::seen_at(event, model, Some(index), summary));
+            let summary = format!("{} {description} ({})", model.name(host), model.log(index).id);
+            findings.violation(Violation::detected_at(event, model, Some(index), summary));
         }
     }
 }
@@ -129,33 +135,36 @@ type Session = (NodeId, NodeId, i32);
 #[derive(Debug, Default)]
 pub struct FetchSessionEquivalence {
     /// Each follower's view of its last fetch: the session epoch and the partitions.
-    meant: VecMap<Session, (i32, Vec<FetchSessionPartition>)>,
+    follower_view: VecMap<Session, (i32, Vec<FetchSessionPartition>)>,
 }
 
 /// Describes the first partition on which the two sides disagree. Topics are compared by id, because a leader
 /// with stale metadata may not know the name.
-fn differs(meant: &[FetchSessionPartition], made: &[FetchSessionPartition]) -> Option<String> {
+fn find_difference(
+    follower_view: &[FetchSessionPartition],
+    leader_view: &[FetchSessionPartition],
+) -> Option<String> {
     let key = |one: &FetchSessionPartition| {
         (one.log.topic_id, one.log.partition.partition, one.fetch_offset, one.leader_epoch)
     };
-    if meant.iter().map(key).eq(made.iter().map(key)) {
+    if follower_view.iter().map(key).eq(leader_view.iter().map(key)) {
         return None;
     }
     let has = |all: &[FetchSessionPartition], one| all.iter().any(|other| key(other) == key(one));
-    let missing = meant.iter().find(|one| !has(made, one));
-    let surplus = made.iter().find(|one| !has(meant, one));
-    let words = |one: &FetchSessionPartition| {
+    let missing = follower_view.iter().find(|one| !has(leader_view, one));
+    let surplus = leader_view.iter().find(|one| !has(follower_view, one));
+    let describe = |one: &FetchSessionPartition| {
         format!("{} at offset {} in epoch {}", one.log.partition, one.fetch_offset, one.leader_epoch)
     };
-    let what = match (missing, surplus) {
+    let description = match (missing, surplus) {
         (Some(missing), Some(surplus)) => {
-            format!("{}, but the leader's session has {}", words(missing), words(surplus))
+            format!("{}, but the leader's session has {}", describe(missing), describe(surplus))
         }
-        (Some(missing), None) => format!("{}, but the leader's session lacks it", words(missing)),
-        (None, Some(surplus)) => format!("no {}, but the leader's session has it", words(surplus)),
+        (Some(missing), None) => format!("{}, but the leader's session lacks it", describe(missing)),
+        (None, Some(surplus)) => format!("no {}, but the leader's session has it", describe(surplus)),
         (None, None) => return None,
     };
-    Some(what)
+    Some(description)
 }
 
 impl Check for FetchSessionEquivalence {
@@ -163,31 +172,33 @@ impl Check for FetchSessionEquivalence {
         Interest::FETCH_SESSION
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::FetchSessionPartitions {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::FetchSessionPartitions {
             peer,
             session_id,
             session_epoch,
             is_leader,
             partitions,
-        }) = &event.fact
+        }) = &event.data
         else {
             return;
         };
         let Some(node) = event.host.and_then(|host| model.node_of(host)) else { return };
-        found.examined += partitions.len() as u64;
+        findings.examined += partitions.len() as u64;
         if !is_leader {
-            self.meant.insert((*peer, node, *session_id), (*session_epoch, partitions.clone()));
+            self.follower_view.insert((*peer, node, *session_id), (*session_epoch, partitions.clone()));
             return;
         }
-        let meant = self.meant.get(&(node, *peer, *session_id));
-        let Some((_, meant)) = meant.filter(|(epoch, _)| epoch == session_epoch) else { return };
-        found.evaluations += 1;
-        if let Some(what) = differs(meant, partitions) {
+        let follower_view = self.follower_view.get(&(node, *peer, *session_id));
+        let Some((_, follower_view)) = follower_view.filter(|(epoch, _)| epoch == session_epoch) else {
+            return;
+        };
+        findings.evaluations += 1;
+        if let Some(description) = find_difference(follower_view, partitions) {
             let summary = format!(
-                "fetch session {session_id}, epoch {session_epoch}: follower {peer} requested from leader {node} {what}"
+                "fetch session {session_id}, epoch {session_epoch}: follower {peer} requested from leader {node} {description}"
             );
-            found.violation(Violation::seen_at(event, model, None, summary));
+            findings.violation(Violation::detected_at(event, model, None, summary));
         }
     }
 }
@@ -254,7 +265,7 @@ mod tests {
     mod fetch_session {
         use super::*;
 
-        fn says(is_leader: bool, session_epoch: i32, offsets: &[i64]) -> Observation {
+        fn report_session(is_leader: bool, session_epoch: i32, offsets: &[i64]) -> Observation {
             let one =
                 |offset: &i64| FetchSessionPartition { log: log(), fetch_offset: *offset, leader_epoch: 0 };
             let peer = NodeId(if is_leader { 1 } else { 0 });
@@ -263,9 +274,11 @@ mod tests {
         }
 
         /// Runs a trace in which broker 1 fetches from broker 0.
-        fn outcome(meant: &[i64], epoch: i32, made: &[i64]) -> CheckResult {
+        fn outcome(follower_view: &[i64], epoch: i32, leader_view: &[i64]) -> CheckResult {
             let mut trace = TraceBuilder::started(config());
-            trace.node(1, says(false, 4, meant)).node(0, says(true, epoch, made));
+            trace
+                .node(1, report_session(false, 4, follower_view))
+                .node(0, report_session(true, epoch, leader_view));
             trace.outcome("fetch-session-equivalence")
         }
 
@@ -277,8 +290,8 @@ mod tests {
 
         #[test]
         fn p_18_a_partition_more_or_less_or_at_another_offset_is_rejected() {
-            for made in [&[][..], &[4], &[5, 6]] {
-                assert_eq!(outcome(&[5], 4, made), CheckResult::Violated, "{made:?}");
+            for leader_view in [&[][..], &[4], &[5, 6]] {
+                assert_eq!(outcome(&[5], 4, leader_view), CheckResult::Violated, "{leader_view:?}");
             }
         }
     }

@@ -6,10 +6,10 @@
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{Observation, PartitionFact};
+use broker::trace::{Observation, PartitionSnapshot};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::{Condition, GRACE_PERIOD, partitions, report_if_unmet};
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Subject};
@@ -36,26 +36,26 @@ struct Progress {
 #[derive(Debug, Default)]
 pub struct GroupsConverge {
     /// Each member's assignment, and the time since which it has had it.
-    shares: VecMap<HostId, (Instant, Vec<TopicPartition>)>,
+    assignments: VecMap<HostId, (Instant, Vec<TopicPartition>)>,
     /// The creation time of each log.
-    born: VecMap<usize, Instant>,
+    created_at: VecMap<usize, Instant>,
     /// The time at which each log regained enough in-sync replicas for writes. Before that, a coordinator
     /// could persist nothing in it.
-    writable: VecMap<usize, Instant>,
+    writable_since: VecMap<usize, Instant>,
     /// The time at which the first member of each group started.
-    begun: VecMap<String, Instant>,
+    started_at: VecMap<String, Instant>,
     progress: VecMap<(String, TopicPartition), Progress>,
 }
 
 impl GroupsConverge {
     /// Starts the clock of a transactional member at the first event about its transactional id, because it
     /// joins only after it has a producer id.
-    fn may_join(&mut self, transactional_id: &str, now: Instant, model: &Model) {
+    fn start_join_timer(&mut self, transactional_id: &str, now: Instant, model: &Model) {
         let producers = model.config().producers.iter();
         for producer in
             producers.filter(|producer| producer.transactional_id.as_deref() == Some(transactional_id))
         {
-            self.shares.entry(producer.host).or_insert((now, Vec::new()));
+            self.assignments.entry(producer.host).or_insert((now, Vec::new()));
         }
     }
 
@@ -77,36 +77,44 @@ impl GroupsConverge {
     /// Returns the time by which the group must know of a partition. Members fetch metadata when they start,
     /// and periodically after that.
     fn known_at(&self, group: &str, log: usize, model: &Model) -> Instant {
-        let born = self.born.get(&log).copied().unwrap_or(Instant::ZERO);
-        let is_later = self.begun.get(group).is_some_and(|begun| *begun < born);
-        if is_later { born + model.config().groups[group].notices_partitions } else { born }
+        let created_at = self.created_at.get(&log).copied().unwrap_or(Instant::ZERO);
+        let is_later = self.started_at.get(group).is_some_and(|started_at| *started_at < created_at);
+        if is_later { created_at + model.config().groups[group].partition_discovery_time } else { created_at }
     }
 
     /// Returns the time since which the group's coordinator has been able to persist state.
-    fn coordinated_at(&self, group: &str, model: &Model) -> Instant {
-        let Some(home) = model.offsets_log(group) else { return Instant::ZERO };
-        let since = |known: &VecMap<usize, Instant>| known.get(&home).copied().unwrap_or(Instant::ZERO);
-        since(&self.born).max(since(&self.writable)).max(model.log(home).resumed_at)
+    fn coordinator_ready_at(&self, group: &str, model: &Model) -> Instant {
+        let Some(offsets_log) = model.offsets_log(group) else { return Instant::ZERO };
+        let since =
+            |known: &VecMap<usize, Instant>| known.get(&offsets_log).copied().unwrap_or(Instant::ZERO);
+        since(&self.created_at).max(since(&self.writable_since)).max(model.log(offsets_log).resumed_at)
     }
 
     /// Describes the offsets of a partition that a group has read but not committed, with the time since
     /// which it could have committed them.
-    fn behind(&self, group: &str, partition: &TopicPartition, model: &Model) -> Option<(Instant, String)> {
+    fn uncommitted_reads(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+        model: &Model,
+    ) -> Option<(Instant, String)> {
         let Progress { read, committed, accepted } =
             self.progress.get(&(group.to_owned(), partition.clone()))?;
-        let facts = &model.config().groups[group];
-        let due = read.1.max(self.coordinated_at(group, model)) + facts.work + facts.commit_interval;
+        let spec = &model.config().groups[group];
+        let due = read.1.max(self.coordinator_ready_at(group, model))
+            + spec.max_processing_time
+            + spec.commit_interval;
         let due = if accepted.0 >= read.0 { due.max(accepted.1) } else { due };
-        let what = format!(
+        let description = format!(
             "group {group} has read {partition} up to offset {} but committed only {committed}",
             read.0
         );
-        (*committed < read.0).then_some((due, what))
+        (*committed < read.0).then_some((due, description))
     }
 }
 
 /// Returns whether the partition has a leader and enough in-sync replicas for `acks=all`.
-fn takes_writes(state: &PartitionFact) -> bool {
+fn accepts_writes(state: &PartitionSnapshot) -> bool {
     let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
     state.leader.is_some() && state.isr.len() >= min_isr
 }
@@ -123,99 +131,104 @@ impl Check for GroupsConverge {
             .and(Interest::OTHER_NODE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
         if let Some(PartitionStep { log, before, .. }) = &step.partition {
             match before {
-                None => _ = self.born.insert(*log, event.at),
-                Some(before) if !takes_writes(before) => _ = self.writable.insert(*log, event.at),
+                None => _ = self.created_at.insert(*log, event.at),
+                Some(before) if !accepts_writes(before) => _ = self.writable_since.insert(*log, event.at),
                 Some(_) => {}
             }
         }
-        if let Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) = &event.fact {
+        if let EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }) =
+            &event.data
+        {
             let progress = self.progress.get_mut(&(group.to_string(), partition.clone()));
             progress.into_iter().for_each(|progress| progress.accepted = (*offset, event.at));
         }
-        if let Fact::Node(Observation::TransactionChanged { transactional_id, .. }) = &event.fact {
-            self.may_join(transactional_id, event.at, model);
+        if let EventData::Node(Observation::TransactionChanged { transactional_id, .. }) = &event.data {
+            self.start_join_timer(transactional_id, event.at, model);
         }
         let Some(host) = event.host else { return };
-        let share = match &event.fact {
-            Fact::Client(HistoryEvent::GroupAssigned { partitions, .. }) => partitions.clone(),
-            Fact::Client(HistoryEvent::GroupRevoked { .. }) => Vec::new(),
-            Fact::World(WorldFact::Started { .. }) => {
+        let assigned = match &event.data {
+            EventData::Client(HistoryEvent::GroupAssigned { partitions, .. }) => partitions.clone(),
+            EventData::Client(HistoryEvent::GroupRevoked { .. }) => Vec::new(),
+            EventData::World(WorldEvent::Started { .. }) => {
                 if let Some(group) = model.config().group_of(host) {
-                    self.begun.entry(group.to_owned()).or_insert(event.at);
+                    self.started_at.entry(group.to_owned()).or_insert(event.at);
                 }
                 return;
             }
-            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 if let Some(group) = model.config().group_of(host) {
                     // The member stays in the group for one session, and so may its previous incarnation.
-                    let kept_until = event.at + model.config().groups[group].session.1 * 2;
-                    self.shares.insert(host, (kept_until, Vec::new()));
+                    let kept_until = event.at + model.config().groups[group].session_timeout.1 * 2;
+                    self.assignments.insert(host, (kept_until, Vec::new()));
                 }
                 return;
             }
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
                 let next = records.last().map_or(0, |(offset, _)| offset + 1);
                 let progress = self.progress_of(host, partition, model);
                 progress.into_iter().for_each(|progress| progress.read = (next, event.at));
                 return;
             }
-            Fact::Client(HistoryEvent::Positioned { partition, .. }) => {
+            EventData::Client(HistoryEvent::Positioned { partition, .. }) => {
                 let progress = self.progress_of(host, partition, model);
                 progress.into_iter().for_each(|progress| progress.read = (0, event.at));
                 return;
             }
-            Fact::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
+            EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
                 offsets
                     .iter()
                     .for_each(|(partition, offset)| self.committed(host, partition, *offset, model));
                 return;
             }
-            Fact::Client(HistoryEvent::OffsetsFetched { offsets, .. }) => {
+            EventData::Client(HistoryEvent::OffsetsFetched { offsets, .. }) => {
                 let known = offsets.iter().filter_map(|(partition, offset)| Some((partition, (*offset)?)));
                 known.for_each(|(partition, offset)| self.committed(host, partition, offset, model));
                 return;
             }
             _ => return,
         };
-        let before = self.shares.insert(host, (event.at, share.clone())).map(|(_, share)| share);
+        let before =
+            self.assignments.insert(host, (event.at, assigned.clone())).map(|(_, assigned)| assigned);
         // A new owner has read nothing of the partition yet, and never will if it has no eligible leader.
         let is_new = |one: &&TopicPartition| !before.iter().flatten().any(|known| known == *one);
-        for partition in share.iter().filter(is_new) {
+        for partition in assigned.iter().filter(is_new) {
             let progress = self.progress_of(host, partition, model);
             progress.into_iter().for_each(|progress| progress.read = (0, event.at));
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
-        self.progress.retain(|(_, partition), _| !gone.had(partition));
+        self.progress.retain(|(_, partition), _| !deletion.includes(partition));
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (group, facts) in &model.config().groups {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (group, spec) in &model.config().groups {
             let members: Vec<HostId> =
-                facts.members.iter().copied().filter(|host| model.runs(*host)).collect();
+                spec.members.iter().copied().filter(|host| model.is_running(*host)).collect();
             if members.is_empty() {
                 continue;
             }
-            let shares = || members.iter().filter_map(|member| self.shares.get(member));
-            let since = shares().map(|(since, _)| *since).max().unwrap_or(Instant::ZERO);
-            let since = since.max(self.coordinated_at(group, model));
+            let assignments = || members.iter().filter_map(|member| self.assignments.get(member));
+            let since = assignments().map(|(since, _)| *since).max().unwrap_or(Instant::ZERO);
+            let since = since.max(self.coordinator_ready_at(group, model));
             let mut readers: VecMap<&TopicPartition, usize> = VecMap::new();
-            shares().flat_map(|(_, share)| share).for_each(|one| *readers.entry(one).or_default() += 1);
-            let is_theirs = |topic: &str| facts.topics.iter().any(|known| known == topic);
-            for (index, log) in partitions(model).filter(|(_, log)| is_theirs(&log.id.partition.topic)) {
+            assignments()
+                .flat_map(|(_, assigned)| assigned)
+                .for_each(|one| *readers.entry(one).or_default() += 1);
+            let is_subscribed = |topic: &str| spec.topics.iter().any(|known| known == topic);
+            for (index, log) in partitions(model).filter(|(_, log)| is_subscribed(&log.id.partition.topic)) {
                 let partition = &log.id.partition;
                 let owners = readers.get(partition).copied().unwrap_or(0);
-                let what = format!(
+                let description = format!(
                     "{partition} is assigned to {owners} running members of group {group}, expected 1"
                 );
                 let since = since.max(self.known_at(group, index, model));
@@ -225,9 +238,18 @@ impl Check for GroupsConverge {
                         .map(|one| one.at(Offset::MAX - 1))
                         .to_vec()
                 };
-                for wrong in [(owners != 1).then_some((since, what)), self.behind(group, partition, model)] {
-                    let scopes = if wrong.is_some() { scopes() } else { Vec::new() };
-                    report_if_unmet(Condition { log: Some(index), wrong }, GRACE_PERIOD, scopes, end, found);
+                for problem in [
+                    (owners != 1).then_some((since, description)),
+                    self.uncommitted_reads(group, partition, model),
+                ] {
+                    let scopes = if problem.is_some() { scopes() } else { Vec::new() };
+                    report_if_unmet(
+                        Condition { log: Some(index), problem },
+                        GRACE_PERIOD,
+                        scopes,
+                        end,
+                        findings,
+                    );
                 }
             }
         }
@@ -243,23 +265,26 @@ impl Check for WritesResolve {
         Interest::NOTHING
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (host, client) in model.clients().filter(|(_, client)| client.newest.is_some()) {
             let (records, group) = (client.in_flight, model.config().group_of(host));
-            let what = format!("{} still waits for the outcome of {records} records", model.name(host));
+            let description =
+                format!("{} still waits for the outcome of {records} records", model.name(host));
             let subjects =
                 [Subject::Client(host)].into_iter().chain(group.map(|group| Subject::Group(group.into())));
             let scopes = subjects.map(Subject::whole).collect();
             let producer = model.config().producers.iter().find(|one| one.host == host);
             // The settle phase has stopped waiting for this producer, so its records will not be written in this run.
             if let Some(producer) = producer.filter(|_| records > 0 && group.is_none() && end.is_drained) {
-                let place = TopicPartition::new(producer.topic.as_str(), WHOLE_TOPIC);
-                found.anomaly(
-                    Anomaly::new(AnomalyKind::Unresolved, scopes, what).listed_as(place).of(records),
+                let reported_partition = TopicPartition::new(producer.topic.as_str(), WHOLE_TOPIC);
+                findings.anomaly(
+                    Anomaly::new(AnomalyKind::Unresolved, scopes, description)
+                        .reported_under(reported_partition)
+                        .with_record_count(records),
                 );
             } else {
-                let wrong = (records > 0).then_some((client.active_at, what));
-                report_if_unmet(Condition { log: None, wrong }, GRACE_PERIOD, scopes, end, found);
+                let problem = (records > 0).then_some((client.active_at, description));
+                report_if_unmet(Condition { log: None, problem }, GRACE_PERIOD, scopes, end, findings);
             }
         }
     }
@@ -277,9 +302,9 @@ mod tests {
     mod groups_converge {
         use super::*;
 
-        fn outcome(share: Vec<broker::ids::TopicPartition>) -> CheckResult {
+        fn outcome(assigned: Vec<broker::ids::TopicPartition>) -> CheckResult {
             let mut trace = TraceBuilder::started(group_config());
-            trace.owns(1, share);
+            trace.owns(1, assigned);
             trace.verdict_after(60_000, "groups-converge").result
         }
 
@@ -367,11 +392,11 @@ mod tests {
                 (330_000, 300, CheckResult::Violated),
             ] {
                 let mut config = group_config();
-                let facts = config.groups.values_mut().next().expect("the fixture has a group");
-                facts.notices_partitions = Duration::from_secs(notices_s);
+                let spec = config.groups.values_mut().next().expect("the fixture has a group");
+                spec.partition_discovery_time = Duration::from_secs(notices_s);
                 let mut trace = TraceBuilder::with(config);
                 // The member knows of fewer partitions than exist when it gets its first assignment.
-                trace.world(CONSUMER, WorldFact::Started { incarnation: 0 });
+                trace.world(CONSUMER, WorldEvent::Started { incarnation: 0 });
                 let settle = trace.end();
                 trace.wait(60_000).elect(Some(0), 0, &[0, 1, 2]).owns(1, Vec::new()).wait(age_ms);
                 let end = EndOfRun { at: trace.at(), ..settle };
@@ -399,12 +424,12 @@ mod tests {
         fn l_g1_consumed_offsets_must_be_committed_by_the_end() {
             for (committed, wanted) in [(3, CheckResult::Held), (2, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
-                trace.owns(1, vec![partition()]).poll(0, values(0..3)).saved(committed);
+                trace.owns(1, vec![partition()]).poll(0, values(0..3)).commit_acked(committed);
                 assert_eq!(trace.verdict_after(60_000, "groups-converge").result, wanted);
             }
             let mut trace = TraceBuilder::started(group_config());
             let now = trace.owns(1, vec![partition()]).poll(0, values(0..3)).at();
-            trace.told(now, Some(3));
+            trace.offset_fetched(now, Some(3));
             let result = trace.verdict_after(60_000, "groups-converge").result;
             assert_eq!(result, CheckResult::Held, "the response to the commit was lost");
         }

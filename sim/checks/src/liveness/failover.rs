@@ -9,12 +9,12 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, HostState, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
 
-use super::{partitions, running};
+use super::{partitions, running_host};
 use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
 use crate::model::LogModel;
-use crate::{Check, EndOfRun, Findings, GroupSpec, Interest, Model, Responsible, Step, Violation};
+use crate::{Check, ContributingEvent, EndOfRun, Findings, GroupSpec, Interest, Model, Step, Violation};
 
 /// A partition whose leader is down or missing, and that has a running eligible replica, gets a leader within
 /// `broker.session.timeout.ms`. With `unclean.leader.election.enable`, every replica is eligible. Source: CTL-3, CTL-5.
@@ -37,7 +37,7 @@ fn candidate(log: &LogModel, model: &Model) -> Option<NodeId> {
     }
     // An unclean election that was enabled later may wait for `unclean.leader.election.interval.ms`.
     let configs = model.past_topic_configs(&log.id.partition.topic);
-    let is_unclean = !model.config().is_open
+    let is_unclean = !model.config().has_external_clients
         && !configs.is_empty()
         && configs.iter().all(|config| config.unclean_leader_election);
     let eligible = match () {
@@ -47,7 +47,7 @@ fn candidate(log: &LogModel, model: &Model) -> Option<NodeId> {
     };
     eligible.iter().copied().find(|node| {
         let is_staying = model.cluster().broker(*node).is_some_and(|broker| !broker.is_shutting_down);
-        running(model, *node).is_some()
+        running_host(model, *node).is_some()
             && model.is_serving(*node)
             && is_staying
             && !model.is_offline(log, *node)
@@ -58,7 +58,7 @@ impl LeaderElected {
     /// The extra time allowed for a heartbeat that is still in flight.
     const SLACK: Duration = Duration::from_secs(5);
 
-    fn look(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+    fn check_deadlines(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let Some((quorum, controller)) = model.metadata_log().map(|(_, log)| log).zip(event.host) else {
             return;
         };
@@ -67,7 +67,7 @@ impl LeaderElected {
         for (index, log) in partitions(model) {
             let Some(node) = candidate(log, model) else { continue };
             let (since, mut written) = before.get(&index).copied().unwrap_or((event.at, None));
-            found.compared(1);
+            findings.count_comparison(1);
             if written.is_some_and(|end| quorum.committed.end() > end) && self.reported.insert(index) {
                 let summary = format!(
                     "{} has had no running leader for {} ms although broker {node} is eligible, expected one within {} ms",
@@ -75,7 +75,7 @@ impl LeaderElected {
                     (event.at - since).as_millis(),
                     bound.as_millis()
                 );
-                found.violation(Violation::seen_at(event, model, Some(index), summary));
+                findings.violation(Violation::detected_at(event, model, Some(index), summary));
             } else if event.at - since > bound {
                 written = written.or(quorum.replica(controller).map(|replica| replica.chain.end()));
             }
@@ -90,15 +90,15 @@ impl Check for LeaderElected {
         Interest::TICK.and(Interest::CONTROLLER).and(changes)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
         if event.host.is_none_or(|host| model.node_of(host).is_some()) {
             self.waiting.clear();
         }
     }
 
-    fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         if model.cluster().controller() == event.host {
-            self.look(event, model, found);
+            self.check_deadlines(event, model, findings);
         }
     }
 }
@@ -127,17 +127,17 @@ impl PartitionsReassigned {
     /// The extra time allowed for heartbeat intervals, backoffs and the rebalance itself.
     const SLACK: Duration = Duration::from_secs(20);
 
-    fn world(&mut self, event: &TraceEvent, fact: &WorldFact, model: &Model) {
+    fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent, model: &Model) {
         let group = event.host.and_then(|host| Some((host, model.config().group_of(host)?)));
-        match (fact, group) {
-            (WorldFact::Stopped { kind: StopKind::End }, _) => return,
-            (WorldFact::Stopped { .. }, Some((host, group))) => {
+        match (data, group) {
+            (WorldEvent::Stopped { kind: StopKind::End }, _) => return,
+            (WorldEvent::Stopped { .. }, Some((host, group))) => {
                 self.orphans
                     .entry(group.to_owned())
                     .or_default()
                     .extend(self.assigned.remove(&host).into_iter().flatten());
             }
-            (WorldFact::FaultFired { id, n, kind, targets, .. }, _) => {
+            (WorldEvent::FaultFired { id, n, kind, targets, .. }, _) => {
                 if model.is_lasting(id, kind) {
                     self.active.insert((id.clone(), *n));
                 }
@@ -145,7 +145,7 @@ impl PartitionsReassigned {
                     self.last_cluster_fault = Some(event.at);
                 }
             }
-            (WorldFact::FaultHealed { id, n }, _) if self.active.remove(&(id.clone(), *n)) => {
+            (WorldEvent::FaultHealed { id, n }, _) if self.active.remove(&(id.clone(), *n)) => {
                 self.last_cluster_fault = Some(event.at)
             }
             _ => {}
@@ -156,16 +156,16 @@ impl PartitionsReassigned {
     /// Returns whether a group has a member that can take over, and a coordinator that can let it.
     fn can_rebalance(&self, (name, group): (&str, &GroupSpec), model: &Model) -> bool {
         // A member that writes does not poll while its output is unavailable.
-        let writes = group.transforms_to.is_some() || model.config().streams.contains_key(name);
+        let writes = group.output_topic.is_some() || model.config().streams.contains_key(name);
         let is_paused = |member: &HostId| model.cluster().state(*member) == HostState::Paused;
         group.members.iter().any(|member| self.assigned.contains_key(member))
             && !group.members.iter().any(is_paused)
-            && group.feature.is_none_or(|feature| model.cluster().is_on(feature))
+            && group.feature.is_none_or(|feature| model.cluster().is_feature_enabled(feature))
             && model.offsets_log(name).is_some_and(|log| model.is_writable(model.log(log)))
             && (!writes || partitions(model).all(|(_, log)| model.is_writable(log)))
     }
 
-    fn look(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+    fn check_deadlines(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         for (name, orphans) in &self.orphans {
             let group = &model.config().groups[name];
             let exists = |partition: &&TopicPartition| {
@@ -182,11 +182,13 @@ impl PartitionsReassigned {
                 self.last_change = event.at;
                 continue;
             }
-            found.compared(1);
+            findings.count_comparison(1);
             let since = self
                 .last_cluster_fault
-                .map_or(self.last_change, |fault| self.last_change.max(fault + group.rejoin));
-            let bound = (group.session.1 + group.work) * 2 + model.config().clocks_lose + Self::SLACK;
+                .map_or(self.last_change, |fault| self.last_change.max(fault + group.rebalance_timeout));
+            let bound = (group.session_timeout.1 + group.max_processing_time) * 2
+                + model.config().max_clock_loss
+                + Self::SLACK;
             if event.at > since + bound && !self.late.contains_key(name) {
                 let waited = (event.at - self.last_change).as_millis();
                 let summary = format!(
@@ -195,10 +197,13 @@ impl PartitionsReassigned {
                 );
                 let anomaly =
                     Anomaly::new(AnomalyKind::Stalled, blocked_by(name, model.log_of(partition)), summary);
-                let deadline = Responsible::event(event, format!("{partition} still has no owner"));
+                let deadline = ContributingEvent::event(event, format!("{partition} still has no owner"));
                 self.late.insert(
                     name.clone(),
-                    anomaly.happened(event.event).in_log(model.log_of(partition)).with_evidence([deadline]),
+                    anomaly
+                        .occurred_at(event.event)
+                        .in_log(model.log_of(partition))
+                        .with_evidence([deadline]),
                 );
             }
         }
@@ -217,30 +222,32 @@ impl Check for PartitionsReassigned {
         Interest::TICK.and(Interest::METADATA).and(Interest::GROUP_CLIENT).and(changes)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
-        match (&event.fact, event.host) {
-            (Fact::World(fact), _) => self.world(event, fact, model),
-            (Fact::Client(HistoryEvent::GroupAssigned { group, partitions, .. }), Some(host)) => {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+        match (&event.data, event.host) {
+            (EventData::World(data), _) => self.on_world_event(event, data, model),
+            (EventData::Client(HistoryEvent::GroupAssigned { group, partitions, .. }), Some(host)) => {
                 self.orphans
                     .get_mut(&**group)
                     .into_iter()
                     .for_each(|orphans| orphans.retain(|one| !partitions.contains(one)));
                 self.assigned.insert(host, partitions.clone());
             }
-            (Fact::Client(HistoryEvent::GroupFenced { .. }), Some(host)) => _ = self.assigned.remove(&host),
-            (Fact::Node(Observation::MetadataCommitted { .. }), _) if step.is_first => {
+            (EventData::Client(HistoryEvent::GroupFenced { .. }), Some(host)) => {
+                _ = self.assigned.remove(&host)
+            }
+            (EventData::Node(Observation::MetadataCommitted { .. }), _) if step.is_new_metadata => {
                 self.last_change = event.at
             }
             _ => {}
         }
     }
 
-    fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
-        self.look(event, model, found);
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        self.check_deadlines(event, model, findings);
     }
 
-    fn finish(&mut self, _end: &EndOfRun, _model: &Model, found: &mut Findings) {
-        std::mem::take(&mut self.late).into_values().for_each(|anomaly| found.anomaly(anomaly));
+    fn finish(&mut self, _end: &EndOfRun, _model: &Model, findings: &mut Findings) {
+        std::mem::take(&mut self.late).into_values().for_each(|anomaly| findings.anomaly(anomaly));
     }
 }
 
@@ -289,7 +296,7 @@ mod tests {
     fn reassigned_after(seconds: Offset, meanwhile: impl FnOnce(&mut TraceBuilder)) -> CheckResult {
         let mut trace = TraceBuilder::started(group_config().with_group(|group| {
             group.members.insert(0, HostId(PRODUCER));
-            (group.feature, group.session.1) = (None, Duration::from_secs(10));
+            (group.feature, group.session_timeout.1) = (None, Duration::from_secs(10));
         }));
         let assigned = |generation, partitions| HistoryEvent::GroupAssigned {
             group: GROUP.into(),

@@ -33,7 +33,7 @@ use broker::time::{Duration, Instant};
 use engine::plan::HostId;
 
 use super::model::LogModel;
-use super::{EndOfRun, Findings, Model, Responsible};
+use super::{ContributingEvent, EndOfRun, Findings, Model};
 use crate::anomaly::{Anomaly, AnomalyKind, Scope};
 
 /// The grace period at the end of a run. Anything younger is still in progress, because elections,
@@ -41,14 +41,14 @@ use crate::anomaly::{Anomaly, AnomalyKind, Scope};
 const GRACE_PERIOD: Duration = Duration::from_secs(20);
 
 /// Returns the host of a node if the node is running.
-fn running(model: &Model, node: NodeId) -> Option<HostId> {
-    model.host_of(node).filter(|host| model.runs(*host))
+fn running_host(model: &Model, node: NodeId) -> Option<HostId> {
+    model.host_of(node).filter(|host| model.is_running(*host))
 }
 
 /// Returns every running node with its host.
 fn running_nodes(model: &Model) -> impl Iterator<Item = (HostId, NodeId)> {
     let hosts = (0..model.config().hosts.len() as u32).map(HostId);
-    hosts.filter(|host| model.runs(*host)).filter_map(|host| Some((host, model.node_of(host)?)))
+    hosts.filter(|host| model.is_running(*host)).filter_map(|host| Some((host, model.node_of(host)?)))
 }
 
 /// Returns every existing partition, except the metadata log.
@@ -62,52 +62,60 @@ struct Condition {
     log: Option<usize>,
     /// The time since which the condition has been unmet at the latest, and a description. `None` if it is
     /// met.
-    wrong: Option<(Instant, String)>,
+    problem: Option<(Instant, String)>,
 }
 
 impl Condition {
-    fn right(log: Option<usize>) -> Condition {
-        Condition { log, wrong: None }
+    fn met(log: Option<usize>) -> Condition {
+        Condition { log, problem: None }
     }
 
     /// Returns a condition that has been unmet for an unknown time.
-    fn wrong(log: Option<usize>, what: String) -> Condition {
-        Condition { log, wrong: Some((Instant::ZERO, what)) }
+    fn unmet(log: Option<usize>, description: String) -> Condition {
+        Condition { log, problem: Some((Instant::ZERO, description)) }
     }
 }
 
 /// Reports the conditions that were not met in time. No cause can explain them.
-fn report_unmet(looked: impl IntoIterator<Item = Condition>, end: &EndOfRun, found: &mut Findings) {
-    looked.into_iter().for_each(|looked| report_if_unmet(looked, GRACE_PERIOD, Vec::new(), end, found));
+fn report_unmet(conditions: impl IntoIterator<Item = Condition>, end: &EndOfRun, findings: &mut Findings) {
+    conditions
+        .into_iter()
+        .for_each(|conditions| report_if_unmet(conditions, GRACE_PERIOD, Vec::new(), end, findings));
 }
 
 /// Reports a condition that has been unmet for `grace` since all faults were healed. A cause in these scopes
 /// explains it.
 fn report_if_unmet(
-    Condition { log, wrong }: Condition,
+    Condition { log, problem }: Condition,
     grace: Duration,
     scopes: Vec<Scope>,
     end: &EndOfRun,
-    found: &mut Findings,
+    findings: &mut Findings,
 ) {
     let Some(started) = end.settle_started else { return };
-    found.examined += 1;
-    let Some((since, what)) = wrong else { return found.evaluations += 1 };
+    findings.examined += 1;
+    let Some((since, description)) = problem else { return findings.evaluations += 1 };
     let waited = end.at - since.max(started);
     if waited >= grace {
-        found.evaluations += 1;
-        found.anomaly(stalled(end, started, waited, scopes, &what).in_log(log));
+        findings.evaluations += 1;
+        findings.anomaly(stalled(end, started, waited, scopes, &description).in_log(log));
     }
 }
 
 /// Returns the anomaly of something that is still wrong `waited` after all faults were healed at `started`.
-fn stalled(end: &EndOfRun, started: Instant, waited: Duration, scopes: Vec<Scope>, what: &str) -> Anomaly {
-    let summary = format!("{} s after all faults healed: {what}", waited.as_secs());
-    let begins = Responsible {
+fn stalled(
+    end: &EndOfRun,
+    started: Instant,
+    waited: Duration,
+    scopes: Vec<Scope>,
+    description: &str,
+) -> Anomaly {
+    let summary = format!("{} s after all faults healed: {description}", waited.as_secs());
+    let begins = ContributingEvent {
         fault: None,
         event: end.event,
         at: started,
-        what: "the settle phase begins".to_owned(),
+        description: "the settle phase begins".to_owned(),
     };
     Anomaly::new(AnomalyKind::Stalled, scopes, summary).with_evidence([begins])
 }

@@ -5,7 +5,7 @@ use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::stalled;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
@@ -22,8 +22,8 @@ pub struct Liveness {
 
 impl Liveness {
     /// Reports the records that running consumers have not read.
-    fn check_consumers(&self, end: &EndOfRun, started: Instant, model: &Model, found: &mut Findings) {
-        for consumer in model.config().consumers.iter().filter(|consumer| model.runs(consumer.host)) {
+    fn check_consumers(&self, end: &EndOfRun, started: Instant, model: &Model, findings: &mut Findings) {
+        for consumer in model.config().consumers.iter().filter(|consumer| model.is_running(consumer.host)) {
             for (index, log) in model.logs().filter(|(_, log)| consumer.reads(&log.id.partition)) {
                 let next = self.read.get(&(consumer.host, log.id.partition.clone())).copied().unwrap_or(0);
                 let (offsets, is_read_committed) =
@@ -31,7 +31,7 @@ impl Liveness {
                 if offsets.is_empty() {
                     continue;
                 }
-                let what = format!(
+                let description = format!(
                     "the consumer on {} has not read {} up to its end offset {}",
                     model.name(consumer.host),
                     log.id,
@@ -45,19 +45,19 @@ impl Liveness {
                     )
                 });
                 scopes.push(Subject::Client(consumer.host).over(offsets.clone()));
-                let anomaly = stalled(end, started, end.at.saturating_since(started), scopes, &what);
+                let anomaly = stalled(end, started, end.at.saturating_since(started), scopes, &description);
                 // No application depends on the verifier, but an open transaction blocks every reader.
                 let is_harm = log.leaderless.is_none()
-                    && (!consumer.is_verifier || model.first_undecided(log).is_some());
+                    && (!consumer.is_verifier || model.first_unstable_offset(log).is_some());
                 let (kind, evidence) = if is_harm {
                     (AnomalyKind::Unread, Vec::new())
                 } else {
                     (anomaly.kind, anomaly.evidence.clone())
                 };
-                found.anomaly(Anomaly {
+                findings.anomaly(Anomaly {
                     kind,
                     evidence,
-                    ..anomaly.at(index, offsets).of_readable(is_read_committed)
+                    ..anomaly.at(index, offsets).counting_readable(is_read_committed)
                 });
             }
         }
@@ -69,29 +69,35 @@ impl Check for Liveness {
         Interest::POLLED.and(Interest::OTHER_CLIENT).and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        match &event.fact {
-            Fact::Client(HistoryEvent::CaughtUp { partition, offset }) => {
+        match &event.data {
+            EventData::Client(HistoryEvent::CaughtUp { partition, offset }) => {
                 self.read.insert((host, partition.clone()), *offset);
             }
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
                 let next = records.last().map_or(0, |(offset, _)| offset + 1);
                 self.read.insert((host, partition.clone()), next);
             }
-            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 self.read.retain(|(reader, _), _| *reader != host);
             }
             _ => {}
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let Some(started) = end.settle_started else { return };
-        found.examined = model.logs().count() as u64 + 1;
-        found.evaluations = found.examined;
-        let mut report = |what: String| {
-            found.anomaly(stalled(end, started, end.at.saturating_since(started), Vec::new(), &what))
+        findings.examined = model.logs().count() as u64 + 1;
+        findings.evaluations = findings.examined;
+        let mut report = |description: String| {
+            findings.anomaly(stalled(
+                end,
+                started,
+                end.at.saturating_since(started),
+                Vec::new(),
+                &description,
+            ))
         };
         if !end.settled && !end.is_unsettled_by_cause {
             report(format!("the cluster did not settle ({})", end.reason));
@@ -104,17 +110,17 @@ impl Check for Liveness {
                 report(format!("only {exist} of {} partitions of {topic} exist", wanted.partitions));
             }
         }
-        self.check_consumers(end, started, model, found);
+        self.check_consumers(end, started, model, findings);
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
-        self.read.retain(|(_, partition), _| !gone.had(partition));
+        self.read.retain(|(_, partition), _| !deletion.includes(partition));
     }
 }
 
@@ -127,7 +133,7 @@ mod tests {
     use crate::CheckResult;
     use crate::fixture::*;
 
-    fn rested() -> TraceBuilder {
+    fn settled_trace() -> TraceBuilder {
         let mut trace = TraceBuilder::started(config());
         for value in values(1..3) {
             trace.client(PRODUCER, HistoryEvent::Sent { partition: partition(), value });
@@ -142,7 +148,7 @@ mod tests {
     }
 
     #[track_caller]
-    fn assert_at_rest(trace: TraceBuilder) {
+    fn assert_settled(trace: TraceBuilder) {
         let findings = trace.finish().findings;
         for check in ["liveness", "isr-full", "replicas-converge", "writes-resolve"] {
             let finding = findings.iter().find(|finding| finding.check == check).unwrap();
@@ -152,12 +158,12 @@ mod tests {
 
     #[test]
     fn a_settled_cluster_is_accepted() {
-        assert_at_rest(rested());
+        assert_settled(settled_trace());
     }
 
     #[test]
     fn the_last_commit_of_a_stale_leader_counts_for_its_successor() {
-        let mut trace = rested();
+        let mut trace = settled_trace();
         trace.elect(None, 1, &[0, 1]).write(0, &[1, 2], batch(2, 2, 0, 5));
         let stale = LeaderView {
             leader_epoch: 0,
@@ -168,25 +174,25 @@ mod tests {
         trace.high_watermark(0, 2, 4, 4, Some(stale)).high_watermark(1, 2, 4, 4, None);
         trace.client(CONSUMER, HistoryEvent::CaughtUp { partition: partition(), offset: 4 });
         trace.elect(Some(1), 2, &[0, 1, 2]).lead(1, 2, 4);
-        assert_at_rest(trace);
+        assert_settled(trace);
     }
 
     /// A group member commits its offset after everything else has settled. Found by the random plan
     /// safe-670005620.
     #[test]
     fn a_recent_append_may_still_be_in_flight() {
-        let mut trace = rested();
+        let mut trace = settled_trace();
         trace.write(0, &[1], batch(2, 1, 0, 5)).wait(900);
-        assert_at_rest(trace);
+        assert_settled(trace);
     }
 
     #[test]
     fn stops_at_the_end_of_the_run_are_ignored() {
-        let mut trace = rested();
+        let mut trace = settled_trace();
         for host in 0..=CONSUMER {
-            trace.world(host, WorldFact::Stopped { kind: StopKind::End });
+            trace.world(host, WorldEvent::Stopped { kind: StopKind::End });
         }
-        assert_at_rest(trace);
+        assert_settled(trace);
     }
 
     #[test]
@@ -221,22 +227,22 @@ mod tests {
             }),
         ];
         for (check, expected, breaks) in broken {
-            let mut trace = rested();
+            let mut trace = settled_trace();
             breaks(&mut trace);
             let result =
                 trace.verdict_after(if check == "quorum-leader-elected" { 20_000 } else { 0 }, check);
-            let said: Vec<&str> =
+            let summaries: Vec<&str> =
                 result.violations.iter().map(|violation| violation.summary.as_str()).collect();
-            assert!(said.iter().any(|summary| summary.contains(expected)), "{expected}: {said:?}");
+            assert!(summaries.iter().any(|summary| summary.contains(expected)), "{expected}: {summaries:?}");
         }
     }
 
     #[test]
     fn a_run_without_a_settle_phase_is_not_checked() {
-        let trace = rested();
+        let trace = settled_trace();
         let end = EndOfRun { settle_started: None, ..trace.end() };
         assert_eq!(trace.verdict_at(&end, "liveness").result, CheckResult::Vacuous);
-        let trace = rested();
+        let trace = settled_trace();
         let end = EndOfRun { settled: false, ..trace.end() };
         assert_eq!(trace.verdict_at(&end, "liveness").result, CheckResult::Violated);
     }

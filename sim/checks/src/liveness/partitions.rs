@@ -11,16 +11,18 @@ use broker::ids::{LeaderEpoch, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::plan::{HostId, HostKind};
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
-use super::{Condition, GRACE_PERIOD, partitions, report_if_unmet, report_unmet, running, running_nodes};
+use super::{
+    Condition, GRACE_PERIOD, partitions, report_if_unmet, report_unmet, running_host, running_nodes,
+};
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::model::{Chain, LogModel};
+use crate::model::{HashChain, LogModel};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
 /// An ISR proposal that has had no response yet.
 #[derive(Debug, Clone)]
-struct Open {
+struct PendingProposal {
     host: HostId,
     epoch: LeaderEpoch,
     to: Vec<NodeId>,
@@ -33,16 +35,16 @@ struct Open {
 #[derive(Debug, Default)]
 pub struct IsrProposalsResolve {
     /// The pending proposals, by log.
-    open: Vec<Option<Open>>,
-    answered: u64,
+    pending: Vec<Option<PendingProposal>>,
+    resolved: u64,
 }
 
 impl IsrProposalsResolve {
-    fn close(&mut self, log: usize, is_over: impl Fn(&Open) -> bool) {
-        if let Some(open) = self.open.get_mut(log)
-            && open.take_if(|open| is_over(open)).is_some()
+    fn close(&mut self, log: usize, is_over: impl Fn(&PendingProposal) -> bool) {
+        if let Some(pending) = self.pending.get_mut(log)
+            && pending.take_if(|pending| is_over(pending)).is_some()
         {
-            self.answered += 1;
+            self.resolved += 1;
         }
     }
 }
@@ -57,53 +59,55 @@ impl Check for IsrProposalsResolve {
             .and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        let Fact::Node(observation) = &event.fact else {
-            (0..self.open.len()).for_each(|log| self.close(log, |open| open.host == host));
+        let EventData::Node(observation) = &event.data else {
+            (0..self.pending.len()).for_each(|log| self.close(log, |pending| pending.host == host));
             return;
         };
         let Some(index) = step.log else { return };
         match observation {
             Observation::IsrProposed { leader_epoch, to, .. } => {
-                self.open.resize(self.open.len().max(index + 1), None);
-                let open = Open { host, epoch: *leader_epoch, to: to.clone(), at: event.at };
-                if self.open[index].replace(open).is_some() {
-                    self.answered += 1;
+                self.pending.resize(self.pending.len().max(index + 1), None);
+                let pending = PendingProposal { host, epoch: *leader_epoch, to: to.clone(), at: event.at };
+                if self.pending[index].replace(pending).is_some() {
+                    self.resolved += 1;
                 }
             }
             Observation::IsrCommitted { .. }
             | Observation::BecameLeader { .. }
-            | Observation::BecameFollower { .. } => self.close(index, |open| open.host == host),
+            | Observation::BecameFollower { .. } => self.close(index, |pending| pending.host == host),
             Observation::MetadataCommitted { .. } => {
                 let epoch = model.log(index).newest_epoch;
-                self.close(index, |open| open.epoch < epoch);
+                self.close(index, |pending| pending.epoch < epoch);
             }
             _ => {}
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let open = self.open.iter().enumerate().filter_map(|(log, open)| Some((log, open.as_ref()?)));
-        let is_committed = |log: usize, open: &Open| {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let pending =
+            self.pending.iter().enumerate().filter_map(|(log, pending)| Some((log, pending.as_ref()?)));
+        let is_committed = |log: usize, pending: &PendingProposal| {
             let state = model.log(log).partition.as_ref();
             model.log(log).is_deleted
                 || state.is_some_and(|state| {
-                    state.isr.len() == open.to.len() && open.to.iter().all(|node| state.isr.contains(node))
+                    state.isr.len() == pending.to.len()
+                        && pending.to.iter().all(|node| state.isr.contains(node))
                 })
         };
-        let mut looked: Vec<Condition> = open
-            .map(|(log, open)| {
-                let ids: Vec<i32> = open.to.iter().map(|node| node.0).collect();
-                let (name, id) = (model.name(open.host), &model.log(log).id);
-                let what =
-                    format!("{name}, leader of {id} in epoch {}, still waits for the response to its proposed ISR {ids:?}", open.epoch);
-                let wrong = (!is_committed(log, open)).then_some((open.at, what));
-                Condition { log: Some(log), wrong }
+        let mut conditions: Vec<Condition> = pending
+            .map(|(log, pending)| {
+                let ids: Vec<i32> = pending.to.iter().map(|node| node.0).collect();
+                let (name, id) = (model.name(pending.host), &model.log(log).id);
+                let description =
+                    format!("{name}, leader of {id} in epoch {}, still waits for the response to its proposed ISR {ids:?}", pending.epoch);
+                let problem = (!is_committed(log, pending)).then_some((pending.at, description));
+                Condition { log: Some(log), problem }
             })
             .collect();
-        looked.extend((0..self.answered).map(|_| Condition::right(None)));
-        report_unmet(looked, end, found);
+        conditions.extend((0..self.resolved).map(|_| Condition::met(None)));
+        report_unmet(conditions, end, findings);
     }
 }
 
@@ -112,23 +116,24 @@ impl Check for IsrProposalsResolve {
 #[derive(Debug, Default)]
 pub struct ReplicasConverge;
 
-fn look(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Condition> {
+fn replica_conditions(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Condition> {
     let Some(state) = &log.partition else { return Vec::new() };
-    let leader = state.leader.and_then(|leader| running(model, leader)).and_then(|host| log.replica(host));
+    let leader =
+        state.leader.and_then(|leader| running_host(model, leader)).and_then(|host| log.replica(host));
     // `isr-full` reports a partition without a leader.
     let Some(leader) = leader.map(|leader| &leader.chain) else { return Vec::new() };
     // Groups keep committing offsets, so of a recent append only the committed part must be replicated.
     let is_in_flight = log.has_recent_uncommitted(end.at);
-    let due = if is_in_flight { &log.committed } else { leader };
-    let empty = Chain::default();
-    let replicas = state.replicas.iter().filter_map(|node| Some((*node, running(model, *node)?)));
+    let expected = if is_in_flight { &log.committed } else { leader };
+    let empty = HashChain::default();
+    let replicas = state.replicas.iter().filter_map(|node| Some((*node, running_host(model, *node)?)));
     let replicas = replicas.map(|(node, host)| {
         let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
-        if chain.contains(due) && (is_in_flight || chain.end() == leader.end()) {
-            return Condition::right(Some(index));
+        if chain.contains(expected) && (is_in_flight || chain.end() == leader.end()) {
+            return Condition::met(Some(index));
         }
         let how = if chain.end() == leader.end() { "with different content " } else { "" };
-        Condition::wrong(
+        Condition::unmet(
             Some(index),
             format!(
                 "{} on broker {node} ends at offset {} {how}and on its leader at offset {}",
@@ -138,10 +143,10 @@ fn look(index: usize, log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Cond
             ),
         )
     });
-    let (committed, end) = (log.committed.end(), due.end());
+    let (committed, end) = (log.committed.end(), expected.end());
     let uncommitted =
         (committed < end).then(|| format!("{} is committed only up to offset {committed} of {end}", log.id));
-    replicas.chain(uncommitted.map(|what| Condition::wrong(Some(index), what))).collect()
+    replicas.chain(uncommitted.map(|description| Condition::unmet(Some(index), description))).collect()
 }
 
 impl Check for ReplicasConverge {
@@ -149,9 +154,11 @@ impl Check for ReplicasConverge {
         Interest::NOTHING
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let looked = partitions(model).flat_map(|(index, log)| look(index, log, end, model));
-        looked.for_each(|looked| report_if_unmet(looked, Duration::ZERO, Vec::new(), end, found));
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let conditions =
+            partitions(model).flat_map(|(index, log)| replica_conditions(index, log, end, model));
+        conditions
+            .for_each(|conditions| report_if_unmet(conditions, Duration::ZERO, Vec::new(), end, findings));
     }
 }
 
@@ -162,13 +169,13 @@ impl Check for ReplicasConverge {
 #[derive(Debug, Default)]
 pub struct IsrFull;
 
-fn wrong(log: &LogModel, model: &Model) -> Option<String> {
+fn check_isr_full(log: &LogModel, model: &Model) -> Option<String> {
     let state = log.partition.as_ref()?;
-    if state.leader.and_then(|leader| running(model, leader)).is_none() {
+    if state.leader.and_then(|leader| running_host(model, leader)).is_none() {
         return Some(format!("{} has no running leader", log.id));
     }
     let is_missing =
-        |node: &&broker::ids::NodeId| running(model, **node).is_some() && !state.isr.contains(node);
+        |node: &&broker::ids::NodeId| running_host(model, **node).is_some() && !state.isr.contains(node);
     let missing: Vec<i32> = state.replicas.iter().filter(is_missing).map(|node| node.0).collect();
     (!missing.is_empty())
         .then(|| format!("replicas {missing:?} of {} are running but not in the ISR", log.id))
@@ -179,24 +186,26 @@ impl Check for IsrFull {
         Interest::NOTHING
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (index, log) in partitions(model) {
             let scopes = vec![Subject::Log(index).whole()];
             let (first, last) = (log.start, log.committed.end());
             if let records @ 1.. =
-                log.leaderless.as_ref().map_or(0, |_| log.committed.data_between(first, last))
+                log.leaderless.as_ref().map_or(0, |_| log.committed.count_data_records(first, last))
             {
                 let summary =
                     format!("{} has no eligible leader, and its {records} records cannot be read", log.id);
-                found.anomaly(
-                    Anomaly::new(AnomalyKind::Lost, scopes, summary).at(index, first..last).of(records),
+                findings.anomaly(
+                    Anomaly::new(AnomalyKind::Lost, scopes, summary)
+                        .at(index, first..last)
+                        .with_record_count(records),
                 );
             } else {
-                let looked = Condition {
+                let conditions = Condition {
                     log: Some(index),
-                    wrong: wrong(log, model).map(|what| (Instant::ZERO, what)),
+                    problem: check_isr_full(log, model).map(|description| (Instant::ZERO, description)),
                 };
-                report_if_unmet(looked, Duration::ZERO, scopes, end, found);
+                report_if_unmet(conditions, Duration::ZERO, scopes, end, findings);
             }
         }
     }
@@ -207,7 +216,7 @@ impl Check for IsrFull {
 #[derive(Debug, Default)]
 pub struct ReassignmentCompletes {
     /// The start time of each reassignment in progress, by log.
-    open: VecMap<usize, Instant>,
+    pending: VecMap<usize, Instant>,
     completed: u64,
 }
 
@@ -216,38 +225,38 @@ impl Check for ReassignmentCompletes {
         Interest::METADATA
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
         let Some(change) = &step.partition else { return };
         let Some(now) = &model.log(change.log).partition else { return };
         if !now.adding.is_empty() || !now.removing.is_empty() {
-            self.open.entry(change.log).or_insert(event.at);
-        } else if self.open.remove(&change.log).is_some() {
+            self.pending.entry(change.log).or_insert(event.at);
+        } else if self.pending.remove(&change.log).is_some() {
             self.completed += 1;
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (&log, since) in self.open.iter().filter(|(log, _)| !model.log(**log).is_deleted) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (&log, since) in self.pending.iter().filter(|(log, _)| !model.log(**log).is_deleted) {
             let LogModel { id, partition, .. } = model.log(log);
             let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
             let (adding, removing) = partition
                 .as_ref()
                 .map_or_else(Default::default, |state| (ids(&state.adding), ids(&state.removing)));
-            let wrong = Some((
+            let problem = Some((
                 *since,
                 format!(
                     "the reassignment of {id} is still adding replicas {adding:?} and removing {removing:?}"
                 ),
             ));
             report_if_unmet(
-                Condition { log: Some(log), wrong },
+                Condition { log: Some(log), problem },
                 GRACE_PERIOD,
                 vec![Subject::Log(log).whole()],
                 end,
-                found,
+                findings,
             );
         }
-        report_unmet((0..self.completed).map(|_| Condition::right(None)), end, found);
+        report_unmet((0..self.completed).map(|_| Condition::met(None)), end, findings);
     }
 }
 
@@ -261,29 +270,29 @@ impl Check for BrokersUnfenced {
         Interest::NOTHING
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let kinds = &model.config().hosts;
         let is_broker =
             |index: u32| matches!(kinds.get(index as usize), Some(HostKind::Node { is_broker: true, .. }));
         let brokers = running_nodes(model).filter(|(host, _)| is_broker(host.0));
-        let looked = brokers.map(|(host, node)| {
+        let conditions = brokers.map(|(host, node)| {
             if model.is_serving(node) {
-                return Condition::right(None);
+                return Condition::met(None);
             }
             let state = match model.cluster().broker(node) {
                 Some(broker) if broker.is_fenced => "is fenced",
                 _ => "has not registered since it last started",
             };
-            Condition::wrong(None, format!("{} is running but {state}", model.name(host)))
+            Condition::unmet(None, format!("{} is running but {state}", model.name(host)))
         });
-        report_unmet(looked, end, found);
+        report_unmet(conditions, end, findings);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use broker::ids::NodeId;
-    use broker::trace::{AppendRole, Election, MetadataFact};
+    use broker::trace::{AppendRole, Election, MetadataEvent};
     use engine::trace::CrashMode;
 
     use super::*;
@@ -384,8 +393,8 @@ mod tests {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
             });
             let (resource, name) = ("topic orders".to_owned(), "min.insync.replicas".to_owned());
-            trace.wait(10).meta(MetadataFact::ConfigChanged { resource, name, value: None });
-            trace.at_once().register_partition(|state| state.elr = vec![]);
+            trace.wait(10).commit_metadata(MetadataEvent::ConfigChanged { resource, name, value: None });
+            trace.at_same_time().register_partition(|state| state.elr = vec![]);
             let result = trace.verdict_after(60_000, NAME);
             assert_eq!((result.result, result.permitted[0].records), (CheckResult::PermittedLoss, 2));
         }
@@ -448,7 +457,7 @@ mod tests {
         fn l_p1_a_broker_that_stays_fenced_is_rejected_after_a_while() {
             for (ms, expected) in [(60_000, CheckResult::Violated), (5_000, CheckResult::Held)] {
                 let mut trace = TraceBuilder::started(config());
-                trace.meta(MetadataFact::BrokerFenced { broker: NodeId(1) });
+                trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(1) });
                 assert_eq!(trace.verdict_after(ms, NAME).result, expected, "{ms} ms");
             }
         }

@@ -13,7 +13,7 @@ use broker::ids::{NodeId, Offset};
 use broker::time::Instant;
 use broker::trace::{Observation, QuorumRole};
 use engine::plan::HostId;
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::{Condition, GRACE_PERIOD, report_unmet, running_nodes};
 use crate::{Check, EndOfRun, Findings, Interest, Model, QuorumState, Step};
@@ -29,8 +29,8 @@ impl Check for QuorumLeaderElected {
         Interest::NOTHING
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        let voters: Vec<_> = model.controllers().filter(|host| model.runs(*host)).collect();
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        let voters: Vec<_> = model.controllers().filter(|host| model.is_running(*host)).collect();
         let quorum_states: Vec<&QuorumState> =
             voters.iter().filter_map(|host| model.quorum_state(*host)).collect();
         let Some(newest) = quorum_states.iter().map(|quorum_state| quorum_state.epoch).max() else { return };
@@ -38,33 +38,36 @@ impl Check for QuorumLeaderElected {
             quorum_state.role == QuorumRole::Leader && quorum_state.epoch == newest
         };
         let Some(leader) = quorum_states.iter().find(is_leader) else {
-            let what = format!("the metadata quorum has no leader in its newest epoch {newest}");
-            return report_unmet([Condition::wrong(None, what)], end, found);
+            let description = format!("the metadata quorum has no leader in its newest epoch {newest}");
+            return report_unmet([Condition::unmet(None, description)], end, findings);
         };
         let conditions = voters.iter().filter_map(|host| {
             let quorum_state = model.quorum_state(*host)?;
-            let is_with_it = quorum_state.epoch == newest && quorum_state.leader == leader.leader;
+            let follows_leader = quorum_state.epoch == newest && quorum_state.leader == leader.leader;
             let name = model.name(*host);
-            let what = format!(
+            let description = format!(
                 "{name} is {:?} in quorum epoch {}, expected it to follow the leader of epoch {newest}",
                 quorum_state.role, quorum_state.epoch
             );
-            Some(Condition { log: None, wrong: (!is_with_it).then_some((quorum_state.since, what)) })
+            Some(Condition {
+                log: None,
+                problem: (!follows_leader).then_some((quorum_state.since, description)),
+            })
         });
         let inactive = (
             leader.since,
             format!("the leader of the quorum in epoch {newest} is not the active controller"),
         );
         let active =
-            Condition { log: None, wrong: model.cluster().controller().is_none().then_some(inactive) };
+            Condition { log: None, problem: model.cluster().controller().is_none().then_some(inactive) };
         let conditions: Vec<Condition> = conditions.chain([active]).collect();
-        report_unmet(conditions, end, found);
+        report_unmet(conditions, end, findings);
     }
 }
 
 /// A node's view of the voter set.
 #[derive(Debug, Clone)]
-struct Known {
+struct VoterSetView {
     offset: Offset,
     voters: Vec<NodeId>,
     since: Instant,
@@ -74,7 +77,7 @@ struct Known {
 /// node that knows a voter set knows this one. Source: L-Q3, KIP-853, VK 853 `ReconfigurationNotStuck`.
 #[derive(Debug, Default)]
 pub struct VoterChangesComplete {
-    known: VecMap<HostId, Known>,
+    known: VecMap<HostId, VoterSetView>,
     has_changed: bool,
 }
 
@@ -83,28 +86,28 @@ impl Check for VoterChangesComplete {
         Interest::VOTERS.and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        match &event.fact {
-            Fact::Node(
+        match &event.data {
+            EventData::Node(
                 Observation::VotersKnown { offset, voters } | Observation::VotersChanged { offset, voters },
             ) => {
-                let now = Known { offset: *offset, voters: voters.clone(), since: event.at };
+                let now = VoterSetView { offset: *offset, voters: voters.clone(), since: event.at };
                 let before = self.known.insert(host, now);
                 self.has_changed |= before.is_some_and(|before| before.voters != *voters);
             }
-            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 self.known.remove(&host);
             }
             _ => {}
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         if !self.has_changed {
             return;
         }
-        let known = || self.known.iter().filter(|(host, _)| model.runs(**host));
+        let known = || self.known.iter().filter(|(host, _)| model.is_running(**host));
         let Some((_, newest)) = known().max_by_key(|(_, known)| known.offset) else { return };
         let ids = |voters: &[NodeId]| voters.iter().map(|voter| voter.0).collect::<Vec<i32>>();
         let committed = model.metadata_log().map_or(0, |(_, log)| log.committed.end());
@@ -112,14 +115,17 @@ impl Check for VoterChangesComplete {
             format!("the voter set {:?} at offset {} is not committed", ids(&newest.voters), newest.offset);
         let mut conditions = vec![Condition {
             log: None,
-            wrong: (newest.offset >= committed).then_some((newest.since, open)),
+            problem: (newest.offset >= committed).then_some((newest.since, open)),
         }];
         conditions.extend(known().map(|(host, known)| {
             let (name, own) = (model.name(*host), ids(&known.voters));
-            let what = format!("{name} has the voter set {own:?}, expected {:?}", ids(&newest.voters));
-            Condition { log: None, wrong: (known.voters != newest.voters).then_some((newest.since, what)) }
+            let description = format!("{name} has the voter set {own:?}, expected {:?}", ids(&newest.voters));
+            Condition {
+                log: None,
+                problem: (known.voters != newest.voters).then_some((newest.since, description)),
+            }
         }));
-        report_unmet(conditions, end, found);
+        report_unmet(conditions, end, findings);
     }
 }
 
@@ -144,7 +150,7 @@ impl Check for MetadataConverges {
         Interest::HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
         let Some(log) = step.log.filter(|_| step.is_current_leader).map(|log| model.log(log)) else { return };
         if !log.id.is_metadata() {
             return;
@@ -156,7 +162,7 @@ impl Check for MetadataConverges {
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let Some((index, log)) = model.metadata_log() else { return };
         let then = Instant(end.at.as_micros().saturating_sub(GRACE_PERIOD.as_micros() as u64));
         let wanted = self.committed_at(then);
@@ -164,15 +170,15 @@ impl Check for MetadataConverges {
             .map(|(host, _)| {
                 let known = log.replica(host).map_or(0, |replica| replica.high_watermark);
                 if known >= wanted {
-                    return Condition::right(Some(index));
+                    return Condition::met(Some(index));
                 }
                 let name = model.name(host);
-                let what =
+                let description =
                     format!("{name} has metadata only up to offset {known}, although offset {wanted} was committed long before");
-                Condition::wrong(Some(index), what)
+                Condition::unmet(Some(index), description)
             })
             .collect();
-        report_unmet(conditions, end, found);
+        report_unmet(conditions, end, findings);
     }
 }
 
@@ -189,14 +195,14 @@ impl Check for QuorumProgress {
         Interest::HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
         let is_quorum = step.log.is_some_and(|log| model.log(log).id.is_metadata());
         if is_quorum && step.is_current_leader {
             self.committed_at = Some(event.at);
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let Some((index, log)) = model.metadata_log() else { return };
         let leads = |host: engine::plan::HostId| {
             model
@@ -208,12 +214,12 @@ impl Check for QuorumProgress {
         let written = log.replica(leader).map_or(0, |replica| replica.chain.end());
         let committed = log.committed.end();
         let name = model.name(leader);
-        let what = format!(
+        let description = format!(
             "{name} has appended to the metadata log up to offset {written}, but it is committed only up to {committed}"
         );
         let since = self.committed_at.unwrap_or(Instant::ZERO);
-        let wrong = (written > committed).then_some((since, what));
-        report_unmet([Condition { log: Some(index), wrong }], end, found);
+        let problem = (written > committed).then_some((since, description));
+        report_unmet([Condition { log: Some(index), problem }], end, findings);
     }
 }
 
@@ -230,37 +236,39 @@ impl Check for ProspectiveLeaves {
         Interest::QUORUM_ROLE
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, _model: &Model, _found: &mut Findings) {
-        if let Fact::Node(Observation::QuorumRoleChanged { role, .. }) = &event.fact {
-            let asked = step.quorum_state_before.is_some_and(|before| before.role == QuorumRole::Prospective);
-            self.left += u64::from(asked && *role != QuorumRole::Prospective);
+    fn observe(&mut self, event: &TraceEvent, step: &Step, _model: &Model, _findings: &mut Findings) {
+        if let EventData::Node(Observation::QuorumRoleChanged { role, .. }) = &event.data {
+            let was_prospective =
+                step.quorum_state_before.is_some_and(|before| before.role == QuorumRole::Prospective);
+            self.left += u64::from(was_prospective && *role != QuorumRole::Prospective);
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let quorum_states =
             running_nodes(model).filter_map(|(host, _)| Some((host, model.quorum_state(host)?)));
-        let asking = quorum_states.filter(|(_, quorum_state)| quorum_state.role == QuorumRole::Prospective);
-        let mut conditions: Vec<Condition> = asking
+        let prospective =
+            quorum_states.filter(|(_, quorum_state)| quorum_state.role == QuorumRole::Prospective);
+        let mut conditions: Vec<Condition> = prospective
             .map(|(host, quorum_state)| {
-                let what = format!(
+                let description = format!(
                     "{} is still Prospective (requesting pre-votes) in epoch {}",
                     model.name(host),
                     quorum_state.epoch
                 );
-                Condition { log: None, wrong: Some((quorum_state.since, what)) }
+                Condition { log: None, problem: Some((quorum_state.since, description)) }
             })
             .collect();
-        conditions.extend((0..self.left).map(|_| Condition::right(None)));
-        report_unmet(conditions, end, found);
+        conditions.extend((0..self.left).map(|_| Condition::met(None)));
+        report_unmet(conditions, end, findings);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use broker::ids::NodeId;
-    use broker::trace::{AppendRole, MetadataFact, Observation};
-    use engine::trace::WorldFact;
+    use broker::trace::{AppendRole, MetadataEvent, Observation};
+    use engine::trace::WorldEvent;
 
     use super::*;
     use crate::fixture::*;
@@ -272,7 +280,7 @@ mod tests {
         fn outcome(quorum_states: &[(i32, QuorumRole, Option<i32>)]) -> CheckResult {
             let mut trace = TraceBuilder::with(quorum());
             for (host, (epoch, role, leader)) in quorum_states.iter().enumerate() {
-                trace.world(host as u32, WorldFact::Started { incarnation: 0 });
+                trace.world(host as u32, WorldEvent::Started { incarnation: 0 });
                 let (epoch, role, leader) = (*epoch, *role, leader.map(NodeId));
                 trace.node(host as u32, Observation::QuorumRoleChanged { epoch, role, leader });
                 // The leader of epoch 9 never becomes the active controller.
@@ -298,16 +306,19 @@ mod tests {
         #[test]
         fn only_timeouts_that_are_too_short_permit_a_quorum_that_never_forms() {
             let too_short = ("controller.quorum.request.timeout.ms=2000".to_owned(), String::new());
-            for (obstacle, was_led, wanted) in [
+            for (blocking_setting, was_led, wanted) in [
                 (Some(too_short.clone()), false, CheckResult::PermittedLoss),
                 (Some(too_short), true, CheckResult::Violated),
                 (None, false, CheckResult::Violated),
             ] {
-                let mut trace = TraceBuilder::with(CheckerConfig { quorum_obstacle: obstacle, ..quorum() });
-                trace.world(0, WorldFact::Started { incarnation: 0 });
+                let mut trace = TraceBuilder::with(CheckerConfig {
+                    quorum_blocking_setting: blocking_setting,
+                    ..quorum()
+                });
+                trace.world(0, WorldEvent::Started { incarnation: 0 });
                 if was_led {
                     let (resource, name) = ("topic orders".to_owned(), "min.insync.replicas".to_owned());
-                    trace.meta(MetadataFact::ConfigChanged { resource, name, value: None });
+                    trace.commit_metadata(MetadataEvent::ConfigChanged { resource, name, value: None });
                 }
                 let role = QuorumRole::Unattached;
                 trace.node(0, Observation::QuorumRoleChanged { epoch: 2, role, leader: None });
@@ -334,14 +345,14 @@ mod tests {
         use super::*;
 
         /// Runs a trace in which nodes 0 and 1 are voters and one offset is committed. Node 2 is then added
-        /// at `offset`, and the nodes in `hear` learn of it.
-        fn outcome(offset: Offset, hear: &[u32]) -> CheckResult {
+        /// at `offset`, and the nodes in `caught_up` learn of it.
+        fn outcome(offset: Offset, caught_up: &[u32]) -> CheckResult {
             let mut trace = committed_quorum();
             for host in 0..3 {
-                trace.world(host, WorldFact::Started { incarnation: 0 });
+                trace.world(host, WorldEvent::Started { incarnation: 0 });
                 trace.node(host, Observation::VotersKnown { offset: -1, voters: nodes(&[0, 1]) });
             }
-            for host in hear {
+            for host in caught_up {
                 trace.node(*host, Observation::VotersChanged { offset, voters: nodes(&[0, 1, 2]) });
             }
             trace.verdict_after(60_000, "voter-changes-complete").result
@@ -365,14 +376,14 @@ mod tests {
 
         const NAME: &str = "metadata-converges";
 
-        /// Runs a trace in which node 0 commits, and of the other running nodes only those in `hear` learn of
+        /// Runs a trace in which node 0 commits, and of the other running nodes only those in `caught_up` learn of
         /// it.
-        fn outcome(hear: &[u32]) -> CheckResult {
+        fn outcome(caught_up: &[u32]) -> CheckResult {
             let mut trace = committed_quorum();
             for host in 0..3 {
-                trace.world(host, WorldFact::Started { incarnation: 0 });
+                trace.world(host, WorldEvent::Started { incarnation: 0 });
             }
-            for host in hear {
+            for host in caught_up {
                 trace.quorum_high_watermark(*host, 0, 1, None);
             }
             trace.verdict_after(60_000, NAME).result
@@ -396,7 +407,7 @@ mod tests {
         /// `writes_more`.
         fn outcome(writes_more: bool) -> CheckResult {
             let mut trace = committed_quorum();
-            trace.world(0, WorldFact::Started { incarnation: 0 });
+            trace.world(0, WorldEvent::Started { incarnation: 0 });
             let leader = Some(NodeId(0));
             trace.node(0, Observation::QuorumRoleChanged { epoch: 1, role: QuorumRole::Leader, leader });
             if writes_more {
@@ -419,9 +430,9 @@ mod tests {
     mod prospective {
         use super::*;
 
-        fn asking() -> TraceBuilder {
+        fn prospective() -> TraceBuilder {
             let mut trace = TraceBuilder::with(quorum());
-            trace.world(1, WorldFact::Started { incarnation: 0 });
+            trace.world(1, WorldEvent::Started { incarnation: 0 });
             trace.node(
                 1,
                 Observation::QuorumRoleChanged { epoch: 2, role: QuorumRole::Prospective, leader: None },
@@ -431,7 +442,7 @@ mod tests {
 
         #[test]
         fn a_node_that_finds_its_leader_is_accepted() {
-            let mut trace = asking();
+            let mut trace = prospective();
             let leader = Some(NodeId(0));
             trace.node(1, Observation::QuorumRoleChanged { epoch: 2, role: QuorumRole::Follower, leader });
             assert_eq!(trace.verdict_after(60_000, "prospective-leaves").result, CheckResult::Held);
@@ -439,7 +450,10 @@ mod tests {
 
         #[test]
         fn l_q4_a_node_stuck_in_prospective_is_rejected() {
-            assert_eq!(asking().verdict_after(60_000, "prospective-leaves").result, CheckResult::Violated);
+            assert_eq!(
+                prospective().verdict_after(60_000, "prospective-leaves").result,
+                CheckResult::Violated
+            );
         }
     }
 }

@@ -9,17 +9,18 @@ use broker::ids::{NodeId, Offset};
 use broker::time::Instant;
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
-use crate::model::{Chain, LogModel};
+use crate::model::{HashChain, LogModel};
 use crate::{
-    Check, EndOfRun, Findings, HeldRecord, Interest, Model, Responsible, Step, TopicDeletion, Violation,
+    Check, ContributingEvent, EndOfRun, FinalRecord, Findings, Interest, Model, Step, TopicDeletion,
+    Violation,
 };
 
 /// One acknowledged batch, or several old adjacent ones that were merged to save memory.
 #[derive(Debug, Clone)]
-struct Run {
+struct AckedRange {
     end: Offset,
     /// The hash of the log up to the end of the batch, on a replica that reported it as committed.
     hash: Option<u64>,
@@ -33,13 +34,17 @@ struct Run {
 }
 
 /// The base offset of a batch and its first record. Two leaders may acknowledge different batches at one offset.
-type Key = (Offset, Value);
+type BatchKey = (Offset, Value);
 
-impl Run {
-    fn is_in(&self, chain: &Chain, log: &LogModel) -> bool {
+impl AckedRange {
+    fn is_in(&self, chain: &HashChain, log: &LogModel) -> bool {
         match self.hash {
-            _ if self.is_summarised && chain.is_anchored() => self.end <= chain.common_end(&log.committed),
-            Some(hash) if chain.is_anchored() && self.end >= chain.merged() => chain.holds(self.end, hash),
+            _ if self.is_summarised && chain.is_anchored() => {
+                self.end <= chain.divergence_offset(&log.committed)
+            }
+            Some(hash) if chain.is_anchored() && self.end >= chain.merged_end() => {
+                chain.has_hash_at(self.end, hash)
+            }
             _ => self.end <= chain.end(),
         }
     }
@@ -53,13 +58,13 @@ impl Run {
 #[derive(Debug, Default)]
 pub struct AckedDurable {
     /// The acknowledged batches, by log.
-    runs: BTreeMap<usize, BTreeMap<Key, Run>>,
+    acked_ranges: BTreeMap<usize, BTreeMap<BatchKey, AckedRange>>,
 }
 
 /// Returns the first offset, the end and the number of records of some batches.
-fn extent(lost: &[(Key, Run)]) -> Option<(Offset, Offset, u64)> {
-    let (from, to) = (lost.first()?.0.0, lost.iter().map(|(_, run)| run.end).max()?);
-    Some((from, to, lost.iter().map(|((base, _), run)| (run.end - base) as u64).sum()))
+fn extent(lost: &[(BatchKey, AckedRange)]) -> Option<(Offset, Offset, u64)> {
+    let (from, to) = (lost.first()?.0.0, lost.iter().map(|(_, range)| range.end).max()?);
+    Some((from, to, lost.iter().map(|((base, _), range)| (range.end - base) as u64).sum()))
 }
 
 /// Returns whether every application that reads a log has read it up to `to`. `group-reads-all` checks groups.
@@ -73,62 +78,75 @@ fn was_read(log: usize, to: Offset, model: &Model) -> bool {
 }
 
 /// Reports batches that were deleted with their topic, or from the start of their log.
-fn deleted(log: usize, mut gone: Vec<(Key, Run)>, model: &Model, found: &mut Findings) {
-    gone.retain(|(_, run)| run.is_acks_all);
-    found.evaluations += gone.len() as u64;
-    let Some((from, to, records)) = extent(&gone) else { return };
+fn report_deleted(
+    log: usize,
+    mut batches: Vec<(BatchKey, AckedRange)>,
+    model: &Model,
+    findings: &mut Findings,
+) {
+    batches.retain(|(_, range)| range.is_acks_all);
+    findings.evaluations += batches.len() as u64;
+    let Some((from, to, records)) = extent(&batches) else { return };
     let kind = if was_read(log, to, model) { AnomalyKind::LostAfterRead } else { AnomalyKind::Lost };
     let partition = &model.log(log).id.partition;
     let summary = format!(
         "{records} acknowledged records of {partition} were deleted, but no request or retention rule covers them"
     );
-    found.anomaly(
-        Anomaly::new(kind, [Subject::Log(log).over(from..to)], summary).at(log, from..to).of(records),
+    findings.anomaly(
+        Anomaly::new(kind, [Subject::Log(log).over(from..to)], summary)
+            .at(log, from..to)
+            .with_record_count(records),
     );
 }
 
 /// Returns whether a batch had already been lost from its log before its offsets were deleted.
-fn was_lost_earlier(key: &Key, run: &Run, log: &LogModel, leader: &Chain) -> bool {
-    let is_absent = match run.end <= log.committed.end() {
-        true => run.end >= log.committed.start() && !run.is_in(&log.committed, log),
-        false => !run.is_acks_all && !run.is_in(leader, log),
+fn was_lost_earlier(key: &BatchKey, range: &AckedRange, log: &LogModel, leader: &HashChain) -> bool {
+    let is_absent = match range.end <= log.committed.end() {
+        true => range.end >= log.committed.start() && !range.is_in(&log.committed, log),
+        false => !range.is_acks_all && !range.is_in(leader, log),
     };
-    is_absent && !is_confirmed(key, run, &[], log) || is_read_as_other(key, run, log)
+    is_absent && !is_confirmed(key, range, &[], log) || is_read_as_other(key, range, log)
 }
 
 /// Reports batches whose offsets were deleted. The deletion does not account for those that were lost before.
-fn removed(event: &TraceEvent, index: usize, mut gone: Vec<(Key, Run)>, model: &Model, found: &mut Findings) {
+fn report_removed(
+    event: &TraceEvent,
+    index: usize,
+    mut batches: Vec<(BatchKey, AckedRange)>,
+    model: &Model,
+    findings: &mut Findings,
+) {
     let log = model.log(index);
     if let Some(host) = log.last_leader.and_then(|node| model.host_of(node)) {
         let leader = log.replica(host).map_or(&log.committed, |replica| &replica.chain);
-        let lost = gone.extract_if(.., |(key, run)| was_lost_earlier(key, run, log, leader));
-        for mut anomaly in missing(event, (index, host), lost.collect(), model) {
+        let lost = batches.extract_if(.., |(key, range)| was_lost_earlier(key, range, log, leader));
+        for mut anomaly in report_missing(event, (index, host), lost.collect(), model) {
             anomaly.scopes.retain(|scope| scope.subject != Subject::Log(index));
-            found.anomaly(anomaly);
+            findings.anomaly(anomaly);
         }
     }
-    deleted(index, gone, model, found);
+    report_deleted(index, batches, model, findings);
 }
 
 /// Returns the anomalies for batches that the leader on `host` does not have.
-fn missing(
+fn report_missing(
     event: &TraceEvent,
     (log, host): (usize, HostId),
-    lost: Vec<(Key, Run)>,
+    lost: Vec<(BatchKey, AckedRange)>,
     model: &Model,
 ) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
     let (name, LogModel { id, newest_epoch: epoch, .. }) = (model.name(host), model.log(log));
-    let (promised, weak): (Vec<_>, Vec<_>) = lost.into_iter().partition(|(_, run)| run.is_acks_all);
+    let (acks_all, weak): (Vec<_>, Vec<_>) = lost.into_iter().partition(|(_, range)| range.is_acks_all);
     // One anomaly for each stretch that has one explanation: weak batches by producer, the others by offset.
     let weak = weak.chunk_by(|one, next| one.0.1.load() == next.0.1.load());
     for lost in
-        weak.chain(promised.chunk_by(|one, next| {
+        weak.chain(acks_all.chunk_by(|one, next| {
             model.log(log).is_forked_at(one.0.0) == model.log(log).is_forked_at(next.0.0)
         }))
     {
         let Some((from, to, records)) = extent(lost) else { continue };
-        let ((base, value), Run { end, is_acks_all, acked: (acked, at), .. }) = lost[0].clone();
+        let ((base, value), AckedRange { end, is_acks_all, acked: (acked, at), .. }) = lost[0].clone();
         let (are, last) = if records == 1 {
             ("record is", String::new())
         } else {
@@ -147,16 +165,17 @@ fn missing(
             [None].into_iter().chain((!is_acks_all).then(|| Some(partition.clone()))).map(records_of),
         );
         let evidence = match is_acks_all {
-            true => Responsible {
+            true => ContributingEvent {
                 fault: None,
                 event: acked,
                 at,
-                what: format!("offsets {base}..{end} of {partition} are acknowledged"),
+                description: format!("offsets {base}..{end} of {partition} are acknowledged"),
             },
-            false => Responsible::event(event, format!("{name} leads epoch {epoch}")),
+            false => ContributingEvent::event(event, format!("{name} leads epoch {epoch}")),
         };
-        let anomaly = Anomaly::new(AnomalyKind::Lost, scopes, summary).at(log, from..to).of(records);
-        let producer = model.config().writer_of(value).map(|writer| Observer::Producer(writer.host));
+        let anomaly =
+            Anomaly::new(AnomalyKind::Lost, scopes, summary).at(log, from..to).with_record_count(records);
+        let producer = model.config().producer_of(value).map(|writer| Observer::Producer(writer.host));
         anomalies.push(anomaly.since(acked).seen_by(producer).with_evidence([evidence]));
     }
     anomalies
@@ -168,8 +187,8 @@ fn missing(
 fn final_leader(log: &LogModel, model: &Model) -> Option<NodeId> {
     let state = log.partition.as_ref();
     let leader = state.and_then(|state| state.leader).or(log.last_leader);
-    let heirs = state.into_iter().flat_map(|state| state.isr.iter().copied());
-    let mut candidates = leader.into_iter().chain(heirs);
+    let isr = state.into_iter().flat_map(|state| state.isr.iter().copied());
+    let mut candidates = leader.into_iter().chain(isr);
     candidates.find(|node| model.is_serving(*node)).or(leader)
 }
 
@@ -177,7 +196,7 @@ fn final_leader(log: &LogModel, model: &Model) -> Option<NodeId> {
 /// high watermark covers it (a stale leader may also acknowledge, and its ISR upholds that guarantee). For
 /// `acks=1` it is that of the leader's log, or of any replica if the leader has nothing there, as after a
 /// late response from an earlier leader.
-fn identity(model: &Model, log: &LogModel, end: Offset, acks: Acks) -> Option<u64> {
+fn acked_content_hash(model: &Model, log: &LogModel, end: Offset, acks: Acks) -> Option<u64> {
     if log.committed.end() >= end {
         return log.committed.hash_at(end);
     }
@@ -192,25 +211,34 @@ fn identity(model: &Model, log: &LogModel, end: Offset, acks: Acks) -> Option<u6
 }
 
 /// Returns whether the final log holds another record at the offset of an acknowledged one.
-fn is_replaced((base, value): &Key, held: &[HeldRecord]) -> bool {
-    held.binary_search_by_key(base, |record| record.offset).is_ok_and(|index| held[index].value != *value)
+fn is_replaced((base, value): &BatchKey, final_records: &[FinalRecord]) -> bool {
+    final_records
+        .binary_search_by_key(base, |record| record.offset)
+        .is_ok_and(|index| final_records[index].value != *value)
 }
 
 /// Returns whether a record that was acknowledged with `acks=1` is known to be at its offset. Its hash may then be that of another
 /// leader's batch of equal size.
-fn is_confirmed((base, value): &Key, run: &Run, held: &[HeldRecord], log: &LogModel) -> bool {
-    let is_held = || {
-        held.binary_search_by_key(base, |record| record.offset).is_ok_and(|index| held[index].value == *value)
+fn is_confirmed(
+    (base, value): &BatchKey,
+    range: &AckedRange,
+    final_records: &[FinalRecord],
+    log: &LogModel,
+) -> bool {
+    let is_in_final_log = || {
+        final_records
+            .binary_search_by_key(base, |record| record.offset)
+            .is_ok_and(|index| final_records[index].value == *value)
     };
     let is_read = || !log.is_forked_at(*base) && log.delivered_at(*base).any(|read| read == *value);
-    !run.is_acks_all && !run.is_summarised && (is_held() || is_read())
+    !range.is_acks_all && !range.is_summarised && (is_in_final_log() || is_read())
 }
 
 /// Returns whether consumers received another record at an offset that was acknowledged with `acks=1`. This tells apart two
 /// batches of equal size that two leaders appended there.
-fn is_read_as_other((base, value): &Key, run: &Run, log: &LogModel) -> bool {
-    !run.is_acks_all
-        && !run.is_summarised
+fn is_read_as_other((base, value): &BatchKey, range: &AckedRange, log: &LogModel) -> bool {
+    !range.is_acks_all
+        && !range.is_summarised
         && !log.is_forked_at(*base)
         && log.delivered_at(*base).any(|read| read != *value)
 }
@@ -218,26 +246,26 @@ fn is_read_as_other((base, value): &Key, run: &Run, log: &LogModel) -> bool {
 impl AckedDurable {
     /// Splits an entry that merges several old batches in two, if `at` lies inside it.
     fn split(&mut self, log: usize, at: Offset) {
-        let runs = self.runs.entry(log).or_default();
-        let last = runs.range_mut(..(at, Value(0))).rfind(|(_, run)| run.is_summarised);
-        if let Some((&(_, value), run)) = last.filter(|(_, run)| at < run.end) {
-            let rest = run.clone();
-            run.end = at;
-            runs.insert((at, value), rest);
+        let acked_ranges = self.acked_ranges.entry(log).or_default();
+        let last = acked_ranges.range_mut(..(at, Value(0))).rfind(|(_, range)| range.is_summarised);
+        if let Some((&(_, value), range)) = last.filter(|(_, range)| at < range.end) {
+            let rest = range.clone();
+            range.end = at;
+            acked_ranges.insert((at, value), rest);
         }
     }
 
-    /// Removes and returns the acknowledged batches of a log, from this offset on, for which `is_gone` is
+    /// Removes and returns the acknowledged batches of a log, from this offset on, for which `should_take` is
     /// true.
     fn take(
         &mut self,
         log: usize,
         from: Offset,
-        mut is_gone: impl FnMut(&Key, &Run) -> bool,
-    ) -> Vec<(Key, Run)> {
+        mut should_take: impl FnMut(&BatchKey, &AckedRange) -> bool,
+    ) -> Vec<(BatchKey, AckedRange)> {
         self.split(log, from);
-        let runs = self.runs.entry(log).or_default();
-        runs.extract_if((from, Value(0)).., |key, run| is_gone(key, run)).collect()
+        let acked_ranges = self.acked_ranges.entry(log).or_default();
+        acked_ranges.extract_if((from, Value(0)).., |key, range| should_take(key, range)).collect()
     }
 }
 
@@ -247,18 +275,22 @@ impl Check for AckedDurable {
         Interest::ACKED.and(Interest::BECAME_LEADER).and(deletions)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        if let Fact::Client(HistoryEvent::Acked {
-            partition, acks, base_offset: Some(base), values, ..
-        }) = &event.fact
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        if let EventData::Client(HistoryEvent::Acked {
+            partition,
+            acks,
+            base_offset: Some(base),
+            values,
+            ..
+        }) = &event.data
         {
             let Some((log, first)) = model.log_of(partition).zip(values.first()) else { return };
-            found.examined += values.len() as u64;
+            findings.examined += values.len() as u64;
             let end = base + values.len() as Offset;
             let state = model.log(log);
             let appended = step.acked_hash.filter(|_| *acks == Acks::Leader);
-            let hash = appended.or_else(|| identity(model, state, end, *acks));
-            let run = Run {
+            let hash = appended.or_else(|| acked_content_hash(model, state, end, *acks));
+            let range = AckedRange {
                 end,
                 hash,
                 is_acks_all: *acks == Acks::All,
@@ -267,87 +299,95 @@ impl Check for AckedDurable {
             };
             // After an unclean election a leader can write again at offsets that its predecessor had deleted.
             match end <= state.start.min(state.committed.end()) && !state.is_forked_at(*base) {
-                true => removed(event, log, vec![((*base, *first), run)], model, found),
-                false => _ = self.runs.entry(log).or_default().insert((*base, *first), run),
+                true => report_removed(event, log, vec![((*base, *first), range)], model, findings),
+                false => _ = self.acked_ranges.entry(log).or_default().insert((*base, *first), range),
             }
         }
         let Some((log, host)) = step.log.zip(event.host) else { return };
         if let Some(deletion) = &step.deletion {
             self.split(log, deletion.to);
-            let runs = self.runs.entry(log).or_default();
+            let acked_ranges = self.acked_ranges.entry(log).or_default();
             // A stale leader can delete offsets at which the fate of a batch with `acks=1` is still open.
             let decided = deletion.to.min(model.log(log).committed.end());
-            let gone = runs.extract_if(..(deletion.to, Value(0)), |_, run| {
-                run.end <= if run.is_acks_all { deletion.to } else { decided }
+            let batches = acked_ranges.extract_if(..(deletion.to, Value(0)), |_, range| {
+                range.end <= if range.is_acks_all { deletion.to } else { decided }
             });
-            removed(event, log, gone.collect(), model, found);
+            report_removed(event, log, batches.collect(), model, findings);
         }
-        if let Some(replica) = model.log(log).replica(host).filter(|_| step.took_over.is_some()) {
+        if let Some(replica) = model.log(log).replica(host).filter(|_| step.takeover.is_some()) {
             // The new leader has everything below the end of what is committed now.
-            let lost = self.take(log, model.log(log).committed.end(), |_, run| {
-                found.evaluations += 1;
-                !run.is_in(&replica.chain, model.log(log))
+            let lost = self.take(log, model.log(log).committed.end(), |_, range| {
+                findings.evaluations += 1;
+                !range.is_in(&replica.chain, model.log(log))
             });
-            found.evaluations += u64::from(!self.runs[&log].is_empty());
-            missing(event, (log, host), lost, model).into_iter().for_each(|one| found.anomaly(one));
+            findings.evaluations += u64::from(!self.acked_ranges[&log].is_empty());
+            report_missing(event, (log, host), lost, model).into_iter().for_each(|one| findings.anomaly(one));
         }
     }
 
-    fn topic_gone(&mut self, gone: &TopicDeletion, event: &TraceEvent, model: &Model, found: &mut Findings) {
-        for (log, runs) in self.runs.extract_if(.., |log, _| gone.had(&model.log(*log).id.partition)) {
-            removed(event, log, runs.into_iter().collect(), model, found);
+    fn on_topic_deleted(
+        &mut self,
+        deletion: &TopicDeletion,
+        event: &TraceEvent,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        for (log, acked_ranges) in
+            self.acked_ranges.extract_if(.., |log, _| deletion.includes(&model.log(*log).id.partition))
+        {
+            report_removed(event, log, acked_ranges.into_iter().collect(), model, findings);
         }
     }
 
     fn summarise(&mut self, index: usize, model: &Model) {
         let log = model.log(index);
         // The end of the run shows which of two batches at one offset is in the log.
-        let is_certain = |key: &Key, run: &Run| {
+        let is_certain = |key: &BatchKey, range: &AckedRange| {
             let is_ambiguous = log.is_forked_at(key.0)
-                || model.config().writer_of(key.1).is_none_or(|one| one.transactional_id.is_some());
-            run.is_summarised || run.hash.is_some() && !is_ambiguous && !is_read_as_other(key, run, log)
+                || model.config().producer_of(key.1).is_none_or(|one| one.transactional_id.is_some());
+            range.is_summarised || range.hash.is_some() && !is_ambiguous && !is_read_as_other(key, range, log)
         };
-        let runs = self.runs.entry(index).or_default();
-        let old = runs.extract_if(..(log.summary.end, Value(0)), |key, run| {
-            run.end <= log.summary.end && is_certain(key, run) && run.is_in(&log.committed, log)
+        let acked_ranges = self.acked_ranges.entry(index).or_default();
+        let old = acked_ranges.extract_if(..(log.summary.end, Value(0)), |key, range| {
+            range.end <= log.summary.end && is_certain(key, range) && range.is_in(&log.committed, log)
         });
-        let mut ranges: Vec<(Key, Run)> = Vec::new();
-        for (key, run) in old {
+        let mut ranges: Vec<(BatchKey, AckedRange)> = Vec::new();
+        for (key, range) in old {
             match ranges
                 .last_mut()
-                .filter(|(_, last)| (last.end, last.is_acks_all) == (key.0, run.is_acks_all))
+                .filter(|(_, last)| (last.end, last.is_acks_all) == (key.0, range.is_acks_all))
             {
-                Some((_, last)) => last.end = run.end,
-                None => ranges.push((key, Run { hash: None, is_summarised: true, ..run })),
+                Some((_, last)) => last.end = range.end,
+                None => ranges.push((key, AckedRange { hash: None, is_summarised: true, ..range })),
             }
         }
-        runs.extend(ranges);
+        acked_ranges.extend(ranges);
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (index, log) in model.logs() {
             let host = final_leader(log, model).and_then(|node| model.host_of(node));
             let Some((host, replica)) = host.and_then(|host| Some((host, log.replica(host)?))) else {
-                found.skip(
-                    self.runs.get(&index).map_or(0, BTreeMap::len) as u64,
+                findings.skip(
+                    self.acked_ranges.get(&index).map_or(0, BTreeMap::len) as u64,
                     "the partition has no leader at the end",
                 );
                 continue;
             };
             // Two leaders, or one that took a batch for a retry, may have acknowledged different records at one offset.
-            let is_ambiguous = log.lines.len() > 1 || model.config().has_transactions();
-            let held =
+            let is_ambiguous = log.appends_by_epoch.len() > 1 || model.config().has_transactions();
+            let final_records =
                 end.logs.get(&log.id.partition).filter(|_| is_ambiguous).map_or(&[][..], Vec::as_slice);
-            self.split(index, replica.chain.common_end(&log.committed));
-            let lost = self.take(index, 0, |key, run| {
-                found.evaluations += 1;
-                !run.is_in(&replica.chain, log) && !is_confirmed(key, run, held, log)
-                    || !run.is_summarised && is_replaced(key, held)
-                    || is_read_as_other(key, run, log)
+            self.split(index, replica.chain.divergence_offset(&log.committed));
+            let lost = self.take(index, 0, |key, range| {
+                findings.evaluations += 1;
+                !range.is_in(&replica.chain, log) && !is_confirmed(key, range, final_records, log)
+                    || !range.is_summarised && is_replaced(key, final_records)
+                    || is_read_as_other(key, range, log)
             });
-            missing(&end.as_event(), (index, host), lost, model)
+            report_missing(&end.as_event(), (index, host), lost, model)
                 .into_iter()
-                .for_each(|one| found.anomaly(one));
+                .for_each(|one| findings.anomaly(one));
         }
     }
 }
@@ -365,23 +405,24 @@ impl Check for AckedWhenCommitted {
         Interest::ACKED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Client(HistoryEvent::Acked { partition, acks: Acks::All, base_offset, values, .. }) =
-            &event.fact
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Client(HistoryEvent::Acked {
+            partition, acks: Acks::All, base_offset, values, ..
+        }) = &event.data
         else {
             return;
         };
-        found.examined += 1;
+        findings.examined += 1;
         let (Some(base), Some(index)) = (base_offset, model.log_of(partition)) else { return };
-        found.evaluations += 1;
-        let (end, stated) = (base + values.len() as i64, model.log(index).stated);
-        if end > stated {
+        findings.evaluations += 1;
+        let (end, max_high_watermark) = (base + values.len() as i64, model.log(index).max_high_watermark);
+        if end > max_high_watermark {
             let summary = format!(
-                "{partition}: an acks=all write was acknowledged up to offset {}, but only offsets below {stated} were ever committed",
+                "{partition}: an acks=all write was acknowledged up to offset {}, but only offsets below {max_high_watermark} were ever committed",
                 end - 1
             );
-            let violation = Violation::seen_at(event, model, Some(index), summary);
-            found.violation(violation.with_offsets(stated.max(*base), end));
+            let violation = Violation::detected_at(event, model, Some(index), summary);
+            findings.violation(violation.with_offsets(max_high_watermark.max(*base), end));
         }
     }
 }
@@ -419,18 +460,18 @@ mod tests {
         #[test]
         fn h_1_a_leader_that_lacks_acknowledged_records_is_rejected_when_it_takes_over() {
             let mut trace = acked();
-            trace.cut(1, 4, 2).crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
+            trace.truncate(1, 4, 2).crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
             let result = trace.verdict(NAME);
             assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
             assert_eq!(result.violations[0].offsets, Some((2, 3)));
             let steps = &result.violations[0].steps;
-            assert!(steps.iter().any(|step| step.what.contains("are acknowledged")), "{steps:?}");
+            assert!(steps.iter().any(|step| step.description.contains("are acknowledged")), "{steps:?}");
         }
 
         #[test]
         fn p_13_another_record_at_the_acknowledged_offset_is_rejected() {
             let mut trace = acked();
-            trace.cut(1, 4, 2).append(1, broker::trace::AppendRole::Leader(1), batch(2, 2, 1, 9));
+            trace.truncate(1, 4, 2).append(1, broker::trace::AppendRole::Leader(1), batch(2, 2, 1, 9));
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 4);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
@@ -468,7 +509,7 @@ mod tests {
                     trace.commit(0, 0, 0, 2);
                 }
                 trace.ack_as(acks, 0, values(1..3));
-                trace.cut(0, 2, 0).write(0, &[1, 2], batch(0, 2, 0, 2)).commit(0, 0, 0, 2);
+                trace.truncate(0, 2, 0).write(0, &[1, 2], batch(0, 2, 0, 2)).commit(0, 0, 0, 2);
                 trace.poll(0, values(read.clone()));
                 assert_eq!(trace.outcome(NAME), expected, "{acks:?} {read:?}");
             }
@@ -496,7 +537,7 @@ mod tests {
             };
             assert_eq!(came_back(&[0, 1, 2]).outcome(NAME), CheckResult::Held);
             let mut trace = came_back(&[0, 1, 2]);
-            trace.cut(1, 4, 2);
+            trace.truncate(1, 4, 2);
             assert_eq!(trace.verdict(NAME).count, 2, "the next leader must have it");
         }
 
@@ -504,7 +545,7 @@ mod tests {
         fn a_stale_leaders_acknowledgement_must_be_kept_too() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(1), 1, &[1, 2]).commit(0, 0, 0, 2);
-            trace.ack(0, values(1..3)).cut(1, 2, 0).lead(1, 1, 0);
+            trace.ack(0, values(1..3)).truncate(1, 2, 0).lead(1, 1, 0);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 

@@ -14,18 +14,24 @@ use broker::time::Instant;
 use broker::trace::{Observation, RecordKind};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::model::Standing;
+use crate::model::RecordStatus;
 use crate::ranges::RangeSet;
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
 
-/// Returns the violation of a log cleaner that did `what` with the record at `offset`.
-fn cleaner_violation(event: &TraceEvent, model: &Model, log: usize, offset: Offset, what: &str) -> Violation {
+/// Returns the violation of a log cleaner that did `description` with the record at `offset`.
+fn cleaner_violation(
+    event: &TraceEvent,
+    model: &Model,
+    log: usize,
+    offset: Offset,
+    description: &str,
+) -> Violation {
     let name = event.host.map_or_else(String::new, |host| model.name(host));
-    let summary = format!("{name} compacted {}: offset {offset} {what}", model.log(log).id);
-    Violation::seen_at(event, model, Some(log), summary).with_offsets(offset, offset + 1)
+    let summary = format!("{name} compacted {}: offset {offset} {description}", model.log(log).id);
+    Violation::detected_at(event, model, Some(log), summary).with_offsets(offset, offset + 1)
 }
 
 /// Checks that a `read_committed` consumer that starts at offset 0 builds the same table of keys and values
@@ -37,11 +43,11 @@ fn cleaner_violation(event: &TraceEvent, model: &Model, log: usize, offset: Offs
 #[derive(Debug, Default)]
 pub struct CompactionKeepsLatest {
     /// What each pass has kept so far.
-    kept: VecMap<(usize, HostId), Kept>,
+    kept: VecMap<(usize, HostId), Retained>,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct Retained {
     keys: BTreeSet<u64>,
     /// Transactions whose markers are still to come.
     transactions: VecSet<Option<ProducerId>>,
@@ -52,46 +58,48 @@ impl Check for CompactionKeepsLatest {
         Interest::CLEANING
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(fact), Some(index), Some(host)) = (&event.fact, step.log, event.host) else { return };
-        if let Observation::CleaningBegan { .. } = fact {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(data), Some(index), Some(host)) = (&event.data, step.log, event.host) else {
+            return;
+        };
+        if let Observation::CleaningBegan { .. } = data {
             self.kept.remove(&(index, host));
         }
         let log = model.log(index);
         let (Observation::SegmentCleaned { from, to, .. }, Some(pass)) =
-            (fact, log.compacted.passes.get(&host))
+            (data, log.compacted.active_passes.get(&host))
         else {
             return;
         };
         let kept = self.kept.entry((index, host)).or_default();
         let mut removed = step.removed.iter().peekable();
-        for (record, standing) in pass.between(*from, *to) {
-            found.compared(1);
-            let is_needed = *standing == Standing::Marker && kept.transactions.remove(&record.transaction);
-            if removed.next_if(|(gone, _)| gone == record).is_none() {
-                kept.transactions.extend((*standing != Standing::Marker).then_some(record.transaction));
+        for (record, status) in pass.between(*from, *to) {
+            findings.count_comparison(1);
+            let is_needed = *status == RecordStatus::Marker && kept.transactions.remove(&record.transaction);
+            if removed.next_if(|(candidate, _)| candidate == record).is_none() {
+                kept.transactions.extend((*status != RecordStatus::Marker).then_some(record.transaction));
                 if let RecordKind::Value { key } = record.kind {
                     kept.keys.insert(key);
                 }
                 continue;
             }
-            let what = match (standing, record.kind) {
-                _ if pass.to > log.stated => {
+            let description = match (status, record.kind) {
+                _ if pass.to > log.max_high_watermark => {
                     "was removed by a cleaning pass that extends above the high watermark"
                 }
-                (Standing::Latest, RecordKind::Value { .. }) => {
+                (RecordStatus::Latest, RecordKind::Value { .. }) => {
                     "was removed, although it is the latest committed value of its key"
                 }
-                (Standing::Latest, RecordKind::Tombstone { key }) if kept.keys.contains(&key) => {
+                (RecordStatus::Latest, RecordKind::Tombstone { key }) if kept.keys.contains(&key) => {
                     "was removed, although it is a tombstone whose key still has an older value"
                 }
-                (Standing::Undecided, _) => "was removed, although its transaction is still open",
+                (RecordStatus::InOpenTransaction, _) => "was removed, although its transaction is still open",
                 _ if is_needed => {
                     "was removed, although it is the marker of a transaction that still has records"
                 }
                 _ => continue,
             };
-            found.violation(cleaner_violation(event, model, index, record.offset, what));
+            findings.violation(cleaner_violation(event, model, index, record.offset, description));
         }
     }
 }
@@ -106,18 +114,20 @@ impl Check for OrderKept {
         Interest::CLEANING
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::SegmentCleaned { from, to, records, .. }) = &event.fact else { return };
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::SegmentCleaned { from, to, records, .. }) = &event.data else {
+            return;
+        };
         let (Some(index), Some(host)) = (step.log, event.host) else { return };
-        let Some(pass) = model.log(index).compacted.passes.get(&host) else { return };
-        found.compared(records.len() as u64);
+        let Some(pass) = model.log(index).compacted.active_passes.get(&host) else { return };
+        findings.count_comparison(records.len() as u64);
         let mut before = pass.between(*from, *to).iter();
-        if let Some(alien) = records.iter().find(|record| !before.any(|(old, _)| old == *record)) {
-            found.violation(cleaner_violation(
+        if let Some(unexpected) = records.iter().find(|record| !before.any(|(old, _)| old == *record)) {
+            findings.violation(cleaner_violation(
                 event,
                 model,
                 index,
-                alien.offset,
+                unexpected.offset,
                 "is out of order or differs from the original record",
             ));
         }
@@ -130,7 +140,7 @@ impl Check for OrderKept {
 #[derive(Debug, Default)]
 pub struct TombstonesSeen {
     /// The time at which a cleaner first processed each tombstone, by log and offset.
-    first_met: BTreeMap<(usize, Offset), Instant>,
+    first_cleaned_at: BTreeMap<(usize, Offset), Instant>,
     /// Whether each record that a cleaner has processed is a value (and not a tombstone), by log, key and
     /// offset.
     history: BTreeMap<(usize, u64, Offset), bool>,
@@ -155,22 +165,24 @@ impl TombstonesSeen {
         }
     }
 
-    fn cleaned(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn on_cleaner_event(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let (Some(index), Some(host)) = (step.log, event.host) else { return };
         let compacted = &model.log(index).compacted;
-        let Some(pass) = compacted.passes.get(&host).filter(|_| !compacted.is_inherited) else { return };
-        if let Fact::Node(Observation::CleaningBegan { .. }) = event.fact {
-            for (record, standing) in &pass.records {
+        let Some(pass) = compacted.active_passes.get(&host).filter(|_| !compacted.predates_run) else {
+            return;
+        };
+        if let EventData::Node(Observation::CleaningBegan { .. }) = event.data {
+            for (record, status) in &pass.records {
                 let (RecordKind::Value { key } | RecordKind::Tombstone { key }) = record.kind else {
                     continue;
                 };
                 let is_value = record.kind == RecordKind::Value { key };
-                if !model.config().is_open {
+                if !model.config().has_external_clients {
                     self.history.insert((index, key, record.offset), is_value);
                 }
-                if !is_value && *standing == Standing::Latest {
-                    found.compared(1);
-                    self.first_met.entry((index, record.offset)).or_insert(event.at);
+                if !is_value && *status == RecordStatus::Latest {
+                    findings.count_comparison(1);
+                    self.first_cleaned_at.entry((index, record.offset)).or_insert(event.at);
                 }
             }
         }
@@ -179,20 +191,25 @@ impl TombstonesSeen {
             .past_topic_configs(&model.log(index).id.partition.topic)
             .iter()
             .map(|one| one.delete_retention_ms);
-        let retention_ms =
-            planned.min().filter(|_| !model.config().is_open).unwrap_or(pass.delete_retention_ms);
-        for (record, standing) in &step.removed {
-            let (RecordKind::Tombstone { key }, Standing::Latest) = (record.kind, standing) else { continue };
-            let Some(met) = self.first_met.get(&(index, record.offset)) else { continue };
+        let retention_ms = planned
+            .min()
+            .filter(|_| !model.config().has_external_clients)
+            .unwrap_or(pass.delete_retention_ms);
+        for (record, status) in &step.removed {
+            let (RecordKind::Tombstone { key }, RecordStatus::Latest) = (record.kind, status) else {
+                continue;
+            };
+            let Some(cleaned_at) = self.first_cleaned_at.get(&(index, record.offset)) else { continue };
             // Brokers count whole milliseconds.
-            let early_ms = retention_ms
-                .saturating_sub((event.at - *met + model.config().clocks_apart).as_millis() as i64 + 1);
+            let early_ms = retention_ms.saturating_sub(
+                (event.at - *cleaned_at + model.config().max_clock_skew).as_millis() as i64 + 1,
+            );
             if early_ms > 0 {
-                let what = format!(
+                let description = format!(
                     "is a tombstone that was removed {early_ms} ms earlier than delete.retention.ms={retention_ms} allows"
                 );
-                found.violation(cleaner_violation(event, model, index, record.offset, &what));
-            } else if !model.config().is_open {
+                findings.violation(cleaner_violation(event, model, index, record.offset, &description));
+            } else if !model.config().has_external_clients {
                 self.expired.insert((index, key, record.offset));
             }
         }
@@ -204,27 +221,27 @@ impl Check for TombstonesSeen {
         Interest::CLEANING.and(Interest::POLLED).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        match (&event.fact, event.host) {
-            (Fact::Client(HistoryEvent::Polled { partition, records }), Some(host))
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        match (&event.data, event.host) {
+            (EventData::Client(HistoryEvent::Polled { partition, records }), Some(host))
                 if model.config().has_tombstones =>
             {
                 let Some(of) = model.log_of(partition).zip(self.reader(host, model)) else { return };
-                self.read.entry(of).or_default().add_polled(records);
+                self.read.entry(of).or_default().insert_polled(records);
             }
-            (Fact::World(WorldFact::Started { incarnation }), Some(host)) => {
+            (EventData::World(WorldEvent::Started { incarnation }), Some(host)) => {
                 _ = self.incarnations.insert(host, *incarnation)
             }
-            _ => self.cleaned(event, step, model, found),
+            _ => self.on_cleaner_event(event, step, model, findings),
         }
     }
 
-    fn finish(&mut self, _end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for &(index, key, offset) in &self.expired {
             let keeps_key = |read: &RangeSet| {
                 let mut earlier = self.history.range((index, key, 0)..=(index, key, offset)).rev();
                 offset < read.end()
-                    && earlier.find(|((.., at), _)| read.has(*at)).is_some_and(|(_, is_value)| *is_value)
+                    && earlier.find(|((.., at), _)| read.contains(*at)).is_some_and(|(_, is_value)| *is_value)
             };
             if self.read.iter().any(|((log, _), read)| *log == index && keeps_key(read)) {
                 let summary = format!(
@@ -233,7 +250,7 @@ impl Check for TombstonesSeen {
                     model.log(index).id
                 );
                 let scope = Subject::Tombstones(index).at(offset);
-                found.anomaly(
+                findings.anomaly(
                     Anomaly::new(AnomalyKind::Unread, [scope], summary).at(index, offset..offset + 1),
                 );
             }
@@ -253,8 +270,9 @@ impl Check for CompactionLag {
         Interest::CLEANING
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Some((index, host)) = step.log.zip(event.host).filter(|_| !model.config().is_open) else {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let Some((index, host)) = step.log.zip(event.host).filter(|_| !model.config().has_external_clients)
+        else {
             return;
         };
         let log = model.log(index);
@@ -263,16 +281,16 @@ impl Check for CompactionLag {
         let Some((lag_ms, replica)) = lag_ms.filter(|ms| *ms > 0).zip(log.replica(host)) else { return };
         for (record, _) in &step.removed {
             let Some(batch) = log.batch_at(&replica.chain, record.offset) else {
-                found.skip(1, "the batch was written before the run");
+                findings.skip(1, "the batch was written before the run");
                 continue;
             };
-            found.compared(1);
-            let age_ms = model.latest_date_ms().saturating_sub(batch.max_timestamp);
+            findings.count_comparison(1);
+            let age_ms = model.max_wall_clock_ms().saturating_sub(batch.max_timestamp);
             if age_ms < lag_ms {
-                let what = format!(
+                let description = format!(
                     "is removed at an age of {age_ms} ms, expected at least min.compaction.lag.ms={lag_ms}"
                 );
-                found.violation(cleaner_violation(event, model, index, record.offset, &what));
+                findings.violation(cleaner_violation(event, model, index, record.offset, &description));
             }
         }
     }
@@ -281,7 +299,7 @@ impl Check for CompactionLag {
 #[cfg(test)]
 mod tests {
     use broker::trace::RecordKind::{Marker, Tombstone, Value};
-    use broker::trace::{AppendRole, BatchFact, RecordFact};
+    use broker::trace::{AppendRole, BatchSummary, RecordSummary};
 
     use super::*;
     use crate::CheckResult::{self, Held, Violated};
@@ -314,7 +332,7 @@ mod tests {
         all: &[(RecordKind, Option<ProducerId>)],
         kept: &[usize],
     ) -> TraceBuilder {
-        let record = |at: usize| RecordFact {
+        let record = |at: usize| RecordSummary {
             offset: at as Offset,
             kind: all[at].0,
             transaction: all[at].1,
@@ -362,11 +380,11 @@ mod tests {
 
     #[test]
     fn a_tombstone_is_kept_for_delete_retention_ms_and_a_missed_one_is_reported() {
-        let outcome = |gone_at: u64, read: &[u64]| {
+        let outcome = |removed_at: u64, read: &[u64]| {
             let all = [VALUE, TOMBSTONE, OTHER];
             let mut trace = clean(written(), 0, &all, &[1, 2]);
             // The checker uses its own clock, whatever time the broker reports.
-            trace.wait(gone_at - 4);
+            trace.wait(removed_at - 4);
             let mut trace = clean(trace, i64::MAX / 2, &all, &[2]);
             read.iter().for_each(|at| _ = trace.poll(*at as Offset, values(*at..at + 1)));
             trace.outcome("tombstones-seen")
@@ -379,7 +397,7 @@ mod tests {
 
     #[test]
     fn followers_and_consumers_skip_only_removed_records() {
-        let copied = |batch: BatchFact, check| {
+        let copied = |batch: BatchSummary, check| {
             let mut trace = clean(written(), 0, &[VALUE, VALUE, OTHER], &[1, 2]);
             trace.append(2, AppendRole::Follower, batch);
             trace.outcome(check)

@@ -8,7 +8,7 @@ use broker::collections::VecSet;
 use broker::ids::{LeaderEpoch, Offset};
 use broker::trace::Observation;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::LogModel;
@@ -27,7 +27,7 @@ pub struct LogMatching {
 /// Returns whether a replica agrees with what is committed below its high watermark; `None` if there is nothing to compare.
 pub fn agrees_below_high_watermark(log: &LogModel, host: HostId) -> Option<bool> {
     let replica = log.replica(host)?;
-    let below = log.committed.border(replica.high_watermark.min(log.committed.end()));
+    let below = log.committed.batch_boundary(replica.high_watermark.min(log.committed.end()));
     if below == log.committed.start() || !(replica.chain.is_anchored() && log.committed.is_anchored()) {
         return None;
     }
@@ -39,15 +39,16 @@ impl Check for LogMatching {
         Interest::APPENDED.and(Interest::HIGH_WATERMARK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Some(index), Some(host), Fact::Node(observation)) = (step.log, event.host, &event.fact) else {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (Some(index), Some(host), EventData::Node(observation)) = (step.log, event.host, &event.data)
+        else {
             return;
         };
         let log = model.log(index);
         if log.id.is_metadata() {
             return;
         }
-        let (agrees, why) = match observation {
+        let (agrees, reference) = match observation {
             Observation::Appended { .. } => (step.matches_leader, "the log of the leader of that epoch"),
             Observation::HighWatermark { .. } => {
                 (agrees_below_high_watermark(log, host), "the committed log below its high watermark")
@@ -55,19 +56,19 @@ impl Check for LogMatching {
             _ => return,
         };
         let Some(agrees) = agrees else { return };
-        found.compared(1);
+        findings.count_comparison(1);
         let Some(replica) = log.replica(host).filter(|_| !agrees) else { return };
-        let (common, name) = (replica.chain.common_end(&log.committed), model.name(host));
-        let summary = format!("the log of {} on {name} diverges from {why}", log.id);
+        let (common, name) = (replica.chain.divergence_offset(&log.committed), model.name(host));
+        let summary = format!("the log of {} on {name} diverges from {reference}", log.id);
         if step.matches_leader.is_none() {
             let offsets = common..replica.high_watermark.min(log.committed.end()).max(common + 1);
-            found.anomaly(
+            findings.anomaly(
                 Anomaly::new(AnomalyKind::Conflict, [Subject::Branch(index).over(offsets.clone())], summary)
                     .at(index, offsets),
             );
         } else if self.reported.insert((index, host)) {
-            found.violation(
-                Violation::seen_at(event, model, Some(index), summary)
+            findings.violation(
+                Violation::detected_at(event, model, Some(index), summary)
                     .with_offsets(common, replica.chain.end()),
             );
         }
@@ -79,7 +80,7 @@ impl Check for LogMatching {
 struct ReportedHighWatermark {
     by: Option<HostId>,
     epoch: LeaderEpoch,
-    mark: Offset,
+    high_watermark: Offset,
 }
 
 /// Checks that once the newest leader's high watermark has reached the start of its epoch, it is not below
@@ -91,7 +92,7 @@ struct ReportedHighWatermark {
 #[derive(Debug, Default)]
 pub struct TrueHighWatermarkMonotone {
     /// The last reported high watermark, by log.
-    said: Vec<ReportedHighWatermark>,
+    last_high_watermarks: Vec<ReportedHighWatermark>,
     reported: VecSet<(usize, LeaderEpoch)>,
 }
 
@@ -100,8 +101,8 @@ impl Check for TrueHighWatermarkMonotone {
         Interest::HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::HighWatermark { to, leader: Some(view), .. }) = &event.fact else {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::HighWatermark { to, leader: Some(view), .. }) = &event.data else {
             return;
         };
         let Some(index) = step.log.filter(|_| step.is_current_leader) else { return };
@@ -109,16 +110,16 @@ impl Check for TrueHighWatermarkMonotone {
         if log.id.is_metadata() {
             return;
         }
-        found.compared(1);
-        if index >= self.said.len() {
-            self.said.resize(index + 1, ReportedHighWatermark::default());
+        findings.count_comparison(1);
+        if index >= self.last_high_watermarks.len() {
+            self.last_high_watermarks.resize(index + 1, ReportedHighWatermark::default());
         }
-        let now = ReportedHighWatermark { by: event.host, epoch: view.leader_epoch, mark: *to };
-        let before = std::mem::replace(&mut self.said[index], now);
+        let now = ReportedHighWatermark { by: event.host, epoch: view.leader_epoch, high_watermark: *to };
+        let before = std::mem::replace(&mut self.last_high_watermarks[index], now);
         let committed = log.committed.end();
         let is_applied = log.epoch_start.is_some_and(|start| *to >= start);
-        let what = if before.by == now.by && before.epoch == now.epoch && *to < before.mark {
-            format!("decreased from {} to {to} within epoch {}", before.mark, now.epoch)
+        let description = if before.by == now.by && before.epoch == now.epoch && *to < before.high_watermark {
+            format!("decreased from {} to {to} within epoch {}", before.high_watermark, now.epoch)
         } else if is_applied && *to < committed {
             format!(
                 "is {to} in epoch {}, although offsets below {committed} were already committed",
@@ -128,9 +129,9 @@ impl Check for TrueHighWatermarkMonotone {
             return;
         };
         if self.reported.insert((index, now.epoch)) {
-            let summary = format!("the leader's high watermark of {} {what}", log.id);
-            let violation = Violation::seen_at(event, model, Some(index), summary);
-            found.violation(violation.with_offsets(*to, committed.max(before.mark)));
+            let summary = format!("the leader's high watermark of {} {description}", log.id);
+            let violation = Violation::detected_at(event, model, Some(index), summary);
+            findings.violation(violation.with_offsets(*to, committed.max(before.high_watermark)));
         }
     }
 }
@@ -145,30 +146,30 @@ impl Check for LogBounds {
         Interest::APPENDED.and(Interest::HIGH_WATERMARK).and(Interest::LOG_OPENED).and(Interest::LOG_START)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(observation) = &event.fact else { return };
-        let (offsets, wrong) = match observation {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(observation) = &event.data else { return };
+        let (offsets, problem) = match observation {
             Observation::HighWatermark { log, to, log_start, log_end, .. }
             | Observation::LogOpened { log, high_watermark: to, log_start, log_end, .. } => {
                 let is_in = log_start <= to && to <= log_end;
-                let wrong = (!is_in).then(|| {
+                let problem = (!is_in).then(|| {
                     format!(
                         "high watermark {to} of {log} is outside the log's offsets {log_start}..={log_end}"
                     )
                 });
-                ((*to, *to), wrong)
+                ((*to, *to), problem)
             }
             Observation::LogStartAdvanced { log, from, to } => {
                 let replica = step.log.zip(event.host).and_then(|(at, host)| model.log(at).replica(host));
                 let high_watermark = replica.map_or(*to, |replica| replica.high_watermark);
-                let wrong = (*to > high_watermark)
+                let problem = (*to > high_watermark)
                     .then(|| format!("the log start offset of {log} advanced to {to}, above its high watermark {high_watermark}"));
-                ((*from, *to - 1), wrong)
+                ((*from, *to - 1), problem)
             }
             Observation::Appended { log, batch, .. } => {
                 let Some((end, epoch)) = step.appended_at else { return };
                 let base = batch.base_offset;
-                let wrong = if base != end || batch.last_offset < base {
+                let problem = if base != end || batch.last_offset < base {
                     Some(format!(
                         "batch {base}..={} was appended to {log}, whose log end offset is {end}",
                         batch.last_offset
@@ -182,14 +183,14 @@ impl Check for LogBounds {
                         )
                     })
                 };
-                ((base, batch.last_offset), wrong)
+                ((base, batch.last_offset), problem)
             }
             _ => return,
         };
-        found.compared(1);
-        if let Some(summary) = wrong {
-            let violation = Violation::seen_at(event, model, step.log, summary);
-            found.violation(violation.with_offsets(offsets.0, offsets.1 + 1));
+        findings.count_comparison(1);
+        if let Some(summary) = problem {
+            let violation = Violation::detected_at(event, model, step.log, summary);
+            findings.violation(violation.with_offsets(offsets.0, offsets.1 + 1));
         }
     }
 }
@@ -197,7 +198,7 @@ impl Check for LogBounds {
 #[cfg(test)]
 mod tests {
     use broker::trace::{AppendRole, Observation};
-    use engine::trace::{CrashMode, WorldFact};
+    use engine::trace::{CrashMode, WorldEvent};
 
     use crate::CheckResult;
     use crate::fixture::*;
@@ -254,7 +255,7 @@ mod tests {
                     trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: log_start });
                 }
                 trace.write(0, &[1, 2], batch(2, 2, 1, 2));
-                trace.crash(2, CrashMode::Process).world(2, WorldFact::Started { incarnation: 1 });
+                trace.crash(2, CrashMode::Process).world(2, WorldEvent::Started { incarnation: 1 });
                 let batches = vec![batch(0, 2, 0, 9), batch(2, 2, 1, 2)];
                 trace.node(
                     2,

@@ -5,14 +5,14 @@
 //! | `acked.rs` | `acked-writes-durable`, `acked-when-committed` |
 //! | `compaction.rs` | `compaction-keeps-latest`, `compaction-lag`, `order-kept`, `tombstones-seen` |
 //! | `matching.rs` | `log-matching`, `log-bounds`, `true-high-watermark-monotone` |
-//! | `matching_twin.rs` | a reference implementation of `log-matching` with whole logs, for tests |
+//! | `matching_reference.rs` | a reference implementation of `log-matching` with whole logs, for tests |
 //! | `retained.rs` | `deletion-legal`, `retention-legal`, `offsets-never-reused`, `recovery-is-prefix`, `recovery-finds-damage` |
 
 mod acked;
 mod compaction;
 mod matching;
 #[cfg(test)]
-mod matching_twin;
+mod matching_reference;
 mod retained;
 
 pub use acked::{AckedDurable, AckedWhenCommitted};

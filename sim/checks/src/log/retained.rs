@@ -7,12 +7,12 @@
 //! - `offsets-never-reused` (LOG-1): the offsets of removed records are not reused.
 
 use broker::ids::{LogId, Offset};
-use broker::trace::{AppendRole, BatchFact, Observation, TruncationReason};
+use broker::trace::{AppendRole, BatchSummary, Observation, TruncationReason};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::model::Deletion;
+use crate::model::LogStartAdvance;
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
 
 /// Checks that after a power loss a log is a prefix of the previous log (or of the log before an unsynced
@@ -27,19 +27,20 @@ pub struct RecoveryIsPrefix {
 }
 
 /// Returns whether this event restarts the metadata log from a snapshot that covers offset `last`.
-fn begins_behind(fact: &Fact, last: Offset) -> bool {
-    let Fact::Node(Observation::Truncated { log, to, reason: TruncationReason::Snapshot, .. }) = fact else {
+fn is_covered_by_snapshot(data: &EventData, last: Offset) -> bool {
+    let EventData::Node(Observation::Truncated { log, to, reason: TruncationReason::Snapshot, .. }) = data
+    else {
         return false;
     };
     log.is_metadata() && last < *to
 }
 
 impl Check for RecoveryIsPrefix {
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         if let Some((host, violation)) = self.missing.take() {
             let last = violation.offsets.map_or(0, |(_, last)| last);
-            if event.host != Some(host) || !begins_behind(&event.fact, last) {
-                found.violation(violation);
+            if event.host != Some(host) || !is_covered_by_snapshot(&event.data, last) {
+                findings.violation(violation);
             }
         }
         let (Some(reopened), Some(index), Some(host)) = (&step.reopened, step.log, event.host) else {
@@ -47,28 +48,31 @@ impl Check for RecoveryIsPrefix {
         };
         let log = model.log(index);
         let Some(replica) = log.replica(host).filter(|replica| replica.chain.is_anchored()) else { return };
-        found.compared(replica.chain.batches() as u64);
+        findings.count_comparison(replica.chain.batch_count() as u64);
         let end = replica.chain.end();
-        let must_have = if reopened.is_power { reopened.flushed } else { reopened.before_end };
-        let (what, from, to) = if reopened.common_end < end {
+        let must_have = if reopened.is_power_loss { reopened.flushed } else { reopened.previous_end };
+        let (description, from, to) = if reopened.common_end < end {
             ("has different content after recovery", reopened.common_end, end)
-        } else if reopened.same_as_before < must_have {
-            let what =
-                if reopened.is_power { "lost synced records" } else { "lost records without a power loss" };
-            (what, reopened.same_as_before, must_have)
+        } else if reopened.unchanged_end < must_have {
+            let description = if reopened.is_power_loss {
+                "lost synced records"
+            } else {
+                "lost records without a power loss"
+            };
+            (description, reopened.unchanged_end, must_have)
         } else {
             return;
         };
-        let summary = format!("{} on {} {what}: offsets {from}..{to}", log.id, model.name(host));
-        let violation = Violation::seen_at(event, model, Some(index), summary).with_offsets(from, to);
+        let summary = format!("{} on {} {description}: offsets {from}..{to}", log.id, model.name(host));
+        let violation = Violation::detected_at(event, model, Some(index), summary).with_offsets(from, to);
         match log.id.is_metadata() {
             true => self.missing = Some((host, violation)),
-            false => found.violation(violation),
+            false => findings.violation(violation),
         }
     }
 
-    fn finish(&mut self, _end: &EndOfRun, _model: &Model, found: &mut Findings) {
-        self.missing.take().into_iter().for_each(|(_, violation)| found.violation(violation));
+    fn finish(&mut self, _end: &EndOfRun, _model: &Model, findings: &mut Findings) {
+        self.missing.take().into_iter().for_each(|(_, violation)| findings.violation(violation));
     }
 }
 
@@ -84,7 +88,7 @@ pub struct DeletionLegal;
 fn removal(
     event: &TraceEvent,
     log: usize,
-    &Deletion { from, to, .. }: &Deletion,
+    &LogStartAdvance { from, to, .. }: &LogStartAdvance,
     expected: &str,
     model: &Model,
 ) -> Anomaly {
@@ -92,7 +96,7 @@ fn removal(
     let summary = format!("{name} deletes offsets {from}..{to} of {}, {expected}", model.log(log).id);
     Anomaly::new(AnomalyKind::Removed, [Subject::Log(log).over(from..to)], summary)
         .at(log, from..to)
-        .of((to - from) as u64)
+        .with_record_count((to - from) as u64)
 }
 
 impl Check for DeletionLegal {
@@ -100,26 +104,26 @@ impl Check for DeletionLegal {
         Interest::LOG_START.and(Interest::LOG_OPENED).and(Interest::TRUNCATED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let (Some(deletion), Some(index)) = (&step.deletion, step.log) else { return };
-        found.compared((deletion.to - deletion.from) as u64);
+        findings.count_comparison((deletion.to - deletion.from) as u64);
         let log = model.log(index);
         // A new leader may not know yet what its predecessor committed.
         let is_known = log.epoch_start.is_some_and(|start| start <= log.committed.end());
-        if !is_known && model.config().is_open {
-            return found.skip(1, "the log was written before the run");
+        if !is_known && model.config().has_external_clients {
+            return findings.skip(1, "the log was written before the run");
         }
-        let committed = if is_known { log.committed.end() } else { log.stated };
+        let committed = if is_known { log.committed.end() } else { log.max_high_watermark };
         if committed < deletion.to {
             let expected = format!("but only offsets below {committed} are committed");
             let scopes = vec![Subject::Branch(index).over(committed..deletion.to)];
-            found.anomaly(Anomaly {
+            findings.anomaly(Anomaly {
                 kind: AnomalyKind::Conflict,
                 scopes,
-                ..removal(event, index, deletion, &expected, model).of(1)
+                ..removal(event, index, deletion, &expected, model).with_record_count(1)
             });
         } else if !deletion.is_by_retention {
-            found.anomaly(removal(
+            findings.anomaly(removal(
                 event,
                 index,
                 deletion,
@@ -140,13 +144,13 @@ impl Check for RetentionLegal {
         Interest::LOG_START
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let Some((deletion, log)) = step.deletion.as_ref().filter(|one| one.is_by_retention).zip(step.log)
         else {
             return;
         };
-        found.compared((deletion.to - deletion.from) as u64);
-        found.anomaly(removal(
+        findings.count_comparison((deletion.to - deletion.from) as u64);
+        findings.anomaly(removal(
             event,
             log,
             deletion,
@@ -166,8 +170,9 @@ impl Check for OffsetsNeverReused {
         Interest::LEADER_APPENDED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::Appended { role: AppendRole::Leader(epoch), batch, .. }) = &event.fact
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::Appended { role: AppendRole::Leader(epoch), batch, .. }) =
+            &event.data
         else {
             return;
         };
@@ -175,20 +180,20 @@ impl Check for OffsetsNeverReused {
         else {
             return;
         };
-        let compacted = if log.compacted.is_inherited { 0 } else { log.compacted.end };
-        let (base, gone) = (batch.base_offset, log.start.max(compacted));
-        if gone == 0 {
+        let compacted = if log.compacted.predates_run { 0 } else { log.compacted.end };
+        let (base, removed_end) = (batch.base_offset, log.start.max(compacted));
+        if removed_end == 0 {
             return;
         }
-        found.compared(1);
-        if let Some(index) = step.log.filter(|_| base < gone) {
+        findings.count_comparison(1);
+        if let Some(index) = step.log.filter(|_| base < removed_end) {
             let summary = format!(
-                "offset {base} of {} was reused after the records below offset {gone} were removed",
+                "offset {base} of {} was reused after the records below offset {removed_end} were removed",
                 log.id
             );
-            found.anomaly(
+            findings.anomaly(
                 Anomaly::new(AnomalyKind::Conflict, [Subject::Branch(index).at(base)], summary)
-                    .at(index, base..gone),
+                    .at(index, base..removed_end),
             );
         }
     }
@@ -201,7 +206,7 @@ impl Check for OffsetsNeverReused {
 /// an older segment, and consumers would fail on its checksum. That case is reported as permitted.
 #[derive(Debug, Default)]
 pub struct RecoveryFindsDamage {
-    damaged: Vec<(Option<HostId>, LogId, BatchFact)>,
+    damaged: Vec<(Option<HostId>, LogId, BatchSummary)>,
 }
 
 impl Check for RecoveryFindsDamage {
@@ -209,9 +214,9 @@ impl Check for RecoveryFindsDamage {
         Interest::OTHER_WORLD.and(Interest::LOG_OPENED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        match &event.fact {
-            Fact::World(WorldFact::BatchDamaged { log, batch, is_in_open_segment }) => {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::World(WorldEvent::BatchDamaged { log, batch, is_in_open_segment }) => {
                 self.damaged.push((event.host, log.clone(), *batch));
                 if let Some(index) = model.index_of(log).filter(|_| !is_in_open_segment) {
                     let offsets = batch.base_offset..batch.last_offset + 1;
@@ -224,17 +229,19 @@ impl Check for RecoveryFindsDamage {
                         [Subject::Log(index).over(offsets.clone())],
                         summary,
                     );
-                    found.anomaly(anomaly.of((offsets.end - offsets.start) as u64).at(index, offsets));
+                    findings.anomaly(
+                        anomaly.with_record_count((offsets.end - offsets.start) as u64).at(index, offsets),
+                    );
                 }
             }
-            Fact::Node(Observation::LogCreated { log }) => {
+            EventData::Node(Observation::LogCreated { log }) => {
                 self.damaged.retain(|(host, of, _)| (*host, of) != (event.host, log))
             }
-            Fact::Node(Observation::LogOpened { log, batches, .. }) => {
+            EventData::Node(Observation::LogOpened { log, batches, .. }) => {
                 for (.., batch) in
                     self.damaged.extract_if(.., |(host, of, _)| *host == event.host && of == log)
                 {
-                    found.compared(1);
+                    findings.count_comparison(1);
                     if batches
                         .iter()
                         .any(|kept| (kept.base_offset, kept.crc) == (batch.base_offset, batch.crc))
@@ -243,8 +250,8 @@ impl Check for RecoveryFindsDamage {
                             "{log} still has the corrupt batch at offset {} after recovery",
                             batch.base_offset
                         );
-                        found.violation(
-                            Violation::seen_at(event, model, step.log, summary)
+                        findings.violation(
+                            Violation::detected_at(event, model, step.log, summary)
                                 .with_offsets(batch.base_offset, batch.last_offset + 1),
                         );
                     }
@@ -272,7 +279,7 @@ mod tests {
             ] {
                 let mut trace = TraceBuilder::started(config());
                 trace
-                    .world(1, WorldFact::BatchDamaged { log: log(), batch: batches[1], is_in_open_segment })
+                    .world(1, WorldEvent::BatchDamaged { log: log(), batch: batches[1], is_in_open_segment })
                     .open(1, 1, &batches[..kept]);
                 assert_eq!(trace.outcome("recovery-finds-damage"), result);
             }
@@ -300,7 +307,7 @@ mod tests {
                     trace.write(
                         0,
                         &[1, 2],
-                        broker::trace::BatchFact { max_timestamp, ..batch(base, 2, 0, 2) },
+                        broker::trace::BatchSummary { max_timestamp, ..batch(base, 2, 0, 2) },
                     );
                 }
                 trace.commit(0, 0, 0, 6).expire(0, to);
@@ -321,9 +328,9 @@ mod tests {
     }
 
     use broker::ids::{LogId, Offset};
-    use broker::trace::{AppendRole, BatchFact, Observation, TruncationReason};
-    use engine::trace::{CrashMode, WorldFact};
-    use scenarios::model::Configured;
+    use broker::trace::{AppendRole, BatchSummary, Observation, TruncationReason};
+    use engine::trace::{CrashMode, WorldEvent};
+    use scenarios::model::AlterTarget;
 
     use crate::fixture::*;
     use crate::{CheckResult, CheckerConfig};
@@ -331,7 +338,7 @@ mod tests {
     mod recovery {
         use super::*;
 
-        fn outcome(mode: CrashMode, left: &[BatchFact]) -> CheckResult {
+        fn outcome(mode: CrashMode, left: &[BatchSummary]) -> CheckResult {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[], batch(0, 2, 0, 1)).node(0, Observation::Flushed { log: log(), up_to: 2 });
             trace.write(0, &[], batch(2, 2, 0, 2)).crash(0, mode).open(0, 1, left);
@@ -365,7 +372,7 @@ mod tests {
             for (end, wanted) in [(5, CheckResult::Held), (4, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::with(quorum());
                 trace.quorum_append(0, AppendRole::Follower, batch(0, 5, 1, 1)).quorum_flush(0, 5);
-                trace.crash(0, CrashMode::Power).world(0, WorldFact::Started { incarnation: 1 });
+                trace.crash(0, CrashMode::Power).world(0, WorldEvent::Started { incarnation: 1 });
                 let batches = Vec::new();
                 let opened = Observation::LogOpened {
                     log: log(),
@@ -384,7 +391,7 @@ mod tests {
         #[test]
         fn an_unsynced_truncation_may_be_undone() {
             let mut trace = TraceBuilder::started(config());
-            trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).cut(0, 4, 2);
+            trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).truncate(0, 4, 2);
             // A restart in between syncs nothing. Found by museum/swarm-replication, seed 17029.
             trace.crash(0, CrashMode::Process).open(0, 1, &[batch(0, 2, 0, 1)]);
             trace.crash(0, CrashMode::Power).open(0, 2, &[batch(0, 2, 0, 1), batch(2, 2, 0, 2)]);
@@ -410,17 +417,17 @@ mod tests {
 
         #[test]
         fn ret_2_only_requested_records_may_be_deleted() {
-            for (asked, to, expected) in [
+            for (requested, to, expected) in [
                 (Some(3), 3, CheckResult::Held),
                 (Some(3), 4, CheckResult::Violated),
                 (None, 4, CheckResult::Held),
             ] {
-                let mut trace = written(config(), asked);
-                trace.operate(DELETE_RECORDS);
+                let mut trace = written(config(), requested);
+                trace.fire_admin_fault(DELETE_RECORDS);
                 trace.advance_start(0, 0, to);
                 trace.advance_start(1, 0, to);
                 let result = trace.verdict(NAME);
-                assert_eq!((result.result, result.evaluations), (expected, 1), "{asked:?} {to}");
+                assert_eq!((result.result, result.evaluations), (expected, 1), "{requested:?} {to}");
             }
             let mut trace = written(config(), None);
             trace.advance_start(0, 0, 2);
@@ -449,14 +456,14 @@ mod tests {
                 ("orders", false, CheckResult::Violated),
             ] {
                 let config =
-                    config().with_change(Configured::Topic(topic.to_owned()), "retention.bytes", "100");
+                    config().with_change(AlterTarget::Topic(topic.to_owned()), "retention.bytes", "100");
                 let mut trace = written(config, None);
                 if is_requested {
-                    trace.operate(CONFIGURE);
+                    trace.fire_admin_fault(CONFIGURE);
                 }
                 let (resource, name) = (format!("topic {topic}"), "retention.bytes".to_owned());
                 let value = Some("100".to_owned());
-                trace.meta(broker::trace::MetadataFact::ConfigChanged { resource, name, value });
+                trace.commit_metadata(broker::trace::MetadataEvent::ConfigChanged { resource, name, value });
                 trace.advance_start(0, 0, 2);
                 assert_eq!(trace.outcome(NAME), expected, "{topic} {is_requested}");
             }
@@ -466,7 +473,7 @@ mod tests {
         fn d_7_uncommitted_records_may_never_be_deleted() {
             for (to, expected) in [(4, CheckResult::Held), (6, CheckResult::Violated)] {
                 let mut trace = written(config().with_setting("retention.bytes", "0"), None);
-                trace.operate(DELETE_RECORDS);
+                trace.fire_admin_fault(DELETE_RECORDS);
                 trace.advance_start(0, 0, to);
                 assert_eq!(trace.outcome(NAME), expected, "{to}");
             }
@@ -475,7 +482,8 @@ mod tests {
         #[test]
         fn external_clients_may_delete_only_committed_records() {
             for (to, expected) in [(4, CheckResult::Held), (6, CheckResult::Violated)] {
-                let mut trace = TraceBuilder::started(CheckerConfig { is_open: true, ..config() });
+                let mut trace =
+                    TraceBuilder::started(CheckerConfig { has_external_clients: true, ..config() });
                 for base in [0, 2, 4] {
                     trace.write(0, &[1, 2], batch(base, 2, 0, base as u32));
                 }
@@ -489,7 +497,7 @@ mod tests {
         fn a_follower_that_jumps_further_than_its_leader_did_is_rejected() {
             for (to, expected) in [(2, CheckResult::Held), (4, CheckResult::Violated)] {
                 let mut trace = written(config(), Some(2));
-                trace.operate(DELETE_RECORDS);
+                trace.fire_admin_fault(DELETE_RECORDS);
                 trace.advance_start(0, 0, 2);
                 trace.node(
                     1,
@@ -503,7 +511,7 @@ mod tests {
         fn a_log_that_recovers_without_its_first_records_is_rejected() {
             for (log_start, expected) in [(2, CheckResult::Held), (4, CheckResult::Violated)] {
                 let mut trace = written(config(), Some(2));
-                trace.operate(DELETE_RECORDS);
+                trace.fire_admin_fault(DELETE_RECORDS);
                 trace.advance_start(0, 0, 2);
                 trace.crash(0, CrashMode::Process);
                 let (high_watermark, batches) = (4, vec![batch(4, 2, 0, 4)]);

@@ -4,7 +4,7 @@
 use broker::collections::VecMap;
 use broker::time::Instant;
 use engine::plan::HostId;
-use engine::trace::WorldFact;
+use engine::trace::WorldEvent;
 
 /// One firing of a fault, as it affected one host.
 #[derive(Debug, Clone)]
@@ -15,54 +15,54 @@ struct Firing {
     event: u64,
     /// Whether the fault hits its targets one after another, so that it takes effect on each when that host
     /// goes down.
-    in_turns: bool,
+    is_rolling: bool,
     /// The event that ended the fault.
-    over: Option<u64>,
+    ended: Option<u64>,
 }
 
 /// The fault firings that targeted each host, and the time since which each host has been out of service.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Causes {
+pub(super) struct FailoverCauses {
     firings: VecMap<HostId, Vec<Firing>>,
-    out: VecMap<HostId, (u64, Instant)>,
+    down_since: VecMap<HostId, (u64, Instant)>,
 }
 
-impl Causes {
+impl FailoverCauses {
     /// The fault types that have no lasting effect, and so cannot cause a later leader change.
-    const MOMENTARY: [&str; 3] = ["restart", "heal", "reset"];
+    const INSTANT_FAULTS: [&str; 3] = ["restart", "heal", "reset"];
 
     /// Records a fault that fired or healed.
-    pub fn world(&mut self, event: u64, at: Instant, fact: &WorldFact) {
-        match fact {
-            WorldFact::FaultFired { id, n, kind, targets, .. } => {
-                let over = Self::MOMENTARY.contains(&kind.as_str()).then_some(event);
-                let in_turns = kind == "rolling_restart";
+    pub fn on_world_event(&mut self, event: u64, at: Instant, data: &WorldEvent) {
+        match data {
+            WorldEvent::FaultFired { id, n, kind, targets, .. } => {
+                let ended = Self::INSTANT_FAULTS.contains(&kind.as_str()).then_some(event);
+                let is_rolling = kind == "rolling_restart";
                 for host in targets {
-                    let firing = Firing { name: format!("{id}#{n}"), at, event, in_turns, over };
+                    let firing = Firing { name: format!("{id}#{n}"), at, event, is_rolling, ended };
                     self.firings.entry(*host).or_default().push(firing);
                 }
             }
-            WorldFact::FaultHealed { id, n } => self.over(event, id, *n),
+            WorldEvent::FaultHealed { id, n } => self.mark_ended(event, id, *n),
             _ => {}
         }
     }
 
     /// Marks a fault firing as ended: it was healed, or the operator's request completed.
-    pub fn over(&mut self, event: u64, id: &str, n: u32) {
+    pub fn mark_ended(&mut self, event: u64, id: &str, n: u32) {
         let name = format!("{id}#{n}");
         for firing in self.firings.values_mut().flatten().filter(|firing| firing.name == name) {
-            firing.over.get_or_insert(event);
+            firing.ended.get_or_insert(event);
         }
     }
 
     /// Records that a host stopped, paused or began to shut down.
-    pub fn went(&mut self, host: HostId, event: u64, at: Instant) {
-        self.out.entry(host).or_insert((event, at));
+    pub fn mark_down(&mut self, host: HostId, event: u64, at: Instant) {
+        self.down_since.entry(host).or_insert((event, at));
     }
 
     /// Records that a host is in service again.
-    pub fn is_back(&mut self, host: HostId) {
-        self.out.remove(&host);
+    pub fn mark_up(&mut self, host: HostId) {
+        self.down_since.remove(&host);
     }
 
     /// Returns the fault that cost this host its leadership, and when: the one that took the host out of
@@ -70,16 +70,16 @@ impl Causes {
     /// by itself.
     pub fn of(&self, host: HostId) -> Option<(String, Instant)> {
         let mut firings = self.firings.get(&host)?.iter().rev();
-        let (firing, went) = match self.out.get(&host) {
-            Some((since, went)) => {
-                let did = |firing: &&Firing| {
-                    firing.event <= *since && firing.over.is_none_or(|over| over >= *since)
+        let (firing, down_at) = match self.down_since.get(&host) {
+            Some((since, down_at)) => {
+                let was_active = |firing: &&Firing| {
+                    firing.event <= *since && firing.ended.is_none_or(|ended| ended >= *since)
                 };
-                (firings.find(did)?, *went)
+                (firings.find(was_active)?, *down_at)
             }
-            None => (firings.find(|firing| firing.over.is_none() && !firing.in_turns)?, Instant::ZERO),
+            None => (firings.find(|firing| firing.ended.is_none() && !firing.is_rolling)?, Instant::ZERO),
         };
-        Some((firing.name.clone(), if firing.in_turns { went } else { firing.at }))
+        Some((firing.name.clone(), if firing.is_rolling { down_at } else { firing.at }))
     }
 
     /// Returns the last fault that targeted the host, even if it has ended, for when the controller notices
@@ -95,15 +95,21 @@ mod tests {
 
     const HOST: HostId = HostId(0);
 
-    fn fired(id: &str, kind: &str) -> WorldFact {
-        let what = kind.to_owned();
-        WorldFact::FaultFired { id: id.to_owned(), n: 1, kind: kind.to_owned(), what, targets: vec![HOST] }
+    fn fired(id: &str, kind: &str) -> WorldEvent {
+        let description = kind.to_owned();
+        WorldEvent::FaultFired {
+            id: id.to_owned(),
+            n: 1,
+            kind: kind.to_owned(),
+            what: description,
+            targets: vec![HOST],
+        }
     }
 
     /// Returns the state after these events. Each number is both an event number and a time in microseconds.
-    fn causes(facts: &[(u64, WorldFact)]) -> Causes {
-        let mut causes = Causes::default();
-        facts.iter().for_each(|(at, fact)| causes.world(*at, Instant(*at), fact));
+    fn causes(events: &[(u64, WorldEvent)]) -> FailoverCauses {
+        let mut causes = FailoverCauses::default();
+        events.iter().for_each(|(at, data)| causes.on_world_event(*at, Instant(*at), data));
         causes
     }
 
@@ -113,22 +119,22 @@ mod tests {
 
     #[test]
     fn only_the_fault_that_took_the_leader_down_is_the_cause() {
-        let (crash, cut) = (fired("kill", "crash"), fired("cut", "partition"));
-        let mut later = causes(&[(10, crash.clone()), (30, cut.clone())]);
-        later.went(HOST, 11, Instant(10));
+        let (crash, isolation) = (fired("kill", "crash"), fired("cut", "partition"));
+        let mut later = causes(&[(10, crash.clone()), (30, isolation.clone())]);
+        later.mark_down(HOST, 11, Instant(10));
         assert_eq!(later.of(HOST), cause("kill", 10));
-        let mut earlier = causes(&[(10, cut), (30, crash)]);
+        let mut earlier = causes(&[(10, isolation), (30, crash)]);
         assert_eq!(earlier.of(HOST), cause("kill", 30));
-        earlier.went(HOST, 31, Instant(30));
+        earlier.mark_down(HOST, 31, Instant(30));
         assert_eq!(earlier.of(HOST), cause("kill", 30));
     }
 
     #[test]
     fn a_healed_fault_causes_no_leader_change() {
-        let healed = (20, WorldFact::FaultHealed { id: "cut".to_owned(), n: 1 });
+        let healed = (20, WorldEvent::FaultHealed { id: "cut".to_owned(), n: 1 });
         let mut healed = causes(&[(10, fired("cut", "partition")), healed]);
         assert_eq!((healed.of(HOST), healed.last(HOST)), (None, cause("cut", 10)));
-        healed.went(HOST, 30, Instant(30));
+        healed.mark_down(HOST, 30, Instant(30));
         assert_eq!(healed.of(HOST), None);
         assert_eq!(causes(&[(10, fired("grow", "restart"))]).of(HOST), None);
     }
@@ -137,9 +143,9 @@ mod tests {
     fn a_rolling_restart_affects_each_host_in_its_turn() {
         let mut causes = causes(&[(10, fired("upgrade", "rolling_restart"))]);
         assert_eq!(causes.of(HOST), None, "its turn has not come");
-        causes.went(HOST, 500, Instant(500));
+        causes.mark_down(HOST, 500, Instant(500));
         assert_eq!(causes.of(HOST), cause("upgrade", 500));
-        causes.is_back(HOST);
+        causes.mark_up(HOST);
         assert_eq!(causes.of(HOST), None, "its turn is over");
     }
 }

@@ -4,7 +4,7 @@ use broker::collections::VecSet;
 use broker::ids::{LeaderEpoch, Offset};
 use broker::trace::{Election, Observation, TruncationReason};
 use engine::history::HistoryEvent;
-use engine::trace::{CrashMode, Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
 use crate::{Model, Step};
 
@@ -97,14 +97,14 @@ impl Coverage {
     }
 
     pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
-        match &event.fact {
-            Fact::Node(Observation::ControllerActive { epoch, active: true }) => {
+        match &event.data {
+            EventData::Node(Observation::ControllerActive { epoch, active: true }) => {
                 self.controller_elections += u64::from(self.controller_epochs.insert(*epoch));
             }
-            Fact::Node(Observation::VotersChanged { offset: offset @ 0.., .. }) => {
+            EventData::Node(Observation::VotersChanged { offset: offset @ 0.., .. }) => {
                 self.voter_changes += u64::from(self.named_voters.insert(*offset));
             }
-            Fact::Node(Observation::Truncated { log, from, to, reason })
+            EventData::Node(Observation::Truncated { log, from, to, reason })
                 if !log.is_metadata() && *reason != TruncationReason::Recovery && from != to =>
             {
                 // A replica that jumps ahead drops its whole log. Those records were deleted everywhere else,
@@ -112,32 +112,36 @@ impl Coverage {
                 self.truncations += 1;
                 self.truncated_records += u64::try_from(from - to).unwrap_or(0);
             }
-            Fact::Client(HistoryEvent::Acked { values, base_offset: Some(_), .. }) => {
+            EventData::Client(HistoryEvent::Acked { values, base_offset: Some(_), .. }) => {
                 self.acked_records += values.len() as u64;
             }
-            Fact::Client(HistoryEvent::Polled { records, .. }) => {
+            EventData::Client(HistoryEvent::Polled { records, .. }) => {
                 self.consumed_records += records.len() as u64;
             }
-            Fact::Client(HistoryEvent::Referred { .. }) => self.referrals += 1,
-            Fact::World(WorldFact::Stopped { kind: StopKind::Crash(mode) }) => {
+            EventData::Client(HistoryEvent::Referred { .. }) => self.referrals += 1,
+            EventData::World(WorldEvent::Stopped { kind: StopKind::Crash(mode) }) => {
                 self.crashes += 1;
                 self.power_losses += u64::from(*mode == CrashMode::Power);
                 self.wipes += u64::from(*mode == CrashMode::Wipe);
             }
-            Fact::Node(Observation::SegmentCleaned { .. }) => {
+            EventData::Node(Observation::SegmentCleaned { .. }) => {
                 self.compacted_records += step.removed.len() as u64
             }
-            Fact::Node(Observation::SegmentsExpired { segments, .. }) => {
+            EventData::Node(Observation::SegmentsExpired { segments, .. }) => {
                 self.expired_segments += segments.len() as u64
             }
-            Fact::World(WorldFact::LogDirWiped { .. }) => self.wipes += 1,
-            Fact::Node(Observation::LogDirFailed { .. }) => self.failed_log_dirs += 1,
-            Fact::Node(Observation::LogMoved { .. }) => self.moved_logs += 1,
-            Fact::World(WorldFact::Paused) => self.pauses += 1,
-            Fact::World(WorldFact::MessageHeld { .. }) => self.held_messages += 1,
-            Fact::World(WorldFact::MessageDropped { .. }) => self.dropped_messages += 1,
-            Fact::World(WorldFact::Stopped { kind }) if kind.is_orderly() => self.shutdowns += 1,
-            Fact::World(WorldFact::FaultFired { kind, .. }) if kind == "partition" => self.partitions += 1,
+            EventData::World(WorldEvent::LogDirWiped { .. }) => self.wipes += 1,
+            EventData::Node(Observation::LogDirFailed { .. }) => self.failed_log_dirs += 1,
+            EventData::Node(Observation::LogMoved { .. }) => self.moved_logs += 1,
+            EventData::World(WorldEvent::Paused) => self.pauses += 1,
+            EventData::World(WorldEvent::MessageHeld { .. }) => self.held_messages += 1,
+            EventData::World(WorldEvent::MessageDropped { .. }) => self.dropped_messages += 1,
+            EventData::World(WorldEvent::Stopped { kind }) if kind.is_controlled_shutdown() => {
+                self.shutdowns += 1
+            }
+            EventData::World(WorldEvent::FaultFired { kind, .. }) if kind == "partition" => {
+                self.partitions += 1
+            }
             _ => {}
         }
         self.partition(step, model);
@@ -184,24 +188,24 @@ mod tests {
             .poll(0, values(1..3));
         trace.elect(Some(0), 0, &[0]).elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]);
         trace
-            .cut(0, 2, 0)
+            .truncate(0, 2, 0)
             .crash(0, CrashMode::Power)
             .crash(2, CrashMode::Process)
-            .world(1, WorldFact::Paused);
-        let fired = WorldFact::FaultFired {
+            .world(1, WorldEvent::Paused);
+        let fired = WorldEvent::FaultFired {
             id: "f".to_owned(),
             n: 1,
             kind: "partition".to_owned(),
             what: String::new(),
             targets: vec![HostId(0)],
         };
-        trace.fact(None, Fact::World(fired));
+        trace.event(None, EventData::World(fired));
         let (fault, message) = ("f".to_owned(), "Fetch response".to_owned());
         let (from, to) = (HostId(0), HostId(1));
-        trace.world(1, WorldFact::MessageHeld { fault: fault.clone(), message: message.clone(), from, to });
-        trace.world(1, WorldFact::MessageDropped { fault, message, from, to });
+        trace.world(1, WorldEvent::MessageHeld { fault: fault.clone(), message: message.clone(), from, to });
+        trace.world(1, WorldEvent::MessageDropped { fault, message, from, to });
         for reason in ["controlled shutdown", "disk failure"] {
-            trace.world(0, WorldFact::Stopped { kind: StopKind::Halt { reason: reason.to_owned() } });
+            trace.world(0, WorldEvent::Stopped { kind: StopKind::Halt { reason: reason.to_owned() } });
         }
         trace.client(CONSUMER, HistoryEvent::Referred { partition: partition(), replica: NodeId(1) });
         let coverage = trace.finish().coverage;

@@ -6,37 +6,37 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{MetadataFact, Observation};
+use broker::trace::{MetadataEvent, Observation};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::{Group, Lag};
 
 use super::lag::LagSampler;
 use super::micros;
-use super::unread::Readers;
+use super::unread::ReaderTracker;
 use crate::Model;
-use crate::group::Due;
+use crate::group::ExpectedStarts;
 use crate::ranges::RangeSet;
 
 /// The current state of one group.
 #[derive(Debug, Clone, Default)]
-struct Now {
+struct GroupState {
     /// The running members that are not consuming yet, or not at present.
     unready: VecSet<HostId>,
     unstable_since: Option<Instant>,
     owners: VecMap<TopicPartition, Arc<str>>,
     /// Each member's partitions in the last assignment.
-    shares: VecMap<Arc<str>, Vec<TopicPartition>>,
+    assignments: VecMap<Arc<str>, Vec<TopicPartition>>,
 }
 
-impl Now {
+impl GroupState {
     /// Records an assignment. Returns how many partitions changed owner. Members whose partitions are
     /// unchanged are skipped, which is most of a large group.
     fn assigned(&mut self, assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> u64 {
         let mut moved = 0;
         for (member, partitions) in assignment {
-            if self.shares.get(member).is_some_and(|before| is_same(before, partitions)) {
+            if self.assignments.get(member).is_some_and(|before| is_same(before, partitions)) {
                 continue;
             }
             for partition in partitions {
@@ -51,11 +51,11 @@ impl Now {
                     }
                 }
             }
-            self.shares.insert(member.clone(), partitions.clone());
+            self.assignments.insert(member.clone(), partitions.clone());
         }
-        if self.shares.len() > assignment.len() {
+        if self.assignments.len() > assignment.len() {
             let present: VecSet<&Arc<str>> = assignment.iter().map(|(member, _)| member).collect();
-            self.shares.retain(|member, _| present.contains(member));
+            self.assignments.retain(|member, _| present.contains(member));
         }
         moved
     }
@@ -73,15 +73,15 @@ fn is_same(one: &[TopicPartition], other: &[TopicPartition]) -> bool {
 /// The collector of the measurements of every group.
 #[derive(Debug, Clone, Default)]
 pub struct GroupMeter {
-    taken: BTreeMap<String, Group>,
-    now: VecMap<String, Now>,
+    measured: BTreeMap<String, Group>,
+    states: VecMap<String, GroupState>,
     /// The time since which each idle member has had no assignment.
     idle: VecMap<HostId, Instant>,
-    due: Due,
+    expected_start: ExpectedStarts,
     /// By group and partition: the first offset that the group should read, and the offsets that were
     /// delivered.
     delivered: VecMap<(String, TopicPartition), (Offset, RangeSet)>,
-    readers: Readers,
+    readers: ReaderTracker,
     lag: LagSampler,
 }
 
@@ -91,42 +91,44 @@ impl GroupMeter {
         if model.config().groups.is_empty() {
             return;
         }
-        self.lag.reached(event.at, model);
-        self.due.observe(event, model);
+        self.lag.sample_until(event.at, model);
+        self.expected_start.observe(event, model);
         self.readers.observe(event, model);
-        match (&event.fact, event.host) {
-            (Fact::Node(Observation::MetadataCommitted { fact, .. }), _) if is_first => {
-                self.metadata(event.at, fact, model);
+        match (&event.data, event.host) {
+            (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) if is_first => {
+                self.on_metadata_record(event.at, data, model);
             }
             (
-                Fact::Node(
+                EventData::Node(
                     Observation::GroupAssigned { group, assignment, .. }
                     | Observation::GroupTarget { group, assignment, .. },
                 ),
                 _,
             ) => self.assigned(group, assignment),
-            (Fact::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }), _) => {
+            (EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }), _) => {
                 self.lag.committed(group, partition, *offset);
             }
-            (Fact::World(fact), Some(host)) => match fact {
-                WorldFact::Started { .. } => self.waits(host, event.at, model),
-                WorldFact::Stopped { .. } => {
+            (EventData::World(data), Some(host)) => match data {
+                WorldEvent::Started { .. } => self.mark_unready(host, event.at, model),
+                WorldEvent::Stopped { .. } => {
                     self.idle.remove(&host);
-                    self.is_ready(host, event.at, model);
+                    self.mark_ready(host, event.at, model);
                 }
                 _ => {}
             },
-            (Fact::Client(fact), Some(host)) => self.client(event.at, host, fact, model),
+            (EventData::Client(data), Some(host)) => self.on_client_event(event.at, host, data, model),
             _ => {}
         }
     }
 
-    fn metadata(&mut self, at: Instant, fact: &MetadataFact, model: &Model) {
-        match fact {
-            MetadataFact::PartitionChanged { log, .. } => self.readers.exists(&log.partition, at, model),
-            MetadataFact::TopicDeleted { topic, .. } => {
-                self.readers.topic_gone(topic);
-                self.due.topic_gone(topic);
+    fn on_metadata_record(&mut self, at: Instant, data: &MetadataEvent, model: &Model) {
+        match data {
+            MetadataEvent::PartitionChanged { log, .. } => {
+                self.readers.on_partition_seen(&log.partition, at, model)
+            }
+            MetadataEvent::TopicDeleted { topic, .. } => {
+                self.readers.on_topic_deleted(topic);
+                self.expected_start.on_topic_deleted(topic);
                 self.delivered.retain(|(_, partition), _| *partition.topic != **topic);
             }
             _ => {}
@@ -135,69 +137,70 @@ impl GroupMeter {
 
     /// Records an assignment that the coordinator committed.
     fn assigned(&mut self, group: &Arc<str>, assignment: &[(Arc<str>, Vec<TopicPartition>)]) {
-        let taken = self.taken.entry(group.to_string()).or_default();
-        taken.rebalances += 1;
-        taken.partitions_moved += self.now.entry(group.to_string()).or_default().assigned(assignment);
+        let measured = self.measured.entry(group.to_string()).or_default();
+        measured.rebalances += 1;
+        measured.partitions_moved += self.states.entry(group.to_string()).or_default().assigned(assignment);
     }
 
-    fn client(&mut self, at: Instant, host: HostId, fact: &HistoryEvent, model: &Model) {
+    fn on_client_event(&mut self, at: Instant, host: HostId, data: &HistoryEvent, model: &Model) {
         let Some(group) = model.config().group_of(host) else { return };
-        match fact {
+        match data {
             HistoryEvent::GroupRevoked { .. } => {
                 self.idle.insert(host, at);
-                self.waits(host, at, model);
+                self.mark_unready(host, at, model);
             }
             HistoryEvent::GroupAssigned { .. } => {
                 if let Some(since) = self.idle.remove(&host) {
-                    let taken = self.taken.entry(group.to_owned()).or_default();
+                    let measured = self.measured.entry(group.to_owned()).or_default();
                     let idle = micros(at - since);
-                    taken.max_rebalance_us = taken.max_rebalance_us.max(Some(idle));
-                    *taken.stopped_us.entry(model.name(host)).or_default() += idle;
+                    measured.max_rebalance_us = measured.max_rebalance_us.max(Some(idle));
+                    *measured.stopped_us.entry(model.name(host)).or_default() += idle;
                 }
-                self.is_ready(host, at, model);
+                self.mark_ready(host, at, model);
             }
             HistoryEvent::GroupFenced { .. } => {
-                let fenced = &mut self.taken.entry(group.to_owned()).or_default().fenced;
-                if let Err(place) = fenced.binary_search(&model.name(host)) {
-                    fenced.insert(place, model.name(host));
+                let fenced = &mut self.measured.entry(group.to_owned()).or_default().fenced;
+                if let Err(index) = fenced.binary_search(&model.name(host)) {
+                    fenced.insert(index, model.name(host));
                 }
                 self.idle.remove(&host);
-                self.is_ready(host, at, model);
+                self.mark_ready(host, at, model);
             }
             HistoryEvent::Positioned { partition, offset, .. } => {
                 let key = (group.to_owned(), partition.clone());
-                let start = self.due.from(group, partition).min(*offset);
+                let start = self.expected_start.start_offset(group, partition).min(*offset);
                 self.delivered.entry(key).or_insert_with(|| (start, RangeSet::default()));
             }
             HistoryEvent::Polled { partition, records } => {
                 let key = (group.to_owned(), partition.clone());
                 // In a re-created topic, members continue without a position event.
-                let due = || (self.due.from(group, partition), RangeSet::default());
-                let (_, delivered) = self.delivered.entry(key).or_insert_with(due);
-                let again = records.iter().filter(|(offset, _)| !delivered.add(*offset)).count();
-                self.taken.entry(group.to_owned()).or_default().duplicates += again as u64;
+                let expected_start =
+                    || (self.expected_start.start_offset(group, partition), RangeSet::default());
+                let (_, delivered) = self.delivered.entry(key).or_insert_with(expected_start);
+                let duplicates = records.iter().filter(|(offset, _)| !delivered.insert(*offset)).count();
+                self.measured.entry(group.to_owned()).or_default().duplicates += duplicates as u64;
             }
             _ => {}
         }
     }
 
     /// Records that a running member is not consuming, which makes its group unstable.
-    fn waits(&mut self, host: HostId, at: Instant, model: &Model) {
+    fn mark_unready(&mut self, host: HostId, at: Instant, model: &Model) {
         let Some(group) = model.config().group_of(host) else { return };
-        let now = self.now.entry(group.to_owned()).or_default();
+        let now = self.states.entry(group.to_owned()).or_default();
         now.unready.insert(host);
         now.unstable_since.get_or_insert(at);
     }
 
     /// Records that a member is consuming or has stopped. The group is stable once no member is waiting.
-    fn is_ready(&mut self, host: HostId, at: Instant, model: &Model) {
+    fn mark_ready(&mut self, host: HostId, at: Instant, model: &Model) {
         let Some(group) = model.config().group_of(host) else { return };
-        let now = self.now.entry(group.to_owned()).or_default();
+        let now = self.states.entry(group.to_owned()).or_default();
         now.unready.remove(&host);
         if now.unready.is_empty()
             && let Some(since) = now.unstable_since.take()
         {
-            let longest = &mut self.taken.entry(group.to_owned()).or_default().max_unstable_us;
+            let longest = &mut self.measured.entry(group.to_owned()).or_default().max_unstable_us;
             *longest = (*longest).max(Some(micros(at - since)));
         }
     }
@@ -205,27 +208,27 @@ impl GroupMeter {
     /// Ends the run and returns the measurements by `group.id`.
     pub fn finish(mut self, now: Instant, model: &Model) -> BTreeMap<String, Group> {
         for ((group, partition), unread) in self.readers.finish(now, model) {
-            let taken = self.taken.entry(group.to_string()).or_default();
+            let measured = self.measured.entry(group.to_string()).or_default();
             let time = micros(unread.time);
-            if taken.unconsumed_us.values().all(|other| *other <= time) {
-                taken.unconsumed_reason = unread.because;
+            if measured.unconsumed_us.values().all(|other| *other <= time) {
+                measured.unconsumed_reason = unread.because;
             }
-            taken.unconsumed_us.insert(partition.to_string(), time);
+            measured.unconsumed_us.insert(partition.to_string(), time);
         }
         for ((group, partition), (start, delivered)) in &self.delivered {
             let Some(log) = model.log_of(partition).map(|index| model.log(index)) else { continue };
             let gaps = delivered.gaps(*start, delivered.end());
-            let facts = model.config().groups.get(group);
-            let is_read_committed = facts.is_some_and(|group| group.is_read_committed);
+            let spec = model.config().groups.get(group);
+            let is_read_committed = spec.is_some_and(|group| group.is_read_committed);
             let lost: u64 =
                 gaps.into_iter().map(|(from, to)| log.readable_between(from, to, is_read_committed)).sum();
-            self.taken.entry(group.clone()).or_default().lost += lost;
+            self.measured.entry(group.clone()).or_default().lost += lost;
         }
         for (group, lag) in self.lag.into_samples() {
             let lag = lag.into_iter().map(|(at, records)| Lag { t_us: at.0, records });
-            self.taken.entry(group).or_default().lag = lag.collect();
+            self.measured.entry(group).or_default().lag = lag.collect();
         }
-        self.taken
+        self.measured
     }
 }
 
@@ -249,7 +252,7 @@ mod tests {
             HistoryEvent::GroupRevoked { group: GROUP.into(), is_lost: false, is_saved: true },
         );
         trace.assigned(2, &["a"]).owns(2, vec![partition()]);
-        let taken = trace.finish().measurements.groups;
+        let measured = trace.finish().measurements.groups;
         let (idle, boot) = (2_000, 18_000);
         let wanted = Group {
             rebalances: 2,
@@ -261,7 +264,7 @@ mod tests {
             lost: 2,
             ..Group::default()
         };
-        assert_eq!(taken, BTreeMap::from([(GROUP.to_owned(), wanted)]));
+        assert_eq!(measured, BTreeMap::from([(GROUP.to_owned(), wanted)]));
     }
 
     #[test]
@@ -269,13 +272,13 @@ mod tests {
         let session = Duration::from_secs(300);
         let mut config = group_config();
         let group = config.groups.get_mut(GROUP).expect("the fixture has the group");
-        group.session = ("session.timeout.ms".to_owned(), session);
+        group.session_timeout = ("session.timeout.ms".to_owned(), session);
         group.members.insert(0, HostId(PRODUCER));
         let mut trace = TraceBuilder::started(config);
         trace.write(0, &[1, 2], batch(0, 10, 0, 1)).owns(1, vec![partition()]);
         let (group, partitions) = (GROUP.into(), Vec::new());
         trace.client(PRODUCER, HistoryEvent::GroupAssigned { group, generation: 1, partitions });
-        trace.world(CONSUMER, WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Process) });
+        trace.world(CONSUMER, WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) });
         trace.wait(300_000).owns(2, vec![partition()]);
         let group = trace.finish().measurements.groups.remove(GROUP).expect("one group");
         assert_eq!(group.unconsumed_reason.as_deref(), Some("session.timeout.ms=300000"));
@@ -288,7 +291,7 @@ mod tests {
         trace.owns(1, vec![partition()]);
         let (id, kind, targets) = ("cut".to_owned(), "partition".to_owned(), vec![HostId(CONSUMER)]);
         trace
-            .world(CONSUMER, WorldFact::FaultFired { id, n: 1, kind, what: String::new(), targets })
+            .world(CONSUMER, WorldEvent::FaultFired { id, n: 1, kind, what: String::new(), targets })
             .wait(9_000);
         trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10).wait(150_000).poll(0, values(0..10));
         let group = trace.finish().measurements.groups.remove(GROUP).expect("one group");
@@ -314,9 +317,9 @@ mod tests {
     fn a_fenced_member_is_listed_and_not_waited_for() {
         let mut trace = TraceBuilder::started(group_config());
         trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written: true });
-        let taken = &trace.finish().measurements.groups[GROUP];
-        assert_eq!(taken.fenced, ["host 5"]);
-        assert!(taken.max_unstable_us.is_some());
+        let measured = &trace.finish().measurements.groups[GROUP];
+        assert_eq!(measured.fenced, ["host 5"]);
+        assert!(measured.max_unstable_us.is_some());
     }
 
     #[test]

@@ -8,15 +8,15 @@ use broker::time::{Duration, Instant};
 
 use crate::Model;
 
-/// The initial sampling interval. It grows in runs that would have more than [`KEPT`] samples.
-const EVERY: Duration = Duration::from_secs(10);
-const KEPT: usize = 60;
+/// The initial sampling interval. It grows in runs that would have more than [`MAX_SAMPLES`] samples.
+const INITIAL_INTERVAL: Duration = Duration::from_secs(10);
+const MAX_SAMPLES: usize = 60;
 
 /// A periodic sampler of each group's lag: the committed records above its committed offsets, summed over its
 /// partitions.
 #[derive(Debug, Clone)]
 pub(super) struct LagSampler {
-    every: Duration,
+    interval: Duration,
     next: Instant,
     /// Each group's committed offsets, as accepted by its coordinator.
     committed: VecMap<Arc<str>, VecMap<TopicPartition, Offset>>,
@@ -26,7 +26,7 @@ pub(super) struct LagSampler {
 impl Default for LagSampler {
     fn default() -> Self {
         let (committed, samples) = (VecMap::new(), VecMap::new());
-        LagSampler { every: EVERY, next: Instant::ZERO + EVERY, committed, samples }
+        LagSampler { interval: INITIAL_INTERVAL, next: Instant::ZERO + INITIAL_INTERVAL, committed, samples }
     }
 }
 
@@ -37,25 +37,25 @@ impl LagSampler {
     }
 
     /// Takes the samples that are due up to `now`. Call it before any event at `now` is processed.
-    pub fn reached(&mut self, now: Instant, model: &Model) {
+    pub fn sample_until(&mut self, now: Instant, model: &Model) {
         while self.next <= now {
-            for (group, facts) in &model.config().groups {
-                let lag = lag(&facts.topics, self.committed.get(group.as_str()), model);
+            for (group, spec) in &model.config().groups {
+                let lag = lag(&spec.topics, self.committed.get(group.as_str()), model);
                 self.samples.entry(group.clone()).or_default().push((self.next, lag));
             }
-            if self.samples.values().any(|samples| samples.len() > KEPT) {
-                self.thin_out();
+            if self.samples.values().any(|samples| samples.len() > MAX_SAMPLES) {
+                self.downsample();
             }
-            let every = self.every.as_micros() as u64;
-            self.next = Instant((self.next.0 / every + 1) * every);
+            let interval = self.interval.as_micros() as u64;
+            self.next = Instant((self.next.0 / interval + 1) * interval);
         }
     }
 
     /// Drops every second sample and doubles the sampling interval.
-    fn thin_out(&mut self) {
-        self.every *= 2;
-        let every = self.every.as_micros() as u64;
-        self.samples.values_mut().for_each(|samples| samples.retain(|(at, _)| at.0.is_multiple_of(every)));
+    fn downsample(&mut self) {
+        self.interval *= 2;
+        let interval = self.interval.as_micros() as u64;
+        self.samples.values_mut().for_each(|samples| samples.retain(|(at, _)| at.0.is_multiple_of(interval)));
     }
 
     /// Returns the samples of each group, oldest first.
@@ -68,7 +68,7 @@ fn lag(topics: &[String], committed: Option<&VecMap<TopicPartition, Offset>>, mo
     let is_read = |partition: &TopicPartition| topics.iter().any(|topic| **topic == *partition.topic);
     let logs = model.logs().map(|(_, log)| log).filter(|log| is_read(&log.id.partition));
     let from = |partition| committed.and_then(|offsets| offsets.get(partition)).copied().unwrap_or(0);
-    logs.map(|log| log.committed.data_between(from(&log.id.partition), Offset::MAX)).sum()
+    logs.map(|log| log.committed.count_data_records(from(&log.id.partition), Offset::MAX)).sum()
 }
 
 #[cfg(test)]
@@ -87,15 +87,15 @@ mod tests {
     fn lag_counts_committed_records_above_the_groups_offset() {
         let mut trace = TraceBuilder::started(group_config());
         trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10).wait(10_000).accepted("a", 1, 7);
-        let at = |n| Instant::ZERO + EVERY * n;
+        let at = |n| Instant::ZERO + INITIAL_INTERVAL * n;
         assert_eq!(samples(trace, 10_000), [(at(1), 10), (at(2), 3)]);
     }
 
     #[test]
     fn a_long_run_has_fewer_samples_further_apart() {
         let samples = samples(TraceBuilder::started(group_config()), 1_000_000);
-        assert!(samples.len() <= KEPT, "{}", samples.len());
-        assert!(samples.iter().all(|(at, _)| at.0 % (2 * EVERY.as_micros() as u64) == 0));
-        assert_eq!(samples.last().map(|(at, _)| *at), Some(Instant::ZERO + EVERY * 100));
+        assert!(samples.len() <= MAX_SAMPLES, "{}", samples.len());
+        assert!(samples.iter().all(|(at, _)| at.0 % (2 * INITIAL_INTERVAL.as_micros() as u64) == 0));
+        assert_eq!(samples.last().map(|(at, _)| *at), Some(Instant::ZERO + INITIAL_INTERVAL * 100));
     }
 }

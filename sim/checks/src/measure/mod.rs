@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `mod.rs` | [`Meter`]: collects the [`Measurements`]: failovers, ISR changes, quorum elections |
 //! | `cause.rs` | the fault that caused a leader change, and its time |
-//! | `service.rs` | the availability of one partition: time without a leader, time without successful writes |
+//! | `availability.rs` | the availability of one partition: time without a leader, time without successful writes |
 //! | `streams.rs` | task migrations, and the results of pull queries |
 //! | `groups.rs`, `lag.rs`, `unread.rs` | rebalances and their cost, duplicated and missed records, lag |
 //! | `coverage.rs` | [`Coverage`]: counters for `reach` |
@@ -14,26 +14,26 @@ use std::collections::BTreeMap;
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use broker::trace::{Election, MetadataFact, Observation, PartitionFact, TruncationReason};
+use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, TruncationReason};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::model::{Availability, ControllerElection, Failover, Group, IsrChange};
 
+mod availability;
 mod cause;
 mod coverage;
 mod groups;
 mod lag;
-mod service;
 mod streams;
 mod unread;
 
 use super::model::PartitionStep;
 use super::{EndOfRun, Model, Step};
 
-use cause::Causes;
+use availability::AvailabilityTracker;
+use cause::FailoverCauses;
 use groups::GroupMeter;
-use service::Service;
 
 pub use coverage::Coverage;
 
@@ -56,8 +56,8 @@ pub struct Measurements {
 
 /// The current measurement state of one partition.
 #[derive(Debug, Clone, Default)]
-struct Now {
-    service: Service,
+struct PartitionMeter {
+    tracker: AvailabilityTracker,
     /// The leader's last proposal of an ISR, until it is committed.
     proposed: Vec<NodeId>,
     /// The indexes of the failovers after which no write has been acknowledged yet.
@@ -69,10 +69,10 @@ struct Now {
 /// The collector of a run's measurements.
 #[derive(Debug, Clone, Default)]
 pub struct Meter {
-    taken: Measurements,
-    now: VecMap<TopicPartition, Now>,
+    measured: Measurements,
+    partitions: VecMap<TopicPartition, PartitionMeter>,
     fenced_at: VecMap<NodeId, Instant>,
-    causes: Causes,
+    causes: FailoverCauses,
     groups: GroupMeter,
     streams: streams::StreamMeter,
     /// The time since which each application has been blocked in `send`, until its producer accepts a record.
@@ -82,12 +82,12 @@ pub struct Meter {
 impl Meter {
     /// Processes one event.
     pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
-        self.groups.observe(event, step.is_first, model);
+        self.groups.observe(event, step.is_new_metadata, model);
         self.streams.observe(event, model);
-        match (&event.fact, event.host) {
-            (Fact::Node(observation), Some(host)) => self.node(event, host, observation, step, model),
-            (Fact::Client(fact), Some(host)) => self.client(event, host, fact, model),
-            (Fact::World(fact), host) => self.world(event, host, fact, model),
+        match (&event.data, event.host) {
+            (EventData::Node(observation), Some(host)) => self.node(event, host, observation, step, model),
+            (EventData::Client(data), Some(host)) => self.on_client_event(event, host, data, model),
+            (EventData::World(data), host) => self.on_world_event(event, host, data, model),
             _ => {}
         }
     }
@@ -101,67 +101,77 @@ impl Meter {
         model: &Model,
     ) {
         match observation {
-            Observation::MetadataCommitted { fact, .. } if step.is_first => {
-                self.metadata(event, fact, step, model)
+            Observation::MetadataCommitted { record: data, .. } if step.is_new_metadata => {
+                self.on_metadata_record(event, data, step, model)
             }
             Observation::LogDirFailed { logs, .. } => {
                 for log in logs.iter().filter(|log| leads(host, log, model)) {
-                    self.now.entry(log.partition.clone()).or_default().service.lost_leader(event.at);
+                    self.partitions
+                        .entry(log.partition.clone())
+                        .or_default()
+                        .tracker
+                        .on_leader_lost(event.at);
                 }
             }
             Observation::IsrProposed { log, to, .. } => {
-                self.now.entry(log.partition.clone()).or_default().proposed.clone_from(to);
+                self.partitions.entry(log.partition.clone()).or_default().proposed.clone_from(to);
             }
-            Observation::BecameLeader { log, leader_epoch, epoch_start, .. } if step.took_over.is_some() => {
-                let now = self.now.entry(log.partition.clone()).or_default();
-                now.service.led(event.at, *leader_epoch, *epoch_start);
-                let of_it = now.unacked.iter().rev().find_map(|index| {
-                    let failover = &self.taken.failovers[*index];
+            Observation::BecameLeader { log, leader_epoch, epoch_start, .. } if step.takeover.is_some() => {
+                let current = self.partitions.entry(log.partition.clone()).or_default();
+                current.tracker.on_become_leader(event.at, *leader_epoch, *epoch_start);
+                let matching = current.unacked.iter().rev().find_map(|index| {
+                    let failover = &self.measured.failovers[*index];
                     (failover.new_epoch == *leader_epoch).then_some(*index)
                 });
-                if let Some(index) = of_it {
-                    self.taken.failovers[index].leader_active_us.get_or_insert(event.at.0);
+                if let Some(index) = matching {
+                    self.measured.failovers[index].leader_active_us.get_or_insert(event.at.0);
                 }
             }
             Observation::FirstUndecided { log, offset } if leads(host, log, model) => {
-                self.now.entry(log.partition.clone()).or_default().service.undecided(event.at, *offset);
+                self.partitions
+                    .entry(log.partition.clone())
+                    .or_default()
+                    .tracker
+                    .set_first_unstable_offset(event.at, *offset);
             }
             Observation::Truncated { log, from, to, reason } if *reason != TruncationReason::Recovery => {
                 self.truncated(&log.partition, (from - to).max(0) as u64);
             }
             Observation::BrokerState { state: "shutting-down" } => {
-                self.causes.went(host, event.event, event.at)
+                self.causes.mark_down(host, event.event, event.at)
             }
             Observation::ControllerActive { epoch, active: true } => {
                 if let Some(NodeId(leader)) = model.node_of(host) {
                     let (t_us, node, event) = (event.at.0, model.name(host), Some(event.event));
                     let election = ControllerElection { t_us, epoch: *epoch, leader, node, event };
-                    self.taken.controller_elections.push(election);
+                    self.measured.controller_elections.push(election);
                 }
             }
             _ => {}
         }
     }
 
-    fn metadata(&mut self, event: &TraceEvent, fact: &MetadataFact, step: &Step, model: &Model) {
-        match fact {
-            MetadataFact::BrokerFenced { broker } => self.fenced(event.at, *broker, model),
-            MetadataFact::BrokerUnfenced { broker } => {
+    fn on_metadata_record(&mut self, event: &TraceEvent, data: &MetadataEvent, step: &Step, model: &Model) {
+        match data {
+            MetadataEvent::BrokerFenced { broker } => self.fenced(event.at, *broker, model),
+            MetadataEvent::BrokerUnfenced { broker } => {
                 if let Some(host) = model.host_of(*broker) {
-                    self.causes.is_back(host);
+                    self.causes.mark_up(host);
                 }
             }
-            MetadataFact::PartitionChanged { log, state, .. } => {
+            MetadataEvent::PartitionChanged { log, state, .. } => {
                 if let Some(change) = &step.partition {
-                    self.changed(event, &log.partition, state, change, model);
+                    self.on_partition_changed(event, &log.partition, state, change, model);
                 }
             }
-            MetadataFact::TopicDeleted { topic, .. } => {
-                for (_, now) in self.now.iter_mut().filter(|(partition, _)| *partition.topic == **topic) {
-                    now.service.finish(event.at);
-                    let availability = std::mem::take(&mut now.service.availability);
-                    *now = Now::default();
-                    now.service.availability = availability;
+            MetadataEvent::TopicDeleted { topic, .. } => {
+                for (_, current) in
+                    self.partitions.iter_mut().filter(|(partition, _)| *partition.topic == **topic)
+                {
+                    current.tracker.finish(event.at);
+                    let availability = std::mem::take(&mut current.tracker.availability);
+                    *current = PartitionMeter::default();
+                    current.tracker.availability = availability;
                 }
             }
             _ => {}
@@ -172,7 +182,7 @@ impl Meter {
     /// them.
     fn truncated(&mut self, partition: &TopicPartition, records: u64) {
         let partition = partition.to_string();
-        let last = self.taken.failovers.iter_mut().rev().find(|failover| failover.partition == partition);
+        let last = self.measured.failovers.iter_mut().rev().find(|failover| failover.partition == partition);
         if let Some(failover) = last {
             failover.truncated_records += records;
         }
@@ -183,7 +193,7 @@ impl Meter {
     fn fenced(&mut self, at: Instant, broker: NodeId, model: &Model) {
         self.fenced_at.insert(broker, at);
         let just_elected =
-            self.taken.failovers.iter_mut().rev().take_while(|failover| failover.elected_us == Some(at.0));
+            self.measured.failovers.iter_mut().rev().take_while(|failover| failover.elected_us == Some(at.0));
         for failover in just_elected.filter(|failover| failover.old_leader == Some(broker.0)) {
             failover.detected_us.get_or_insert(at.0);
             if failover.fault_us.is_none() {
@@ -193,25 +203,25 @@ impl Meter {
         }
     }
 
-    fn changed(
+    fn on_partition_changed(
         &mut self,
         event: &TraceEvent,
         partition: &TopicPartition,
-        state: &PartitionFact,
+        state: &PartitionSnapshot,
         change: &PartitionStep,
         model: &Model,
     ) {
-        let now = self.now.entry(partition.clone()).or_default();
+        let current = self.partitions.entry(partition.clone()).or_default();
         let Some(before) = &change.before else {
-            now.service.registered(event.at, state, false);
+            current.tracker.on_partition_changed(event.at, state, false);
             return;
         };
         if before.isr != state.isr {
-            let reason = isr_reason(&now.proposed, before, state, change, model);
-            if now.proposed == state.isr {
-                now.proposed.clear();
+            let reason = isr_reason(&current.proposed, before, state, change, model);
+            if current.proposed == state.isr {
+                current.proposed.clear();
             }
-            self.taken.isr_changes.push(IsrChange {
+            self.measured.isr_changes.push(IsrChange {
                 t_us: event.at.0,
                 partition: partition.to_string(),
                 from: ids(&before.isr),
@@ -225,15 +235,15 @@ impl Meter {
             change.last_leader.and_then(|leader| model.host_of(leader)).and_then(|host| self.causes.of(host));
         let (cause, fault) = cause.unzip();
         if new_leader.is_some() {
-            now.service.interrupt(fault.unwrap_or(event.at), "leader moved");
+            current.tracker.interrupt(fault.unwrap_or(event.at), "leader moved");
         }
         let has_shrunk = before.isr.iter().any(|member| !state.isr.contains(member));
-        now.service.registered(event.at, state, has_shrunk);
+        current.tracker.on_partition_changed(event.at, state, has_shrunk);
         let Some(new_leader) = new_leader else { return };
         let detected = change.last_leader.and_then(|leader| self.fenced_at.get(&leader)).copied();
-        now.unacked.push(self.taken.failovers.len());
-        now.unread.push(self.taken.failovers.len());
-        self.taken.failovers.push(Failover {
+        current.unacked.push(self.measured.failovers.len());
+        current.unread.push(self.measured.failovers.len());
+        self.measured.failovers.push(Failover {
             partition: partition.to_string(),
             cause,
             old_leader: change.last_leader.map(|NodeId(id)| id),
@@ -251,94 +261,107 @@ impl Meter {
         });
     }
 
-    fn client(&mut self, event: &TraceEvent, host: HostId, fact: &HistoryEvent, model: &Model) {
-        match fact {
+    fn on_client_event(&mut self, event: &TraceEvent, host: HostId, data: &HistoryEvent, model: &Model) {
+        match data {
             HistoryEvent::Blocked { time } => {
                 let since = Instant(event.at.0.saturating_sub(time.as_micros() as u64));
                 self.blocked.entry(host).or_insert(since);
             }
             HistoryEvent::Sent { partition, value } => {
                 let since = self.blocked.remove(&host).unwrap_or(event.at);
-                self.now.entry(partition.clone()).or_default().service.sent(host, *value, since);
+                self.partitions.entry(partition.clone()).or_default().tracker.sent(host, *value, since);
             }
             HistoryEvent::Failed { partition, values, .. } => {
-                self.now.entry(partition.clone()).or_default().service.failed(host, values);
+                self.partitions.entry(partition.clone()).or_default().tracker.failed(host, values);
             }
             HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {
-                let Some(now) = self.now.get_mut(partition) else { return };
-                let waited_since = now.service.waits_since();
-                now.service.answered(host, values);
+                let Some(current) = self.partitions.get_mut(partition) else { return };
+                let waited_since = current.tracker.oldest_pending_send();
+                current.tracker.complete(host, values);
                 let newest = base_offset.map(|base| base + values.len() as Offset - 1);
-                let is_telling = now.service.proves_availability(*acks);
-                let epoch = newest.filter(|_| is_telling).and_then(|newest| now.service.serves(newest));
+                let proves_availability = current.tracker.proves_availability(*acks);
+                let epoch = newest
+                    .filter(|_| proves_availability)
+                    .and_then(|newest| current.tracker.serving_epoch(newest));
                 let Some(epoch) = epoch else { return };
-                now.service.succeeded(event.at, waited_since);
-                for index in closed(&mut now.unacked, &self.taken.failovers, epoch) {
-                    let failover = &mut self.taken.failovers[index];
+                current.tracker.succeeded(event.at, waited_since);
+                for index in take_completed(&mut current.unacked, &self.measured.failovers, epoch) {
+                    let failover = &mut self.measured.failovers[index];
                     failover.first_ack_us = Some(event.at.0);
                     let blocked_since = waited_since.map(|since| since.0).max(failover.fault_us);
                     failover.unavailable_us = since(blocked_since, failover.first_ack_us);
                 }
             }
             HistoryEvent::Polled { partition, records } => {
-                let Some(now) = self.now.get_mut(partition) else { return };
+                let Some(current) = self.partitions.get_mut(partition) else { return };
                 if model.config().is_standalone_consumer(host) {
-                    now.service.read(event.at, || model.config().may_stay_open(&partition.topic));
+                    current
+                        .tracker
+                        .read(event.at, || model.config().describe_transaction_timeout(&partition.topic));
                 }
                 let newest = records.last().map(|(offset, _)| *offset);
-                let Some(epoch) = newest.and_then(|newest| now.service.serves(newest)) else { return };
-                for index in closed(&mut now.unread, &self.taken.failovers, epoch) {
-                    self.taken.failovers[index].first_read_us = Some(event.at.0);
+                let Some(epoch) = newest.and_then(|newest| current.tracker.serving_epoch(newest)) else {
+                    return;
+                };
+                for index in take_completed(&mut current.unread, &self.measured.failovers, epoch) {
+                    self.measured.failovers[index].first_read_us = Some(event.at.0);
                 }
             }
-            HistoryEvent::Operated { fault, n, .. } => self.causes.over(event.event, fault, *n),
+            HistoryEvent::Operated { fault, n, .. } => self.causes.mark_ended(event.event, fault, *n),
             _ => {}
         }
     }
 
-    fn world(&mut self, event: &TraceEvent, host: Option<HostId>, fact: &WorldFact, model: &Model) {
-        self.causes.world(event.event, event.at, fact);
+    fn on_world_event(&mut self, event: &TraceEvent, host: Option<HostId>, data: &WorldEvent, model: &Model) {
+        self.causes.on_world_event(event.event, event.at, data);
         let Some(host) = host else { return };
-        match fact {
-            WorldFact::Stopped { kind: StopKind::End } => {}
-            WorldFact::Stopped { .. } | WorldFact::Paused => {
-                self.causes.went(host, event.event, event.at);
-                if matches!(fact, WorldFact::Stopped { .. }) {
-                    self.now.values_mut().for_each(|now| now.service.producer_gone(host));
+        match data {
+            WorldEvent::Stopped { kind: StopKind::End } => {}
+            WorldEvent::Stopped { .. } | WorldEvent::Paused => {
+                self.causes.mark_down(host, event.event, event.at);
+                if matches!(data, WorldEvent::Stopped { .. }) {
+                    self.partitions
+                        .values_mut()
+                        .for_each(|current| current.tracker.on_producer_stopped(host));
                 }
-                self.of_leader(host, model, |service| service.lost_leader(event.at));
+                self.for_each_led_partition(host, model, |tracker| tracker.on_leader_lost(event.at));
             }
-            WorldFact::Resumed => {
-                self.causes.is_back(host);
-                self.of_leader(host, model, |service| service.has_leader(event.at));
+            WorldEvent::Resumed => {
+                self.causes.mark_up(host);
+                self.for_each_led_partition(host, model, |tracker| tracker.on_leader_available(event.at));
             }
             _ => {}
         }
     }
 
-    /// Calls `tell` for each partition that this host leads according to the committed metadata.
-    fn of_leader(&mut self, host: HostId, model: &Model, mut tell: impl FnMut(&mut Service)) {
+    /// Calls `apply` for each partition that this host leads according to the committed metadata.
+    fn for_each_led_partition(
+        &mut self,
+        host: HostId,
+        model: &Model,
+        mut apply: impl FnMut(&mut AvailabilityTracker),
+    ) {
         let Some(node) = model.node_of(host) else { return };
         for (_, log) in model.logs() {
             if log.partition.as_ref().is_some_and(|partition| partition.leader == Some(node)) {
-                tell(&mut self.now.entry(log.id.partition.clone()).or_default().service);
+                apply(&mut self.partitions.entry(log.id.partition.clone()).or_default().tracker);
             }
         }
     }
 
     /// Ends the run and returns the measurements.
     pub fn finish(mut self, end: &EndOfRun, model: &Model) -> Measurements {
-        self.taken.streams = std::mem::take(&mut self.streams).finish(end, model);
-        self.taken.groups = self.groups.finish(end.at, model);
-        for (partition, mut now) in self.now {
-            now.service.finish(end.at);
-            self.taken.availability.insert(partition.to_string(), now.service.availability);
+        self.measured.streams = std::mem::take(&mut self.streams).finish(end, model);
+        self.measured.groups = self.groups.finish(end.at, model);
+        for (partition, mut current) in self.partitions {
+            current.tracker.finish(end.at);
+            self.measured.availability.insert(partition.to_string(), current.tracker.availability);
         }
-        for failover in &mut self.taken.failovers {
+        for failover in &mut self.measured.failovers {
             failover.detect_us = since(failover.fault_us, failover.detected_us);
             failover.elect_us = since(failover.detected_us, failover.elected_us);
         }
-        self.taken
+        self.measured
     }
 }
 
@@ -362,7 +385,7 @@ fn micros(time: Duration) -> u64 {
 }
 
 /// Removes and returns the open failovers up to `epoch`, whose leader has now served a client.
-fn closed(open: &mut Vec<usize>, failovers: &[Failover], epoch: LeaderEpoch) -> Vec<usize> {
+fn take_completed(open: &mut Vec<usize>, failovers: &[Failover], epoch: LeaderEpoch) -> Vec<usize> {
     let count = open.iter().take_while(|index| failovers[**index].new_epoch <= epoch).count();
     open.drain(..count).collect()
 }
@@ -370,8 +393,8 @@ fn closed(open: &mut Vec<usize>, failovers: &[Failover], epoch: LeaderEpoch) -> 
 /// Returns the reason for an ISR change.
 fn isr_reason(
     proposed: &[NodeId],
-    before: &PartitionFact,
-    state: &PartitionFact,
+    before: &PartitionSnapshot,
+    state: &PartitionSnapshot,
     change: &PartitionStep,
     model: &Model,
 ) -> &'static str {
@@ -424,13 +447,16 @@ mod tests {
             .poll(0, values(1..3))
             .send(values(3..4));
         trace.crash(0, CrashMode::Process);
-        trace.meta(MetadataFact::BrokerFenced { broker: NodeId(0) }).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
+        trace
+            .commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) })
+            .elect(Some(1), 1, &[1, 2])
+            .lead(1, 1, 2);
         trace
     }
 
-    fn taken(trace: TraceBuilder) -> (Vec<Failover>, Availability) {
-        let mut taken = trace.finish().measurements;
-        (taken.failovers, taken.availability.remove("orders/0").unwrap_or_default())
+    fn measured(trace: TraceBuilder) -> (Vec<Failover>, Availability) {
+        let mut measured = trace.finish().measurements;
+        (measured.failovers, measured.availability.remove("orders/0").unwrap_or_default())
     }
 
     #[test]
@@ -439,7 +465,7 @@ mod tests {
         let active = trace.at();
         trace.write(1, &[2], batch(2, 1, 1, 5)).ack(2, values(3..4)).poll(2, values(3..4));
         let end = trace.at();
-        let (failovers, availability) = taken(trace);
+        let (failovers, availability) = measured(trace);
         let [failover] = &failovers[..] else { panic!("{failovers:?}") };
         assert_eq!((failover.cause.as_deref(), failover.old_leader), (Some("crash-0#1"), Some(0)));
         assert_eq!((failover.new_leader, failover.old_epoch, failover.new_epoch), (Some(1), 0, 1));
@@ -459,7 +485,7 @@ mod tests {
 
     #[test]
     fn an_acks_1_response_ends_a_failover_unless_a_producer_uses_acks_all() {
-        for (before, after, is_told) in [
+        for (before, after, is_acked) in [
             (Acks::Leader, Acks::Leader, true),
             (Acks::All, Acks::Leader, false),
             (Acks::Leader, Acks::None, false),
@@ -467,9 +493,9 @@ mod tests {
             let mut trace = failover_as(before);
             trace.write(1, &[2], batch(2, 1, 1, 5)).ack_as(after, 2, values(3..4));
             let acked = trace.at();
-            let (failovers, availability) = taken(trace);
-            assert_eq!(failovers[0].first_ack_us, is_told.then_some(acked.0), "{before:?} {after:?}");
-            assert_eq!(availability.windows.len(), usize::from(is_told), "{before:?} {after:?}");
+            let (failovers, availability) = measured(trace);
+            assert_eq!(failovers[0].first_ack_us, is_acked.then_some(acked.0), "{before:?} {after:?}");
+            assert_eq!(availability.windows.len(), usize::from(is_acked), "{before:?} {after:?}");
         }
     }
 
@@ -478,13 +504,13 @@ mod tests {
         let mut dead = failover();
         let active = dead.at();
         dead.poll(1, values(2..3)).wait(1_000).poll(2, values(3..4));
-        assert_eq!(taken(dead).0[0].first_read_us, Some(active.0 + 1_000));
+        assert_eq!(measured(dead).0[0].first_read_us, Some(active.0 + 1_000));
         let mut alive = TraceBuilder::started(config());
         alive.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1);
         alive.elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 1).poll(0, values(1..2)).poll(1, values(2..3));
         let second = alive.at();
         assert_eq!(
-            taken(alive).0[0].first_read_us,
+            measured(alive).0[0].first_read_us,
             Some(second.0),
             "the first may be a late response from the old leader"
         );
@@ -507,7 +533,7 @@ mod tests {
             trace.wait(30_000);
             undecided(&mut trace, None);
             trace.poll(1, values(2..3));
-            let (_, availability) = taken(trace);
+            let (_, availability) = measured(trace);
             assert!(availability.unreadable_us >= 30_000_000);
             assert_eq!(availability.unreadable_reason.as_deref(), because);
         }
@@ -520,7 +546,7 @@ mod tests {
         let sent = trace.at();
         trace.write(1, &[0, 2], batch(0, 1, 1, 1)).ack(0, values(1..2));
         let acked = trace.at();
-        let (failovers, availability) = taken(trace);
+        let (failovers, availability) = measured(trace);
         let failover = &failovers[0];
         assert_eq!((failover.cause.as_ref(), failover.fault_us, failover.detected_us), (None, None, None));
         let waited = acked.0 - sent.0;
@@ -537,7 +563,7 @@ mod tests {
         trace.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2);
         trace.write(2, &[], batch(2, 1, 2, 5)).ack(2, values(3..4));
         let acked = trace.at().0;
-        let (failovers, availability) = taken(trace);
+        let (failovers, availability) = measured(trace);
         assert_eq!(failovers.iter().map(|one| one.first_ack_us).collect::<Vec<_>>(), [Some(acked); 2]);
         assert_eq!(failovers[0].unavailable_us, Some(acked - first_fault));
         assert_eq!(failovers[1].unavailable_us, Some(acked - second_fault));
@@ -558,7 +584,7 @@ mod tests {
             .write(0, &[1, 2], batch(0, 1, 0, 1))
             .ack(0, values(1..2));
         let acked = trace.at();
-        let (failovers, availability) = taken(trace);
+        let (failovers, availability) = measured(trace);
         assert_eq!((failovers.len(), availability.unwritable_us), (0, acked.0 - sent.0));
         assert_eq!(availability.windows[0].reason, "ISR below min.insync.replicas");
     }
@@ -570,7 +596,7 @@ mod tests {
         let sent = trace.at();
         trace.wait(9_000).elect(Some(0), 0, &[0, 1]).write(0, &[1], batch(0, 1, 0, 1)).ack(0, values(1..2));
         let acked = trace.at();
-        let (failovers, availability) = taken(trace);
+        let (failovers, availability) = measured(trace);
         assert_eq!((failovers.len(), availability.unwritable_us), (0, acked.0 - sent.0));
         assert_eq!((availability.leaderless_us, availability.windows.len()), (0, 1));
     }
@@ -578,8 +604,8 @@ mod tests {
     #[test]
     fn a_paused_leader_counts_as_no_leader() {
         let mut trace = TraceBuilder::started(config());
-        trace.world(0, WorldFact::Paused).wait(2_000).world(0, WorldFact::Resumed);
-        let (failovers, availability) = taken(trace);
+        trace.world(0, WorldEvent::Paused).wait(2_000).world(0, WorldEvent::Resumed);
+        let (failovers, availability) = measured(trace);
         assert_eq!((failovers.len(), availability.leaderless_us), (0, 2_001_000));
         assert_eq!(availability.unwritable_us, 0, "there were no writes");
     }
@@ -587,8 +613,8 @@ mod tests {
     #[test]
     fn truncated_records_are_attributed_to_the_last_failover() {
         let mut trace = failover();
-        trace.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2).cut(0, 2, 1);
-        let (failovers, _) = taken(trace);
+        trace.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2).truncate(0, 2, 1);
+        let (failovers, _) = measured(trace);
         assert_eq!(failovers.iter().map(|one| one.truncated_records).collect::<Vec<_>>(), [0, 1]);
     }
 
@@ -604,7 +630,11 @@ mod tests {
         trace.node(0, propose(&[0, 1])).elect(Some(0), 0, &[0, 1]);
         trace.node(0, propose(&[0, 1, 2])).elect(Some(0), 0, &[0, 1, 2]);
         trace.elect(Some(1), 1, &[1, 2]).node(1, propose(&[0, 1, 2])).elect(Some(1), 1, &[0, 1, 2]);
-        trace.meta(MetadataFact::BrokerShuttingDown { broker: NodeId(2) }).elect(Some(1), 1, &[0, 1]);
+        trace.commit_metadata(MetadataEvent::BrokerShuttingDown { broker: NodeId(2) }).elect(
+            Some(1),
+            1,
+            &[0, 1],
+        );
         trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(&[1])));
         let changes = trace.finish().measurements.isr_changes;
         let reasons: Vec<&str> = changes.iter().map(|change| change.reason.as_str()).collect();
@@ -623,7 +653,7 @@ mod tests {
     fn the_last_member_leaves_for_the_same_reasons_as_others_and_comes_back_by_an_election() {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0]);
-        trace.meta(MetadataFact::BrokerShuttingDown { broker: NodeId(0) }).elect(None, 1, &[]);
+        trace.commit_metadata(MetadataEvent::BrokerShuttingDown { broker: NodeId(0) }).elect(None, 1, &[]);
         trace.elect(Some(1), 2, &[1]).elect(None, 3, &[]);
         let changes = trace.finish().measurements.isr_changes;
         let reasons: Vec<&str> = changes.iter().map(|change| change.reason.as_str()).collect();
@@ -637,7 +667,7 @@ mod tests {
         let since = trace.at();
         trace.send(values(1..2)).register(2);
         let end = trace.at();
-        let (failovers, availability) = taken(trace);
+        let (failovers, availability) = measured(trace);
         assert_eq!((failovers.len(), availability.leaderless_us), (0, end.0 - since.0));
         assert_eq!(availability.unwritable_us, end.0 - since.0 - 1_000, "measured from the first write");
     }

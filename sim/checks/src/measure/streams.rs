@@ -6,19 +6,19 @@ use broker::collections::VecMap;
 use broker::time::Instant;
 use engine::history::{HistoryEvent, StreamEvent, task_name};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::{QueryResult, Stream, TaskMigration};
 use streams::assignor::TaskId;
 
-use crate::stream::{committed, partitions};
+use crate::stream::{committed_records, partitions};
 use crate::{EndOfRun, Model};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct StreamMeter {
-    taken: BTreeMap<String, Stream>,
+    measured: BTreeMap<String, Stream>,
     opened: VecMap<(HostId, TaskId), Instant>,
     /// The instance that last ran each task of an application, and the time at which it stopped, if it has.
-    runners: VecMap<(String, TaskId), (HostId, Option<Instant>)>,
+    owners: VecMap<(String, TaskId), (HostId, Option<Instant>)>,
     paused: VecMap<HostId, Instant>,
 }
 
@@ -27,29 +27,28 @@ impl StreamMeter {
         let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
         let mut stop = |only: Option<TaskId>| {
             let own = self
-                .runners
+                .owners
                 .iter_mut()
-                .filter(|((_, task), (runner, _))| *runner == host && only.is_none_or(|one| one == *task));
+                .filter(|((_, task), (owner, _))| *owner == host && only.is_none_or(|one| one == *task));
             own.for_each(|(_, (_, since))| _ = since.get_or_insert(event.at));
         };
-        match event.fact {
-            Fact::World(WorldFact::Stopped { .. }) => stop(None),
-            Fact::World(WorldFact::Paused) => _ = self.paused.insert(host, event.at),
-            Fact::World(WorldFact::Started { .. }) | Fact::Client(HistoryEvent::OffsetsCommitted { .. }) => {
-                _ = self.paused.remove(&host)
-            }
-            Fact::Client(HistoryEvent::Stream(StreamEvent::Closed { task, .. })) => stop(Some(task)),
-            Fact::Client(HistoryEvent::Stream(StreamEvent::Opened { task })) => {
+        match event.data {
+            EventData::World(WorldEvent::Stopped { .. }) => stop(None),
+            EventData::World(WorldEvent::Paused) => _ = self.paused.insert(host, event.at),
+            EventData::World(WorldEvent::Started { .. })
+            | EventData::Client(HistoryEvent::OffsetsCommitted { .. }) => _ = self.paused.remove(&host),
+            EventData::Client(HistoryEvent::Stream(StreamEvent::Closed { task, .. })) => stop(Some(task)),
+            EventData::Client(HistoryEvent::Stream(StreamEvent::Opened { task })) => {
                 _ = self.opened.insert((host, task), event.at)
             }
-            Fact::Client(HistoryEvent::Stream(StreamEvent::Running { task, restored })) => {
-                let Some((before, stopped)) = self.runners.insert((name.clone(), task), (host, None)) else {
+            EventData::Client(HistoryEvent::Stream(StreamEvent::Running { task, restored })) => {
+                let Some((before, stopped)) = self.owners.insert((name.clone(), task), (host, None)) else {
                     return;
                 };
                 let opened = self.opened.remove(&(host, task)).unwrap_or(event.at);
                 let since =
                     stopped.iter().chain(self.paused.get(&before)).fold(opened, |first, one| first.min(*one));
-                self.taken.entry(name.clone()).or_default().task_migrations.push(TaskMigration {
+                self.measured.entry(name.clone()).or_default().task_migrations.push(TaskMigration {
                     task: task_name(task),
                     from: model.name(before).to_owned(),
                     to: model.name(host).to_owned(),
@@ -64,17 +63,17 @@ impl StreamMeter {
     }
 
     pub fn finish(mut self, end: &EndOfRun, model: &Model) -> BTreeMap<String, Stream> {
-        for (name, facts) in &model.config().streams {
-            let script = &facts.topology.script;
-            let answers = script.pulls.iter().map(|pull| {
+        for (name, spec) in &model.config().streams {
+            let script = &spec.topology.script;
+            let results = script.pulls.iter().map(|pull| {
                 let changes =
-                    partitions(facts, pull.from, end).flat_map(|one| committed(name, one, end, model));
-                let rows = pull.answer(script, changes.map(|(.., record)| record));
+                    partitions(spec, pull.from, end).flat_map(|one| committed_records(name, one, end, model));
+                let rows = pull.evaluate(script, changes.map(|(.., record)| record));
                 let rows = rows.iter().map(|row| row.fields().iter().map(ToString::to_string).collect());
                 QueryResult { query: pull.text.clone(), columns: pull.names.clone(), rows: rows.collect() }
             });
-            self.taken.entry(name.clone()).or_default().query_results = answers.collect();
+            self.measured.entry(name.clone()).or_default().query_results = results.collect();
         }
-        self.taken
+        self.measured
     }
 }

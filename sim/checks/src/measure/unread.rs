@@ -8,14 +8,14 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use crate::model::GroupPartition;
 use crate::{GroupSpec, Model};
 
 /// The longest period in which no member of a group read a partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Unread {
+pub struct UnreadPeriod {
     /// The length of the period.
     pub time: Duration,
     /// The timeout setting that kept the partition assigned to a departed member, if that was the reason.
@@ -23,7 +23,7 @@ pub struct Unread {
 }
 
 /// The fault types that isolate a running member from its brokers.
-const HINDERING: [&str; 3] = ["partition", "half_open", "hold"];
+const ISOLATING_FAULTS: [&str; 3] = ["partition", "half_open", "hold"];
 
 /// The time since which a partition has had no reader, and whether that is because a departed member is still
 /// in the group.
@@ -32,8 +32,8 @@ type Since = (Instant, bool);
 /// Returns the setting that explains why a partition had no reader for `time` after its member left: the
 /// longest timeout that had elapsed, unless the period was much longer than that.
 fn reason(group: &GroupSpec, time: Duration) -> Option<String> {
-    let (name, session) = &group.session;
-    let settings = [(name.as_str(), *session), ("max.poll.interval.ms", group.rejoin)];
+    let (name, session) = &group.session_timeout;
+    let settings = [(name.as_str(), *session), ("max.poll.interval.ms", group.rebalance_timeout)];
     let over = settings.into_iter().filter(|(_, setting)| *setting <= time);
     let (name, longest) = over.reduce(|one, other| if other.1 > one.1 { other } else { one })?;
     (time <= longest + *session * 2).then(|| format!("{name}={}", longest.as_millis()))
@@ -42,166 +42,174 @@ fn reason(group: &GroupSpec, time: Duration) -> Option<String> {
 /// A tracker of which members read which partitions. It starts at a group's first assignment; the time until
 /// then is measured separately.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Readers {
-    shares: VecMap<HostId, VecSet<TopicPartition>>,
+pub(super) struct ReaderTracker {
+    assignments: VecMap<HostId, VecSet<TopicPartition>>,
     /// The assignments of paused members.
     paused: VecMap<HostId, VecSet<TopicPartition>>,
     /// The number of running members that are assigned each partition.
     readers: VecMap<GroupPartition, usize>,
-    alone: VecMap<GroupPartition, Since>,
+    unassigned_since: VecMap<GroupPartition, Since>,
     /// The groups in which a fault has isolated a member from its brokers, so that an assignment does not
     /// prove that a partition is read.
-    hindered: VecSet<Arc<str>>,
+    isolated: VecSet<Arc<str>>,
     /// For those groups, the time since which each partition has had undelivered records.
-    due: VecMap<GroupPartition, Instant>,
-    longest: VecMap<GroupPartition, Unread>,
+    undelivered_since: VecMap<GroupPartition, Instant>,
+    longest: VecMap<GroupPartition, UnreadPeriod>,
 }
 
-impl Readers {
+impl ReaderTracker {
     /// Processes one event.
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
-        self.follow_records(event, model);
-        self.follow_shares(event, model);
+        self.track_records(event, model);
+        self.track_assignments(event, model);
     }
 
-    fn follow_records(&mut self, event: &TraceEvent, model: &Model) {
-        match &event.fact {
-            Fact::World(WorldFact::FaultFired { kind, targets, .. })
-                if HINDERING.contains(&kind.as_str()) =>
+    fn track_records(&mut self, event: &TraceEvent, model: &Model) {
+        match &event.data {
+            EventData::World(WorldEvent::FaultFired { kind, targets, .. })
+                if ISOLATING_FAULTS.contains(&kind.as_str()) =>
             {
                 let groups = targets.iter().filter_map(|host| model.config().group_of(*host));
-                self.hindered.extend(groups.map(Arc::from));
+                self.isolated.extend(groups.map(Arc::from));
             }
-            _ if self.hindered.is_empty() => {}
-            Fact::Node(Observation::HighWatermark { log, from, to, leader: Some(_), .. }) => {
+            _ if self.isolated.is_empty() => {}
+            EventData::Node(Observation::HighWatermark { log, from, to, leader: Some(_), .. }) => {
                 let replica = model.log_of(&log.partition).zip(event.host);
                 let replica = replica.and_then(|(log, host)| model.log(log).replica(host));
-                if replica.is_none_or(|replica| replica.chain.first_data(*from, *to).is_none()) {
+                if replica.is_none_or(|replica| replica.chain.first_data_offset(*from, *to).is_none()) {
                     return;
                 }
-                let all = self.hindered.iter().map(|group| (group.clone(), log.partition.clone()));
-                for of in all.filter(|of| self.readers.get(of).is_some_and(|readers| *readers > 0)) {
-                    self.due.entry(of).or_insert(event.at);
+                let all = self.isolated.iter().map(|group| (group.clone(), log.partition.clone()));
+                for key in all.filter(|key| self.readers.get(key).is_some_and(|readers| *readers > 0)) {
+                    self.undelivered_since.entry(key).or_insert(event.at);
                 }
             }
-            Fact::Client(HistoryEvent::Polled { partition, .. }) => {
+            EventData::Client(HistoryEvent::Polled { partition, .. }) => {
                 let Some(group) = event.host.and_then(|host| model.config().group_of(host)) else { return };
-                let of = (Arc::from(group), partition.clone());
-                if let Some(since) = self.due.remove(&of) {
-                    self.was_alone(of, (since, false), event.at, model);
+                let key = (Arc::from(group), partition.clone());
+                if let Some(since) = self.undelivered_since.remove(&key) {
+                    self.record_unread_period(key, (since, false), event.at, model);
                 }
             }
             _ => {}
         }
     }
 
-    fn follow_shares(&mut self, event: &TraceEvent, model: &Model) {
-        let is_about_shares = matches!(
-            &event.fact,
-            Fact::Client(
+    fn track_assignments(&mut self, event: &TraceEvent, model: &Model) {
+        let changes_assignment = matches!(
+            &event.data,
+            EventData::Client(
                 HistoryEvent::GroupAssigned { .. }
                     | HistoryEvent::GroupRevoked { .. }
                     | HistoryEvent::LeftPaused { .. }
-            ) | Fact::World(WorldFact::Stopped { .. } | WorldFact::Paused | WorldFact::Resumed)
+            ) | EventData::World(WorldEvent::Stopped { .. } | WorldEvent::Paused | WorldEvent::Resumed)
         );
-        let Some(host) = event.host.filter(|_| is_about_shares) else { return };
+        let Some(host) = event.host.filter(|_| changes_assignment) else { return };
         let Some(group) = model.config().group_of(host).map(Arc::<str>::from) else { return };
-        match &event.fact {
-            Fact::Client(HistoryEvent::GroupAssigned { partitions, .. }) => {
-                let share: VecSet<TopicPartition> = partitions.iter().cloned().collect();
-                let before = self.shares.insert(host, share.clone()).unwrap_or_default();
-                share.difference(&before).for_each(|one| self.gains(&group, one, event.at, model));
-                before.difference(&share).for_each(|one| self.loses(&group, one, (event.at, false)));
+        match &event.data {
+            EventData::Client(HistoryEvent::GroupAssigned { partitions, .. }) => {
+                let assigned: VecSet<TopicPartition> = partitions.iter().cloned().collect();
+                let before = self.assignments.insert(host, assigned.clone()).unwrap_or_default();
+                assigned.difference(&before).for_each(|one| self.add_reader(&group, one, event.at, model));
+                before
+                    .difference(&assigned)
+                    .for_each(|one| self.remove_reader(&group, one, (event.at, false)));
             }
-            Fact::Client(HistoryEvent::LeftPaused { partition }) => {
-                self.shares.entry(host).or_default().remove(partition);
-                self.loses(&group, partition, (event.at, false));
+            EventData::Client(HistoryEvent::LeftPaused { partition }) => {
+                self.assignments.entry(host).or_default().remove(partition);
+                self.remove_reader(&group, partition, (event.at, false));
             }
-            Fact::Client(HistoryEvent::GroupRevoked { .. }) => {
-                self.gives_up(host, &group, (event.at, false));
+            EventData::Client(HistoryEvent::GroupRevoked { .. }) => {
+                self.revoke_all(host, &group, (event.at, false));
             }
-            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 // A dynamic member leaves the group if it stops cleanly. There must also be another member
                 // that could have taken over.
-                let facts = &model.config().groups[&*group];
-                let mut others = facts.members.iter().filter(|member| **member != host);
-                let keeps_place = (facts.is_static || !kind.is_orderly())
-                    && others.any(|member| self.shares.contains_key(member));
-                self.gives_up(host, &group, (event.at, keeps_place));
+                let spec = &model.config().groups[&*group];
+                let mut others = spec.members.iter().filter(|member| **member != host);
+                let stays_in_group = (spec.is_static || !kind.is_controlled_shutdown())
+                    && others.any(|member| self.assignments.contains_key(member));
+                self.revoke_all(host, &group, (event.at, stays_in_group));
                 self.paused.remove(&host);
             }
             // A paused member keeps its assignment but reads nothing.
-            Fact::World(WorldFact::Paused) => {
-                let share = self.gives_up(host, &group, (event.at, true));
-                self.paused.insert(host, share);
+            EventData::World(WorldEvent::Paused) => {
+                let assigned = self.revoke_all(host, &group, (event.at, true));
+                self.paused.insert(host, assigned);
             }
-            Fact::World(WorldFact::Resumed) => {
-                let share = self.paused.remove(&host).unwrap_or_default();
-                share.iter().for_each(|one| self.gains(&group, one, event.at, model));
-                self.shares.insert(host, share);
+            EventData::World(WorldEvent::Resumed) => {
+                let assigned = self.paused.remove(&host).unwrap_or_default();
+                assigned.iter().for_each(|one| self.add_reader(&group, one, event.at, model));
+                self.assignments.insert(host, assigned);
             }
             _ => {}
         }
     }
 
-    fn gives_up(&mut self, host: HostId, group: &Arc<str>, since: Since) -> VecSet<TopicPartition> {
-        let share = self.shares.remove(&host).unwrap_or_default();
-        share.iter().for_each(|one| self.loses(group, one, since));
-        share
+    fn revoke_all(&mut self, host: HostId, group: &Arc<str>, since: Since) -> VecSet<TopicPartition> {
+        let assigned = self.assignments.remove(&host).unwrap_or_default();
+        assigned.iter().for_each(|one| self.remove_reader(group, one, since));
+        assigned
     }
 
-    fn gains(&mut self, group: &Arc<str>, partition: &TopicPartition, now: Instant, model: &Model) {
-        let of = (group.clone(), partition.clone());
-        *self.readers.entry(of.clone()).or_default() += 1;
-        if let Some(since) = self.alone.remove(&of) {
-            self.was_alone(of, since, now, model);
+    fn add_reader(&mut self, group: &Arc<str>, partition: &TopicPartition, now: Instant, model: &Model) {
+        let key = (group.clone(), partition.clone());
+        *self.readers.entry(key.clone()).or_default() += 1;
+        if let Some(since) = self.unassigned_since.remove(&key) {
+            self.record_unread_period(key, since, now, model);
         }
     }
 
-    fn loses(&mut self, group: &Arc<str>, partition: &TopicPartition, since: Since) {
-        let of = (group.clone(), partition.clone());
-        let readers = self.readers.entry(of.clone()).or_default();
+    fn remove_reader(&mut self, group: &Arc<str>, partition: &TopicPartition, since: Since) {
+        let key = (group.clone(), partition.clone());
+        let readers = self.readers.entry(key.clone()).or_default();
         *readers = readers.saturating_sub(1);
         if *readers == 0 {
-            self.alone.entry(of).or_insert(since);
+            self.unassigned_since.entry(key).or_insert(since);
         }
     }
 
     /// Records a period without a reader. Time before the partition's first write does not count.
-    fn was_alone(&mut self, of: GroupPartition, (since, keeps_place): Since, now: Instant, model: &Model) {
-        let lines = model.log_of(&of.1).map(|log| &model.log(log).lines);
+    fn record_unread_period(
+        &mut self,
+        key: GroupPartition,
+        (since, stays_in_group): Since,
+        now: Instant,
+        model: &Model,
+    ) {
+        let lines = model.log_of(&key.1).map(|log| &model.log(log).appends_by_epoch);
         let Some((_, first)) = lines.and_then(|lines| lines.first_key_value()) else { return };
         let time = now - since.max(first.at);
-        let because = if keeps_place { reason(&model.config().groups[&*of.0], time) } else { None };
-        let longest = self.longest.entry(of).or_default();
+        let because = if stays_in_group { reason(&model.config().groups[&*key.0], time) } else { None };
+        let longest = self.longest.entry(key).or_default();
         if time > longest.time {
-            *longest = Unread { time, because };
+            *longest = UnreadPeriod { time, because };
         }
     }
 
     /// Records that a partition exists. If it is new to a group that is already consuming, it has no reader
     /// yet.
-    pub fn exists(&mut self, partition: &TopicPartition, now: Instant, model: &Model) {
-        for (group, facts) in &model.config().groups {
-            let of: GroupPartition = (Arc::from(group.as_str()), partition.clone());
-            let has_begun = facts.members.iter().any(|member| self.shares.contains_key(member));
-            if facts.wants(&partition.topic) && has_begun && !self.readers.contains_key(&of) {
-                self.readers.insert(of.clone(), 0);
-                self.alone.insert(of, (now, false));
+    pub fn on_partition_seen(&mut self, partition: &TopicPartition, now: Instant, model: &Model) {
+        for (group, spec) in &model.config().groups {
+            let key: GroupPartition = (Arc::from(group.as_str()), partition.clone());
+            let has_begun = spec.members.iter().any(|member| self.assignments.contains_key(member));
+            if spec.subscribes_to(&partition.topic) && has_begun && !self.readers.contains_key(&key) {
+                self.readers.insert(key.clone(), 0);
+                self.unassigned_since.insert(key, (now, false));
             }
         }
     }
 
     /// Forgets the open periods of a deleted topic.
-    pub fn topic_gone(&mut self, topic: &str) {
-        self.alone.retain(|(_, partition), _| *partition.topic != *topic);
-        self.due.retain(|(_, partition), _| *partition.topic != *topic);
+    pub fn on_topic_deleted(&mut self, topic: &str) {
+        self.unassigned_since.retain(|(_, partition), _| *partition.topic != *topic);
+        self.undelivered_since.retain(|(_, partition), _| *partition.topic != *topic);
     }
 
     /// Ends the run and returns the longest periods, by group and partition.
-    pub fn finish(mut self, now: Instant, model: &Model) -> VecMap<GroupPartition, Unread> {
-        for (of, since) in std::mem::take(&mut self.alone) {
-            self.was_alone(of, since, now, model);
+    pub fn finish(mut self, now: Instant, model: &Model) -> VecMap<GroupPartition, UnreadPeriod> {
+        for (key, since) in std::mem::take(&mut self.unassigned_since) {
+            self.record_unread_period(key, since, now, model);
         }
         self.longest
     }

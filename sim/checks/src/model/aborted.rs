@@ -8,7 +8,7 @@ use super::LogModel;
 
 /// A transaction that a leader aborted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Aborted {
+pub(super) struct AbortedTransaction {
     producer_id: ProducerId,
     /// The offset of the transaction's first record.
     from: Offset,
@@ -20,42 +20,50 @@ pub(super) struct Aborted {
 
 impl LogModel {
     /// Records that the leader on this host appended the marker that aborts a transaction.
-    pub(super) fn aborts(&mut self, host: HostId, producer_id: ProducerId, from: Offset, marker: Offset) {
+    pub(super) fn record_abort(
+        &mut self,
+        host: HostId,
+        producer_id: ProducerId,
+        from: Offset,
+        marker: Offset,
+    ) {
         let hash = self.replica(host).and_then(|replica| replica.chain.hash_at(marker + 1));
-        self.aborted.extend(hash.map(|hash| Aborted { producer_id, from, marker, hash }));
+        self.aborted.extend(hash.map(|hash| AbortedTransaction { producer_id, from, marker, hash }));
     }
 
     /// Returns the first committed record in `[from, to)` that a consumer with this isolation level receives.
     pub fn first_readable(&self, from: Offset, to: Offset, is_read_committed: bool) -> Option<Offset> {
-        self.compacted.kept(from, to).find_map(|(from, to)| self.first_written(from, to, is_read_committed))
+        self.compacted
+            .retained_ranges(from, to)
+            .find_map(|(from, to)| self.first_written(from, to, is_read_committed))
     }
 
     fn first_written(&self, mut from: Offset, to: Offset, is_read_committed: bool) -> Option<Offset> {
-        let first = self.committed.first_data(from, to)?;
+        let first = self.committed.first_data_offset(from, to)?;
         if !is_read_committed {
             return Some(first);
         }
-        for (begin, end) in self.aborted_runs(from, to) {
-            match self.committed.first_data(from, to)? {
+        for (begin, end) in self.aborted_ranges(from, to) {
+            match self.committed.first_data_offset(from, to)? {
                 first if first < begin => return Some(first),
                 _ => from = from.max(end),
             }
         }
-        self.committed.first_data(from, to)
+        self.committed.first_data_offset(from, to)
     }
 
     /// Returns how many committed records in `[from, to)` a consumer with this isolation level receives.
     pub fn readable_between(&self, from: Offset, to: Offset, is_read_committed: bool) -> u64 {
         self.compacted
-            .kept(from, to)
+            .retained_ranges(from, to)
             .map(|(from, to)| self.written_between(from, to, is_read_committed))
             .sum()
     }
 
     fn written_between(&self, from: Offset, to: Offset, is_read_committed: bool) -> u64 {
-        let runs = if is_read_committed { self.aborted_runs(from, to) } else { Vec::new() };
-        let aborted = runs.into_iter().map(|(begin, end)| (end.min(to) - begin.max(from)).max(0) as u64);
-        self.committed.data_between(from, to) - aborted.sum::<u64>()
+        let ranges = if is_read_committed { self.aborted_ranges(from, to) } else { Vec::new() };
+        let aborted = ranges.into_iter().map(|(begin, end)| (end.min(to) - begin.max(from)).max(0) as u64);
+        self.committed.count_data_records(from, to) - aborted.sum::<u64>()
     }
 
     /// Returns how many committed records in `[from, to)` belong to aborted transactions.
@@ -65,25 +73,24 @@ impl LogModel {
 
     /// Returns the first offset and the end of each committed batch of an aborted transaction that overlaps
     /// `[from, to)`, in order.
-    pub fn aborted_runs(&self, from: Offset, to: Offset) -> Vec<(Offset, Offset)> {
-        let is_there = |one: &&Aborted| {
-            one.from < to && one.marker >= from && self.committed.holds(one.marker + 1, one.hash)
+    pub fn aborted_ranges(&self, from: Offset, to: Offset) -> Vec<(Offset, Offset)> {
+        let is_in_log = |one: &&AbortedTransaction| {
+            one.from < to && one.marker >= from && self.committed.has_hash_at(one.marker + 1, one.hash)
         };
-        let mut runs = Vec::new();
-        for one in self.aborted.iter().filter(is_there) {
-            for line in self.lines.values() {
-                let first = line.batches.partition_point(|placed| placed.base < one.from);
-                let own = line.batches[first..].iter().take_while(|placed| placed.base < one.marker);
-                let own = own.filter(|placed| placed.producer_id == one.producer_id);
-                let own =
-                    own.map(|placed| (placed.base, placed.base + i64::from(placed.records), placed.hash));
-                let own = own.filter(|(_, end, hash)| *end > from && self.committed.holds(*end, *hash));
-                runs.extend(own.map(|(base, end, _)| (base, end)));
+        let mut ranges = Vec::new();
+        for one in self.aborted.iter().filter(is_in_log) {
+            for appends in self.appends_by_epoch.values() {
+                let first = appends.batches.partition_point(|batch| batch.base < one.from);
+                let own = appends.batches[first..].iter().take_while(|batch| batch.base < one.marker);
+                let own = own.filter(|batch| batch.producer_id == one.producer_id);
+                let own = own.map(|batch| (batch.base, batch.base + i64::from(batch.records), batch.hash));
+                let own = own.filter(|(_, end, hash)| *end > from && self.committed.has_hash_at(*end, *hash));
+                ranges.extend(own.map(|(base, end, _)| (base, end)));
             }
         }
         // The same marker may have been appended again after a truncation.
-        runs.sort_unstable();
-        runs.dedup();
-        runs
+        ranges.sort_unstable();
+        ranges.dedup();
+        ranges
     }
 }

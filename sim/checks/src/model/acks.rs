@@ -30,7 +30,7 @@ pub(super) struct AckedBatches {
 
 impl AckedBatches {
     /// Drops the batches that begin below this offset.
-    pub(super) fn forget(&mut self, offset: Offset) {
+    pub(super) fn prune_below(&mut self, offset: Offset) {
         self.batches.retain(|batch| batch.base >= offset);
     }
 }
@@ -40,13 +40,14 @@ impl LogModel {
     /// hash of the log up to the end of that batch.
     pub(super) fn acknowledge(&mut self, base: Offset, values: &[Value]) -> Option<u64> {
         let end = base + values.len() as Offset;
-        let (epoch, hash) = self.lines.iter().rev().find_map(|(epoch, line)| {
-            let batch = line.at(base).filter(|batch| batch.end() == end && batch.producer_id < 0)?;
-            let is_taken = self.acked.offsets.get(epoch).is_some_and(|offsets| offsets.has(base));
-            let is_comparable = self.replica(line.leader).is_none_or(|replica| replica.chain.is_anchored());
-            (!is_taken && is_comparable).then_some((*epoch, batch.hash))
+        let (epoch, hash) = self.appends_by_epoch.iter().rev().find_map(|(epoch, appends)| {
+            let batch = appends.at(base).filter(|batch| batch.end() == end && batch.producer_id < 0)?;
+            let is_acked = self.acked.offsets.get(epoch).is_some_and(|offsets| offsets.contains(base));
+            let is_comparable =
+                self.replica(appends.leader).is_none_or(|replica| replica.chain.is_anchored());
+            (!is_acked && is_comparable).then_some((*epoch, batch.hash))
         })?;
-        self.acked.offsets.entry(epoch).or_default().fill(base, end);
+        self.acked.offsets.entry(epoch).or_default().insert_range(base, end);
         self.acked.batches.push(AckedBatch { base, values: values.to_vec(), epoch, hash });
         Some(hash)
     }
@@ -56,7 +57,7 @@ impl LogModel {
         let kept = self.acked.batches.iter().filter(|batch| {
             let end = batch.base + batch.values.len() as Offset;
             match end <= self.committed.end() {
-                true => !self.committed.is_anchored() || self.committed.holds(end, batch.hash),
+                true => !self.committed.is_anchored() || self.committed.has_hash_at(end, batch.hash),
                 false => self.is_deleted && !self.is_overwritten(batch),
             }
         });
@@ -65,7 +66,8 @@ impl LogModel {
 
     /// Returns whether a later leader began to append at or below a batch.
     fn is_overwritten(&self, batch: &AckedBatch) -> bool {
-        let mut later = self.lines.range(batch.epoch + 1..).filter_map(|(_, line)| line.batches.first());
+        let mut later =
+            self.appends_by_epoch.range(batch.epoch + 1..).filter_map(|(_, appends)| appends.batches.first());
         later.any(|first| first.base <= batch.base)
     }
 
@@ -96,7 +98,7 @@ mod tests {
                 trace.write(1, &[], batch(0, 1, 1, 2));
             }
             trace.write(1, &[], batch(1, 1, 1, 3)).ack_as(Acks::Leader, 1, values(1..2));
-            trace.operate(DELETE_TOPIC).delete_topic();
+            trace.fire_admin_fault(DELETE_TOPIC).delete_topic();
             assert_eq!(trace.outcome("no-duplicates"), expected, "{is_overwritten}");
         }
     }

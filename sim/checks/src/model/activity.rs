@@ -6,7 +6,7 @@ use broker::collections::VecMap;
 use broker::ids::Offset;
 use broker::trace::{AppendRole, Observation};
 use engine::history::HistoryEvent;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use super::{Model, Step};
 
@@ -15,7 +15,7 @@ use super::{Model, Step};
 #[derive(Debug, Clone, Default)]
 pub struct Activity {
     /// Offsets that a leader appended or that the application received or committed, each with the event, oldest first.
-    steps: Vec<(Range<Offset>, u64)>,
+    accesses: Vec<(Range<Offset>, u64)>,
     /// The last offset that the application committed.
     committed: Offset,
 }
@@ -25,7 +25,7 @@ impl Activity {
     /// committed.
     pub fn span(&self, offsets: &Range<Offset>) -> Option<Range<i64>> {
         let overlapping =
-            self.steps.iter().filter(|(own, _)| own.start < offsets.end && offsets.start < own.end);
+            self.accesses.iter().filter(|(own, _)| own.start < offsets.end && offsets.start < own.end);
         let mut events = overlapping.map(|(_, event)| *event as i64);
         let first = events.next()?;
         Some(first..events.next_back().unwrap_or(first) + 1)
@@ -33,9 +33,9 @@ impl Activity {
 
     /// Returns the [span](Activity::span) of each single offset, indexed by offset.
     pub fn spans(&self) -> Vec<Option<Range<i64>>> {
-        let end = self.steps.iter().map(|(offsets, _)| offsets.end).max().unwrap_or(0);
+        let end = self.accesses.iter().map(|(offsets, _)| offsets.end).max().unwrap_or(0);
         let mut spans = vec![None; end as usize];
-        for (offsets, event) in &self.steps {
+        for (offsets, event) in &self.accesses {
             for span in &mut spans[offsets.start as usize..offsets.end as usize] {
                 span.get_or_insert(*event as i64..0).end = *event as i64 + 1;
             }
@@ -49,7 +49,7 @@ impl Activity {
     }
 
     fn add(&mut self, offsets: Range<Offset>, event: &TraceEvent) {
-        self.steps.extend((!offsets.is_empty()).then_some((offsets, event.event)));
+        self.accesses.extend((!offsets.is_empty()).then_some((offsets, event.event)));
     }
 }
 
@@ -71,8 +71,8 @@ impl Model {
 
     pub(super) fn record_activity(&mut self, event: &TraceEvent, step: &Step) {
         let Model { config, activities, newest, .. } = self;
-        match (&event.fact, config.stream_of(event)) {
-            (Fact::Node(Observation::Appended { log, role: AppendRole::Leader(_), batch }), _) => {
+        match (&event.data, config.stream_of(event)) {
+            (EventData::Node(Observation::Appended { log, role: AppendRole::Leader(_), batch }), _) => {
                 let users = config
                     .streams
                     .iter()
@@ -81,14 +81,14 @@ impl Model {
                     activities.of(name, log).add(batch.base_offset..batch.last_offset + 1, event);
                 }
             }
-            (Fact::Client(HistoryEvent::Polled { partition, records }), Some((name, _))) => {
+            (EventData::Client(HistoryEvent::Polled { partition, records }), Some((name, _))) => {
                 if let (Some(log), Some(first), Some(last)) =
                     (newest.get(partition), records.first(), records.last())
                 {
                     activities.of(name, *log).add(first.0..last.0 + 1, event);
                 }
             }
-            (Fact::Client(HistoryEvent::OffsetsCommitted { offsets, .. }), Some((name, _))) => {
+            (EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }), Some((name, _))) => {
                 for (log, offset) in
                     offsets.iter().filter_map(|(one, offset)| Some((newest.get(one)?, *offset)))
                 {

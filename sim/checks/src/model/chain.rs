@@ -1,7 +1,7 @@
 //! The content of a log without its payload: the offsets of each batch, and a hash of the log up to it.
 
 use broker::ids::{LeaderEpoch, Offset};
-use broker::trace::BatchFact;
+use broker::trace::BatchSummary;
 
 const CONTROL: u32 = 1 << 31;
 
@@ -30,23 +30,23 @@ impl Link {
 /// comparing two logs takes one comparison, and finding where they diverge is a binary search. Source: P-5,
 /// P-6, Q-5.
 #[derive(Debug, Clone)]
-pub struct Chain {
+pub struct HashChain {
     links: Vec<Link>,
     start: Offset,
     /// The hash of everything below `start`.
-    seed: u64,
+    prefix_hash: u64,
     is_anchored: bool,
     /// The offset below which adjacent batches were merged into single entries to save memory.
-    merged: Offset,
+    merged_end: Offset,
 }
 
-impl Default for Chain {
+impl Default for HashChain {
     fn default() -> Self {
-        Chain { links: Vec::new(), start: 0, seed: 0, is_anchored: true, merged: 0 }
+        HashChain { links: Vec::new(), start: 0, prefix_hash: 0, is_anchored: true, merged_end: 0 }
     }
 }
 
-impl Chain {
+impl HashChain {
     /// Returns the number of leading links that satisfy a monotonic condition. Most lookups concern the last few.
     #[inline]
     fn count_while(&self, is_below: impl Fn(&Link) -> bool) -> usize {
@@ -59,15 +59,18 @@ impl Chain {
 
     /// Returns the chain of a log that starts at `start`, with the prefix of the first chain in `known` that
     /// has a batch boundary there. `LogModel::start` tracks how much of that the log still holds.
-    pub fn starting_at<'a>(start: Offset, known: impl IntoIterator<Item = &'a Chain>) -> Chain {
+    pub fn starting_at<'a>(start: Offset, known: impl IntoIterator<Item = &'a HashChain>) -> HashChain {
         let mut known = known.into_iter().filter(|chain| chain.is_anchored);
         let below = known.find(|chain| chain.hash_at(start).is_some());
-        let up_to = |chain: &Chain| Chain {
+        let up_to = |chain: &HashChain| HashChain {
             links: chain.links[..chain.links.partition_point(|link| link.end() <= start)].to_vec(),
-            merged: chain.merged.min(start),
+            merged_end: chain.merged_end.min(start),
             ..*chain
         };
-        below.map_or(Chain { links: Vec::new(), start, seed: 0, is_anchored: start == 0, merged: 0 }, up_to)
+        below.map_or(
+            HashChain { links: Vec::new(), start, prefix_hash: 0, is_anchored: start == 0, merged_end: 0 },
+            up_to,
+        )
     }
 
     /// Returns whether the hash covers everything from offset 0.
@@ -81,7 +84,7 @@ impl Chain {
     }
 
     /// Returns the first offset of which anything is known. It is 0 for an anchored chain, unless a prefix
-    /// was [forgotten](Self::forget).
+    /// was [forgotten](Self::prune_below).
     pub fn start(&self) -> Offset {
         self.start
     }
@@ -93,11 +96,11 @@ impl Chain {
 
     /// Returns the hash of the whole log.
     pub fn hash(&self) -> u64 {
-        self.links.last().map_or(self.seed, |link| link.hash)
+        self.links.last().map_or(self.prefix_hash, |link| link.hash)
     }
 
     /// Returns the number of batches.
-    pub fn batches(&self) -> usize {
+    pub fn batch_count(&self) -> usize {
         self.links.len()
     }
 
@@ -107,7 +110,7 @@ impl Chain {
     }
 
     /// Appends a batch and returns the hash up to its end.
-    pub fn push(&mut self, batch: &BatchFact) -> u64 {
+    pub fn push(&mut self, batch: &BatchSummary) -> u64 {
         let mut hash = self.hash();
         for word in [
             batch.base_offset as u64,
@@ -126,15 +129,15 @@ impl Chain {
     /// below the start resets the chain.
     pub fn truncate(&mut self, to: Offset) -> u64 {
         if to < self.start {
-            let gone = self.links.iter().map(|link| u64::from(link.span & !CONTROL)).sum();
-            *self = Chain::starting_at(to, []);
-            return gone;
+            let removed = self.links.iter().map(|link| u64::from(link.span & !CONTROL)).sum();
+            *self = HashChain::starting_at(to, []);
+            return removed;
         }
         let keep = self.count_while(|link| link.end() <= to);
-        let gone = self.links[keep..].iter().map(|link| u64::from(link.span & !CONTROL)).sum();
+        let removed = self.links[keep..].iter().map(|link| u64::from(link.span & !CONTROL)).sum();
         self.links.truncate(keep);
-        self.merged = self.merged.min(self.end());
-        gone
+        self.merged_end = self.merged_end.min(self.end());
+        removed
     }
 
     /// Merges the batches of each leader epoch that end at or below `to`. Control batches stay as they are.
@@ -149,26 +152,26 @@ impl Chain {
             }
             is_merged
         });
-        self.merged = self.merged.max(self.border(to));
+        self.merged_end = self.merged_end.max(self.batch_boundary(to));
     }
 
     /// Returns the offset below which batches were merged, so that their boundaries and hashes are unknown.
-    pub fn merged(&self) -> Offset {
-        self.merged
+    pub fn merged_end(&self) -> Offset {
+        self.merged_end
     }
 
     /// Discards the batches below `offset` and keeps only their hash.
-    pub fn forget(&mut self, offset: Offset) {
-        let gone = self.count_while(|link| link.end() <= offset);
-        if let Some(last) = self.links.drain(..gone).next_back() {
-            (self.start, self.seed) = (last.end(), last.hash);
+    pub fn prune_below(&mut self, offset: Offset) {
+        let removed = self.count_while(|link| link.end() <= offset);
+        if let Some(last) = self.links.drain(..removed).next_back() {
+            (self.start, self.prefix_hash) = (last.end(), last.hash);
         }
     }
 
     /// Returns the hash of everything below `offset`, if a batch ends or the log starts there.
     pub fn hash_at(&self, offset: Offset) -> Option<u64> {
         if offset == self.start {
-            return Some(self.seed);
+            return Some(self.prefix_hash);
         }
         if let Some(last) = self.links.last().filter(|last| last.end() == offset) {
             return Some(last.hash);
@@ -178,7 +181,7 @@ impl Chain {
     }
 
     /// Returns the highest batch boundary at or below `offset`.
-    pub fn border(&self, offset: Offset) -> Offset {
+    pub fn batch_boundary(&self, offset: Offset) -> Offset {
         let index = self.count_while(|link| link.end() <= offset);
         index.checked_sub(1).map_or(self.start, |index| self.links[index].end())
     }
@@ -198,34 +201,34 @@ impl Chain {
 
     /// Returns whether this log contains all of `other`. If the hashes are not comparable, only the end
     /// offsets are compared.
-    pub fn contains(&self, other: &Chain) -> bool {
+    pub fn contains(&self, other: &HashChain) -> bool {
         let is_comparable = self.is_anchored && other.is_anchored && other.end() >= self.start;
-        self.holds(other.end(), other.hash())
+        self.has_hash_at(other.end(), other.hash())
             || (!is_comparable && self.end() >= other.end())
-            || (other.end() < self.merged && self.common_end(other) == other.end())
+            || (other.end() < self.merged_end && self.divergence_offset(other) == other.end())
     }
 
     /// Returns whether this log's content below `offset` has this hash.
-    pub fn holds(&self, offset: Offset, hash: u64) -> bool {
+    pub fn has_hash_at(&self, offset: Offset, hash: u64) -> bool {
         self.hash_at(offset) == Some(hash)
     }
 
     /// Returns the offset at which this log and `other` diverge. Within merged batches, only epochs are
     /// compared.
-    pub fn common_end(&self, other: &Chain) -> Offset {
-        if self.merged > other.merged {
-            return other.common_end(self);
+    pub fn divergence_offset(&self, other: &HashChain) -> Offset {
+        if self.merged_end > other.merged_end {
+            return other.divergence_offset(self);
         }
         let is_shared = |link: &Link| match other.hash_at(link.end()) {
             Some(hash) => hash == link.hash,
-            None => link.end() < other.merged && other.epoch_at(link.end() - 1) == Some(link.epoch),
+            None => link.end() < other.merged_end && other.epoch_at(link.end() - 1) == Some(link.epoch),
         };
         let shared = self.count_while(is_shared);
         shared.checked_sub(1).map_or(self.start.max(other.start), |index| self.links[index].end())
     }
 
     /// Returns the first offset in `[from, to)` that is not in a control batch.
-    pub fn first_data(&self, from: Offset, to: Offset) -> Option<Offset> {
+    pub fn first_data_offset(&self, from: Offset, to: Offset) -> Option<Offset> {
         let index = self.count_while(|link| link.end() <= from);
         let data =
             self.links[index..].iter().take_while(|link| link.base < to).find(|link| !link.is_control())?;
@@ -233,7 +236,7 @@ impl Chain {
     }
 
     /// Returns the number of records in `[from, to)`, excluding control batches.
-    pub fn data_between(&self, from: Offset, to: Offset) -> u64 {
+    pub fn count_data_records(&self, from: Offset, to: Offset) -> u64 {
         let index = self.count_while(|link| link.end() <= from);
         let links =
             self.links[index..].iter().take_while(|link| link.base < to).filter(|link| !link.is_control());
@@ -241,16 +244,16 @@ impl Chain {
     }
 
     /// Appends the batches of `other` that lie in `[self.end(), to)`. Both must agree below.
-    pub fn extend_from(&mut self, other: &Chain, to: Offset) {
+    pub fn extend_from(&mut self, other: &HashChain, to: Offset) {
         let end = self.end();
         let from = other.links.partition_point(|link| link.end() <= end);
         let rest = other.links[from..].iter().take_while(|link| link.end() <= to);
         let first = self.links.len();
         self.links.extend(rest.copied());
-        if let Some(link) = self.links.get_mut(first).filter(|link| link.base < other.merged) {
+        if let Some(link) = self.links.get_mut(first).filter(|link| link.base < other.merged_end) {
             let overlap = (end - link.base).max(0);
             (link.base, link.span) = (link.base + overlap, link.span - overlap as u32);
-            self.merged = other.merged.min(self.end());
+            self.merged_end = other.merged_end.min(self.end());
         }
     }
 }
@@ -268,8 +271,8 @@ mod tests {
     use super::*;
     use crate::fixture::batch;
 
-    fn chain(batches: &[(i64, i32, u32)]) -> Chain {
-        let mut chain = Chain::default();
+    fn chain(batches: &[(i64, i32, u32)]) -> HashChain {
+        let mut chain = HashChain::default();
         for (base, epoch, crc) in batches {
             chain.push(&batch(*base, 2, *epoch, *crc));
         }
@@ -280,8 +283,8 @@ mod tests {
     fn logs_diverge_where_their_content_differs() {
         let a = chain(&[(0, 0, 1), (2, 0, 2), (4, 1, 3), (6, 1, 4)]);
         let b = chain(&[(0, 0, 1), (2, 0, 2), (4, 1, 9), (6, 1, 4)]);
-        assert_eq!(a.common_end(&b), 4);
-        assert_eq!(b.common_end(&a), 4);
+        assert_eq!(a.divergence_offset(&b), 4);
+        assert_eq!(b.divergence_offset(&a), 4);
         assert!(!a.contains(&b) && a.contains(&chain(&[(0, 0, 1), (2, 0, 2)])));
         assert_ne!(a.hash_at(8), b.hash_at(8), "a difference below shows above");
         assert_eq!(a.hash_at(3), None, "not a batch boundary");
@@ -301,20 +304,20 @@ mod tests {
     fn a_forgotten_prefix_still_counts_in_the_hash() {
         let batches = [(0, 0, 1), (2, 0, 2), (4, 1, 3), (6, 1, 4)];
         let (whole, mut a, mut b) = (chain(&batches), chain(&batches), chain(&batches[..3]));
-        a.forget(5);
-        b.forget(5);
-        assert_eq!((a.start(), a.end(), a.hash(), a.batches()), (4, 8, whole.hash(), 2));
+        a.prune_below(5);
+        b.prune_below(5);
+        assert_eq!((a.start(), a.end(), a.hash(), a.batch_count()), (4, 8, whole.hash(), 2));
         assert_eq!((a.hash_at(4), a.hash_at(2)), (whole.hash_at(4), None));
         assert!(a.contains(&b) && !b.contains(&a));
-        assert_eq!((a.common_end(&b), b.common_end(&a)), (6, 6));
-        let again = Chain::starting_at(6, [&a]);
+        assert_eq!((a.divergence_offset(&b), b.divergence_offset(&a)), (6, 6));
+        let again = HashChain::starting_at(6, [&a]);
         assert_eq!((again.start(), again.hash(), again.is_anchored()), (4, b.hash(), true));
     }
 
     #[test]
     fn a_log_that_begins_within_a_batch_lacks_what_lies_beyond_its_end() {
         let whole = chain(&[(0, 0, 1), (2, 0, 2)]);
-        let empty = Chain::starting_at(1, [&whole]);
+        let empty = HashChain::starting_at(1, [&whole]);
         assert!(!empty.is_anchored() && !empty.contains(&whole));
         let mut other = empty.clone();
         other.push(&batch(1, 3, 1, 7));
@@ -324,10 +327,10 @@ mod tests {
     #[test]
     fn control_batches_are_not_counted_as_data() {
         let mut a = chain(&[(0, 0, 1)]);
-        a.push(&BatchFact { is_control: true, ..batch(2, 1, 0, 5) });
+        a.push(&BatchSummary { is_control: true, ..batch(2, 1, 0, 5) });
         a.push(&batch(3, 2, 0, 6));
-        assert_eq!(a.first_data(2, 3), None);
-        assert_eq!(a.first_data(2, 9), Some(3));
+        assert_eq!(a.first_data_offset(2, 3), None);
+        assert_eq!(a.first_data_offset(2, 9), Some(3));
         assert_eq!(a.epoch_at(2), Some(0));
     }
 }

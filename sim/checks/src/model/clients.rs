@@ -7,7 +7,7 @@ use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::{StopKind, TraceEvent, WorldFact};
+use engine::trace::{StopKind, TraceEvent, WorldEvent};
 
 use super::{EventView, Model, Step};
 
@@ -21,20 +21,20 @@ pub struct Client {
     /// The time at which the client last started, sent a record or learned the outcome of one.
     pub active_at: Instant,
     /// The time at which the client last started or sent a record.
-    pub sent_last: Instant,
+    pub last_sent_at: Instant,
     /// The newest record that the client sent, in any incarnation.
     pub newest: Option<Value>,
     /// The partition number of the newest record of this incarnation.
-    pub writes_to: Option<i32>,
+    pub last_partition: Option<i32>,
     /// The time until which a broker throttles the client (KIP-219).
-    pub throttled: Option<Instant>,
+    pub throttled_until: Option<Instant>,
     /// The last acknowledged record of each partition, in this incarnation.
     pub acked: VecMap<TopicPartition, Acked>,
     /// The first and the last record of each partition that failed with an unknown outcome since the last acknowledgement.
     /// Their requests may still be in flight.
-    pub abandoned: VecMap<TopicPartition, (Value, Value)>,
+    pub indeterminate: VecMap<TopicPartition, (Value, Value)>,
     /// The client's progress in each log.
-    pub reads: VecMap<usize, Read>,
+    pub reads: VecMap<usize, ReadProgress>,
     /// The records in flight to each partition, oldest first, with the times at which they were sent.
     pending: VecMap<TopicPartition, VecDeque<(Value, Instant)>>,
     /// For each partition, the first and last record of each retry of a batch that may still be in flight.
@@ -54,7 +54,7 @@ pub struct Acked {
 
 /// The progress of one client in one log.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Read {
+pub struct ReadProgress {
     /// The next offset that the client fetches; `None` while it is down or the partition is not assigned to
     /// it.
     pub position: Option<Offset>,
@@ -85,8 +85,8 @@ impl Client {
             None => _ = self.pending.insert(partition.clone(), VecDeque::from([(value, now)])),
         }
         self.in_flight += 1;
-        (self.newest, self.writes_to) = (Some(value), Some(partition.partition));
-        (self.active_at, self.sent_last) = (now, now);
+        (self.newest, self.last_partition) = (Some(value), Some(partition.partition));
+        (self.active_at, self.last_sent_at) = (now, now);
     }
 
     /// Removes a batch from the records in flight. Returns when its first record was sent.
@@ -113,7 +113,7 @@ impl Client {
     ) {
         let Some((&first, &last)) = values.first().zip(values.last()) else { return };
         if !is_definite {
-            let known = self.abandoned.entry(partition.clone()).or_insert((first, last));
+            let known = self.indeterminate.entry(partition.clone()).or_insert((first, last));
             *known = (known.0.min(first), known.1.max(last));
         }
         let retries = self.retries.get(partition).into_iter().flatten();
@@ -135,15 +135,15 @@ impl Clients {
         Clients(vec![Client::default(); hosts])
     }
 
-    pub(super) fn world(&mut self, event: &TraceEvent, host: HostId, fact: &WorldFact) {
+    pub(super) fn on_world_event(&mut self, event: &TraceEvent, host: HostId, data: &WorldEvent) {
         let Some(client) = self.0.get_mut(host.0 as usize) else { return };
-        match fact {
-            WorldFact::Started { .. } => {
-                (client.started, client.active_at, client.writes_to) = (event.event, event.at, None);
-                client.sent_last = event.at;
+        match data {
+            WorldEvent::Started { .. } => {
+                (client.started, client.active_at, client.last_partition) = (event.event, event.at, None);
+                client.last_sent_at = event.at;
                 client.acked.clear();
             }
-            WorldFact::Stopped { kind } if *kind != StopKind::End => {
+            WorldEvent::Stopped { kind } if *kind != StopKind::End => {
                 (client.in_flight, client.pending) = (0, VecMap::new());
                 client.unassign(|_| false);
             }
@@ -165,23 +165,23 @@ impl Model {
 
     /// Returns the offset after the highest record of a log that any member of a group received.
     pub fn highest_read(&self, group: &str, log: usize) -> Offset {
-        let members = self.config.groups.get(group).into_iter().flat_map(|facts| &facts.members);
+        let members = self.config.groups.get(group).into_iter().flat_map(|spec| &spec.members);
         members.filter_map(|host| Some(self.client(*host).reads.get(&log)?.highest)).max().unwrap_or(0)
     }
 
-    pub(super) fn client_event(
+    pub(super) fn on_client_event(
         &mut self,
         event: &TraceEvent,
         host: HostId,
-        fact: &HistoryEvent,
+        data: &HistoryEvent,
         step: &mut Step,
     ) {
         let Some(client) = self.clients.0.get_mut(host.0 as usize) else { return };
-        match fact {
+        match data {
             HistoryEvent::Sent { value, partition } => client.send(partition, *value, event.at),
             HistoryEvent::Acked { partition, base_offset, values, is_idempotent, .. } => {
                 client.resolve(partition, values, event.at);
-                client.abandoned.remove(partition);
+                client.indeterminate.remove(partition);
                 if let Some((base, value)) =
                     base_offset.zip(values.last().copied()).filter(|_| *is_idempotent)
                 {
@@ -191,7 +191,7 @@ impl Model {
                 }
                 if let Some(base) = base_offset.filter(|_| !is_idempotent)
                     && let Some(log) = self.log_of(partition)
-                    && matches!(self.told(event), EventView::AsIs)
+                    && matches!(self.event_view(event), EventView::Unchanged)
                 {
                     step.acked_hash = self.logs[log].acknowledge(base, values);
                 }
@@ -205,7 +205,7 @@ impl Model {
                 retries.push(*records);
                 step.sent_at = client.sent_at(partition, records.0);
             }
-            HistoryEvent::Throttled { until } => client.throttled = Some(*until),
+            HistoryEvent::Throttled { until } => client.throttled_until = Some(*until),
             HistoryEvent::GroupRevoked { .. } => client.unassign(|_| false),
             HistoryEvent::GroupAssigned { partitions, .. } => {
                 client.unassign(|log| partitions.contains(&self.logs[log].id.partition));
@@ -213,8 +213,8 @@ impl Model {
             HistoryEvent::Polled { partition, records } => {
                 let next = records.last().map_or(0, |(offset, _)| offset + 1);
                 let Some((log, read)) = self.read_mut(event, host, partition) else { return };
-                *read = Read { position: Some(next), highest: read.highest.max(next) };
-                self.delivered(log, records);
+                *read = ReadProgress { position: Some(next), highest: read.highest.max(next) };
+                self.record_delivery(log, records);
             }
             HistoryEvent::Positioned { partition, offset, .. } => {
                 self.read_mut(event, host, partition)
@@ -236,12 +236,13 @@ impl Model {
         event: &TraceEvent,
         host: HostId,
         partition: &TopicPartition,
-    ) -> Option<(usize, &mut Read)> {
-        let log = self.log_of(partition).filter(|_| matches!(self.told(event), EventView::AsIs))?;
+    ) -> Option<(usize, &mut ReadProgress)> {
+        let log =
+            self.log_of(partition).filter(|_| matches!(self.event_view(event), EventView::Unchanged))?;
         Some((log, self.clients.0[host.0 as usize].reads.entry(log).or_default()))
     }
 
-    fn delivered(&mut self, log: usize, records: &[(Offset, Value)]) {
+    fn record_delivery(&mut self, log: usize, records: &[(Offset, Value)]) {
         for producer in self.config.producers.iter().filter(|one| !one.is_idempotent() || one.resends) {
             let own = records.iter().filter(|(_, value)| value.load() == producer.number);
             self.logs[log].delivered.extend(own.copied());

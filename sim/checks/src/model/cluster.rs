@@ -2,39 +2,39 @@
 
 use broker::ids::{LogId, NodeId};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
-use broker::trace::{Election, MetadataFact, PartitionFact};
+use broker::trace::{Election, MetadataEvent, PartitionSnapshot};
 use engine::plan::HostId;
-use engine::trace::{CrashMode, StopKind, TraceEvent, WorldFact};
+use engine::trace::{CrashMode, StopKind, TraceEvent, WorldEvent};
 
-use super::{Model, PartitionStep, Responsible, Step, Unclean, UncleanShutdown};
+use super::{ContributingEvent, Model, PartitionStep, Step, UncleanElection, UncleanShutdown};
 
 impl Model {
-    pub(super) fn metadata(&mut self, event: &TraceEvent, fact: &MetadataFact, step: &mut Step) {
-        match fact {
-            MetadataFact::BrokerRegistered { broker, .. } => self.registered(*broker),
-            MetadataFact::BrokerUnregistered { broker } => {
+    pub(super) fn on_metadata_record(&mut self, event: &TraceEvent, data: &MetadataEvent, step: &mut Step) {
+        match data {
+            MetadataEvent::BrokerRegistered { broker, .. } => self.on_broker_registered(*broker),
+            MetadataEvent::BrokerUnregistered { broker } => {
                 if let Some(host) = self.host_of(*broker) {
                     self.unclean_shutdown(event, host, true);
                 }
             }
-            MetadataFact::BrokerFenced { broker } => {
+            MetadataEvent::BrokerFenced { broker } => {
                 self.record_evidence(event, None, format!("broker {broker} is fenced"));
             }
-            MetadataFact::BrokerShuttingDown { broker } => {
+            MetadataEvent::BrokerShuttingDown { broker } => {
                 self.record_evidence(event, None, format!("broker {broker} is shutting down"));
             }
-            MetadataFact::FeatureChanged { name, level } => {
-                let kept_eligible = std::mem::replace(&mut self.keeps_eligible, self.cluster.has_elr());
-                if self.keeps_eligible && !kept_eligible {
+            MetadataEvent::FeatureChanged { name, level } => {
+                let had_elr = std::mem::replace(&mut self.is_elr_enabled, self.cluster.has_elr());
+                if self.is_elr_enabled && !had_elr {
                     self.mark_missing_last_leaders();
                 }
                 self.handle_elr_disabled(event);
                 self.record_evidence(event, None, format!("feature {name} is at level {level}"));
             }
-            MetadataFact::BrokerUnfenced { broker } => {
+            MetadataEvent::BrokerUnfenced { broker } => {
                 self.record_evidence(event, None, format!("broker {broker} is unfenced"));
             }
-            MetadataFact::TopicDeleted { topic_id, topic } => {
+            MetadataEvent::TopicDeleted { topic_id, topic } => {
                 self.configs_deleted(topic);
                 for (index, log) in
                     self.logs.iter_mut().enumerate().filter(|(_, log)| log.id.topic_id == *topic_id)
@@ -43,21 +43,21 @@ impl Model {
                     self.deleted.insert(index);
                 }
             }
-            MetadataFact::PartitionChanged { log, election, state } => {
-                self.partition_changed(event, log, *election, state, step);
+            MetadataEvent::PartitionChanged { log, election, state } => {
+                self.on_partition_changed(event, log, *election, state, step);
             }
-            MetadataFact::ConfigChanged { resource, name, value } => {
+            MetadataEvent::ConfigChanged { resource, name, value } => {
                 self.config_changed(resource, name, value.as_deref());
 
                 if name == "min.insync.replicas" {
                     self.min_isr_changed = Some((resource.clone(), event.at));
                 }
             }
-            MetadataFact::TopicCreated { .. } | MetadataFact::ProducerIdsAllocated { .. } => {}
+            MetadataEvent::TopicCreated { .. } | MetadataEvent::ProducerIdsAllocated { .. } => {}
         }
     }
 
-    fn registered(&mut self, broker: NodeId) {
+    fn on_broker_registered(&mut self, broker: NodeId) {
         let Some(host) = self.host_of(broker) else { return };
         for log in &mut self.logs {
             let is_last = log.partition.as_ref().is_some_and(|state| {
@@ -70,33 +70,33 @@ impl Model {
         }
     }
 
-    fn partition_changed(
+    fn on_partition_changed(
         &mut self,
         event: &TraceEvent,
         id: &LogId,
         election: Election,
-        state: &PartitionFact,
+        state: &PartitionSnapshot,
         step: &mut Step,
     ) {
         let index = self.index(id);
         step.log = Some(index);
         self.newest.insert(id.partition.clone(), index);
-        let trusted = state.isr.iter().filter(|member| self.is_serving(**member));
-        let trusted: Vec<HostId> = trusted.filter_map(|member| self.host_of(*member)).collect();
-        for host in trusted {
+        let in_sync = state.isr.iter().filter(|member| self.is_serving(**member));
+        let in_sync: Vec<HostId> = in_sync.filter_map(|member| self.host_of(*member)).collect();
+        for host in in_sync {
             self.logs[index].replica_mut(host).unclean_shutdown = None;
         }
         let is_forced = self.min_isr_changed.as_ref().is_some_and(|(resource, at)| {
-            let is_it = resource.strip_prefix("topic ").is_none_or(|topic| *topic == *id.partition.topic);
-            is_it && *at == event.at
+            let is_match = resource.strip_prefix("topic ").is_none_or(|topic| *topic == *id.partition.topic);
+            is_match && *at == event.at
         });
-        let lost_elr = self.lost_elr();
-        let forgetful = match is_forced {
+        let lost_elr = self.was_elr_disabled();
+        let clearing_setting = match is_forced {
             true => Some("min.insync.replicas"),
             false => lost_elr.then_some(ELIGIBLE_LEADER_REPLICAS),
         };
         let log = &mut self.logs[index];
-        let (before, last_leader) = (log.registered(state.clone()), log.last_leader);
+        let (before, last_leader) = (log.update_registration(state.clone()), log.last_leader);
         log.changed_at = event.at;
         if !state.isr.is_empty() {
             log.leaderless = None;
@@ -105,12 +105,12 @@ impl Model {
         if log.lacks_last_leader && state.has_no_eligible_leader(true) {
             log.mark_no_eligible_leader(event, ELIGIBLE_LEADER_REPLICAS);
         }
-        if let Some((setting, before)) = forgetful.zip(before.as_ref()) {
+        if let Some((setting, before)) = clearing_setting.zip(before.as_ref()) {
             if before.isr.is_empty() && state.has_no_eligible_leader(!lost_elr) {
                 log.mark_no_eligible_leader(event, setting);
             }
             if !before.elr.is_empty() && state.elr.is_empty() {
-                log.forget_eligible(setting);
+                log.clear_elr(setting);
             }
         }
         if state.leader_epoch != log.newest_epoch {
@@ -122,20 +122,21 @@ impl Model {
             log.last_leader = Some(leader);
             if election == Election::Unclean {
                 let (epoch, event, at) = (state.leader_epoch, event.event, event.at);
-                log.unclean = Some(Unclean { epoch, event, at, leader });
+                log.unclean_election = Some(UncleanElection { epoch, event, at, leader });
             }
         }
         let how = if election == Election::Unclean { "unclean election: " } else { "" };
         let leader = state.leader.map_or("none".to_owned(), |leader| leader.to_string());
         let isr: Vec<i32> = state.isr.iter().map(|member| member.0).collect();
-        let mut what = format!("{how}{id}: leader {leader}, epoch {}, ISR {isr:?}", state.leader_epoch);
-        for (word, members) in [("elr", &state.elr), ("last known leader", &state.last_known_elr)] {
+        let mut description =
+            format!("{how}{id}: leader {leader}, epoch {}, ISR {isr:?}", state.leader_epoch);
+        for (label, members) in [("elr", &state.elr), ("last known leader", &state.last_known_elr)] {
             if !members.is_empty() {
                 let members: Vec<i32> = members.iter().map(|member| member.0).collect();
-                what.push_str(&format!(", {word} {members:?}"));
+                description.push_str(&format!(", {label} {members:?}"));
             }
         }
-        self.record_evidence(event, Some(index), what);
+        self.record_evidence(event, Some(index), description);
         step.partition = Some(PartitionStep { log: index, before, last_leader, election });
     }
 
@@ -152,7 +153,7 @@ impl Model {
     /// then no longer lead, and replicas that were eligible stay so until the partition changes, even if they
     /// lose records.
     fn handle_elr_disabled(&mut self, event: &TraceEvent) {
-        if !self.lost_elr() {
+        if !self.was_elr_disabled() {
             return;
         }
         for log in &mut self.logs {
@@ -160,54 +161,54 @@ impl Model {
                 log.mark_no_eligible_leader(event, ELIGIBLE_LEADER_REPLICAS);
             }
             if log.partition.as_ref().is_some_and(|state| !state.elr.is_empty()) {
-                log.forget_eligible(ELIGIBLE_LEADER_REPLICAS);
+                log.clear_elr(ELIGIBLE_LEADER_REPLICAS);
             }
         }
     }
 
-    pub(super) fn world(
+    pub(super) fn on_world_event(
         &mut self,
         event: &TraceEvent,
         host: Option<HostId>,
-        fact: &WorldFact,
+        data: &WorldEvent,
         step: &mut Step,
     ) {
-        self.election_asked(fact);
-        self.follow_faults(event, fact);
-        self.record_disturbance(host, fact);
-        if let WorldFact::FaultFired { id, n, what, targets, .. } = fact {
-            let cause = Responsible::fault(event, id, *n, what);
+        self.on_election_request(data);
+        self.track_faults(event, data);
+        self.record_disturbance(host, data);
+        if let WorldEvent::FaultFired { id, n, what: description, targets, .. } = data {
+            let cause = ContributingEvent::fault(event, id, *n, description);
             for target in targets {
                 if let Some(host) = self.hosts.get_mut(target.0 as usize) {
                     host.faults.push(cause.clone());
                 }
             }
-            self.record_evidence(event, None, format!("{what} ({id})"));
+            self.record_evidence(event, None, format!("{description} ({id})"));
         }
         let Some(id) = host else { return };
         let Some(host) = self.hosts.get_mut(id.0 as usize) else { return };
-        match fact {
-            WorldFact::Started { .. } => {
+        match data {
+            WorldEvent::Started { .. } => {
                 self.record_evidence(event, None, format!("{} starts", self.name(id)));
             }
-            WorldFact::SyncsLost => {
+            WorldEvent::SyncsLost => {
                 self.logs.iter_mut().filter(|log| !log.id.is_metadata()).for_each(|log| log.damage(id, 0))
             }
-            WorldFact::SyncsLostOf { logs } => {
+            WorldEvent::SyncsLostOf { logs } => {
                 self.logs.iter_mut().filter(|log| logs.contains(&log.id)).for_each(|log| log.damage(id, 0))
             }
-            WorldFact::LogDirWiped { logs } => self.log_dir_wiped(event, id, logs),
-            WorldFact::BatchDamaged { log, batch, .. } => {
+            WorldEvent::LogDirWiped { logs } => self.log_dir_wiped(event, id, logs),
+            WorldEvent::BatchDamaged { log, batch, .. } => {
                 let index = self.index(log);
                 let log = &mut self.logs[index];
                 log.damage(id, log.compacted.gap_before(batch.base_offset));
             }
             // The end of the run stops every host. The final checks use the state before that.
-            WorldFact::Stopped { kind: StopKind::End } => {}
-            WorldFact::Stopped { kind } => {
+            WorldEvent::Stopped { kind: StopKind::End } => {}
+            WorldEvent::Stopped { kind } => {
                 host.last_voters = std::mem::take(&mut host.voters);
                 host.quorum_state = None;
-                host.was_orderly = kind.is_orderly();
+                host.was_clean_shutdown = kind.is_controlled_shutdown();
                 if *kind == StopKind::Crash(CrashMode::Wipe) {
                     host.lost_disks += 1;
                     self.has_replaced_disks = true;
@@ -215,7 +216,7 @@ impl Model {
                     // leader is ever elected.
                     step.is_quorum_incomplete = self.was_last_voter(id);
                 }
-                self.replicas_stop(event, id, kind);
+                self.stop_replicas(event, id, kind);
                 self.record_evidence(
                     event,
                     None,
@@ -246,26 +247,27 @@ impl Model {
 
     fn log_dir_wiped(&mut self, event: &TraceEvent, host: HostId, logs: &[LogId]) {
         self.unclean_shutdown(event, host, false);
-        let gone = self.logs.iter_mut().filter(|log| logs.contains(&log.id));
-        for replica in gone.filter_map(|log| log.replicas.get_mut(&host)) {
-            (replica.power, replica.flushed, replica.was_wiped) = (Some((event.event, event.at)), 0, true);
+        let wiped = self.logs.iter_mut().filter(|log| logs.contains(&log.id));
+        for replica in wiped.filter_map(|log| log.replicas.get_mut(&host)) {
+            (replica.power_loss, replica.flushed, replica.was_wiped) =
+                (Some((event.event, event.at)), 0, true);
         }
     }
 
     /// Updates the replicas of a host that has stopped.
-    fn replicas_stop(&mut self, event: &TraceEvent, id: HostId, kind: &StopKind) {
+    fn stop_replicas(&mut self, event: &TraceEvent, id: HostId, kind: &StopKind) {
         let is_wipe = *kind == StopKind::Crash(CrashMode::Wipe);
-        let is_power = is_wipe || *kind == StopKind::Crash(CrashMode::Power);
-        if !kind.is_orderly() {
+        let is_power_loss = is_wipe || *kind == StopKind::Crash(CrashMode::Power);
+        if !kind.is_controlled_shutdown() {
             self.unclean_shutdown(event, id, false);
         }
         for replica in self.logs.iter_mut().filter_map(|log| log.replicas.get_mut(&id)) {
             replica.led_until = replica.led_until.min(event.event);
-            if is_power {
-                let is_incomplete = replica.lost.is_some() || replica.power.is_some();
+            if is_power_loss {
+                let is_incomplete = replica.lost.is_some() || replica.power_loss.is_some();
                 replica.is_damaged &= is_incomplete;
                 replica.is_disk_replaced = is_wipe || replica.is_disk_replaced && is_incomplete;
-                replica.power = Some((event.event, event.at));
+                replica.power_loss = Some((event.event, event.at));
             }
             if is_wipe {
                 // A replaced disk need not have anything that the old one had synced.

@@ -7,11 +7,11 @@ use std::ops::Range;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, Offset, ProducerId};
-use broker::trace::{BatchFact, CleaningStep, Observation, RecordFact, RecordKind};
+use broker::trace::{BatchSummary, CleaningStep, Observation, RecordKind, RecordSummary};
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
-use super::{Chain, LogModel};
+use super::{HashChain, LogModel};
 use crate::{Model, Step};
 
 /// The effects of compaction on one log, across all replicas.
@@ -21,13 +21,13 @@ pub struct Compacted {
     pub end: Offset,
     /// Whether the log was compacted before the run, on disks that were kept, so that its original content is
     /// unknown.
-    pub is_inherited: bool,
+    pub predates_run: bool,
     /// The cleaning passes in progress, by host.
-    pub passes: VecMap<HostId, Pass>,
+    pub active_passes: VecMap<HostId, CleaningPass>,
     /// The removed offsets, as non-adjacent ranges from start to end.
     removed: BTreeMap<Offset, Offset>,
     /// Base offset, leader epoch and checksum of batches as cleaners wrote them.
-    copies: BTreeSet<(Offset, LeaderEpoch, u32)>,
+    rewritten_batches: BTreeSet<(Offset, LeaderEpoch, u32)>,
     /// The removed transaction markers: the producer id, by offset.
     markers: BTreeMap<Offset, ProducerId>,
     /// The offset and checksum of the empty batches that remain of some removed markers.
@@ -37,12 +37,12 @@ pub struct Compacted {
     /// Offsets at which a replica keeps records that were never committed.
     pub stale: Vec<Range<Offset>>,
     /// Whether a follower has replicated the log with compaction gaps.
-    pub(super) is_copied: bool,
+    pub(super) is_replicated_with_gaps: bool,
 }
 
 /// The content of a log at the start of a cleaning pass.
 #[derive(Debug, Clone)]
-pub struct Pass {
+pub struct CleaningPass {
     /// The offset at which the pass ends.
     pub to: Offset,
     /// The start time of the pass by the broker's clock, in milliseconds since 1970.
@@ -50,52 +50,53 @@ pub struct Pass {
     /// `delete.retention.ms`.
     pub delete_retention_ms: i64,
     /// The records, in offset order.
-    pub records: Vec<(RecordFact, Standing)>,
+    pub records: Vec<(RecordSummary, RecordStatus)>,
 }
 
 /// The significance of a record for a `read_committed` consumer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
+pub enum RecordStatus {
     /// The latest committed record of its key.
     Latest,
     /// A record that is superseded by a later one, aborted, or has no key.
     Obsolete,
     /// A record of a transaction that is still open.
-    Undecided,
+    InOpenTransaction,
     /// A transaction marker.
     Marker,
 }
 
 /// Classifies each record. Iterates backwards, because a record's class depends on what follows it.
-fn standings(records: &[RecordFact]) -> Vec<(RecordFact, Standing)> {
+fn classify_records(records: &[RecordSummary]) -> Vec<(RecordSummary, RecordStatus)> {
     let (mut outcomes, mut keys) = (VecMap::<Option<ProducerId>, bool>::from([(None, true)]), VecSet::new());
-    let mut standing = |record: &RecordFact| match (record.kind, outcomes.get(&record.transaction).copied()) {
+    let mut status = |record: &RecordSummary| match (record.kind, outcomes.get(&record.transaction).copied())
+    {
         (RecordKind::Marker { is_commit }, _) => {
             outcomes.insert(record.transaction, is_commit);
-            Standing::Marker
+            RecordStatus::Marker
         }
-        (_, None) => Standing::Undecided,
+        (_, None) => RecordStatus::InOpenTransaction,
         (RecordKind::Value { key } | RecordKind::Tombstone { key }, Some(true)) if keys.insert(key) => {
-            Standing::Latest
+            RecordStatus::Latest
         }
-        _ => Standing::Obsolete,
+        _ => RecordStatus::Obsolete,
     };
-    let mut all: Vec<_> = records.iter().rev().map(|record| (*record, standing(record))).collect();
+    let mut all: Vec<_> = records.iter().rev().map(|record| (*record, status(record))).collect();
     all.reverse();
     all
 }
 
-impl Pass {
+impl CleaningPass {
     /// Returns the pass's records in `from..to`.
-    pub fn between(&self, from: Offset, to: Offset) -> &[(RecordFact, Standing)] {
-        let place = |offset| self.records.partition_point(|(record, _)| record.offset < offset);
-        &self.records[place(from)..place(to)]
+    pub fn between(&self, from: Offset, to: Offset) -> &[(RecordSummary, RecordStatus)] {
+        let index_of = |offset| self.records.partition_point(|(record, _)| record.offset < offset);
+        &self.records[index_of(from)..index_of(to)]
     }
 }
 
 impl Compacted {
     /// Returns the first offset from `offset` on that no cleaner has removed.
-    pub fn next_kept(&self, offset: Offset) -> Offset {
+    pub fn next_retained(&self, offset: Offset) -> Offset {
         self.removed.range(..=offset).next_back().map_or(offset, |(_, end)| offset.max(*end))
     }
 
@@ -109,9 +110,9 @@ impl Compacted {
     }
 
     /// Returns the ranges within `from..to` that no cleaner has removed.
-    pub fn kept(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, Offset)> {
+    pub fn retained_ranges(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, Offset)> {
         let run = move |from: Offset| {
-            let first = self.next_kept(from);
+            let first = self.next_retained(from);
             (first < to).then(|| (first, self.removed.range(first..to).next().map_or(to, |(next, _)| *next)))
         };
         std::iter::successors(run(from), move |(_, end)| run(*end))
@@ -131,27 +132,29 @@ impl LogModel {
     /// Appends a batch to `chain` in its original form. The batch may be a cleaner's rewritten copy and may
     /// follow a gap. Returns the log end offset before the batch, including any gap that compaction accounts
     /// for.
-    pub(super) fn restore(&mut self, chain: &mut Chain, batch: &BatchFact) -> Offset {
+    pub(super) fn append_original(&mut self, chain: &mut HashChain, batch: &BatchSummary) -> Offset {
         let (base, end) = (batch.base_offset, batch.last_offset + 1);
-        let original = if base <= self.compacted.end { self.history_of(batch) } else { None };
-        let Some(original) = original.filter(|_| chain.is_anchored() || chain.batches() == 0) else {
+        let original = if base <= self.compacted.end { self.original_chain(batch) } else { None };
+        let Some(original) = original.filter(|_| chain.is_anchored() || chain.batch_count() == 0) else {
             let before = chain.end();
             chain.push(batch);
-            return if before < base && self.is_gone(before, base) { base } else { before };
+            return if before < base && self.is_removed(before, base) { base } else { before };
         };
-        let is_same = original.holds(chain.end(), chain.hash());
-        let parted = if is_same || !chain.is_anchored() { chain.end() } else { chain.common_end(original) };
-        let stale = parted..chain.end();
-        let keeps_stale = parted < chain.end() && self.start < chain.end();
-        let is_gap =
-            chain.end() <= base && self.is_gone(parted, base) && (!keeps_stale || self.compacted.is_copied);
+        let is_same = original.has_hash_at(chain.end(), chain.hash());
+        let divergence =
+            if is_same || !chain.is_anchored() { chain.end() } else { chain.divergence_offset(original) };
+        let stale = divergence..chain.end();
+        let keeps_stale = divergence < chain.end() && self.start < chain.end();
+        let is_gap = chain.end() <= base
+            && self.is_removed(divergence, base)
+            && (!keeps_stale || self.compacted.is_replicated_with_gaps);
         match (is_gap, is_same) {
             (true, true) => chain.extend_from(original, base),
-            (true, false) => *chain = Chain::starting_at(base, [original]),
+            (true, false) => *chain = HashChain::starting_at(base, [original]),
             (false, _) => {}
         }
         let before = chain.end();
-        match is_gap && self.compacted.copies.contains(&(base, batch.leader_epoch, batch.crc)) {
+        match is_gap && self.compacted.rewritten_batches.contains(&(base, batch.leader_epoch, batch.crc)) {
             true => chain.extend_from(original, end),
             false => _ = chain.push(batch),
         }
@@ -167,16 +170,20 @@ impl LogModel {
     /// Handles a follower whose log ended at `end` and that has replicated this batch. If the marker of a
     /// transaction that is open there was compacted away in between, the follower applies the producer's next
     /// marker to that transaction, as in Kafka.
-    pub(super) fn record_missed_markers(&mut self, host: HostId, end: Offset, batch: &BatchFact) {
-        let Some(open_from) =
-            self.replica(host).and_then(|replica| replica.undecided).filter(|_| end <= batch.base_offset)
+    pub(super) fn record_missed_markers(&mut self, host: HostId, end: Offset, batch: &BatchSummary) {
+        let Some(open_from) = self
+            .replica(host)
+            .and_then(|replica| replica.first_unstable_offset)
+            .filter(|_| end <= batch.base_offset)
         else {
             return;
         };
         let is_emptied = self.compacted.emptied.contains(&(batch.base_offset, batch.crc));
         let has_records = |producer: &ProducerId| {
-            let mut written = self.lines.values().flat_map(|line| &line.batches);
-            written.any(|placed| placed.producer_id == *producer && (open_from..end).contains(&placed.base))
+            let mut written = self.appends_by_epoch.values().flat_map(|appends| &appends.batches);
+            written.any(|appended| {
+                appended.producer_id == *producer && (open_from..end).contains(&appended.base)
+            })
         };
         if self
             .compacted
@@ -189,21 +196,21 @@ impl LogModel {
     }
 
     /// Returns whether all of `from..to` was compacted away or deleted on some replica.
-    pub(super) fn is_gone(&self, from: Offset, to: Offset) -> bool {
+    pub(super) fn is_removed(&self, from: Offset, to: Offset) -> bool {
         let compacted = &self.compacted;
-        to <= compacted.end && (compacted.is_inherited || to <= compacted.next_kept(from.max(self.start)))
+        to <= compacted.end && (compacted.predates_run || to <= compacted.next_retained(from.max(self.start)))
     }
 
     /// Returns a log that contains this batch as its leader wrote it.
-    fn history_of(&self, batch: &BatchFact) -> Option<&Chain> {
-        if self.compacted.end == 0 || self.compacted.is_inherited {
+    fn original_chain(&self, batch: &BatchSummary) -> Option<&HashChain> {
+        if self.compacted.end == 0 || self.compacted.predates_run {
             return None;
         }
         let held = self
             .replicas
             .values()
             .flat_map(|replica| replica.before_truncations.iter().chain([&replica.chain]));
-        let mut known = [&self.committed].into_iter().chain(held).chain(&self.former);
+        let mut known = [&self.committed].into_iter().chain(held).chain(&self.former_chains);
         known.find(|chain| {
             chain.is_anchored()
                 && chain.epoch_at(batch.base_offset) == Some(batch.leader_epoch)
@@ -214,32 +221,34 @@ impl LogModel {
 
 impl Model {
     /// Processes an event of the log cleaner.
-    pub(super) fn cleaning(
+    pub(super) fn on_cleaner_event(
         &mut self,
         event: &TraceEvent,
         (index, host): (usize, HostId),
-        fact: &Observation,
+        data: &Observation,
         step: &mut Step,
     ) {
         step.log = Some(index);
         let log = &mut self.logs[index];
-        match *fact {
+        match *data {
             Observation::CleaningBegan { to, now_ms, delete_retention_ms, ref records, .. } => {
-                log.compacted
-                    .passes
-                    .insert(host, Pass { to, now_ms, delete_retention_ms, records: standings(records) });
+                log.compacted.active_passes.insert(
+                    host,
+                    CleaningPass { to, now_ms, delete_retention_ms, records: classify_records(records) },
+                );
             }
             Observation::SegmentCleaned { from, to, ref batches, ref records, .. } => {
                 let kept: BTreeSet<Offset> = records.iter().map(|record| record.offset).collect();
-                let before = log.compacted.passes.get(&host).map_or(&[][..], |pass| pass.between(from, to));
+                let before =
+                    log.compacted.active_passes.get(&host).map_or(&[][..], |pass| pass.between(from, to));
                 step.removed =
                     before.iter().filter(|(record, _)| !kept.contains(&record.offset)).copied().collect();
                 step.removed.iter().for_each(|(record, _)| log.compacted.remove(record.offset));
                 log.compacted
-                    .copies
+                    .rewritten_batches
                     .extend(batches.iter().map(|batch| (batch.base_offset, batch.leader_epoch, batch.crc)));
                 log.compacted.end = log.compacted.end.max(to);
-                let markers = step.removed.iter().filter(|(_, standing)| *standing == Standing::Marker);
+                let markers = step.removed.iter().filter(|(_, status)| *status == RecordStatus::Marker);
                 log.compacted
                     .markers
                     .extend(markers.filter_map(|(record, _)| Some((record.offset, record.transaction?))));
@@ -249,19 +258,22 @@ impl Model {
                 if step.removed.is_empty() {
                     return;
                 }
-                let what = format!(
+                let description = format!(
                     "{} compacts {from}..{to} of {} and removes {} records",
                     self.name(host),
                     self.logs[index].id,
                     step.removed.len()
                 );
-                self.record_evidence(event, Some(index), what);
+                self.record_evidence(event, Some(index), description);
             }
-            Observation::Cleaning { step: CleaningStep::Done, .. } => _ = log.compacted.passes.remove(&host),
+            Observation::Cleaning { step: CleaningStep::Done, .. } => {
+                _ = log.compacted.active_passes.remove(&host)
+            }
             Observation::FoundCompacted { log_end, .. }
-                if self.config.is_open && (log.compacted.end == 0 || log.compacted.is_inherited) =>
+                if self.config.has_external_clients
+                    && (log.compacted.end == 0 || log.compacted.predates_run) =>
             {
-                (log.compacted.is_inherited, log.compacted.end) = (true, log.compacted.end.max(log_end));
+                (log.compacted.predates_run, log.compacted.end) = (true, log.compacted.end.max(log_end));
                 log.replicas.values_mut().for_each(|replica| replica.chain.unanchor());
                 log.committed.unanchor();
             }

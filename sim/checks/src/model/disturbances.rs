@@ -4,7 +4,7 @@
 
 use broker::time::{Duration, Instant};
 use engine::plan::HostId;
-use engine::trace::{StopKind, WorldFact};
+use engine::trace::{StopKind, WorldEvent};
 
 use super::Model;
 
@@ -64,27 +64,27 @@ impl Disturbances {
 }
 
 impl Model {
-    pub(super) fn record_disturbance(&mut self, host: Option<HostId>, fact: &WorldFact) {
+    pub(super) fn record_disturbance(&mut self, host: Option<HostId>, data: &WorldEvent) {
         let now = self.now;
         let is_node = |host: &HostId| self.cluster.node_of(*host).is_some();
         let clients = |hosts: &[HostId]| if hosts.iter().any(is_node) { Vec::new() } else { hosts.to_vec() };
-        match (fact, host) {
-            (WorldFact::FaultFired { id, n, kind, targets, .. }, _)
+        match (data, host) {
+            (WorldEvent::FaultFired { id, n, kind, targets, .. }, _)
                 if self.can_delay(id, kind, targets.iter().any(is_node)) =>
             {
                 let until =
                     if self.is_lasting(id, kind) { Until::Healed(id.clone(), *n) } else { Until::Time(now) };
                 self.disturbances.add(clients(targets), now, until);
             }
-            (WorldFact::FaultHealed { id, n }, _) => {
+            (WorldEvent::FaultHealed { id, n }, _) => {
                 self.disturbances.end(&Until::Healed(id.clone(), *n), now)
             }
-            (WorldFact::Stopped { kind: StopKind::End }, _) => {}
-            (WorldFact::Paused, Some(host)) => {
+            (WorldEvent::Stopped { kind: StopKind::End }, _) => {}
+            (WorldEvent::Paused, Some(host)) => {
                 self.disturbances.add(clients(&[host]), now, Until::Resumed(host))
             }
             (
-                WorldFact::Resumed | WorldFact::Stopped { .. } | WorldFact::Started { incarnation: 1.. },
+                WorldEvent::Resumed | WorldEvent::Stopped { .. } | WorldEvent::Started { incarnation: 1.. },
                 Some(host),
             ) => {
                 self.disturbances.end(&Until::Resumed(host), now);
@@ -110,10 +110,10 @@ impl Model {
                 .get(id)
                 .is_some_and(|(_, values)| values.contains_key("min.insync.replicas")),
             _ => {
-                !config.deletions.contains_key(id)
+                !config.topic_deletions.contains_key(id)
                     && !config.records_deletions.contains_key(id)
                     && !config.quotas.contains_key(id)
-                    && !config.growths.contains_key(id)
+                    && !config.partition_additions.contains_key(id)
             }
         }
     }
@@ -154,13 +154,18 @@ mod tests {
     #[test]
     fn a_fault_on_the_links_of_one_client_disturbs_only_that_client() {
         let mut trace = TraceBuilder::started(config());
-        let (id, kind, what) = ("slow".to_owned(), "link".to_owned(), String::new());
-        let fired =
-            WorldFact::FaultFired { id: id.clone(), n: 1, kind, what, targets: vec![HostId(CONSUMER)] };
-        trace.fact(None, engine::trace::Fact::World(fired)).wait(5_000);
+        let (id, kind, description) = ("slow".to_owned(), "link".to_owned(), String::new());
+        let fired = WorldEvent::FaultFired {
+            id: id.clone(),
+            n: 1,
+            kind,
+            what: description,
+            targets: vec![HostId(CONSUMER)],
+        };
+        trace.event(None, engine::trace::EventData::World(fired)).wait(5_000);
         assert_eq!(trace.model().fault_free_since(&[HostId(PRODUCER)]), Some(Instant::ZERO));
         assert_eq!(trace.model().fault_free_since(&[HostId(CONSUMER)]), None);
-        trace.fact(None, engine::trace::Fact::World(WorldFact::FaultHealed { id, n: 1 }));
+        trace.event(None, engine::trace::EventData::World(WorldEvent::FaultHealed { id, n: 1 }));
         assert_eq!(trace.model().fault_free_since(&[HostId(CONSUMER)]), Some(trace.at()));
     }
 }

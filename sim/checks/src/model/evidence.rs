@@ -15,23 +15,23 @@ pub struct EvidenceStep {
     /// The host on which the event happened, or `None` for a cluster-wide event.
     pub host: Option<HostId>,
     /// A description of the event, in Kafka's terms.
-    pub what: String,
+    pub description: String,
     /// The partition's epochs and offsets at the time of the event.
-    pub facts: StepFacts,
+    pub state: StepState,
     /// The fault firing, as `id#n`, if a fault caused the event.
     pub fault: Option<String>,
 }
 
 impl EvidenceStep {
     /// Returns a step that has only a description, without epochs, offsets or a fault.
-    pub fn new(event: u64, at: Instant, host: Option<HostId>, what: String) -> EvidenceStep {
-        EvidenceStep { event, at, host, what, facts: StepFacts::default(), fault: None }
+    pub fn new(event: u64, at: Instant, host: Option<HostId>, description: String) -> EvidenceStep {
+        EvidenceStep { event, at, host, description, state: StepState::default(), fault: None }
     }
 }
 
 /// The state of a partition at the time of a step, on the step's node (for a client, on the leader).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct StepFacts {
+pub struct StepState {
     /// The leader epoch.
     pub leader_epoch: Option<LeaderEpoch>,
     /// The partition epoch.
@@ -46,7 +46,7 @@ pub struct StepFacts {
 
 /// A fault, or an event that followed from one, that contributed to an anomaly.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Responsible {
+pub struct ContributingEvent {
     /// The fault's id and injection number, as `id#n`; `None` if the event is not a fault.
     pub fault: Option<String>,
     /// The number of the event in the run.
@@ -54,17 +54,20 @@ pub struct Responsible {
     /// The simulated time of the event.
     pub at: Instant,
     /// A description of the event.
-    pub what: String,
+    pub description: String,
 }
 
-impl Responsible {
+impl ContributingEvent {
     /// Refers to an event that is not a fault.
-    pub fn event(event: &TraceEvent, what: String) -> Responsible {
-        Responsible { fault: None, event: event.event, at: event.at, what }
+    pub fn event(event: &TraceEvent, description: String) -> ContributingEvent {
+        ContributingEvent { fault: None, event: event.event, at: event.at, description }
     }
 
     /// Refers to the `n`-th firing of the fault `id`.
-    pub fn fault(event: &TraceEvent, id: &str, n: u32, what: &str) -> Responsible {
-        Responsible { fault: Some(format!("{id}#{n}")), ..Responsible::event(event, what.to_owned()) }
+    pub fn fault(event: &TraceEvent, id: &str, n: u32, description: &str) -> ContributingEvent {
+        ContributingEvent {
+            fault: Some(format!("{id}#{n}")),
+            ..ContributingEvent::event(event, description.to_owned())
+        }
     }
 }

@@ -3,7 +3,7 @@
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
 use engine::plan::HostId;
-use engine::trace::{TraceEvent, WorldFact};
+use engine::trace::{TraceEvent, WorldEvent};
 
 use super::Model;
 use crate::ClockFault;
@@ -37,19 +37,19 @@ pub(super) struct Faults {
     /// By target and fault id, the clock faults that have fired, each with the time of its last firing.
     clocks: VecMap<(HostId, String), (ClockFault, Instant)>,
     /// The most that the clock of any node has gained, and lost.
-    of_nodes: (Duration, Duration),
+    node_clock_drift: (Duration, Duration),
 }
 
 impl Faults {
-    fn of_clock(&self, host: HostId) -> impl Iterator<Item = &(ClockFault, Instant)> {
+    fn clock_faults_of(&self, host: HostId) -> impl Iterator<Item = &(ClockFault, Instant)> {
         self.clocks.iter().filter(move |((target, _), _)| *target == host).map(|(_, fired)| fired)
     }
 }
 
 impl Model {
-    pub(super) fn follow_faults(&mut self, event: &TraceEvent, fact: &WorldFact) {
-        match fact {
-            WorldFact::FaultFired { id, n, kind, targets, .. } => {
+    pub(super) fn track_faults(&mut self, event: &TraceEvent, data: &WorldEvent) {
+        match data {
+            WorldEvent::FaultFired { id, n, kind, targets, .. } => {
                 if self.is_lasting(id, kind) {
                     self.faults.active.insert((id.clone(), *n));
                 }
@@ -60,15 +60,15 @@ impl Model {
                 for host in targets.iter().filter(|host| self.cluster.node_of(**host).is_some()) {
                     let gain: Duration = self
                         .faults
-                        .of_clock(*host)
+                        .clock_faults_of(*host)
                         .fold(Duration::ZERO, |sum, (one, _)| sum.saturating_add(one.gain));
-                    let loss = self.faults.of_clock(*host).map(|(one, _)| one.loss).sum();
-                    self.faults.of_nodes =
-                        (self.faults.of_nodes.0.max(gain), self.faults.of_nodes.1.max(loss));
+                    let loss = self.faults.clock_faults_of(*host).map(|(one, _)| one.loss).sum();
+                    self.faults.node_clock_drift =
+                        (self.faults.node_clock_drift.0.max(gain), self.faults.node_clock_drift.1.max(loss));
                     self.faults.changed_at = event.at;
                 }
             }
-            WorldFact::FaultHealed { id, n } if self.faults.active.remove(&(id.clone(), *n)) => {
+            WorldEvent::FaultHealed { id, n } if self.faults.active.remove(&(id.clone(), *n)) => {
                 self.faults.changed_at = event.at
             }
             _ if event.host.is_some_and(|host| self.node_of(host).is_some()) => {
@@ -91,17 +91,18 @@ impl Model {
 
     /// Returns the most time that can have passed since an instant by the clock of this host.
     pub fn elapsed_on(&self, host: HostId, since: Instant) -> Duration {
-        let gains = self.faults.of_clock(host).filter(|(clock, fired)| clock.is_gradual || *fired >= since);
+        let gains =
+            self.faults.clock_faults_of(host).filter(|(clock, fired)| clock.is_gradual || *fired >= since);
         gains.fold(self.now - since, |sum, (clock, _)| sum.saturating_add(clock.gain))
     }
 
     /// Returns how far the faults so far can have put the clock of a node ahead.
     pub fn nodes_clock_gain(&self) -> Duration {
-        self.faults.of_nodes.0
+        self.faults.node_clock_drift.0
     }
 
     /// Returns how late the faults so far can make a timer of a node.
     pub fn nodes_clock_loss(&self) -> Duration {
-        self.faults.of_nodes.1
+        self.faults.node_clock_drift.1
     }
 }

@@ -14,10 +14,9 @@ use broker::time::Instant;
 use broker::trace::{Observation, QuorumRole, TruncationReason};
 use engine::history::HistoryEvent;
 use engine::plan::{HostId, HostKind};
-use engine::trace::{Cluster, Fact, HostState, TraceEvent};
+use engine::trace::{Cluster, EventData, HostState, TraceEvent};
 
 mod aborted;
-mod absence;
 mod acks;
 mod activity;
 mod chain;
@@ -29,6 +28,7 @@ mod disturbances;
 mod evidence;
 mod faults;
 mod logs;
+mod offset_expiry;
 mod rejection;
 mod replica;
 mod settings;
@@ -46,15 +46,18 @@ use settings::Settings;
 use topics::Topics;
 use unclean::UncleanRules;
 
-pub use absence::Absence;
-pub use chain::Chain;
+pub use chain::HashChain;
 pub use commits::{Commit, GroupPartition};
-pub use compacted::{Compacted, Standing};
-pub use evidence::{EvidenceStep, Responsible, StepFacts};
+pub use compacted::{Compacted, RecordStatus};
+pub use evidence::{ContributingEvent, EvidenceStep, StepState};
 pub use faults::is_instant;
+pub use offset_expiry::OffsetExpiryTracker;
 pub use rejection::Rejection;
-pub use replica::{AppendedBatch, Fork, Line, LogModel, Loss, Lost, Replica, Unclean, UncleanShutdown};
-pub use step::{Deletion, Host, PartitionStep, QuorumState, Reopened, Step};
+pub use replica::{
+    AppendedBatch, CommittedLoss, EpochAppends, Fork, LogModel, LostTail, Replica, UncleanElection,
+    UncleanShutdown,
+};
+pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, Step};
 pub use summary::{SUMMARISED, Summary};
 pub use topics::{ACKED_BY_DELETED_TOPIC, EventView, TopicDeletion};
 
@@ -69,13 +72,13 @@ pub struct Model {
     /// The index of the metadata log in `logs`.
     metadata: Option<usize>,
     /// The index of the log that was looked up last, as a cache.
-    recent: usize,
+    last_lookup: usize,
     /// The logs of deleted topics.
     deleted: VecSet<usize>,
     index: VecMap<LogId, usize>,
     newest: VecMap<TopicPartition, usize>,
     /// Whether the eligible leader replicas feature was enabled at the last feature change.
-    keeps_eligible: bool,
+    is_elr_enabled: bool,
     /// Whether any host lost its whole disk. Replacing a single log directory does not count.
     has_replaced_disks: bool,
     /// The log and host whose segments retention is about to delete.
@@ -111,11 +114,11 @@ impl Model {
             logs: Vec::new(),
 
             metadata: None,
-            recent: 0,
+            last_lookup: 0,
             deleted: VecSet::new(),
             index: VecMap::new(),
             newest: VecMap::new(),
-            keeps_eligible: false,
+            is_elr_enabled: false,
             has_replaced_disks: false,
             expiring: None,
 
@@ -206,27 +209,27 @@ impl Model {
     }
 
     /// Returns the logs of this partition that belonged to deleted topics of the same name.
-    pub fn old_logs(&self, partition: &TopicPartition) -> impl Iterator<Item = &LogModel> {
+    pub fn deleted_logs(&self, partition: &TopicPartition) -> impl Iterator<Item = &LogModel> {
         self.deleted.iter().map(|log| &self.logs[*log]).filter(|log| log.id.partition == *partition)
     }
 
     /// Returns the highest high watermark that this partition reached in deleted topics of the same name, or
     /// 0.
-    pub fn end_of_old(&self, partition: &TopicPartition) -> Offset {
-        self.old_logs(partition).map(|log| log.stated).max().unwrap_or(0)
+    pub fn deleted_topic_end(&self, partition: &TopicPartition) -> Offset {
+        self.deleted_logs(partition).map(|log| log.max_high_watermark).max().unwrap_or(0)
     }
 
     /// Returns whether a re-created partition's leader epoch is still below that of the deleted one. A
     /// consumer that starts at an offset committed with the old epoch then treats every leader as stale
     /// (`Metadata.updateLastSeenEpochIfNewer`).
-    pub fn is_below_old_epoch(&self, partition: &TopicPartition) -> bool {
-        let old = self.old_logs(partition);
+    pub fn is_below_deleted_topic_epoch(&self, partition: &TopicPartition) -> bool {
+        let old = self.deleted_logs(partition);
         let new = self.log_of(partition).map(|log| self.log(log)).filter(|log| !log.is_deleted);
         new.is_some_and(|new| old.map(|log| log.newest_epoch).max() > Some(new.newest_epoch))
     }
 
     /// Returns whether the eligible leader replicas feature was enabled and has been disabled.
-    pub fn lost_elr(&self) -> bool {
+    pub fn was_elr_disabled(&self) -> bool {
         self.cluster.feature(ELIGIBLE_LEADER_REPLICAS) == Some(0)
     }
 
@@ -254,8 +257,8 @@ impl Model {
     }
 
     /// Returns the first offset of the oldest transaction that is open in the leader's log.
-    pub fn first_undecided(&self, log: &LogModel) -> Option<Offset> {
-        log.replica(self.leader_of(log)?)?.undecided
+    pub fn first_unstable_offset(&self, log: &LogModel) -> Option<Offset> {
+        log.replica(self.leader_of(log)?)?.first_unstable_offset
     }
 
     /// Returns the time of the last event.
@@ -265,19 +268,19 @@ impl Model {
 
     /// Returns the highest wall-clock time that any node can have now, given the clock faults, in
     /// milliseconds since 1970.
-    pub fn latest_date_ms(&self) -> i64 {
+    pub fn max_wall_clock_ms(&self) -> i64 {
         self.now.as_unix_ms().saturating_add(self.nodes_clock_gain().as_millis() as i64)
     }
 
     /// Returns whether a broker may have expired a producer whose last batch has this timestamp (KIP-854).
     pub fn may_have_expired(&self, max_timestamp: i64) -> bool {
-        self.latest_date_ms().saturating_sub(max_timestamp)
+        self.max_wall_clock_ms().saturating_sub(max_timestamp)
             >= self.config.producer_id_expiration.as_millis() as i64
     }
 
     /// Returns how a client event is presented to the checks, given the topics that were deleted.
-    pub fn told(&self, event: &TraceEvent) -> EventView {
-        self.topics.put(event)
+    pub fn event_view(&self, event: &TraceEvent) -> EventView {
+        self.topics.event_view(event)
     }
 
     /// Returns the metadata log and its index.
@@ -298,13 +301,13 @@ impl Model {
     }
 
     /// Returns whether a host is up and not paused.
-    pub fn runs(&self, host: HostId) -> bool {
+    pub fn is_running(&self, host: HostId) -> bool {
         self.cluster.state(host) == HostState::Up
     }
 
     /// Returns whether a host's disk was ever replaced by an empty one.
-    pub fn lost_disk(&self, host: HostId) -> bool {
-        self.disk(host) > 0
+    pub fn was_disk_replaced(&self, host: HostId) -> bool {
+        self.disk_generation(host) > 0
     }
 
     /// Returns whether any host's disk was replaced.
@@ -315,7 +318,7 @@ impl Model {
     /// Returns whether a controller lacks metadata that was on its replaced disk.
     pub fn has_lost_metadata(&self, host: HostId) -> bool {
         let replica = self.metadata_log().and_then(|(_, log)| log.replica(host));
-        replica.is_some_and(|one| one.is_disk_replaced && (one.lost.is_some() || one.power.is_some()))
+        replica.is_some_and(|one| one.is_disk_replaced && (one.lost.is_some() || one.power_loss.is_some()))
     }
 
     /// Returns whether a stopped controller was the only voter, because an operator had removed all others.
@@ -341,15 +344,15 @@ impl Model {
 
     /// Returns the number of a host's current disk, counted from 0. A new disk has none of the node's earlier
     /// state.
-    pub fn disk(&self, host: HostId) -> u32 {
+    pub fn disk_generation(&self, host: HostId) -> u32 {
         self.host(host).map_or(0, |host| host.lost_disks)
     }
 
     /// Returns the hosts that can be voters of the metadata quorum.
     pub fn controllers(&self) -> impl Iterator<Item = HostId> {
         let hosts = self.config.hosts.iter().enumerate();
-        let is_one = |kind: &HostKind| matches!(kind, HostKind::Node { is_controller: true, .. });
-        hosts.filter(move |(_, kind)| is_one(kind)).map(|(index, _)| HostId(index as u32))
+        let can_vote = |kind: &HostKind| matches!(kind, HostKind::Node { is_controller: true, .. });
+        hosts.filter(move |(_, kind)| can_vote(kind)).map(|(index, _)| HostId(index as u32))
     }
 
     /// Returns the number of hosts that can hold replicas.
@@ -362,13 +365,13 @@ impl Model {
         let is_up = |host| self.cluster.state(host) != HostState::Down;
         self.host_of(node).is_some_and(is_up)
             && self.cluster.is_fenced(node) == Some(false)
-            && !self.cluster.is_returning(node)
+            && !self.cluster.has_stale_registration(node)
     }
 
     /// Returns whether a partition has a leader and at least `min.insync.replicas` members in its ISR, and all of them run.
     pub fn is_writable(&self, log: &LogModel) -> bool {
         let is_working = |node: &NodeId| {
-            self.host_of(*node).is_some_and(|host| self.runs(host)) && !self.is_offline(log, *node)
+            self.host_of(*node).is_some_and(|host| self.is_running(host)) && !self.is_offline(log, *node)
         };
         log.partition.as_ref().is_some_and(|state| {
             state.leader.is_some()
@@ -384,7 +387,7 @@ impl Model {
 
     /// Returns the last fault that targeted the host at or before `event`, or else the first one that
     /// targeted it.
-    pub fn fault_at(&self, host: HostId, event: u64) -> Option<Responsible> {
+    pub fn fault_at(&self, host: HostId, event: u64) -> Option<ContributingEvent> {
         let faults = &self.hosts.get(host.0 as usize)?.faults;
         faults.iter().rev().find(|fault| fault.event <= event).or(faults.first()).cloned()
     }
@@ -401,22 +404,25 @@ impl Model {
     /// Processes one event and records its effect in `step`, which must be empty.
     pub fn observe(&mut self, event: &TraceEvent, step: &mut Step) {
         self.now = event.at;
-        step.is_first = self.cluster.observe(event.host, &event.fact);
-        step.topic_gone = self.topics.observe(event, step.is_first, &self.config);
-        if step.is_first || matches!(event.fact, Fact::World(_) | Fact::Client(HistoryEvent::Operated { .. }))
+        step.is_new_metadata = self.cluster.observe(event.host, &event.data);
+        step.topic_deletion = self.topics.observe(event, step.is_new_metadata, &self.config);
+        if step.is_new_metadata
+            || matches!(event.data, EventData::World(_) | EventData::Client(HistoryEvent::Operated { .. }))
         {
             self.change_settings(event);
         }
         self.retire_settings();
-        match (&event.fact, event.host) {
-            (Fact::Node(observation), Some(host)) => self.node(event, host, observation, step),
-            (Fact::World(fact), host) => {
-                self.world(event, host, fact, step);
-                host.into_iter().for_each(|host| self.clients.world(event, host, fact));
+        match (&event.data, event.host) {
+            (EventData::Node(observation), Some(host)) => self.node(event, host, observation, step),
+            (EventData::World(data), host) => {
+                self.on_world_event(event, host, data, step);
+                host.into_iter().for_each(|host| self.clients.on_world_event(event, host, data));
             }
-            (Fact::Client(HistoryEvent::Operated { fault, n, .. }), _) => self.election_answered(fault, *n),
-            (Fact::Client(fact), Some(host)) => self.client_event(event, host, fact, step),
-            (Fact::Node(_) | Fact::Client(_), None) => {}
+            (EventData::Client(HistoryEvent::Operated { fault, n, .. }), _) => {
+                self.on_election_response(fault, *n)
+            }
+            (EventData::Client(data), Some(host)) => self.on_client_event(event, host, data, step),
+            (EventData::Node(_) | EventData::Client(_), None) => {}
         }
         if self.config.has_streams() {
             self.record_activity(event, step);
@@ -424,11 +430,11 @@ impl Model {
     }
 
     fn index(&mut self, id: &LogId) -> usize {
-        if self.logs.get(self.recent).is_some_and(|log| log.id == *id) {
-            return self.recent;
+        if self.logs.get(self.last_lookup).is_some_and(|log| log.id == *id) {
+            return self.last_lookup;
         }
         if let Some(index) = self.index.get(id) {
-            self.recent = *index;
+            self.last_lookup = *index;
             return *index;
         }
         let index = self.logs.len();
@@ -439,11 +445,11 @@ impl Model {
         index
     }
 
-    fn record_evidence(&mut self, event: &TraceEvent, log: Option<usize>, what: String) {
+    fn record_evidence(&mut self, event: &TraceEvent, log: Option<usize>, description: String) {
         if self.recent_events.len() == Self::RECENT_EVENTS {
             self.recent_events.pop_front();
         }
-        let step = EvidenceStep::new(event.event, event.at, event.host, what);
+        let step = EvidenceStep::new(event.event, event.at, event.host, description);
         self.recent_events.push_back((log, step));
     }
 
@@ -452,27 +458,27 @@ impl Model {
             Observation::LogOpened { log, log_start, log_end, high_watermark, batches } => {
                 let index = self.index(log);
                 step.log = Some(index);
-                self.opened(index, host, (*log_start, *log_end, *high_watermark), batches, step);
-                self.begins(event, index, host, *log_start, step);
+                self.on_log_opened(index, host, (*log_start, *log_end, *high_watermark), batches, step);
+                self.on_log_start_advanced(event, index, host, *log_start, step);
             }
             Observation::LogCreated { log } => {
                 let index = self.index(log);
                 step.log = Some(index);
-                self.opened(index, host, (0, 0, 0), &[], step);
+                self.on_log_opened(index, host, (0, 0, 0), &[], step);
             }
             Observation::LogDeleted { log } => {
                 let index = self.index(log);
                 step.log = Some(index);
                 let log = &mut self.logs[index];
                 if let Some(replica) = log.replicas.remove(&host) {
-                    log.remember(replica.before_truncations.into_iter().chain([replica.chain]));
+                    log.keep_former_chains(replica.before_truncations.into_iter().chain([replica.chain]));
                 }
             }
             Observation::Appended { log, role, batch } => {
                 let index = self.index(log);
                 step.log = Some(index);
 
-                self.appended(event, index, host, *role, batch, step);
+                self.on_append(event, index, host, *role, batch, step);
             }
             Observation::Truncated { log, from, to, reason } => {
                 let index = self.index(log);
@@ -480,15 +486,15 @@ impl Model {
                 if *reason != TruncationReason::Recovery {
                     step.high_watermark_before_truncation =
                         self.logs[index].replica(host).map(|replica| replica.high_watermark);
-                    self.truncated(index, host, *to, *reason);
+                    self.on_truncation(index, host, *to, *reason);
                     if *reason == TruncationReason::OutOfRange {
-                        self.begins(event, index, host, *to, step);
+                        self.on_log_start_advanced(event, index, host, *to, step);
                     }
-                    let what = format!(
+                    let description = format!(
                         "{} truncates {log} from offset {from} to {to} ({reason:?})",
                         self.name(host)
                     );
-                    self.record_evidence(event, Some(index), what);
+                    self.record_evidence(event, Some(index), description);
                 }
             }
             Observation::Flushed { log, up_to } => {
@@ -504,19 +510,21 @@ impl Model {
                     self.logs[index].align_below_log_start(host);
                 }
                 self.logs[index].replica_mut(host).high_watermark = *to;
-                self.logs[index].stated = self.logs[index].stated.max(*to);
+                self.logs[index].max_high_watermark = self.logs[index].max_high_watermark.max(*to);
                 if let Some(view) = leader {
                     self.committed(index, host, *to, view, step);
-                    if step.is_current_leader && self.logs[index].is_early(view) {
-                        let what =
+                    if step.is_current_leader && self.logs[index].uses_old_min_isr(view) {
+                        let description =
                             format!("{} has not yet applied a larger min.insync.replicas", self.name(host));
-                        self.logs[index].committed_early.get_or_insert(Responsible::event(event, what));
+                        self.logs[index]
+                            .committed_under_old_min_isr
+                            .get_or_insert(ContributingEvent::event(event, description));
                     }
                     if view.leader_epoch == self.logs[index].newest_epoch {
                         let log = &mut self.logs[index];
-                        log.look_at_leader(host, event.at);
+                        log.update_caught_up_at(host, event.at);
                         let end = log.replica(host).map_or(0, |replica| replica.chain.end());
-                        log.commits(*to, end, event.at);
+                        log.record_commit(*to, end, event.at);
                     }
                     self.summarise(index, step);
                 }
@@ -524,33 +532,33 @@ impl Model {
             Observation::BecameLeader { log, leader_epoch, epoch_start, .. } => {
                 let index = self.index(log);
                 step.log = Some(index);
-                let what =
+                let description =
                     format!("{} leads {log} in epoch {leader_epoch} from {epoch_start}", self.name(host));
-                self.record_evidence(event, Some(index), what);
+                self.record_evidence(event, Some(index), description);
                 let log = &mut self.logs[index];
-                log.has_resumed_epoch |= *leader_epoch <= log.begun_epoch;
-                log.begun_epoch = log.begun_epoch.max(*leader_epoch);
+                log.has_resumed_epoch |= *leader_epoch <= log.started_epoch;
+                log.started_epoch = log.started_epoch.max(*leader_epoch);
                 log.replicas.get_mut(&host).into_iter().for_each(|replica| replica.led_until = u64::MAX);
                 if *leader_epoch == log.newest_epoch {
                     (log.epoch_start, log.newest_leader) = (Some(*epoch_start), Some(host));
-                    log.look_at_leader(host, event.at);
+                    log.update_caught_up_at(host, event.at);
                 }
-                self.logs[index].taken_over = event.event;
-                self.took_over(index, host, *leader_epoch, step);
+                self.logs[index].last_takeover_event = event.event;
+                self.on_become_leader(index, host, *leader_epoch, step);
             }
             Observation::LogStartAdvanced { log, to, .. } => {
                 let index = self.index(log);
                 step.log = Some(index);
-                self.begins(event, index, host, *to, step);
+                self.on_log_start_advanced(event, index, host, *to, step);
                 self.logs[index].replica_mut(host).start = *to;
-                if self.config.is_open {
-                    self.logs[index].forget();
+                if self.config.has_external_clients {
+                    self.logs[index].prune_deleted();
                 }
             }
             Observation::TransactionAborted { log, producer_id, first_offset, last_offset } => {
                 let index = self.index(log);
                 step.log = Some(index);
-                self.logs[index].aborts(host, *producer_id, *first_offset, *last_offset);
+                self.logs[index].record_abort(host, *producer_id, *first_offset, *last_offset);
             }
             Observation::CleaningBegan { log, .. }
             | Observation::SegmentCleaned { log, .. }
@@ -558,7 +566,7 @@ impl Model {
             | Observation::Uncleanable { log, .. }
             | Observation::FoundCompacted { log, .. } => {
                 let index = self.index(log);
-                self.cleaning(event, (index, host), observation, step);
+                self.on_cleaner_event(event, (index, host), observation, step);
             }
             Observation::OffsetCommitAccepted { group, partition, offset, .. } => {
                 self.commits.accepted(group, partition, *offset, event.event);
@@ -575,7 +583,7 @@ impl Model {
             Observation::FirstUndecided { log, offset } => {
                 let index = self.index(log);
                 step.log = Some(index);
-                self.logs[index].replica_mut(host).undecided = *offset;
+                self.logs[index].replica_mut(host).first_unstable_offset = *offset;
             }
             Observation::IsrProposed { log, from, to, .. } => {
                 let index = self.index(log);
@@ -589,7 +597,7 @@ impl Model {
                 let index = self.index(log);
                 step.log = Some(index);
                 if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
-                    replica.fetches_in = leader.map(|_| *leader_epoch);
+                    replica.fetch_epoch = leader.map(|_| *leader_epoch);
                 }
             }
             Observation::BecameFollower { log, .. } => {
@@ -614,7 +622,9 @@ impl Model {
                 step.log = Some(self.index(log))
             }
             Observation::ControllerActive { .. } => self.disturbances.controller_changed(event.at),
-            Observation::MetadataCommitted { fact, .. } if step.is_first => self.metadata(event, fact, step),
+            Observation::MetadataCommitted { record: data, .. } if step.is_new_metadata => {
+                self.on_metadata_record(event, data, step)
+            }
             Observation::QuorumRoleChanged { epoch, role, leader } => {
                 let quorum_state =
                     QuorumState { epoch: *epoch, role: *role, leader: *leader, since: event.at };
@@ -622,7 +632,7 @@ impl Model {
                     step.quorum_state_before = host.quorum_state.replace(quorum_state);
                 }
                 if *role == QuorumRole::Leader {
-                    self.leads_quorum(host, *epoch, step);
+                    self.on_quorum_leader(host, *epoch, step);
                 }
             }
             Observation::VotersKnown { voters, .. } | Observation::VotersChanged { voters, .. } => {

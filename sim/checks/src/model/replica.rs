@@ -6,32 +6,32 @@ use std::ops::Range;
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId, Offset, ProducerEpoch, ProducerId};
 use broker::time::{Duration, Instant};
-use broker::trace::{LeaderView, PartitionFact};
+use broker::trace::{LeaderView, PartitionSnapshot};
 use engine::history::Value;
 use engine::plan::HostId;
 use engine::trace::TraceEvent;
 
-use super::aborted::Aborted;
+use super::aborted::AbortedTransaction;
 use super::acks::AckedBatches;
-use super::{Chain, Compacted, Responsible, Summary};
+use super::{Compacted, ContributingEvent, HashChain, Summary};
 
 /// One replica's log.
 #[derive(Debug, Clone, Default)]
 pub struct Replica {
     /// The replica's batches.
-    pub chain: Chain,
+    pub chain: HashChain,
     /// The log start offset.
     pub start: Offset,
     /// The replica's high watermark.
     pub high_watermark: Offset,
     /// The leader epoch in which the replica fetches, as known to it.
-    pub fetches_in: Option<LeaderEpoch>,
+    pub fetch_epoch: Option<LeaderEpoch>,
     /// The first offset of the oldest transaction whose outcome the replica does not know for certain.
-    pub undecided: Option<Offset>,
+    pub first_unstable_offset: Option<Offset>,
     /// The offset below which the log is durable.
     pub flushed: Offset,
     /// The event and time of a power loss since the log was last opened, if there was one.
-    pub power: Option<(u64, Instant)>,
+    pub power_loss: Option<(u64, Instant)>,
     /// The unclean shutdown or unregistration after which the broker has not yet rejoined the committed ISR.
     /// Until it does, the controller treats the replica as if it had lost its log tail (KIP-966).
     pub unclean_shutdown: Option<UncleanShutdown>,
@@ -45,9 +45,9 @@ pub struct Replica {
     /// Whether the disk of the replica's log directory alone was ever replaced.
     pub was_wiped: bool,
     /// The replica's content before each truncation since its last power loss.
-    pub before_truncations: Vec<Chain>,
+    pub before_truncations: Vec<HashChain>,
     /// The records lost in the last power loss, until they are re-fetched.
-    pub lost: Option<Lost>,
+    pub lost: Option<LostTail>,
     /// The last event at which the broker acted as the leader; `u64::MAX` while it still does.
     pub led_until: u64,
     /// The size of the last ISR that the replica, as leader, knew to be committed.
@@ -60,7 +60,7 @@ impl Replica {
     pub const MAX_TRUNCATIONS: usize = 8;
 
     /// Keeps the content from before a truncation, which a power loss may bring back.
-    pub fn remember_truncation(&mut self, before: Chain) {
+    pub fn remember_truncation(&mut self, before: HashChain) {
         if self.before_truncations.len() < Replica::MAX_TRUNCATIONS {
             self.before_truncations.push(before);
         }
@@ -83,7 +83,7 @@ pub struct UncleanShutdown {
 
 /// The records that one replica lost in a power loss.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Lost {
+pub struct LostTail {
     /// The first lost offset.
     pub from: Offset,
     /// The offset after the last lost record.
@@ -96,9 +96,9 @@ pub struct Lost {
     pub is_last_in_sync: Option<bool>,
 }
 
-impl Lost {
+impl LostTail {
     /// Returns whether the record at this offset was lost.
-    pub fn has(&self, offset: Offset) -> bool {
+    pub fn contains(&self, offset: Offset) -> bool {
         (self.from..self.to).contains(&offset)
     }
 }
@@ -143,7 +143,7 @@ pub struct Fork {
 
 impl Fork {
     /// Returns whether the batch of this leader epoch at this offset is on the discarded branch.
-    pub fn holds(&self, offset: Offset, epoch: LeaderEpoch) -> bool {
+    pub fn contains_batch(&self, offset: Offset, epoch: LeaderEpoch) -> bool {
         self.offsets.contains(&offset) && epoch <= self.epoch
     }
 }
@@ -156,12 +156,12 @@ pub struct Leaderless {
     /// Whether the partition had no leader when the setting changed. Otherwise its ISR was empty.
     pub had_no_leader: bool,
     /// The event of the configuration change.
-    pub since: Responsible,
+    pub since: ContributingEvent,
 }
 
 /// The batches that the leader of one epoch appended.
 #[derive(Debug, Clone)]
-pub struct Line {
+pub struct EpochAppends {
     /// The host of the leader.
     pub leader: HostId,
     /// The event of the leader's first append.
@@ -172,11 +172,11 @@ pub struct Line {
     pub batches: Vec<AppendedBatch>,
 }
 
-impl Line {
+impl EpochAppends {
     /// Returns the batch with this base offset.
     pub fn at(&self, base: Offset) -> Option<&AppendedBatch> {
-        let found = self.batches.binary_search_by_key(&base, |placed| placed.base);
-        found.ok().and_then(|at| self.batches.get(at))
+        let index = self.batches.binary_search_by_key(&base, |batch| batch.base);
+        index.ok().and_then(|at| self.batches.get(at))
     }
 
     /// Returns the batch that ends at this offset.
@@ -187,7 +187,7 @@ impl Line {
 
 /// An unclean election whose leader has not yet advanced the high watermark.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unclean {
+pub struct UncleanElection {
     /// The leader epoch of the election.
     pub epoch: LeaderEpoch,
     /// The event at which the election was committed.
@@ -200,7 +200,7 @@ pub struct Unclean {
 
 /// Committed records that a new leader does not have.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Loss {
+pub struct CommittedLoss {
     /// The index of the log.
     pub log: usize,
     /// The new leader.
@@ -224,21 +224,21 @@ pub struct LogModel {
     pub replicas: VecMap<HostId, Replica>,
     /// The committed log: everything below the true high watermark, which is the highest one of any leader
     /// that is not stale (P-7).
-    pub committed: Chain,
+    pub committed: HashChain,
     /// The highest high watermark that any replica ever reported. No client can have read beyond it.
-    pub stated: Offset,
+    pub max_high_watermark: Offset,
     /// The highest log start offset of any replica. Below it, replicas may differ.
     pub start: Offset,
     /// The newest committed partition registration; `None` for the metadata log.
-    pub partition: Option<PartitionFact>,
+    pub partition: Option<PartitionSnapshot>,
     /// The number of replicas that have, or had until they lost it, every committed record:
     /// `min.insync.replicas` while the ISR is that large, and at most the number of replicas.
-    pub copies: usize,
+    pub guaranteed_copies: usize,
     /// The event at which a leader committed under an old, lower `min.insync.replicas`, so that eligible
     /// replicas may lack committed records. Cleared once enough replicas are in sync again.
-    pub committed_early: Option<Responsible>,
+    pub committed_under_old_min_isr: Option<ContributingEvent>,
     /// The setting whose change cleared the eligible leader replicas. Kept while the ISR is too small.
-    pub forgotten_by: Option<&'static str>,
+    pub elr_cleared_by: Option<&'static str>,
     /// The host that last began to lead in the newest epoch.
     pub(super) newest_leader: Option<HostId>,
     /// The most recent committed leader.
@@ -246,17 +246,17 @@ pub struct LogModel {
     /// The newest committed leader epoch.
     pub newest_epoch: LeaderEpoch,
     /// The newest epoch that a leader has begun.
-    pub begun_epoch: LeaderEpoch,
+    pub started_epoch: LeaderEpoch,
     /// Whether a broker ever began to lead without a new leader epoch, as a restarted leader can.
     pub has_resumed_epoch: bool,
     /// The start offset of the newest epoch, once its leader has taken over.
     pub epoch_start: Option<Offset>,
     /// The event at which a replica last became the leader.
-    pub taken_over: u64,
+    pub last_takeover_event: u64,
     /// The time at which the newest leader's high watermark reached the start of its epoch.
     pub caught_up_at: Option<Instant>,
     /// The time since which a leader has had uncommitted records.
-    waits_since: Option<Instant>,
+    uncommitted_since: Option<Instant>,
     /// The last time that the high watermark advanced after being stuck below the log end offset for a second
     /// or more.
     pub resumed_at: Instant,
@@ -267,16 +267,16 @@ pub struct LogModel {
     /// The committed leader of each epoch.
     pub leaders: VecMap<LeaderEpoch, NodeId>,
     /// The batches that each epoch's leader appended.
-    pub lines: VecMap<LeaderEpoch, Line>,
+    pub appends_by_epoch: VecMap<LeaderEpoch, EpochAppends>,
     /// Transactions that a leader aborted.
-    pub(super) aborted: Vec<Aborted>,
+    pub(super) aborted: Vec<AbortedTransaction>,
     /// Whether eligible leader replicas were enabled while the partition had no leader, so that the
     /// controller never recorded a last known leader (KIP-966).
     pub lacks_last_leader: bool,
     /// Set while only an unclean election can give the partition a leader. Kafka 4.4.0 reaches this state too.
     pub leaderless: Option<Leaderless>,
     /// The unclean election whose leader has not yet advanced the high watermark.
-    pub unclean: Option<Unclean>,
+    pub unclean_election: Option<UncleanElection>,
     /// The points at which the log's history has diverged, oldest first.
     pub forks: Vec<Fork>,
     /// The fewest replicas that the partition ever had.
@@ -289,7 +289,7 @@ pub struct LogModel {
     pub(super) acked: AckedBatches,
     /// The former contents of replicas that recovered with different content or were deleted. A consumer that
     /// fetched from them may still deliver those records.
-    pub former: Vec<Chain>,
+    pub former_chains: Vec<HashChain>,
     /// The effects of compaction on the log.
     pub compacted: Compacted,
     /// How far old records are tracked only as ranges, to save memory.
@@ -304,38 +304,38 @@ impl LogModel {
         LogModel {
             id,
             replicas: VecMap::new(),
-            committed: Chain::default(),
-            stated: 0,
+            committed: HashChain::default(),
+            max_high_watermark: 0,
             start: 0,
 
             partition: None,
-            copies: usize::MAX,
-            committed_early: None,
-            forgotten_by: None,
+            guaranteed_copies: usize::MAX,
+            committed_under_old_min_isr: None,
+            elr_cleared_by: None,
             newest_leader: None,
             last_leader: None,
             newest_epoch: NO_EPOCH,
-            begun_epoch: NO_EPOCH,
+            started_epoch: NO_EPOCH,
             has_resumed_epoch: false,
             epoch_start: None,
-            taken_over: 0,
+            last_takeover_event: 0,
             caught_up_at: None,
-            waits_since: None,
+            uncommitted_since: None,
             resumed_at: Instant::ZERO,
             committed_at: Instant::ZERO,
             changed_at: Instant::ZERO,
             leaders: VecMap::new(),
-            lines: VecMap::new(),
+            appends_by_epoch: VecMap::new(),
             aborted: Vec::new(),
             lacks_last_leader: false,
             leaderless: None,
-            unclean: None,
+            unclean_election: None,
             forks: Vec::new(),
             fewest_replicas: usize::MAX,
             most_replicas: 0,
             delivered: BTreeSet::new(),
             acked: AckedBatches::default(),
-            former: Vec::new(),
+            former_chains: Vec::new(),
             compacted: Compacted::default(),
             summary: Summary::default(),
             is_deleted: false,
@@ -344,12 +344,13 @@ impl LogModel {
 
     /// Replaces the committed partition registration and returns the previous one. Added replicas do not
     /// count as copies until they are in sync.
-    pub fn registered(&mut self, state: PartitionFact) -> Option<PartitionFact> {
-        let enough = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len()).max(1);
-        if state.isr.len() >= enough {
-            (self.copies, self.forgotten_by, self.committed_early) = (enough, None, None);
+    pub fn update_registration(&mut self, state: PartitionSnapshot) -> Option<PartitionSnapshot> {
+        let min_isr = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len()).max(1);
+        if state.isr.len() >= min_isr {
+            (self.guaranteed_copies, self.elr_cleared_by, self.committed_under_old_min_isr) =
+                (min_isr, None, None);
         }
-        self.copies = self.copies.min(enough);
+        self.guaranteed_copies = self.guaranteed_copies.min(min_isr);
         self.fewest_replicas = self.fewest_replicas.min(state.replicas.len());
         self.most_replicas = self.most_replicas.max(state.replicas.len());
         self.partition.replace(state)
@@ -357,32 +358,34 @@ impl LogModel {
 
     /// Returns whether a leader with this view commits with fewer in-sync replicas than the current
     /// `min.insync.replicas` requires.
-    pub fn is_early(&self, view: &LeaderView) -> bool {
-        let wanted =
+    pub fn uses_old_min_isr(&self, view: &LeaderView) -> bool {
+        let required =
             self.partition.as_ref().map_or(0, |state| state.min_isr.min(state.replicas.len() as i32));
-        view.min_isr < wanted && (view.isr.len() as i32) < wanted
+        view.min_isr < required && (view.isr.len() as i32) < required
     }
 
     /// Records that a change of `setting` cleared the eligible leader replicas (ELR-5, KIP-966). While the
     /// ISR is too small, only its members can lead without data loss.
-    pub fn forget_eligible(&mut self, setting: &'static str) {
+    pub fn clear_elr(&mut self, setting: &'static str) {
         let in_sync = self.partition.as_ref().map_or(0, |state| state.isr.len());
-        if (1..self.copies).contains(&in_sync) {
-            (self.copies, self.forgotten_by) = (in_sync, Some(setting));
+        if (1..self.guaranteed_copies).contains(&in_sync) {
+            (self.guaranteed_copies, self.elr_cleared_by) = (in_sync, Some(setting));
         }
     }
 
     /// Records that no replica is eligible to lead any more since `setting` changed: `min.insync.replicas` (ELR-5), or the
     /// feature that keeps eligible leader replicas (KIP-966).
     pub fn mark_no_eligible_leader(&mut self, event: &TraceEvent, setting: &'static str) {
-        let since =
-            Responsible::event(event, format!("{setting} changes, and {} has no eligible leader", self.id));
+        let since = ContributingEvent::event(
+            event,
+            format!("{setting} changes, and {} has no eligible leader", self.id),
+        );
         self.leaderless.get_or_insert(Leaderless { setting, had_no_leader: self.lacks_last_leader, since });
     }
 
     /// Returns whether some replica holds an open transaction.
     pub fn has_open_transaction(&self) -> bool {
-        self.replicas.values().any(|replica| replica.undecided.is_some())
+        self.replicas.values().any(|replica| replica.first_unstable_offset.is_some())
     }
 
     /// Returns the end of the committed log.
@@ -400,32 +403,32 @@ impl LogModel {
 
     /// Returns whether the leader has uncommitted records that are recent enough to count as in flight.
     pub fn has_recent_uncommitted(&self, now: Instant) -> bool {
-        self.waits_since.is_some_and(|since| now - since < LogModel::MAX_IN_FLIGHT_TIME)
+        self.uncommitted_since.is_some_and(|since| now - since < LogModel::MAX_IN_FLIGHT_TIME)
     }
 
     /// Returns since when a leader has had records above the high watermark without moving it.
-    pub fn waits_since(&self) -> Option<Instant> {
-        self.waits_since
+    pub fn uncommitted_since(&self) -> Option<Instant> {
+        self.uncommitted_since
     }
 
     /// Records that a leader has appended records that are not yet committed.
-    pub fn waits(&mut self, now: Instant) {
-        self.waits_since.get_or_insert(now);
+    pub fn record_leader_append(&mut self, now: Instant) {
+        self.uncommitted_since.get_or_insert(now);
     }
 
     /// Records that the newest epoch's leader has committed everything below `high_watermark`.
-    pub fn commits(&mut self, high_watermark: Offset, leader_end: Offset, now: Instant) {
+    pub fn record_commit(&mut self, high_watermark: Offset, leader_end: Offset, now: Instant) {
         self.committed_at = now;
-        let since = self.waits_since.take();
+        let since = self.uncommitted_since.take();
         if since.is_some_and(|since| now - since >= LogModel::MAX_IN_FLIGHT_TIME) {
             self.resumed_at = now;
         }
-        self.waits_since = (high_watermark < leader_end).then_some(now);
+        self.uncommitted_since = (high_watermark < leader_end).then_some(now);
     }
 
     /// Records the time if the newest epoch's leader on this host has just reached the start of its epoch
     /// with its high watermark.
-    pub fn look_at_leader(&mut self, host: HostId, now: Instant) {
+    pub fn update_caught_up_at(&mut self, host: HostId, now: Instant) {
         let high_watermark = self.replica(host).map_or(0, |replica| replica.high_watermark);
         if self.caught_up_at.is_none() && self.epoch_start.is_some_and(|start| start <= high_watermark) {
             self.caught_up_at = Some(now);
@@ -448,14 +451,14 @@ impl LogModel {
         };
         let end = replica.chain.end();
         // A follower of a stale leader continues that leader's history.
-        if replica.fetches_in.is_some_and(|epoch| Some(epoch) < self.committed.epoch_at(end - 1)) {
+        if replica.fetch_epoch.is_some_and(|epoch| Some(epoch) < self.committed.epoch_at(end - 1)) {
             return;
         }
-        let leader = self.newest_leader.filter(|_| replica.fetches_in == Some(self.newest_epoch));
+        let leader = self.newest_leader.filter(|_| replica.fetch_epoch == Some(self.newest_epoch));
         let leader = leader.and_then(|leader| self.replicas.get(&leader)).map(|leader| &leader.chain);
         let history = [&self.committed].into_iter().chain(leader).find(|chain| chain.hash_at(end).is_some());
-        if let Some(history) = history.filter(|history| !history.holds(end, replica.chain.hash())) {
-            let chain = Chain::starting_at(end, [history]);
+        if let Some(history) = history.filter(|history| !history.has_hash_at(end, replica.chain.hash())) {
+            let chain = HashChain::starting_at(end, [history]);
             let replica = self.replica_mut(host);
             let before = std::mem::replace(&mut replica.chain, chain);
             replica.remember_truncation(before);
@@ -465,30 +468,30 @@ impl LogModel {
     /// Records that a replica may have lost what it had synced from this offset on.
     pub fn damage(&mut self, host: HostId, from: Offset) {
         if let Some(replica) = self.replicas.get_mut(&host) {
-            let from = if from <= replica.start { 0 } else { replica.chain.border(from) };
+            let from = if from <= replica.start { 0 } else { replica.chain.batch_boundary(from) };
             (replica.flushed, replica.is_damaged) = (replica.flushed.min(from), true);
         }
     }
 
     /// Keeps contents that a replica no longer has. Only the newest are retained.
-    pub fn remember(&mut self, former: impl IntoIterator<Item = Chain>) {
-        self.former.extend(former);
-        self.former.drain(..self.former.len().saturating_sub(2 * Replica::MAX_TRUNCATIONS));
+    pub fn keep_former_chains(&mut self, former_chains: impl IntoIterator<Item = HashChain>) {
+        self.former_chains.extend(former_chains);
+        self.former_chains.drain(..self.former_chains.len().saturating_sub(2 * Replica::MAX_TRUNCATIONS));
     }
 
     /// Discards the batches that every replica has deleted, keeping only their hash.
-    pub fn forget(&mut self) {
+    pub fn prune_deleted(&mut self) {
         let Some(from) = self.replicas.values().map(|replica| replica.start).min() else { return };
         for replica in self.replicas.values_mut() {
-            replica.chain.forget(from);
-            replica.before_truncations.iter_mut().for_each(|before| before.forget(from));
+            replica.chain.prune_below(from);
+            replica.before_truncations.iter_mut().for_each(|before| before.prune_below(from));
         }
-        self.former.iter_mut().for_each(|former| former.forget(from));
-        self.committed.forget(from);
+        self.former_chains.iter_mut().for_each(|former_chains| former_chains.prune_below(from));
+        self.committed.prune_below(from);
         let known = self.committed.start();
-        self.acked.forget(known);
-        for line in self.lines.values_mut() {
-            line.batches.drain(..line.batches.partition_point(|placed| placed.base < known));
+        self.acked.prune_below(known);
+        for appends in self.appends_by_epoch.values_mut() {
+            appends.batches.drain(..appends.batches.partition_point(|batch| batch.base < known));
         }
     }
 
@@ -509,15 +512,15 @@ impl LogModel {
     }
 
     /// Returns the batch of `chain` that holds `offset`, as its leader appended it.
-    pub fn batch_at(&self, chain: &Chain, offset: Offset) -> Option<&AppendedBatch> {
-        let batches = &self.lines.get(&chain.epoch_at(offset)?)?.batches;
-        batches.get(batches.partition_point(|placed| placed.end() <= offset))
+    pub fn batch_at(&self, chain: &HashChain, offset: Offset) -> Option<&AppendedBatch> {
+        let batches = &self.appends_by_epoch.get(&chain.epoch_at(offset)?)?.batches;
+        batches.get(batches.partition_point(|batch| batch.end() <= offset))
     }
 
     /// Returns the batches of `chain` that overlap `offsets`, in order, as their leaders appended them.
     pub fn batches<'a>(
         &'a self,
-        chain: &'a Chain,
+        chain: &'a HashChain,
         offsets: Range<Offset>,
     ) -> impl Iterator<Item = &'a AppendedBatch> {
         let at = move |offset: Offset| self.batch_at(chain, offset).filter(|_| offset < offsets.end);
@@ -526,9 +529,9 @@ impl LogModel {
 
     /// Returns the batches that leaders appended at the offsets of `fork` and that a later leader discarded.
     pub fn discarded_batches(&self, fork: &Fork) -> impl Iterator<Item = &AppendedBatch> {
-        self.lines.range(..=fork.epoch).flat_map(|(_, line)| {
-            let first = line.batches.partition_point(|placed| placed.end() <= fork.offsets.start);
-            line.batches[first..].iter().take_while(|placed| placed.base < fork.offsets.end)
+        self.appends_by_epoch.range(..=fork.epoch).flat_map(|(_, appends)| {
+            let first = appends.batches.partition_point(|batch| batch.end() <= fork.offsets.start);
+            appends.batches[first..].iter().take_while(|batch| batch.base < fork.offsets.end)
         })
     }
 }

@@ -3,21 +3,21 @@
 use broker::collections::VecMap;
 use broker::config::TopicConfig;
 use broker::time::{Duration, Instant};
-use broker::trace::{MetadataFact, Observation};
+use broker::trace::{MetadataEvent, Observation};
 use engine::history::HistoryEvent;
-use engine::trace::{Fact, HostState, TraceEvent, WorldFact};
-use scenarios::model::{ConfigMap, Configured};
+use engine::trace::{EventData, HostState, TraceEvent, WorldEvent};
+use scenarios::model::{AlterTarget, ConfigMap};
 
 use super::Model;
 use crate::PlannedSettings;
 
 /// The time allowed, on top of `broker.session.timeout.ms`, for every node to apply a change and to finish
 /// work that it began under the old value.
-const PROPAGATION: Duration = Duration::from_secs(10);
+const PROPAGATION_TIME: Duration = Duration::from_secs(10);
 
 /// The dynamic configuration of the cluster at one point in time.
 #[derive(Debug, Clone, Default)]
-struct Dynamic {
+struct DynamicConfigs {
     /// The default of all brokers.
     brokers: ConfigMap,
     /// The brokers with values of their own.
@@ -26,16 +26,16 @@ struct Dynamic {
 }
 
 #[derive(Debug, Clone)]
-enum Change {
+enum ConfigChange {
     /// An operator's request, identified by its fault. `is_done` is set once the operator has the response.
-    Alter { fault: String, of: Configured, values: ConfigMap, is_done: bool },
+    Alter { fault: String, of: AlterTarget, values: ConfigMap, is_done: bool },
     /// A topic was re-created with these overrides.
     Create { topic: String, values: ConfigMap },
 }
 
 /// Configurations by topic.
 #[derive(Debug, Clone, Default)]
-struct Configs {
+struct PossibleConfigs {
     topics: VecMap<String, Vec<TopicConfig>>,
     /// The configurations of topics that the plan does not name.
     defaults: Vec<TopicConfig>,
@@ -48,24 +48,24 @@ struct Configs {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Settings {
     /// The configuration that every node has applied.
-    applied: Dynamic,
+    applied: DynamicConfigs,
     /// The config changes that some node may not have applied yet, oldest first.
-    pending: Vec<Change>,
+    pending: Vec<ConfigChange>,
     changed_at: Instant,
-    current: Configs,
-    past: Configs,
+    current: PossibleConfigs,
+    past: PossibleConfigs,
 }
 
-impl Dynamic {
-    fn apply(&mut self, change: &Change) {
+impl DynamicConfigs {
+    fn apply(&mut self, change: &ConfigChange) {
         match change {
-            Change::Alter { of, values, .. } => match of {
-                Configured::Topic(topic) => self.topics.entry(topic.clone()).or_default(),
-                Configured::Broker(broker) => self.by_broker.entry(*broker).or_default(),
-                Configured::Brokers => &mut self.brokers,
+            ConfigChange::Alter { of, values, .. } => match of {
+                AlterTarget::Topic(topic) => self.topics.entry(topic.clone()).or_default(),
+                AlterTarget::Broker(broker) => self.by_broker.entry(*broker).or_default(),
+                AlterTarget::Brokers => &mut self.brokers,
             }
             .extend(values.clone()),
-            Change::Create { topic, values } => _ = self.topics.insert(topic.clone(), values.clone()),
+            ConfigChange::Create { topic, values } => _ = self.topics.insert(topic.clone(), values.clone()),
         }
     }
 
@@ -74,15 +74,15 @@ impl Dynamic {
         let none = ConfigMap::new();
         let mut configs = Vec::new();
         for single in std::iter::once(&none).chain(self.by_broker.values()) {
-            let nodes = planned.nodes.iter().map(|node| node.overlaid([&self.brokers, single]));
-            configs.extend(nodes.filter_map(|node| TopicConfig::over(&node, own).ok()));
+            let nodes = planned.nodes.iter().map(|node| node.with_overrides([&self.brokers, single]));
+            configs.extend(nodes.filter_map(|node| TopicConfig::resolve(&node, own).ok()));
         }
         configs
     }
 }
 
-impl Configs {
-    fn add(&mut self, dynamic: &Dynamic, planned: &PlannedSettings) {
+impl PossibleConfigs {
+    fn add(&mut self, dynamic: &DynamicConfigs, planned: &PlannedSettings) {
         for (topic, own) in &dynamic.topics {
             let known = self.topics.entry(topic.clone()).or_insert_with(|| self.defaults.clone());
             add_new(known, dynamic.on_each_node(planned, own));
@@ -106,8 +106,10 @@ fn add_new(known: &mut Vec<TopicConfig>, configs: Vec<TopicConfig>) {
 impl Settings {
     pub(super) fn new(planned: &PlannedSettings) -> Settings {
         let topics = planned.topics.iter().map(|(topic, own)| (topic.clone(), own.clone())).collect();
-        let mut settings =
-            Settings { applied: Dynamic { topics, ..Dynamic::default() }, ..Settings::default() };
+        let mut settings = Settings {
+            applied: DynamicConfigs { topics, ..DynamicConfigs::default() },
+            ..Settings::default()
+        };
         settings.derive(planned);
         settings
     }
@@ -115,35 +117,38 @@ impl Settings {
     /// Processes an event. Returns whether it changed the pending changes.
     fn record(&mut self, event: &TraceEvent, is_recreated: bool, planned: &PlannedSettings) -> bool {
         let in_progress =
-            || self.pending.iter().position(|one| matches!(one, Change::Alter { is_done: false, .. }));
-        match &event.fact {
-            Fact::World(WorldFact::FaultFired { id, .. }) => {
+            || self.pending.iter().position(|one| matches!(one, ConfigChange::Alter { is_done: false, .. }));
+        match &event.data {
+            EventData::World(WorldEvent::FaultFired { id, .. }) => {
                 let Some((of, values)) = planned.changes.get(id).cloned() else { return false };
-                self.pending.push(Change::Alter { fault: id.clone(), of, values, is_done: false });
+                self.pending.push(ConfigChange::Alter { fault: id.clone(), of, values, is_done: false });
             }
-            Fact::Client(HistoryEvent::Operated { fault: done, refused, .. }) => {
-                let is_meant = |one: &Change| matches!(one, Change::Alter { fault, is_done: false, .. } if fault == done);
-                let Some(index) = self.pending.iter().position(is_meant) else { return false };
+            EventData::Client(HistoryEvent::Operated { fault: done, refused, .. }) => {
+                let is_targeted = |one: &ConfigChange| matches!(one, ConfigChange::Alter { fault, is_done: false, .. } if fault == done);
+                let Some(index) = self.pending.iter().position(is_targeted) else { return false };
                 match &mut self.pending[index] {
-                    Change::Alter { is_done, .. } if refused.is_none() => *is_done = true,
+                    ConfigChange::Alter { is_done, .. } if refused.is_none() => *is_done = true,
                     _ => _ = self.pending.remove(index),
                 }
             }
             // A client may have created it, without overrides. The operator's overrides follow in the same batch.
-            Fact::Node(Observation::MetadataCommitted {
-                fact: MetadataFact::TopicCreated { topic, .. },
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::TopicCreated { topic, .. },
                 ..
             }) if is_recreated => {
                 let index = in_progress().unwrap_or(self.pending.len());
-                self.pending
-                    .insert(index, Change::Create { topic: topic.to_string(), values: ConfigMap::new() });
+                self.pending.insert(
+                    index,
+                    ConfigChange::Create { topic: topic.to_string(), values: ConfigMap::new() },
+                );
             }
-            Fact::Node(Observation::MetadataCommitted {
-                fact: MetadataFact::ConfigChanged { resource, .. },
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::ConfigChanged { resource, .. },
                 ..
             }) if event.at == self.changed_at => {
                 let last = in_progress().unwrap_or(self.pending.len()).checked_sub(1);
-                let Some(Change::Create { topic, values }) = last.map(|last| &mut self.pending[last]) else {
+                let Some(ConfigChange::Create { topic, values }) = last.map(|last| &mut self.pending[last])
+                else {
                     return false;
                 };
                 if resource.strip_prefix("topic ") == Some(topic) {
@@ -159,7 +164,7 @@ impl Settings {
     /// Derives the possible configurations: a node has applied any prefix of the pending changes.
     fn derive(&mut self, planned: &PlannedSettings) {
         let mut dynamic = self.applied.clone();
-        self.current = Configs::default();
+        self.current = PossibleConfigs::default();
         for change in std::iter::once(None).chain(self.pending.iter().map(Some)) {
             change.into_iter().for_each(|change| dynamic.apply(change));
             self.current.add(&dynamic, planned);
@@ -181,8 +186,8 @@ impl Model {
 
     /// Records the change of settings that this event begins, completes or withdraws.
     pub(super) fn change_settings(&mut self, event: &TraceEvent) {
-        let is_recreated = matches!(&event.fact,
-            Fact::Node(Observation::MetadataCommitted { fact: MetadataFact::TopicCreated { topic, .. }, .. })
+        let is_recreated = matches!(&event.data,
+            EventData::Node(Observation::MetadataCommitted { record: MetadataEvent::TopicCreated { topic, .. }, .. })
                 if self.is_topic_deleted(topic));
         if self.settings.record(event, is_recreated, &self.config.settings) {
             self.settings.derive(&self.config.settings);
@@ -202,14 +207,18 @@ impl Model {
 
     fn have_changes_propagated(&self) -> bool {
         let Some(since) = self.undisturbed_since() else { return false };
-        let bound = self.config.broker_session_timeout + self.nodes_clock_loss() + PROPAGATION;
+        let bound = self.config.broker_session_timeout + self.nodes_clock_loss() + PROPAGATION_TIME;
         let is_following = |(node, host)| match self.cluster.state(host) {
             HostState::Up => self.cluster.is_fenced(node) != Some(true),
             state => state == HostState::Down,
         };
         self.now > since.max(self.settings.changed_at) + bound
             && self.config.has_steady_network
-            && self.settings.pending.iter().all(|one| !matches!(one, Change::Alter { is_done: false, .. }))
+            && self
+                .settings
+                .pending
+                .iter()
+                .all(|one| !matches!(one, ConfigChange::Alter { is_done: false, .. }))
             && self.cluster.controller().is_some()
             && self.cluster.nodes().all(is_following)
     }

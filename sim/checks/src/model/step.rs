@@ -2,10 +2,10 @@
 
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::time::Instant;
-use broker::trace::{Election, PartitionFact, QuorumRole, RecordFact};
+use broker::trace::{Election, PartitionSnapshot, QuorumRole, RecordSummary};
 use engine::plan::HostId;
 
-use super::{Fork, Loss, Responsible, Standing, TopicDeletion};
+use super::{CommittedLoss, ContributingEvent, Fork, RecordStatus, TopicDeletion};
 
 /// The model's state of one host.
 #[derive(Debug, Clone, Default)]
@@ -19,8 +19,8 @@ pub struct Host {
     /// The voter set that the node knew when it last stopped.
     pub last_voters: Vec<NodeId>,
     /// Whether the host's last stop was a clean shutdown.
-    pub(super) was_orderly: bool,
-    pub(super) faults: Vec<Responsible>,
+    pub(super) was_clean_shutdown: bool,
+    pub(super) faults: Vec<ContributingEvent>,
 }
 
 /// A node's state in the metadata quorum, as it reports it.
@@ -42,7 +42,7 @@ pub struct PartitionStep {
     /// The index of the partition's log.
     pub log: usize,
     /// The previous partition registration, or `None` for a new partition.
-    pub before: Option<PartitionFact>,
+    pub before: Option<PartitionSnapshot>,
     /// The most recent leader before this change.
     pub last_leader: Option<NodeId>,
     /// The kind of election, if any, in this change.
@@ -51,23 +51,23 @@ pub struct PartitionStep {
 
 /// The result of reopening a log after a restart.
 #[derive(Debug, Clone)]
-pub struct Reopened {
+pub struct RecoveredLog {
     /// The log end offset before the restart.
-    pub before_end: Offset,
+    pub previous_end: Offset,
     /// The offset below which the log was durable before the restart.
     pub flushed: Offset,
     /// The offset below which the log is unchanged.
-    pub same_as_before: Offset,
+    pub unchanged_end: Offset,
     /// The offset below which every batch was in this log at some time, though it may have been truncated
     /// since the last sync.
     pub common_end: Offset,
     /// Whether the host lost power since the log was last opened.
-    pub is_power: bool,
+    pub is_power_loss: bool,
 }
 
 /// An advance of the log start offset beyond that of every other replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Deletion {
+pub struct LogStartAdvance {
     /// The previous log start offset.
     pub from: Offset,
     /// The new log start offset.
@@ -82,7 +82,7 @@ pub struct Step {
     /// The log that the event is about.
     pub log: Option<usize>,
     /// Whether the event is the first report of a committed metadata record.
-    pub is_first: bool,
+    pub is_new_metadata: bool,
     /// The partition change that the event committed.
     pub partition: Option<PartitionStep>,
     /// The log end offset and the last leader epoch before an append.
@@ -90,16 +90,16 @@ pub struct Step {
     /// The replica's high watermark before a truncation.
     pub high_watermark_before_truncation: Option<Offset>,
     /// The deletion, if the log start offset advanced beyond that of every replica.
-    pub deletion: Option<Deletion>,
+    pub deletion: Option<LogStartAdvance>,
     /// The records that a log cleaner removed.
-    pub removed: Vec<(RecordFact, Standing)>,
+    pub removed: Vec<(RecordSummary, RecordStatus)>,
     /// The result of reopening a log after a restart.
-    pub reopened: Option<Reopened>,
+    pub reopened: Option<RecoveredLog>,
     /// Whether an appended batch matches what the leader of its epoch wrote there, or `None` if it was not
     /// compared.
     pub matches_leader: Option<bool>,
     /// Another host that appended as leader of the same epoch.
-    pub rival: Option<HostId>,
+    pub other_leader: Option<HostId>,
     /// Whether the event is a high watermark of a leader that is not stale.
     pub is_current_leader: bool,
     /// The offset from which the current leader's log diverges from what was committed earlier, if it does.
@@ -108,7 +108,7 @@ pub struct Step {
     pub quorum_state_before: Option<QuorumState>,
     /// Set if a new leader took over: the committed records that it lacks, or `Some(None)` if it has them
     /// all.
-    pub took_over: Option<Option<Loss>>,
+    pub takeover: Option<Option<CommittedLoss>>,
     /// The committed offsets that the current leader turned out to lack at this event, including those that a
     /// stale leader has just committed.
     pub fork: Option<Fork>,
@@ -123,5 +123,5 @@ pub struct Step {
     /// Whether this event made the model compress more old records of the log into ranges.
     pub is_summarised: bool,
     /// The topic that the event deleted.
-    pub topic_gone: Option<TopicDeletion>,
+    pub topic_deletion: Option<TopicDeletion>,
 }

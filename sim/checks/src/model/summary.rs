@@ -55,7 +55,7 @@ impl Model {
     fn next_round(&mut self, index: usize, recent: Offset) -> bool {
         let committed = self.logs[index].committed.end();
         self.logs[index].summary.next_round = committed + recent;
-        let Some(end) = self.settled_end(index, committed - recent) else { return false };
+        let Some(end) = self.summarisable_end(index, committed - recent) else { return false };
         let mergeable = self.mergeable(&self.logs[index]);
         let log = &mut self.logs[index];
         log.merge(end.min(log.summary.mergeable));
@@ -70,26 +70,28 @@ impl Model {
     }
 
     /// Returns the last batch boundary up to `limit` below which every replica and every reader has the committed records.
-    fn settled_end(&self, index: usize, limit: Offset) -> Option<Offset> {
+    fn summarisable_end(&self, index: usize, limit: Offset) -> Option<Offset> {
         let (log, config) = (&self.logs[index], &self.config);
         let partition = &log.id.partition;
         // A client may send a record of a deleted topic again.
         if limit <= 0
             || !log.committed.is_anchored()
-            || config.deletions.values().any(|one| **one == *partition.topic)
+            || config.topic_deletions.values().any(|one| **one == *partition.topic)
         {
             return None;
         }
-        let replicated =
-            log.replicas.values().map(|one| one.chain.common_end(&log.committed).min(one.high_watermark));
+        let replicated = log
+            .replicas
+            .values()
+            .map(|one| one.chain.divergence_offset(&log.committed).min(one.high_watermark));
         let consumers = config.consumers.iter().filter(|one| one.reads(partition));
         let consumed =
             consumers.map(|one| self.client(one.host).reads.get(&index).map_or(0, |read| read.highest));
-        let groups = config.groups.iter().filter(|(_, group)| group.wants(&partition.topic));
+        let groups = config.groups.iter().filter(|(_, group)| group.subscribes_to(&partition.topic));
         let read = consumed
             .chain(groups.map(|(name, _)| self.highest_read(name, index)))
             .map(|read| read.max(log.start));
-        Some(log.committed.border(replicated.chain(read).fold(limit, Offset::min)))
+        Some(log.committed.batch_boundary(replicated.chain(read).fold(limit, Offset::min)))
     }
 
     fn mergeable(&self, log: &LogModel) -> Mergeable {
@@ -101,14 +103,15 @@ impl Model {
         let is_changed = |name: &str| {
             config.settings.changes.values().any(|(_, values)| values.keys().any(|key| key.contains(name)))
         };
-        let is_set = |is_so: &dyn Fn(&TopicConfig) -> bool| self.past_topic_configs(topic).iter().any(is_so);
+        let is_set =
+            |predicate: &dyn Fn(&TopicConfig) -> bool| self.past_topic_configs(topic).iter().any(predicate);
         let is_compacted = is_set(&|one| one.cleanup_policy.compacts) || is_changed("cleanup.policy");
         if is_compacted || config.has_streams() || writers().any(|one| one.transactional_id.is_some()) {
             return Mergeable::None;
         }
         let backdated = writers().map(|one| one.limits.timestamps_behind).max().unwrap_or_default();
         let oldest =
-            config.time_limit.saturating_add(config.clocks_gain).saturating_add(backdated).as_millis();
+            config.time_limit.saturating_add(config.max_clock_gain).saturating_add(backdated).as_millis();
         let expires = |one: &TopicConfig| {
             one.retention_bytes >= 0 || u128::try_from(one.retention_ms).is_ok_and(|ms| ms <= oldest)
         };
@@ -125,17 +128,17 @@ impl Model {
 impl LogModel {
     /// Merges the committed batches that end at or below an offset.
     fn merge(&mut self, to: Offset) {
-        let to = self.committed.border(to);
-        if to <= self.committed.merged() {
+        let to = self.committed.batch_boundary(to);
+        if to <= self.committed.merged_end() {
             return;
         }
         let committed = &self.committed;
-        for line in self.lines.values_mut() {
+        for appends in self.appends_by_epoch.values_mut() {
             let is_committed =
-                |batch: &AppendedBatch| batch.end() <= to && committed.holds(batch.end(), batch.hash);
-            line.batches.dedup_by(|next, last| is_committed(next) && last.absorb(next));
+                |batch: &AppendedBatch| batch.end() <= to && committed.has_hash_at(batch.end(), batch.hash);
+            appends.batches.dedup_by(|next, last| is_committed(next) && last.absorb(next));
         }
-        self.acked.forget(to);
+        self.acked.prune_below(to);
         self.delivered.retain(|(offset, _)| *offset >= to);
         self.committed.merge(to);
         self.replicas.values_mut().for_each(|replica| replica.chain.merge(to));
@@ -164,7 +167,7 @@ impl AppendedBatch {
 
 #[cfg(test)]
 mod tests {
-    use broker::trace::{AppendRole, BatchFact};
+    use broker::trace::{AppendRole, BatchSummary};
     use engine::trace::CrashMode;
 
     use super::SUMMARISED;
@@ -173,7 +176,7 @@ mod tests {
 
     const BATCHES: i64 = 600;
 
-    fn batches() -> Vec<BatchFact> {
+    fn batches() -> Vec<BatchSummary> {
         (0..BATCHES).map(|n| batch(2 * n, 2, 0, 1)).collect()
     }
 
@@ -181,7 +184,7 @@ mod tests {
     fn long() -> TraceBuilder {
         let mut trace = TraceBuilder::started(CheckerConfig {
             recent_records: Some(8),
-            deletions: Default::default(),
+            topic_deletions: Default::default(),
             ..config().with_unclean_elections()
         });
         for batch in batches() {
@@ -201,7 +204,8 @@ mod tests {
         let trace = long();
         let (_, log) = trace.model().logs().find(|(_, one)| one.id == log()).unwrap();
         let chains = log.replicas.values().map(|replica| &replica.chain).chain([&log.committed]);
-        let kept = chains.map(|chain| chain.batches()).chain([log.lines[&0].batches.len()]).max();
+        let kept =
+            chains.map(|chain| chain.batch_count()).chain([log.appends_by_epoch[&0].batches.len()]).max();
         assert!(kept < Some(16), "{kept:?}");
         assert_eq!(trace.outcome("acked-writes-durable"), CheckResult::Held);
     }

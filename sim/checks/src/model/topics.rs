@@ -4,12 +4,12 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{TopicId, TopicPartition};
-use broker::trace::{MetadataFact, Observation};
+use broker::trace::{MetadataEvent, Observation};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
-use super::Responsible;
+use super::ContributingEvent;
 use crate::CheckerConfig;
 
 /// The text that stands in for an error name when a deleted topic has acknowledged a write.
@@ -21,12 +21,12 @@ pub struct TopicDeletion {
     /// The name of the topic.
     pub topic: String,
     /// The operator's request; `None` if there was none.
-    pub request: Option<Responsible>,
+    pub request: Option<ContributingEvent>,
 }
 
 impl TopicDeletion {
     /// Returns whether this partition belongs to the deleted topic, by name.
-    pub fn had(&self, partition: &TopicPartition) -> bool {
+    pub fn includes(&self, partition: &TopicPartition) -> bool {
         *partition.topic == *self.topic
     }
 }
@@ -34,9 +34,9 @@ impl TopicDeletion {
 /// The way in which a client event is presented to the checks, given the topics that were deleted.
 pub enum EventView {
     /// The event is passed on unchanged.
-    AsIs,
+    Unchanged,
     /// The event is replaced by this one.
-    Instead(Box<TraceEvent>),
+    Replaced(Box<TraceEvent>),
     /// The event concerns a deleted topic and is passed only to [`crate::Check::observe_deleted_topic`].
     DeletedTopic,
 }
@@ -53,13 +53,13 @@ pub struct Topics {
     /// Names of topics that were ever deleted.
     deleted: VecSet<String>,
     /// The operator's deletion request, by topic.
-    asked: VecMap<String, Responsible>,
+    deletion_requests: VecMap<String, ContributingEvent>,
     /// The client and partition whose next polled records come from a different topic id than the client now
     /// knows, with that id.
-    belated: Option<(HostId, TopicPartition, TopicId)>,
+    next_poll_topic: Option<(HostId, TopicPartition, TopicId)>,
     /// The topic id of the records that each client received last. Absent if it has received nothing since
     /// the first deletion, in which case the first id is assumed.
-    in_hand: VecMap<(HostId, TopicPartition), Option<TopicId>>,
+    last_polled_topic: VecMap<(HostId, TopicPartition), Option<TopicId>>,
 }
 
 impl Topics {
@@ -70,28 +70,33 @@ impl Topics {
         is_first: bool,
         config: &CheckerConfig,
     ) -> Option<TopicDeletion> {
-        if let (Some(host), Fact::Client(fact)) = (event.host, &event.fact)
-            && !matches!(fact, HistoryEvent::Polled { .. })
+        if let (Some(host), EventData::Client(data)) = (event.host, &event.data)
+            && !matches!(data, HistoryEvent::Polled { .. })
         {
-            self.belated = match fact {
+            self.next_poll_topic = match data {
                 HistoryEvent::FromOtherTopic { partition, topic_id } => {
                     Some((host, partition.clone(), *topic_id))
                 }
                 _ => None,
             };
         }
-        match (&event.fact, event.host) {
-            (Fact::Node(Observation::MetadataCommitted { fact, .. }), _) if is_first => self.metadata(fact),
-            (Fact::Client(HistoryEvent::Polled { partition, .. }), Some(host))
+        match (&event.data, event.host) {
+            (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) if is_first => {
+                self.on_metadata_record(data)
+            }
+            (EventData::Client(HistoryEvent::Polled { partition, .. }), Some(host))
                 if !self.deleted.is_empty() =>
             {
-                let belated = self.belated.take().filter(|(who, what, _)| (*who, what) == (host, partition));
-                let id = belated.map(|(.., id)| id).or_else(|| self.known(host, &partition.topic));
-                self.in_hand.insert((host, partition.clone()), id);
+                let next_poll_topic = self
+                    .next_poll_topic
+                    .take()
+                    .filter(|(client, polled, _)| (*client, polled) == (host, partition));
+                let id = next_poll_topic.map(|(.., id)| id).or_else(|| self.known(host, &partition.topic));
+                self.last_polled_topic.insert((host, partition.clone()), id);
                 None
             }
             (
-                Fact::Client(
+                EventData::Client(
                     HistoryEvent::TopicFound { topic, topic_id }
                     | HistoryEvent::TopicReplaced { topic, topic_id },
                 ),
@@ -100,33 +105,36 @@ impl Topics {
                 self.known.insert((host, topic.clone()), *topic_id);
                 None
             }
-            (Fact::World(WorldFact::Started { .. }), Some(host)) if !self.deleted.is_empty() => {
+            (EventData::World(WorldEvent::Started { .. }), Some(host)) if !self.deleted.is_empty() => {
                 // A restarted client learns the current topic ids without reporting a replacement.
                 let now = self.newest.iter().map(|(topic, id)| ((host, topic.clone()), *id));
                 self.known.extend(now);
                 None
             }
-            (Fact::World(WorldFact::FaultFired { id, n, what, .. }), _) => {
-                let topic = config.deletions.get(id)?;
-                self.asked.insert(topic.clone(), Responsible::fault(event, id, *n, what));
+            (EventData::World(WorldEvent::FaultFired { id, n, what: polled, .. }), _) => {
+                let topic = config.topic_deletions.get(id)?;
+                self.deletion_requests.insert(topic.clone(), ContributingEvent::fault(event, id, *n, polled));
                 None
             }
             _ => None,
         }
     }
 
-    fn metadata(&mut self, fact: &MetadataFact) -> Option<TopicDeletion> {
-        match fact {
-            MetadataFact::TopicCreated { topic, topic_id } => {
+    fn on_metadata_record(&mut self, data: &MetadataEvent) -> Option<TopicDeletion> {
+        match data {
+            MetadataEvent::TopicCreated { topic, topic_id } => {
                 self.first.entry(topic.clone()).or_insert(*topic_id);
                 self.newest.insert(topic.clone(), *topic_id);
                 None
             }
-            MetadataFact::TopicDeleted { topic, topic_id } => {
+            MetadataEvent::TopicDeleted { topic, topic_id } => {
                 self.first.entry(topic.clone()).or_insert(*topic_id);
                 self.newest.retain(|_, id| id != topic_id);
                 self.deleted.insert(topic.clone());
-                Some(TopicDeletion { topic: topic.clone(), request: self.asked.get(topic).cloned() })
+                Some(TopicDeletion {
+                    topic: topic.clone(),
+                    request: self.deletion_requests.get(topic).cloned(),
+                })
             }
             _ => None,
         }
@@ -134,55 +142,57 @@ impl Topics {
 
     /// Returns how an event is presented to the checks. A response about a deleted topic says nothing about
     /// the current one, and a write acknowledged there has an unknown outcome.
-    pub fn put(&self, event: &TraceEvent) -> EventView {
-        let (Fact::Client(fact), Some(host)) = (&event.fact, event.host) else { return EventView::AsIs };
+    pub fn event_view(&self, event: &TraceEvent) -> EventView {
+        let (EventData::Client(data), Some(host)) = (&event.data, event.host) else {
+            return EventView::Unchanged;
+        };
         if self.deleted.is_empty() {
-            return EventView::AsIs;
+            return EventView::Unchanged;
         }
-        match fact {
-            HistoryEvent::Acked { partition, values, .. } if self.is_gone(host, partition) => {
-                let fact = Fact::Client(HistoryEvent::Failed {
+        match data {
+            HistoryEvent::Acked { partition, values, .. } if self.knows_deleted_topic(host, partition) => {
+                let data = EventData::Client(HistoryEvent::Failed {
                     partition: partition.clone(),
                     is_definite: false,
                     error: ACKED_BY_DELETED_TOPIC.to_owned(),
                     setting: None,
                     values: values.clone(),
                 });
-                EventView::Instead(Box::new(TraceEvent { fact, ..event.clone() }))
+                EventView::Replaced(Box::new(TraceEvent { data, ..event.clone() }))
             }
             HistoryEvent::Polled { partition, .. }
             | HistoryEvent::Processed { partition, .. }
             | HistoryEvent::Derived { from: partition, .. }
-                if self.has_old(host, partition) =>
+                if self.polled_deleted_topic(host, partition) =>
             {
                 EventView::DeletedTopic
             }
             HistoryEvent::Positioned { partition, .. }
             | HistoryEvent::CaughtUp { partition, .. }
             | HistoryEvent::EndOffset { partition, .. }
-                if self.is_gone(host, partition) =>
+                if self.knows_deleted_topic(host, partition) =>
             {
                 EventView::DeletedTopic
             }
             HistoryEvent::OffsetsCommitted { .. } | HistoryEvent::OffsetsFetched { .. } => {
-                self.offsets_told(fact.clone(), host, event)
+                self.without_deleted_offsets(data.clone(), host, event)
             }
-            _ => EventView::AsIs,
+            _ => EventView::Unchanged,
         }
     }
 
     /// Returns the event with the offsets of deleted topics removed.
-    fn offsets_told(&self, mut fact: HistoryEvent, host: HostId, event: &TraceEvent) -> EventView {
-        match &mut fact {
+    fn without_deleted_offsets(&self, mut data: HistoryEvent, host: HostId, event: &TraceEvent) -> EventView {
+        match &mut data {
             HistoryEvent::OffsetsCommitted { offsets, .. } => {
-                offsets.retain(|(partition, _)| !self.is_gone(host, partition));
+                offsets.retain(|(partition, _)| !self.knows_deleted_topic(host, partition));
             }
             HistoryEvent::OffsetsFetched { offsets, .. } => {
-                offsets.retain(|(partition, _)| !self.is_gone(host, partition));
+                offsets.retain(|(partition, _)| !self.knows_deleted_topic(host, partition));
             }
             _ => {}
         }
-        EventView::Instead(Box::new(TraceEvent { fact: Fact::Client(fact), ..event.clone() }))
+        EventView::Replaced(Box::new(TraceEvent { data: EventData::Client(data), ..event.clone() }))
     }
 
     /// Returns the topic id that a client knows for this name.
@@ -191,16 +201,16 @@ impl Topics {
     }
 
     /// Returns whether the client still knows this partition's topic by the id of a deleted topic.
-    fn is_gone(&self, host: HostId, partition: &TopicPartition) -> bool {
+    fn knows_deleted_topic(&self, host: HostId, partition: &TopicPartition) -> bool {
         let topic = &*partition.topic;
         self.deleted.contains(topic) && self.known(host, topic).as_ref() != self.newest.get(topic)
     }
 
     /// Returns whether the records that the client received last belong to a deleted topic. It may still
     /// process them long after it has learned of the new one.
-    fn has_old(&self, host: HostId, partition: &TopicPartition) -> bool {
+    fn polled_deleted_topic(&self, host: HostId, partition: &TopicPartition) -> bool {
         let topic = &*partition.topic;
-        let of = self.in_hand.get(&(host, partition.clone())).copied();
+        let of = self.last_polled_topic.get(&(host, partition.clone())).copied();
         let of = of.unwrap_or_else(|| self.first.get(topic).copied());
         self.deleted.contains(topic) && (of.is_none() || of.as_ref() != self.newest.get(topic))
     }
@@ -218,23 +228,24 @@ mod tests {
     const NEW: TopicId = TopicId::from_u128(9);
 
     /// Returns a trace in which two records are acknowledged and read, and the topic is then deleted.
-    fn deleted(is_asked: bool) -> TraceBuilder {
+    fn deleted(is_requested: bool) -> TraceBuilder {
         let mut config = config();
-        config.deletions.insert("drop".to_owned(), "orders".to_owned());
+        config.topic_deletions.insert("drop".to_owned(), "orders".to_owned());
         let mut trace = TraceBuilder::started(config);
         trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
         trace.ack(0, values(1..3)).poll(0, values(1..3));
-        if is_asked {
-            let (id, kind, what) = ("drop".to_owned(), "admin".to_owned(), "delete topic orders".to_owned());
-            let fired = WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() };
-            trace.fact(None, Fact::World(fired));
+        if is_requested {
+            let (id, kind, polled) =
+                ("drop".to_owned(), "admin".to_owned(), "delete topic orders".to_owned());
+            let fired = WorldEvent::FaultFired { id, n: 1, kind, what: polled, targets: Vec::new() };
+            trace.event(None, EventData::World(fired));
         }
         trace.delete_topic();
         trace
     }
 
-    fn created_again(trace: &mut TraceBuilder) {
-        trace.meta(MetadataFact::TopicCreated { topic: "orders".to_owned(), topic_id: NEW });
+    fn recreated(trace: &mut TraceBuilder) {
+        trace.commit_metadata(MetadataEvent::TopicCreated { topic: "orders".to_owned(), topic_id: NEW });
     }
 
     #[test]
@@ -254,10 +265,10 @@ mod tests {
 
     #[test]
     fn late_responses_about_the_old_topic_do_not_apply_to_the_new_one() {
-        for is_told in [false, true] {
+        for is_notified in [false, true] {
             let mut trace = deleted(true);
-            created_again(&mut trace);
-            if is_told {
+            recreated(&mut trace);
+            if is_notified {
                 for host in [PRODUCER, CONSUMER] {
                     let topic = "orders".to_owned();
                     trace.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
@@ -267,14 +278,14 @@ mod tests {
             // The second acknowledgement and read contradict the first.
             trace.ack(0, values(8..9));
             let result = trace.verdict("offsets-consistent");
-            assert_eq!(result.result == CheckResult::Violated, is_told, "{result:?}");
+            assert_eq!(result.result == CheckResult::Violated, is_notified, "{result:?}");
         }
     }
 
     #[test]
     fn a_client_that_never_knew_the_old_topic_refers_to_the_new_one() {
         let mut trace = deleted(true);
-        created_again(&mut trace);
+        recreated(&mut trace);
         for host in [PRODUCER, CONSUMER] {
             trace.client(host, HistoryEvent::TopicFound { topic: "orders".to_owned(), topic_id: NEW });
         }
@@ -284,27 +295,27 @@ mod tests {
 
     #[test]
     fn records_fetched_from_the_old_topic_may_be_delivered_late() {
-        for (is_told, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+        for (is_notified, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
             let mut trace = deleted(true);
-            created_again(&mut trace);
+            recreated(&mut trace);
             for host in [PRODUCER, CONSUMER] {
                 let topic = "orders".to_owned();
                 trace.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
             }
             trace.ack(0, values(7..9));
-            if is_told {
+            if is_notified {
                 trace
                     .client(CONSUMER, HistoryEvent::FromOtherTopic { partition: partition(), topic_id: OLD });
             }
             trace.poll(0, values(1..3));
-            assert_eq!(trace.outcome("offsets-consistent"), wanted, "{is_told}");
+            assert_eq!(trace.outcome("offsets-consistent"), wanted, "{is_notified}");
         }
     }
 
     #[test]
     fn records_fetched_from_the_new_topic_count_even_after_stale_metadata() {
         let mut trace = deleted(true);
-        created_again(&mut trace);
+        recreated(&mut trace);
         for (host, topic_id) in [(PRODUCER, NEW), (CONSUMER, NEW), (CONSUMER, OLD)] {
             trace.client(host, HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id });
         }
@@ -329,7 +340,7 @@ mod tests {
     #[test]
     fn offsets_restart_in_the_new_topic() {
         let mut trace = deleted(true);
-        created_again(&mut trace);
+        recreated(&mut trace);
         for host in [PRODUCER, CONSUMER] {
             let topic = "orders".to_owned();
             trace.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });

@@ -2,7 +2,7 @@
 //! operator's request.
 
 use broker::collections::VecMap;
-use engine::trace::WorldFact;
+use engine::trace::WorldEvent;
 
 use crate::Model;
 
@@ -17,25 +17,26 @@ pub(super) struct UncleanRules {
     brokers: Option<bool>,
     /// The unclean elections that an operator has requested and that have had no response yet: the topic, by
     /// fault id and firing number.
-    open: VecMap<(String, u32), String>,
+    pending_requests: VecMap<(String, u32), String>,
 }
 
 impl Model {
     /// Returns whether an unclean leader election is allowed for this topic now.
     pub fn may_elect_unclean(&self, topic: &str) -> bool {
-        self.enables_unclean(topic) || self.unclean.open.values().any(|asked| asked == topic)
+        self.enables_unclean(topic)
+            || self.unclean.pending_requests.values().any(|requested| requested == topic)
     }
 
     /// Returns a topic's current `unclean.leader.election.enable`. A broker default that disables it again is
     /// ignored, because the topic may have its own value.
     pub(in super::super) fn enables_unclean(&self, topic: &str) -> bool {
         let by_default = self.config.unclean_by_default;
-        let planned = self.config.topics.get(topic).map_or(by_default, |facts| facts.unclean_elections);
+        let planned = self.config.topics.get(topic).map_or(by_default, |spec| spec.unclean_elections);
         let since = self.unclean.topics.get(topic).copied();
         // The metadata log tells when a change took effect, and the plan whether an operator asked for it.
         since.unwrap_or(planned || self.unclean.brokers == Some(true))
             && (planned
-                || self.config.is_open
+                || self.config.has_external_clients
                 || self.past_topic_configs(topic).iter().any(|one| one.unclean_leader_election))
     }
 
@@ -59,26 +60,26 @@ impl Model {
     }
 
     /// Records an operator's request for an unclean election, if this fault is one.
-    pub(super) fn election_asked(&mut self, fact: &WorldFact) {
-        if let WorldFact::FaultFired { id, n, .. } = fact
+    pub(super) fn on_election_request(&mut self, data: &WorldEvent) {
+        if let WorldEvent::FaultFired { id, n, .. } = data
             && let Some(topic) = self.config.unclean_requests.get(id).cloned()
         {
-            self.unclean.open.insert((id.clone(), *n), topic);
+            self.unclean.pending_requests.insert((id.clone(), *n), topic);
         }
     }
 
     /// Records that the operator's election request got its response.
-    pub(super) fn election_answered(&mut self, fault: &str, n: u32) {
-        self.unclean.open.remove(&(fault.to_owned(), n));
+    pub(super) fn on_election_response(&mut self, fault: &str, n: u32) {
+        self.unclean.pending_requests.remove(&(fault.to_owned(), n));
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use broker::trace::MetadataFact;
+    use broker::trace::MetadataEvent;
     use engine::history::HistoryEvent;
-    use engine::trace::{CrashMode, Fact, WorldFact};
-    use scenarios::model::Configured;
+    use engine::trace::{CrashMode, EventData, WorldEvent};
+    use scenarios::model::AlterTarget;
 
     use crate::CheckResult;
     use crate::fixture::*;
@@ -86,7 +87,7 @@ mod tests {
     /// Runs a trace in which the only ISR member crashes with two acknowledged records, and another broker is
     /// elected.
     fn lost(before: impl FnOnce(&mut TraceBuilder)) -> (CheckResult, CheckResult) {
-        let mut config = config().with_change(Configured::Topic("orders".to_owned()), super::ENABLE, "true");
+        let mut config = config().with_change(AlterTarget::Topic("orders".to_owned()), super::ENABLE, "true");
         config.unclean_requests.insert("force".to_owned(), "orders".to_owned());
         let mut trace = TraceBuilder::started(config);
         trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
@@ -99,12 +100,12 @@ mod tests {
     }
 
     fn set(trace: &mut TraceBuilder, resource: &str, value: &str) {
-        trace.operate(CONFIGURE);
+        trace.fire_admin_fault(CONFIGURE);
         commit_setting(trace, resource, value);
     }
 
     fn commit_setting(trace: &mut TraceBuilder, resource: &str, value: &str) {
-        trace.meta(MetadataFact::ConfigChanged {
+        trace.commit_metadata(MetadataEvent::ConfigChanged {
             resource: resource.to_owned(),
             name: super::ENABLE.to_owned(),
             value: Some(value.to_owned()),
@@ -129,27 +130,27 @@ mod tests {
 
     #[test]
     fn a_requested_unclean_election_is_allowed_until_its_response() {
-        let ask = |trace: &mut TraceBuilder, n: u32| {
+        let request = |trace: &mut TraceBuilder, n: u32| {
             let (id, kind) = ("force".to_owned(), "elect".to_owned());
-            let fired = WorldFact::FaultFired { id, n, kind, what: String::new(), targets: Vec::new() };
-            trace.fact(None, Fact::World(fired));
+            let fired = WorldEvent::FaultFired { id, n, kind, what: String::new(), targets: Vec::new() };
+            trace.event(None, EventData::World(fired));
         };
         let permitted = (CheckResult::Held, CheckResult::PermittedLoss);
-        assert_eq!(lost(|trace| ask(trace, 1)), permitted);
+        assert_eq!(lost(|trace| request(trace, 1)), permitted);
         let again = |trace: &mut TraceBuilder| {
-            ask(trace, 1);
-            ask(trace, 2);
+            request(trace, 1);
+            request(trace, 2);
             trace.client(
                 PRODUCER,
-                HistoryEvent::Operated { fault: "force".to_owned(), n: 1, refused: None, words: None },
+                HistoryEvent::Operated { fault: "force".to_owned(), n: 1, refused: None, message: None },
             );
         };
         assert_eq!(lost(again), permitted);
         let too_late = |trace: &mut TraceBuilder| {
-            ask(trace, 1);
+            request(trace, 1);
             trace.client(
                 PRODUCER,
-                HistoryEvent::Operated { fault: "force".to_owned(), n: 1, refused: None, words: None },
+                HistoryEvent::Operated { fault: "force".to_owned(), n: 1, refused: None, message: None },
             );
         };
         assert_eq!(lost(too_late).0, CheckResult::Violated);

@@ -9,7 +9,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::{Observation, ProduceRejection};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::model::LogModel;
 use crate::{Check, Findings, Interest, Model, SendLimits, Step, Violation};
@@ -25,7 +25,7 @@ pub struct RejectionsLegal {
 
 impl RejectionsLegal {
     /// Returns the reason why a rejection is illegitimate, or `None` if it is legitimate.
-    fn wrong(
+    fn check_rejection(
         &self,
         host: HostId,
         log: &LogModel,
@@ -37,7 +37,7 @@ impl RejectionsLegal {
         let mut configs = model
             .topic_configs(&log.id.partition.topic)
             .iter()
-            .filter(|_| !model.config().is_open)
+            .filter(|_| !model.config().has_external_clients)
             .peekable();
         match rejection {
             ProduceRejection::NotLeader => {
@@ -65,7 +65,7 @@ impl RejectionsLegal {
             ProduceRejection::InvalidTimestamp { timestamp } => {
                 configs.peek()?;
                 let age = model.now().as_unix_ms().saturating_sub(timestamp);
-                let error = model.config().clocks_apart.as_millis() as i64 + 1;
+                let error = model.config().max_clock_skew.as_millis() as i64 + 1;
                 let is_valid = configs.all(|config| {
                     age.saturating_add(error) <= config.timestamp_before_max_ms
                         && error.saturating_sub(age) <= config.timestamp_after_max_ms
@@ -81,22 +81,22 @@ impl Check for RejectionsLegal {
         Interest::OTHER_NODE
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(fact), Some(host)) = (&event.fact, event.host) else { return };
-        match (fact, step.log) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(data), Some(host)) = (&event.data, event.host) else { return };
+        match (data, step.log) {
             (Observation::BrokerState { state: broker::node::SHUTTING_DOWN }, _) => {
                 _ = self.shutting_down.insert(host)
             }
             (Observation::BrokerState { .. }, _) => _ = self.shutting_down.remove(&host),
             (Observation::ProduceRejected { log, rejection }, Some(index)) => {
-                found.compared(1);
-                if let Some(why) = self
-                    .wrong(host, model.log(index), *rejection, model)
+                findings.count_comparison(1);
+                if let Some(reason) = self
+                    .check_rejection(host, model.log(index), *rejection, model)
                     .filter(|_| self.reported.insert(index))
                 {
                     let summary =
-                        format!("{log}: {} returns {} {why}", model.name(host), rejection.error_name());
-                    found.violation(Violation::seen_at(event, model, Some(index), summary));
+                        format!("{log}: {} returns {} {reason}", model.name(host), rejection.error_name());
+                    findings.violation(Violation::detected_at(event, model, Some(index), summary));
                 }
             }
             _ => {}
@@ -118,11 +118,11 @@ fn can_time_out(host: HostId, sent_at: Instant, limits: &SendLimits, model: &Mod
     let (config, client) = (model.config(), model.client(host));
     // The oldest request may be a Metadata request, or one that was sent before the disturbance began.
     let earliest =
-        (limits.request_timeout.min(limits.delivery_timeout) / 4).saturating_sub(config.clocks_gain);
+        (limits.request_timeout.min(limits.delivery_timeout) / 4).saturating_sub(config.max_clock_gain);
     let oldest = client.oldest_in_flight().map_or(sent_at, |other| other.min(sent_at));
-    let disturbed = model.disturbed_for(limits.recovery, &[host]).unwrap_or(Duration::ZERO);
+    let disturbed = model.disturbed_for(limits.max_recovery_time, &[host]).unwrap_or(Duration::ZERO);
     disturbed.max(model.now() - oldest) >= earliest
-        || !client.abandoned.is_empty()
+        || !client.indeterminate.is_empty()
         || !config.has_reliable_network()
         || config.quotas_of(host).next().is_some()
 }
@@ -132,16 +132,16 @@ impl Check for RetriesLegal {
         Interest::FAILED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Client(HistoryEvent::Retried { partition, records, error }), Some(host)) =
-            (&event.fact, event.host)
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Client(HistoryEvent::Retried { partition, records, error }), Some(host)) =
+            (&event.data, event.host)
         else {
             return;
         };
-        let Some(writer) = model.config().writer_of(records.0) else { return };
+        let Some(writer) = model.config().producer_of(records.0) else { return };
         let limits = &writer.limits;
-        found.compared(1);
-        let what = match step.sent_at {
+        findings.count_comparison(1);
+        let description = match step.sent_at {
             // The parts of a batch that is split are new batches.
             _ if step.retries >= limits.retries && error != "MESSAGE_TOO_LARGE" => {
                 format!(
@@ -160,8 +160,8 @@ impl Check for RetriesLegal {
             _ => return,
         };
         if self.reported.insert(host) {
-            let summary = format!("{}: a batch for {partition} {what}", model.name(host));
-            found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+            let summary = format!("{}: a batch for {partition} {description}", model.name(host));
+            findings.violation(Violation::detected_at(event, model, model.log_of(partition), summary));
         }
     }
 }

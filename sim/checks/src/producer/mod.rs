@@ -30,12 +30,13 @@ use crate::model::LogModel;
 
 /// Returns the records that the final history of a log has held, in no particular order: those that are still there, and
 /// those of [`LogModel::delivered`] and [`LogModel::acked_records`] that were deleted or compacted away.
-fn written<'a>(log: &'a LogModel, end: &'a EndOfRun) -> impl Iterator<Item = (Offset, Value)> {
-    let held = end.logs.get(&log.id.partition).filter(|_| !log.is_deleted).map_or(&[][..], Vec::as_slice);
+fn written_records<'a>(log: &'a LogModel, end: &'a EndOfRun) -> impl Iterator<Item = (Offset, Value)> {
+    let final_records =
+        end.logs.get(&log.id.partition).filter(|_| !log.is_deleted).map_or(&[][..], Vec::as_slice);
     let is_removed =
-        move |offset: Offset| held.binary_search_by_key(&offset, |record| record.offset).is_err();
+        move |offset: Offset| final_records.binary_search_by_key(&offset, |record| record.offset).is_err();
     let delivered = log.delivered.iter().copied().filter(|(offset, _)| !log.is_forked_at(*offset));
     let removed: BTreeMap<Offset, Value> =
         log.acked_records().chain(delivered).filter(|(offset, _)| is_removed(*offset)).collect();
-    held.iter().map(|record| (record.offset, record.value)).chain(removed)
+    final_records.iter().map(|record| (record.offset, record.value)).chain(removed)
 }

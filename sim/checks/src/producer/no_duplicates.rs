@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, ProducerEpoch, ProducerId, TopicPartition};
-use broker::trace::{AppendRole, BatchFact, Observation, TruncationReason};
+use broker::trace::{AppendRole, BatchSummary, Observation, TruncationReason};
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
-use super::written;
+use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::dense_map::DenseMap;
 use crate::model::SUMMARISED;
 use crate::ranges::RangeSet;
-use crate::table::Table;
 use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, TopicDeletion};
 
 #[derive(Debug, Clone, Copy)]
@@ -24,14 +24,14 @@ struct Sequence {
 }
 
 impl Sequence {
-    fn of(batch: &BatchFact) -> Sequence {
+    fn of(batch: &BatchSummary) -> Sequence {
         let records = batch.last_offset - batch.base_offset;
         let last = (i64::from(batch.base_sequence) + records) & i64::from(i32::MAX);
         Sequence { epoch: batch.producer_epoch, last: last as i32, end: batch.last_offset + 1 }
     }
 
     /// Returns the reason why `batch` may not follow this sequence, or `None` if it may.
-    fn refuses(&self, batch: &BatchFact) -> Option<String> {
+    fn check_next_batch(&self, batch: &BatchSummary) -> Option<String> {
         if batch.producer_epoch < self.epoch {
             return Some(format!(
                 "producer epoch {}, expected at least {}",
@@ -59,12 +59,12 @@ pub struct NoDuplicates {
     /// The workloads whose producers are idempotent.
     idempotent: VecSet<u32>,
     /// For each producer, a map from record number to partition (upper 16 bits) and offset.
-    places: VecMap<u32, Table>,
-    /// The ids of old records that were dropped from `places` to save memory.
+    locations: VecMap<u32, DenseMap>,
+    /// The ids of old records that were dropped from `locations` to save memory.
     summarised: RangeSet,
     /// A map from each record that an application resent to the original record.
-    first: BTreeMap<Value, Value>,
-    /// The partitions that `places` refers to. `None` if the topic was deleted.
+    originals: BTreeMap<Value, Value>,
+    /// The partitions that `locations` refers to. `None` if the topic was deleted.
     partitions: Vec<Option<TopicPartition>>,
     /// The duplicates that were reported, with their offsets.
     reported: BTreeSet<(Value, Offset)>,
@@ -73,13 +73,13 @@ pub struct NoDuplicates {
 impl NoDuplicates {
     const OFFSET_BITS: u32 = 48;
 
-    fn appended(
+    fn on_append(
         &mut self,
         log: usize,
         host: HostId,
         role: AppendRole,
-        batch: &BatchFact,
-        found: &mut Findings,
+        batch: &BatchSummary,
+        findings: &mut Findings,
     ) -> Option<String> {
         // A group's coordinator writes the offsets of a transaction under its producer's id, without sequences.
         if batch.producer_id < 0 || batch.base_sequence < 0 || batch.is_control {
@@ -90,23 +90,30 @@ impl NoDuplicates {
         if role == AppendRole::Follower {
             return None;
         }
-        found.compared(1);
-        last?.refuses(batch)
+        findings.count_comparison(1);
+        last?.check_next_batch(batch)
     }
 
-    fn node(&mut self, event: &TraceEvent, log: usize, host: HostId, model: &Model, found: &mut Findings) {
-        let Fact::Node(observation) = &event.fact else { return };
+    fn on_node_event(
+        &mut self,
+        event: &TraceEvent,
+        log: usize,
+        host: HostId,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        let EventData::Node(observation) = &event.data else { return };
         match observation {
             Observation::Appended { role, batch, .. } => {
-                if let Some(what) = self.appended(log, host, *role, batch, found) {
+                if let Some(description) = self.on_append(log, host, *role, batch, findings) {
                     let (id, base) = (&model.log(log).id, batch.base_offset);
                     let summary = format!(
-                        "{id}: the leader appended a batch of producer id {} at offset {base} with {what}",
+                        "{id}: the leader appended a batch of producer id {} at offset {base} with {description}",
                         batch.producer_id
                     );
                     let anomaly =
                         Anomaly::new(AnomalyKind::SequenceGap, [Subject::Sequences(log).at(base)], summary);
-                    found.anomaly(anomaly.at(log, base..batch.last_offset + 1));
+                    findings.anomaly(anomaly.at(log, base..batch.last_offset + 1));
                 }
             }
             Observation::Truncated { reason: TruncationReason::OutOfRange, .. }
@@ -121,7 +128,7 @@ impl NoDuplicates {
                 }
             }
             Observation::LogOpened { batches, .. } => {
-                let has_sequence = |batch: &&BatchFact| batch.producer_id >= 0 && batch.base_sequence >= 0;
+                let has_sequence = |batch: &&BatchSummary| batch.producer_id >= 0 && batch.base_sequence >= 0;
                 let idempotent = batches.iter().filter(|batch| has_sequence(batch) && !batch.is_control);
                 let folded = idempotent.map(|batch| (batch.producer_id, Sequence::of(batch))).collect();
                 self.sequences.insert((log, host), folded);
@@ -133,27 +140,27 @@ impl NoDuplicates {
     /// Returns the records that may be duplicated and were not compared during the run, as (original record,
     /// record, log, offset). The result is sorted, so that duplicates are adjacent.
     fn copies(&self, end: &EndOfRun, model: &Model) -> Vec<(Value, Value, usize, Offset)> {
-        let resending: VecSet<u32> = self.first.keys().map(|value| value.load()).collect();
+        let resending: VecSet<u32> = self.originals.keys().map(|value| value.load()).collect();
         let is_watched =
             |value: Value| !self.idempotent.contains(&value.load()) || resending.contains(&value.load());
         let mut copies = Vec::new();
         for (index, log) in model.all_logs() {
-            let watched = written(log, end).filter(|(_, value)| !log.forks.is_empty() || is_watched(*value));
-            copies
-                .extend(watched.map(|(offset, value)| {
-                    (*self.first.get(&value).unwrap_or(&value), value, index, offset)
-                }));
+            let watched =
+                written_records(log, end).filter(|(_, value)| !log.forks.is_empty() || is_watched(*value));
+            copies.extend(watched.map(|(offset, value)| {
+                (*self.originals.get(&value).unwrap_or(&value), value, index, offset)
+            }));
         }
         copies.sort_unstable();
         copies
     }
 
-    fn told(
+    fn check_records(
         &mut self,
         partition: &TopicPartition,
         records: impl Iterator<Item = (Offset, Value)>,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
         let known = self.partitions.iter().position(|known| known.as_ref() == Some(partition));
         let number = known.unwrap_or_else(|| {
@@ -164,30 +171,30 @@ impl NoDuplicates {
         let summarised = log.map_or(0, |log| model.log(log).summary.end);
         for (offset, value) in records {
             if offset < summarised {
-                found.skip(1, SUMMARISED);
+                findings.skip(1, SUMMARISED);
                 continue;
             }
-            found.examined += 1;
-            let place = ((number as u64) << Self::OFFSET_BITS) | offset as u64;
-            let old = self.places.entry(value.producer()).or_default().set(value.n(), place);
-            found.evaluations += u64::from(old.is_some());
-            let earlier = match old.filter(|old| *old != place).map(Self::decode) {
+            findings.examined += 1;
+            let location = ((number as u64) << Self::OFFSET_BITS) | offset as u64;
+            let old = self.locations.entry(value.producer()).or_default().set(value.n(), location);
+            findings.evaluations += u64::from(old.is_some());
+            let earlier = match old.filter(|old| *old != location).map(Self::decode) {
                 // A record read from a deleted topic may have been resent to the re-created one.
                 Some((number, at)) => self.partitions[number].as_ref().map(|old| (format!("{old}:{at}"), at)),
-                None if old.is_none() && self.summarised.has(value.0 as i64) => {
+                None if old.is_none() && self.summarised.contains(value.0 as i64) => {
                     Some(("a much earlier offset".to_owned(), summarised - 1))
                 }
                 None => None,
             };
             if let Some(earlier) = earlier {
-                self.report(value, earlier, (partition, offset), model, found);
+                self.report(value, earlier, (partition, offset), model, findings);
             }
         }
     }
 
-    /// Returns the index into `partitions` and the offset of an entry of `places`.
-    fn decode(place: u64) -> (usize, Offset) {
-        ((place >> Self::OFFSET_BITS) as usize, (place & ((1 << Self::OFFSET_BITS) - 1)) as Offset)
+    /// Returns the index into `partitions` and the offset of an entry of `locations`.
+    fn decode(location: u64) -> (usize, Offset) {
+        ((location >> Self::OFFSET_BITS) as usize, (location & ((1 << Self::OFFSET_BITS) - 1)) as Offset)
     }
 
     /// Reports a record that was already seen at another position, which is given as a description and an
@@ -195,14 +202,14 @@ impl NoDuplicates {
     fn report(
         &mut self,
         value: Value,
-        (old_place, old_offset): (String, Offset),
+        (old_location, old_offset): (String, Offset),
         (partition, offset): (&TopicPartition, Offset),
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
         let (log, n, producer) = (model.log_of(partition), value.n(), value.producer());
         let summary = format!(
-            "record {n} of producer {producer} is duplicated: at {old_place} and at \
+            "record {n} of producer {producer} is duplicated: at {old_location} and at \
                  {partition}:{offset}"
         );
         let mut scopes = Vec::from(Scope::of_record(partition, value));
@@ -219,7 +226,7 @@ impl NoDuplicates {
             return;
         }
         let kind = if is_conflict { AnomalyKind::Conflict } else { AnomalyKind::Duplicate };
-        found.anomaly(Anomaly::new(kind, scopes, summary).at(log, offset..offset + 1).since(0));
+        findings.anomaly(Anomaly::new(kind, scopes, summary).at(log, offset..offset + 1).since(0));
     }
 }
 
@@ -239,15 +246,15 @@ impl Check for NoDuplicates {
             .and(Interest::POLLED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        match &event.fact {
-            Fact::Node(_) => {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::Node(_) => {
                 let Some((log, host)) = step.log.zip(event.host) else { return };
                 if !model.log(log).id.is_metadata() {
-                    self.node(event, log, host, model, found);
+                    self.on_node_event(event, log, host, model, findings);
                 }
             }
-            Fact::Client(HistoryEvent::Acked {
+            EventData::Client(HistoryEvent::Acked {
                 partition,
                 acks: Acks::All,
                 base_offset: Some(base),
@@ -255,28 +262,28 @@ impl Check for NoDuplicates {
                 ..
             }) => {
                 let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
-                self.told(partition, records, model, found);
+                self.check_records(partition, records, model, findings);
             }
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
-                self.told(partition, records.iter().copied(), model, found);
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                self.check_records(partition, records.iter().copied(), model, findings);
             }
-            Fact::Client(HistoryEvent::SentAgain { value, given_up }) => {
-                let first = self.first.get(given_up).unwrap_or(given_up);
-                self.first.insert(*value, *first);
+            EventData::Client(HistoryEvent::SentAgain { value, original: failed }) => {
+                let first = self.originals.get(failed).unwrap_or(failed);
+                self.originals.insert(*value, *first);
             }
             _ => {}
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
         for known in &mut self.partitions {
-            known.take_if(|partition| gone.had(partition));
+            known.take_if(|partition| deletion.includes(partition));
         }
     }
 
@@ -286,23 +293,23 @@ impl Check for NoDuplicates {
         };
         let ends: Vec<Option<Offset>> = self.partitions.iter().map(end).collect();
         let is_old = |(number, offset): (usize, Offset)| ends[number].is_some_and(|end| offset < end);
-        for (producer, places) in self.places.iter_mut() {
-            places.remove(
-                |_, place| is_old(Self::decode(place)),
-                |n| _ = self.summarised.add(Value::new(*producer, n).0 as i64),
+        for (producer, locations) in self.locations.iter_mut() {
+            locations.remove(
+                |_, location| is_old(Self::decode(location)),
+                |n| _ = self.summarised.insert(Value::new(*producer, n).0 as i64),
             );
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let copies = self.copies(end, model);
-        found.examined += copies.len() as u64;
-        found.evaluations += copies.len() as u64;
+        findings.examined += copies.len() as u64;
+        findings.evaluations += copies.len() as u64;
         for pair in copies.windows(2) {
-            let ((first, before, earlier_log, earlier), (again, value, log, offset)) = (pair[0], pair[1]);
+            let ((first, before, earlier_log, earlier), (original, value, log, offset)) = (pair[0], pair[1]);
             // A record of a deleted topic may have been sent again to its successor.
             let is_resent_to_successor = earlier_log != log && model.log(earlier_log).is_deleted;
-            if first != again || is_resent_to_successor || self.reported.contains(&(value, offset)) {
+            if first != original || is_resent_to_successor || self.reported.contains(&(value, offset)) {
                 continue;
             }
             let partition = &model.log(log).id.partition;
@@ -312,7 +319,7 @@ impl Check for NoDuplicates {
                 first.n(),
                 first.producer()
             );
-            found.anomaly(
+            findings.anomaly(
                 Anomaly::new(kind, Scope::of_record(partition, value), summary).at(log, offset..offset + 1),
             );
         }
@@ -331,11 +338,11 @@ mod tests {
     const NAME: &str = "no-duplicates";
     const NEW: TopicId = TopicId::from_u128(99);
 
-    fn produced(base: i64, epoch: i16, base_sequence: i32) -> BatchFact {
-        BatchFact { producer_id: 9, producer_epoch: epoch, base_sequence, ..batch(base, 2, 0, 1) }
+    fn produced(base: i64, epoch: i16, base_sequence: i32) -> BatchSummary {
+        BatchSummary { producer_id: 9, producer_epoch: epoch, base_sequence, ..batch(base, 2, 0, 1) }
     }
 
-    fn outcome(batches: &[BatchFact]) -> CheckResult {
+    fn outcome(batches: &[BatchSummary]) -> CheckResult {
         let mut trace = TraceBuilder::started(config());
         for batch in batches {
             trace.write(0, &[1], *batch);
@@ -415,7 +422,7 @@ mod tests {
 
     #[test]
     fn only_a_stale_leader_causes_duplicates_and_only_of_in_flight_records() {
-        for (by, again, wanted) in [
+        for (by, original, wanted) in [
             (1, 2..3, CheckResult::PermittedLoss),
             (0, 2..3, CheckResult::Violated),
             (1, 1..2, CheckResult::Violated),
@@ -424,7 +431,7 @@ mod tests {
             trace.send(values(1..3)).ack(0, values(1..2)).poll(0, values(1..3));
             let (partition, first, by) = (partition(), values(2..3)[0], NodeId(by));
             trace.client(PRODUCER, HistoryEvent::OutOfSequence { partition, first, identity: (7, 0, 1), by });
-            trace.poll(2, values(again));
+            trace.poll(2, values(original));
             assert_eq!(trace.outcome(NAME), wanted, "{by}");
         }
     }
@@ -439,7 +446,11 @@ mod tests {
             for n in 0..batches {
                 let epoch = if n + 1 == batches { last_epoch } else { 0 };
                 let one = batch(n.into(), 1, epoch, 1);
-                trace.write(0, &[], BatchFact { producer_id: 7, producer_epoch: 0, base_sequence: n, ..one });
+                trace.write(
+                    0,
+                    &[],
+                    BatchSummary { producer_id: 7, producer_epoch: 0, base_sequence: n, ..one },
+                );
             }
             trace.poll(0, values(1..2)).ack(4, values(5..6));
             let (partition, first, by) = (partition(), values(1..2)[0], NodeId(0));
@@ -451,7 +462,7 @@ mod tests {
 
     #[test]
     fn a_loss_does_not_explain_later_duplicates_or_reordering() {
-        for (check, again, wanted) in [
+        for (check, original, wanted) in [
             (NAME, 2..3, CheckResult::Violated),
             (NAME, 4..5, CheckResult::Held),
             ("producer-order", 1..2, CheckResult::Violated),
@@ -461,11 +472,11 @@ mod tests {
             unclean.topics.get_mut("orders").expect("it is there").unclean_elections = true;
             let mut trace = TraceBuilder::started(unclean);
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
-            trace.elect(Some(1), 1, &[1]).lead(1, 1, 0).hold(0, None, values(2..4)).hold(
-                0,
-                None,
-                values(again),
-            );
+            trace
+                .elect(Some(1), 1, &[1])
+                .lead(1, 1, 0)
+                .add_final_records(0, None, values(2..4))
+                .add_final_records(0, None, values(original));
             assert_eq!(trace.outcome(check), wanted, "{check}");
         }
     }
@@ -473,7 +484,7 @@ mod tests {
     #[test]
     fn truncation_resets_expected_sequences() {
         let mut trace = TraceBuilder::started(config());
-        trace.write(0, &[], produced(0, 0, 0)).write(0, &[], produced(2, 0, 2)).cut(0, 4, 2);
+        trace.write(0, &[], produced(0, 0, 0)).write(0, &[], produced(2, 0, 2)).truncate(0, 4, 2);
         trace.write(0, &[], produced(2, 0, 2));
         assert_eq!(trace.outcome(NAME), CheckResult::Held);
     }
@@ -483,11 +494,11 @@ mod tests {
         // Record 1 expires, and so does its resend, record 7. Record 8 is the last resend.
         for (held, wanted) in [(vec![1, 8], CheckResult::PermittedLoss), (vec![2, 8], CheckResult::Held)] {
             let mut trace = TraceBuilder::started(config().with_producer(|one| one.resends = true));
-            for (given_up, value) in [(1, 7), (7, 8)] {
-                let (given_up, value) = (values(given_up..8)[0], values(value..9)[0]);
-                trace.client(PRODUCER, HistoryEvent::SentAgain { value, given_up });
+            for (failed, value) in [(1, 7), (7, 8)] {
+                let (failed, value) = (values(failed..8)[0], values(value..9)[0]);
+                trace.client(PRODUCER, HistoryEvent::SentAgain { value, original: failed });
             }
-            trace.hold(0, None, held.into_iter().map(|n| values(n..9)[0]).collect());
+            trace.add_final_records(0, None, held.into_iter().map(|n| values(n..9)[0]).collect());
             assert_eq!(trace.outcome(NAME), wanted);
         }
     }
@@ -504,19 +515,27 @@ mod tests {
         let mut loose = config();
         loose.producers[0].not_idempotent = Some(NotIdempotent::Acks(Acks::Leader));
         let mut trace = TraceBuilder::started(loose.clone());
-        trace.retry(values(1..3)).hold(0, None, values(1..4)).hold(0, None, values(1..3));
+        trace.retry(values(1..3)).add_final_records(0, None, values(1..4)).add_final_records(
+            0,
+            None,
+            values(1..3),
+        );
         let result = trace.verdict(NAME);
-        let doubled = &result.permitted[0];
-        assert_eq!((result.result, doubled.anomaly), (CheckResult::PermittedLoss, Harm::Duplicated));
+        let duplicated = &result.permitted[0];
+        assert_eq!((result.result, duplicated.anomaly), (CheckResult::PermittedLoss, Harm::Duplicated));
         assert_eq!(
-            (doubled.records, doubled.offsets, doubled.reason.as_str()),
+            (duplicated.records, duplicated.offsets, duplicated.reason.as_str()),
             (2, (3, 4), "acks=1 disables idempotence")
         );
         let mut trace = TraceBuilder::started(loose.clone());
-        trace.retry(values(1..3)).hold(0, None, values(1..4)).hold(0, None, values(3..4));
+        trace.retry(values(1..3)).add_final_records(0, None, values(1..4)).add_final_records(
+            0,
+            None,
+            values(3..4),
+        );
         assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         let mut trace = TraceBuilder::started(loose);
-        trace.hold(0, None, values(1..4));
+        trace.add_final_records(0, None, values(1..4));
         assert_eq!(trace.outcome(NAME), CheckResult::Held);
     }
 }

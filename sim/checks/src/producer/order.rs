@@ -7,12 +7,12 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
-use super::written;
+use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
+use crate::dense_map::DenseMap;
 use crate::model::LogModel;
-use crate::table::Table;
 use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, TopicDeletion, WHOLE_TOPIC};
 
 /// The records that one producer sends with one key are in one partition, so that they are read in order. Source: H-5, KIP-195.
@@ -23,15 +23,15 @@ use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, Top
 pub struct KeyOrder {
     /// For each reader and producer, the position in delivery order at which each record was first delivered.
     /// Covers only topics that gain partitions.
-    delivered: VecMap<String, VecMap<u32, Table>>,
+    delivered: VecMap<String, VecMap<u32, DenseMap>>,
     deliveries: u64,
 }
 
 /// One record of a topic that gained partitions: its key, its identity and its partition.
-type Keyed = (u32, Value, i32);
+type KeyedRecord = (u32, Value, i32);
 
 impl KeyOrder {
-    fn polled(&mut self, reader: String, records: &[(i64, Value)]) {
+    fn on_poll(&mut self, reader: String, records: &[(i64, Value)]) {
         let seen = self.delivered.entry(reader).or_default();
         for (_, value) in records {
             self.deliveries += 1;
@@ -44,7 +44,7 @@ impl KeyOrder {
 
     /// Returns how many records a reader first received before an earlier record in another partition. `sent`
     /// holds the records of one key and producer in send order.
-    fn early(&self, sent: &[Keyed], reader: &str) -> u64 {
+    fn early(&self, sent: &[KeyedRecord], reader: &str) -> u64 {
         let Some(seen) = self.delivered.get(reader) else { return 0 };
         let mut early = 0;
         // The position and partition of the latest delivery so far.
@@ -62,22 +62,25 @@ impl KeyOrder {
     }
 
     /// Finds the keys whose records are spread over several partitions.
-    fn moved(&mut self, sent: &[Keyed], found: &mut Findings) -> Moved {
-        let mut moved = Moved::default();
+    fn moved(&mut self, sent: &[KeyedRecord], findings: &mut Findings) -> MovedKeys {
+        let mut moved = MovedKeys::default();
         for of_one_key in sent.chunk_by(|a, b| a.0 == b.0 && a.1.producer() == b.1.producer()) {
-            let (key, _, home) = of_one_key[0];
-            let apart = of_one_key.iter().filter(|(_, _, partition)| *partition != home).count() as u64;
-            found.evaluations += 1;
-            if apart == 0 {
+            let (key, _, first_partition) = of_one_key[0];
+            let displaced =
+                of_one_key.iter().filter(|(_, _, partition)| *partition != first_partition).count() as u64;
+            findings.evaluations += 1;
+            if displaced == 0 {
                 continue;
             }
 
             moved.keys.insert(key);
-            let first =
-                of_one_key.iter().find(|(_, _, partition)| *partition != home).map(|(_, value, _)| *value);
+            let first = of_one_key
+                .iter()
+                .find(|(_, _, partition)| *partition != first_partition)
+                .map(|(_, value, _)| *value);
             let earliest = moved.earliest.entry(of_one_key[0].1.load()).or_insert(Value(u64::MAX));
             *earliest = first.map_or(*earliest, |first| first.min(*earliest));
-            *moved.by_load.entry(of_one_key[0].1.load()).or_default() += apart;
+            *moved.by_workload.entry(of_one_key[0].1.load()).or_default() += displaced;
             for reader in self.delivered.keys() {
                 let early = self.early(of_one_key, reader);
                 if early > 0 {
@@ -91,10 +94,10 @@ impl KeyOrder {
 
 /// The records and keys whose order was lost because the key moved to another partition.
 #[derive(Debug, Default)]
-struct Moved {
+struct MovedKeys {
     /// For each workload, the number of records in a different partition than the first record with their key
     /// and producer.
-    by_load: VecMap<u32, u64>,
+    by_workload: VecMap<u32, u64>,
     /// For each workload, the first record that is in a different partition.
     earliest: VecMap<u32, Value>,
     keys: VecSet<u32>,
@@ -102,7 +105,7 @@ struct Moved {
     early: VecMap<String, u64>,
 }
 
-impl Moved {
+impl MovedKeys {
     /// Returns, for example, `keys k3, k7 moved; group-0 got 2 records too early`.
     fn describe(&self) -> String {
         const NAMED: usize = 5;
@@ -121,22 +124,22 @@ impl Moved {
 }
 
 /// Returns the records of a topic whose keys decide their partitions, sorted; nothing if every key is in one partition.
-fn keyed(end: &EndOfRun, topic: &str, model: &Model, found: &mut Findings) -> Vec<Keyed> {
+fn keyed(end: &EndOfRun, topic: &str, model: &Model, findings: &mut Findings) -> Vec<KeyedRecord> {
     let keyed_writers = model.config().producers.iter().filter(|one| one.partitions_by_key);
     let loads: Vec<u32> = keyed_writers.map(|one| one.number).collect();
     let records = || {
-        let of_it = end.logs.iter().filter(|(partition, _)| *partition.topic == *topic);
-        let all = of_it.flat_map(|(partition, records)| {
+        let matching = end.logs.iter().filter(|(partition, _)| *partition.topic == *topic);
+        let all = matching.flat_map(|(partition, records)| {
             records.iter().filter_map(move |record| Some((record.key?, record.value, partition.partition)))
         });
         all.filter(|(_, value, _)| loads.contains(&value.load()))
     };
-    let mut partitions = Table::default();
+    let mut partitions = DenseMap::default();
     let has_moved = records().any(|(key, _, partition)| {
-        found.compared(1);
+        findings.count_comparison(1);
         partitions.set(key.into(), partition as u64).is_some_and(|other| other != partition as u64)
     });
-    let mut keyed: Vec<Keyed> = if has_moved { records().collect() } else { Vec::new() };
+    let mut keyed: Vec<KeyedRecord> = if has_moved { records().collect() } else { Vec::new() };
     keyed.sort_unstable();
     keyed
 }
@@ -146,34 +149,34 @@ impl Check for KeyOrder {
         Interest::POLLED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
         let config = model.config();
-        if let (Fact::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
-            (&event.fact, event.host)
-            && config.growths.values().any(|topic| *partition.topic == **topic)
+        if let (EventData::Client(HistoryEvent::Polled { partition, records }), Some(host)) =
+            (&event.data, event.host)
+            && config.partition_additions.values().any(|topic| *partition.topic == **topic)
         {
-            self.polled(config.group_of(host).map_or_else(|| model.name(host), str::to_owned), records);
+            self.on_poll(config.group_of(host).map_or_else(|| model.name(host), str::to_owned), records);
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let writers = model.config().producers.iter().filter(|one| one.partitions_by_key);
         let topics: VecSet<&str> = writers.map(|one| one.topic.as_str()).collect();
         for topic in topics.into_iter().filter(|topic| model.partition_count(topic) > 1) {
-            let moved = self.moved(&keyed(end, topic, model, found), found);
+            let moved = self.moved(&keyed(end, topic, model, findings), findings);
             let kind =
                 if model.config().is_read(topic) { AnomalyKind::Reordered } else { AnomalyKind::Conflict };
-            for (load, records) in &moved.by_load {
+            for (load, records) in &moved.by_workload {
                 let scope = Subject::Keys(topic.into()).at(moved.earliest[load].0 as i64);
                 let summary = format!(
                     "{topic}: expected each key of a producer in one partition, but {}",
                     moved.describe()
                 );
-                let anomaly =
-                    Anomaly::new(kind, [scope], summary).listed_as(TopicPartition::new(topic, WHOLE_TOPIC));
-                found.anomaly(Anomaly {
+                let anomaly = Anomaly::new(kind, [scope], summary)
+                    .reported_under(TopicPartition::new(topic, WHOLE_TOPIC));
+                findings.anomaly(Anomaly {
                     detail: format!(", and {}", moved.describe()),
-                    ..anomaly.of(*records)
+                    ..anomaly.with_record_count(*records)
                 });
             }
         }
@@ -181,7 +184,7 @@ impl Check for KeyOrder {
 }
 
 /// A map from producer number to its highest offset and the record number at that offset.
-type Newest = VecMap<u32, (Offset, u64)>;
+type HighestOffsets = VecMap<u32, (Offset, u64)>;
 
 /// For each partition and idempotent producer, later records have higher offsets, both in acknowledgements
 /// (`acks=all`) and in what each consumer reads. Source: H-5, KIP-98, `max.in.flight.requests.per.connection`
@@ -192,28 +195,28 @@ type Newest = VecMap<u32, (Offset, u64)>;
 pub struct ProducerOrder {
     idempotent: VecSet<u32>,
     /// Each producer's highest known offset, from acknowledgements (`None`) or from one consumer's reads.
-    last: VecMap<(Option<HostId>, TopicPartition), Newest>,
+    last: VecMap<(Option<HostId>, TopicPartition), HighestOffsets>,
 }
 
 impl ProducerOrder {
     /// Returns the records of a log that were not compared during the run, in send order, each with its first
     /// offset.
     fn sent_order(&self, log: &LogModel, end: &EndOfRun) -> Vec<(Value, Offset)> {
-        let loose = written(log, end)
+        let unchecked = written_records(log, end)
             .filter(|(_, value)| !log.forks.is_empty() || !self.idempotent.contains(&value.load()));
-        let mut places: Vec<(Value, Offset)> = loose.map(|(offset, value)| (value, offset)).collect();
-        places.sort_unstable();
-        places.dedup_by_key(|(value, _)| *value);
-        places
+        let mut locations: Vec<(Value, Offset)> = unchecked.map(|(offset, value)| (value, offset)).collect();
+        locations.sort_unstable();
+        locations.dedup_by_key(|(value, _)| *value);
+        locations
     }
 
-    fn told(
+    fn check_records(
         &mut self,
         reader: Option<HostId>,
         partition: &TopicPartition,
         records: impl Iterator<Item = (Offset, Value)>,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
         let log = model.log_of(partition);
         let last = self.last.entry((reader, partition.clone())).or_default();
@@ -221,12 +224,12 @@ impl ProducerOrder {
             if !self.idempotent.contains(&value.load()) {
                 continue;
             }
-            found.examined += 1;
+            findings.examined += 1;
             let Some(known) = last.get_mut(&value.producer()) else {
                 last.insert(value.producer(), (offset, value.n()));
                 continue;
             };
-            found.evaluations += 1;
+            findings.evaluations += 1;
             let (old_offset, old_n) = *known;
             let is_in_order = (offset > old_offset) == (value.n() > old_n);
             if offset > old_offset {
@@ -241,25 +244,28 @@ impl ProducerOrder {
                  {old_offset}, expected send order"
             );
             let mut scopes = Vec::from(Scope::of_record(partition, Value::new(producer, n.min(old_n))));
-            let places = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
+            let locations = log.into_iter().flat_map(|log| [offset, old_offset].map(|at| (log, at)));
             scopes.extend(
-                places
+                locations
                     .filter(|(log, at)| model.log(*log).is_forked_at(*at))
                     .map(|(log, at)| Subject::Branch(log).at(at)),
             );
             // An acknowledgement with an old offset does not mean that the log is reordered: the leader
             // treated the batch as a duplicate.
             let is_transactional =
-                model.config().writer_of(value).is_some_and(|one| one.transactional_id.is_some());
-            let is_mistaken = is_transactional && reader.is_none() && offset <= old_offset;
-            let kind =
-                if scopes.len() > 2 || is_mistaken { AnomalyKind::Conflict } else { AnomalyKind::Reordered };
+                model.config().producer_of(value).is_some_and(|one| one.transactional_id.is_some());
+            let is_false_duplicate = is_transactional && reader.is_none() && offset <= old_offset;
+            let kind = if scopes.len() > 2 || is_false_duplicate {
+                AnomalyKind::Conflict
+            } else {
+                AnomalyKind::Reordered
+            };
             if scopes.len() > 2 {
                 *known = (offset, n);
             }
-            scopes.extend(is_mistaken.then(|| Subject::Records(None).at(value.0 as i64)));
+            scopes.extend(is_false_duplicate.then(|| Subject::Records(None).at(value.0 as i64)));
             let offsets = offset.min(old_offset)..offset.max(old_offset) + 1;
-            found.anomaly(Anomaly::new(kind, scopes, summary).at(log, offsets).since(0));
+            findings.anomaly(Anomaly::new(kind, scopes, summary).at(log, offsets).since(0));
         }
     }
 }
@@ -275,9 +281,9 @@ impl Check for ProducerOrder {
         Interest::ACKED.and(Interest::POLLED).and(Interest::POSITIONED).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        match &event.fact {
-            Fact::Client(HistoryEvent::Acked {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::Client(HistoryEvent::Acked {
                 partition,
                 acks: Acks::All,
                 is_idempotent: true,
@@ -285,37 +291,37 @@ impl Check for ProducerOrder {
                 values,
             }) => {
                 let records = values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value));
-                self.told(None, partition, records, model, found);
+                self.check_records(None, partition, records, model, findings);
             }
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
-                self.told(event.host, partition, records.iter().copied(), model, found);
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
+                self.check_records(event.host, partition, records.iter().copied(), model, findings);
             }
-            Fact::Client(HistoryEvent::Positioned { partition, .. }) => {
+            EventData::Client(HistoryEvent::Positioned { partition, .. }) => {
                 self.last.remove(&(event.host, partition.clone()));
             }
-            Fact::World(WorldFact::Started { .. }) => {
+            EventData::World(WorldEvent::Started { .. }) => {
                 self.last.retain(|(reader, _), _| reader.is_none() || *reader != event.host);
             }
             _ => {}
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
-        self.last.retain(|(_, partition), _| !gone.had(partition));
+        self.last.retain(|(_, partition), _| !deletion.includes(partition));
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (index, log) in model.all_logs() {
             // The record with the highest offset of what one producer has sent so far.
             let mut newest: Option<(Value, Offset)> = None;
             for (value, offset) in self.sent_order(log, end) {
-                found.compared(1);
+                findings.count_comparison(1);
                 let Some((overtaken, last)) =
                     newest.filter(|(earlier, last)| earlier.producer() == value.producer() && offset < *last)
                 else {
@@ -336,7 +342,7 @@ impl Check for ProducerOrder {
                 // Only a delay of the earlier record can change the order, unless sequence numbers were involved.
                 let suspects = [Some(overtaken), self.idempotent.contains(&value.load()).then_some(value)];
                 let scopes = suspects.into_iter().flatten().flat_map(|one| Scope::of_record(partition, one));
-                found.anomaly(
+                findings.anomaly(
                     Anomaly::new(AnomalyKind::Reordered, scopes, summary).at(index, offset..offset + 1),
                 );
             }
@@ -364,7 +370,11 @@ mod tests {
         fn growing_with(config: CheckerConfig, partition: i32) -> TraceBuilder {
             let mut trace = TraceBuilder::keyed(config);
             trace.send(values(1..3)).grow();
-            trace.hold(0, Some(7), values(1..3)).hold(partition, Some(7), values(3..4));
+            trace.add_final_records(0, Some(7), values(1..3)).add_final_records(
+                partition,
+                Some(7),
+                values(3..4),
+            );
             trace
         }
 
@@ -372,7 +382,11 @@ mod tests {
         fn a_key_in_two_partitions_is_a_violation_unless_partitions_were_added() {
             for (partition, expected) in [(0, CheckResult::Held), (1, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::keyed(config());
-                trace.add_partition().hold(0, Some(7), values(1..3)).hold(partition, Some(7), values(3..4));
+                trace.add_partition().add_final_records(0, Some(7), values(1..3)).add_final_records(
+                    partition,
+                    Some(7),
+                    values(3..4),
+                );
                 assert_eq!(trace.outcome(NAME), expected, "{partition}");
             }
         }
@@ -384,7 +398,7 @@ mod tests {
             let result = trace.verdict(NAME);
             let early = &result.permitted[0];
             assert_eq!((result.result, early.anomaly), (CheckResult::PermittedLoss, Harm::Reordered));
-            assert_eq!((early.records, early.place()), (1, "orders".to_owned()));
+            assert_eq!((early.records, early.partition_label()), (1, "orders".to_owned()));
             let reason = "partitions were added to orders, and key k7 moved; host 5 got 1 record too early";
             assert_eq!(early.reason, reason);
             assert_eq!(early.responsible[0].fault.as_deref(), Some("grow#1"));
@@ -453,12 +467,12 @@ mod tests {
 
         #[test]
         fn without_idempotence_only_retried_records_may_be_overtaken() {
-            let mut loose = config();
-            loose.producers[0].not_idempotent = Some(NotIdempotent::Disabled);
+            let mut unchecked = config();
+            unchecked.producers[0].not_idempotent = Some(NotIdempotent::Disabled);
             let outcome = |held: &[std::ops::Range<u64>]| {
-                let mut trace = TraceBuilder::started(loose.clone());
+                let mut trace = TraceBuilder::started(unchecked.clone());
                 trace.retry(values(1..3));
-                held.iter().for_each(|held| _ = trace.hold(0, None, values(held.clone())));
+                held.iter().for_each(|held| _ = trace.add_final_records(0, None, values(held.clone())));
                 trace.verdict(NAME)
             };
             let overtaken = outcome(&[3..5, 1..3, 5..6]);

@@ -9,18 +9,18 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset, ProducerId, TopicPartition};
 
 use broker::trace::{
-    AppendRole, BatchFact, CleaningStep, MetadataFact, Observation, ProducerFact, TruncationReason,
+    AppendRole, BatchSummary, CleaningStep, MetadataEvent, Observation, ProducerSummary, TruncationReason,
 };
 use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::model::{AppendedBatch, SUMMARISED};
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 /// The producer batches in one replica's log, in offset order.
 #[derive(Debug, Clone, Default)]
-struct Written {
+struct ProducerBatches {
     start: Offset,
     /// Below this offset, `entries` has only the last batch and the last marker of each producer.
     summarised: Offset,
@@ -29,7 +29,7 @@ struct Written {
     cleaned: Vec<Offset>,
 }
 
-impl Written {
+impl ProducerBatches {
     fn summarise(&mut self, end: Offset) {
         let mut seen = VecSet::new();
         self.entries.reverse();
@@ -41,7 +41,7 @@ impl Written {
     }
 
     /// Returns whether a producer whose last batch this is may have expired.
-    fn may_have_expired(&self, last: &ProducerFact, model: &Model) -> bool {
+    fn may_have_expired(&self, last: &ProducerSummary, model: &Model) -> bool {
         let found = self.entries.binary_search_by_key(&last.last_offset, |entry| entry.state.last_offset);
         found.is_ok_and(|index| model.may_have_expired(self.entries[index].max_timestamp))
     }
@@ -49,18 +49,18 @@ impl Written {
 
 #[derive(Debug, Clone, Copy)]
 struct Entry {
-    state: ProducerFact,
+    state: ProducerSummary,
     /// Whether the batch has no sequence number: a transaction marker or a transactional offset commit.
     is_control: bool,
     max_timestamp: i64,
 }
 
 impl Entry {
-    fn of(batch: &BatchFact) -> Option<Entry> {
+    fn of(batch: &BatchSummary) -> Option<Entry> {
         let records = batch.last_offset - batch.base_offset;
         // Sequences wrap to 0 after the largest one (`DefaultRecordBatch.incrementSequence`).
         let last = (i64::from(batch.base_sequence) + records) & i64::from(i32::MAX);
-        let state = ProducerFact {
+        let state = ProducerSummary {
             producer_id: batch.producer_id,
             producer_epoch: batch.producer_epoch,
             last_sequence: i32::try_from(last).unwrap_or(0),
@@ -83,18 +83,18 @@ impl Entry {
 #[derive(Debug, Default)]
 pub struct ProducerStateIsFold {
     /// The producer batches of each replica, indexed by log and then by host.
-    written: Vec<Vec<Written>>,
+    written: Vec<Vec<ProducerBatches>>,
 }
 
 impl ProducerStateIsFold {
-    fn written(&mut self, log: usize, host: HostId) -> &mut Written {
+    fn written(&mut self, log: usize, host: HostId) -> &mut ProducerBatches {
         let host = host.0 as usize;
         if log >= self.written.len() {
             self.written.resize(log + 1, Vec::new());
         }
         let row = &mut self.written[log];
         if host >= row.len() {
-            row.resize(host + 1, Written::default());
+            row.resize(host + 1, ProducerBatches::default());
         }
         &mut row[host]
     }
@@ -102,7 +102,7 @@ impl ProducerStateIsFold {
 
 /// Returns the producer state implied by the batches below `log_end`, with `None` for producers that are
 /// skipped.
-fn fold(written: &Written, log_end: Offset) -> VecMap<ProducerId, Option<ProducerFact>> {
+fn fold(written: &ProducerBatches, log_end: Offset) -> VecMap<ProducerId, Option<ProducerSummary>> {
     let mut folded = VecMap::new();
     for Entry { state, is_control, .. } in
         written.entries.iter().filter(|entry| entry.state.last_offset < log_end)
@@ -117,9 +117,14 @@ fn fold(written: &Written, log_end: Offset) -> VecMap<ProducerId, Option<Produce
     folded
 }
 
-fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], model: &Model) -> Option<String> {
+fn find_difference(
+    written: &ProducerBatches,
+    log_end: Offset,
+    reported: &[ProducerSummary],
+    model: &Model,
+) -> Option<String> {
     let folded = fold(written, log_end);
-    for state in stated {
+    for state in reported {
         let expected = folded.get(&state.producer_id);
         let is_right = match expected {
             Some(None) => true,
@@ -131,17 +136,17 @@ fn differs(written: &Written, log_end: Offset, stated: &[ProducerFact], model: &
             return Some(format!("has producer state {}, but its log has {in_log}", describe(state)));
         }
     }
-    let is_stated = |id: ProducerId| stated.iter().any(|state| state.producer_id == id);
-    let forgotten = folded.into_values().flatten().find(|expected| {
+    let is_reported = |id: ProducerId| reported.iter().any(|state| state.producer_id == id);
+    let missing = folded.into_values().flatten().find(|expected| {
         expected.last_offset >= written.start
-            && !is_stated(expected.producer_id)
+            && !is_reported(expected.producer_id)
             && !written.may_have_expired(expected, model)
     })?;
-    Some(format!("has no producer state for {}", describe(&forgotten)))
+    Some(format!("has no producer state for {}", describe(&missing)))
 }
 
-fn describe(state: &ProducerFact) -> String {
-    let ProducerFact { producer_id, producer_epoch, last_sequence, last_offset } = state;
+fn describe(state: &ProducerSummary) -> String {
+    let ProducerSummary { producer_id, producer_epoch, last_sequence, last_offset } = state;
     format!(
         "sequence {last_sequence} of producer {producer_id} (epoch {producer_epoch}) at offset {last_offset}"
     )
@@ -157,8 +162,9 @@ impl Check for ProducerStateIsFold {
             .and(Interest::CLEANING)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(observation), Some(index), Some(host)) = (&event.fact, step.log, event.host) else {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(index), Some(host)) = (&event.data, step.log, event.host)
+        else {
             return;
         };
         if model.log(index).id.is_metadata() {
@@ -169,7 +175,7 @@ impl Check for ProducerStateIsFold {
         match observation {
             Observation::Appended { batch, .. } => written.entries.extend(Entry::of(batch)),
             Observation::Truncated { to, reason: TruncationReason::OutOfRange, .. } => {
-                *written = Written { start: *to, ..Written::default() };
+                *written = ProducerBatches { start: *to, ..ProducerBatches::default() };
             }
             Observation::Truncated { to, .. } => {
                 let keep = written.entries.partition_point(|entry| entry.state.last_offset < *to);
@@ -182,18 +188,21 @@ impl Check for ProducerStateIsFold {
                 written.entries.clear();
                 written.entries.extend(batches.iter().filter_map(Entry::of));
             }
-            Observation::LogCreated { .. } | Observation::LogDeleted { .. } => *written = Written::default(),
+            Observation::LogCreated { .. } | Observation::LogDeleted { .. } => {
+                *written = ProducerBatches::default()
+            }
             Observation::LogStartAdvanced { to, .. } => written.start = *to,
             Observation::SegmentCleaned { from, to, batches, .. } => {
-                let is_gone = |state: &ProducerFact| {
+                let is_removed = |state: &ProducerSummary| {
                     (*from..*to).contains(&state.last_offset)
                         && batches
                             .binary_search_by_key(&state.last_offset, |batch| batch.last_offset)
                             .is_err()
                 };
                 let mut lasts = fold(written, Offset::MAX).into_values().flatten().peekable();
-                found.evaluations += u64::from(lasts.peek().is_some());
-                if let Some(last) = lasts.find(|last| is_gone(last) && !written.may_have_expired(last, model))
+                findings.evaluations += u64::from(lasts.peek().is_some());
+                if let Some(last) =
+                    lasts.find(|last| is_removed(last) && !written.may_have_expired(last, model))
                 {
                     let summary = format!(
                         "{} compacts away {}, which is the producer's last batch ({})",
@@ -201,12 +210,12 @@ impl Check for ProducerStateIsFold {
                         describe(&last),
                         model.log(index).id
                     );
-                    found.violation(Violation::seen_at(event, model, Some(index), summary));
+                    findings.violation(Violation::detected_at(event, model, Some(index), summary));
                 }
                 written.cleaned = written
                     .entries
                     .iter()
-                    .filter(|entry| is_gone(&entry.state))
+                    .filter(|entry| is_removed(&entry.state))
                     .map(|entry| entry.state.last_offset)
                     .collect();
             }
@@ -217,12 +226,12 @@ impl Check for ProducerStateIsFold {
                 });
             }
             Observation::ProducerStates { log_end, states, .. } => {
-                let wrong = differs(written, *log_end, states, model);
-                found.evaluations += u64::from(!states.is_empty() || wrong.is_some());
-                found.examined += states.len() as u64;
-                if let Some(what) = wrong {
-                    let summary = format!("{} {what} ({})", model.name(host), model.log(index).id);
-                    found.violation(Violation::seen_at(event, model, Some(index), summary));
+                let problem = find_difference(written, *log_end, states, model);
+                findings.evaluations += u64::from(!states.is_empty() || problem.is_some());
+                findings.examined += states.len() as u64;
+                if let Some(description) = problem {
+                    let summary = format!("{} {description} ({})", model.name(host), model.log(index).id);
+                    findings.violation(Violation::detected_at(event, model, Some(index), summary));
                 }
             }
             _ => {}
@@ -255,28 +264,28 @@ impl ProducerIdUnique {
         broker: NodeId,
         first: ProducerId,
         size: i32,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) -> Option<String> {
-        found.evaluations += 1;
+        findings.evaluations += 1;
         let end = first + i64::from(size);
         let below = self.blocks.range(..end).next_back().filter(|(_, (other_end, _))| *other_end > first);
-        let wrong = below.map(|(other, (other_end, owner))| {
+        let problem = below.map(|(other, (other_end, owner))| {
             format!("producer ids {first}..{end} are allocated to broker {broker}, overlapping ids {other}..{other_end} of broker {owner}")
         });
         self.blocks.insert(first, (end, broker));
         let (low, high) = self.range.unwrap_or((first, end));
         self.range = Some((low.min(first), high.max(end)));
-        wrong
+        problem
     }
 
-    fn owned(
+    fn check_owner(
         &mut self,
         id: ProducerId,
         producer: u32,
         offset: Offset,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) -> Option<String> {
-        found.evaluations += 1;
+        findings.evaluations += 1;
         let owner = *self.owners.entry(id).or_insert(producer);
         (owner != producer).then(|| {
             format!("producers {owner} and {producer} both write with producer id {id} (offset {offset})")
@@ -289,13 +298,13 @@ impl Check for ProducerIdUnique {
         Interest::METADATA.and(Interest::LEADER_APPENDED).and(Interest::ACKED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let wrong = match &event.fact {
-            Fact::Node(Observation::MetadataCommitted {
-                fact: MetadataFact::ProducerIdsAllocated { broker, first, size },
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let problem = match &event.data {
+            EventData::Node(Observation::MetadataCommitted {
+                record: MetadataEvent::ProducerIdsAllocated { broker, first, size },
                 ..
-            }) if step.is_first => self.allocated(*broker, *first, *size, found),
-            Fact::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. })
+            }) if step.is_new_metadata => self.allocated(*broker, *first, *size, findings),
+            EventData::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. })
                 if batch.producer_id >= 0 =>
             {
                 let Some((low, high)) = self.range else { return };
@@ -305,7 +314,7 @@ impl Check for ProducerIdUnique {
                     format!("producer id {id} is in a log, but only ids {low}..{high} were allocated")
                 })
             }
-            Fact::Client(HistoryEvent::Acked {
+            EventData::Client(HistoryEvent::Acked {
                 partition,
                 is_idempotent: true,
                 base_offset: Some(base),
@@ -319,16 +328,16 @@ impl Check for ProducerIdUnique {
                 let (Some(id), Some(value)) = (id, values.first()) else { return };
                 let keeps_id = model
                     .config()
-                    .writer_of(*value)
+                    .producer_of(*value)
                     .is_some_and(|producer| producer.transactional_id.is_some());
                 let first = Value::producer_number(value.load(), 0).filter(|_| keeps_id);
-                self.owned(id, first.unwrap_or(value.producer()), *base, found)
+                self.check_owner(id, first.unwrap_or(value.producer()), *base, findings)
             }
             _ => return,
         };
-        found.examined += 1;
-        if let Some(summary) = wrong {
-            found.violation(Violation::seen_at(event, model, step.log, summary));
+        findings.examined += 1;
+        if let Some(summary) = problem {
+            findings.violation(Violation::detected_at(event, model, step.log, summary));
         }
     }
 }
@@ -346,7 +355,7 @@ fn appended_at<'a>(
     base: Offset,
 ) -> impl Iterator<Item = &'a AppendedBatch> {
     let newest = model.log_of(partition).map(|log| model.log(log));
-    let lines = newest.into_iter().flat_map(|log| log.lines.values().rev());
+    let lines = newest.into_iter().flat_map(|log| log.appends_by_epoch.values().rev());
     lines.filter_map(move |line| line.at(base))
 }
 
@@ -355,28 +364,29 @@ impl Check for RetrySameOffset {
         Interest::ACKED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Client(HistoryEvent::Acked {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Client(HistoryEvent::Acked {
             partition,
             is_idempotent: true,
             base_offset: Some(base),
             values,
             ..
-        }) = &event.fact
+        }) = &event.data
         else {
             return;
         };
         // A re-created partition has a new log, which does not contain what the old one acknowledged.
-        let Some(log) = model.log_of(partition).filter(|log| !model.log(*log).lines.is_empty()) else {
+        let Some(log) = model.log_of(partition).filter(|log| !model.log(*log).appends_by_epoch.is_empty())
+        else {
             return;
         };
         if *base < model.log(log).summary.end {
-            return found.skip(1, SUMMARISED);
+            return findings.skip(1, SUMMARISED);
         }
-        found.compared(values.len() as u64);
-        let is_it =
-            |placed: &AppendedBatch| placed.producer_id >= 0 && placed.records as usize == values.len();
-        if appended_at(model, partition, *base).any(is_it) {
+        findings.count_comparison(values.len() as u64);
+        let is_match =
+            |batch: &AppendedBatch| batch.producer_id >= 0 && batch.records as usize == values.len();
+        if appended_at(model, partition, *base).any(is_match) {
             return;
         }
         let end = base + values.len() as Offset;
@@ -384,13 +394,13 @@ impl Check for RetrySameOffset {
             "offsets {base}..{end} of {partition} are acknowledged to an idempotent producer, and no leader appended \
              such a batch there"
         );
-        found.violation(Violation::seen_at(event, model, Some(log), summary).with_offsets(*base, end));
+        findings.violation(Violation::detected_at(event, model, Some(log), summary).with_offsets(*base, end));
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use broker::trace::BatchFact;
+    use broker::trace::BatchSummary;
 
     use super::*;
     use crate::CheckResult;
@@ -401,7 +411,7 @@ mod tests {
 
         #[test]
         fn log_reset_to_a_later_start_has_no_producer_state() {
-            let produced = |crc| BatchFact {
+            let produced = |crc| BatchSummary {
                 producer_id: 7,
                 producer_epoch: 0,
                 base_sequence: 0,
@@ -420,23 +430,23 @@ mod tests {
             }
         }
 
-        fn produced(base: Offset, producer_id: ProducerId, base_sequence: i32) -> BatchFact {
-            BatchFact { producer_id, producer_epoch: 0, base_sequence, ..batch(base, 2, 0, 1) }
+        fn produced(base: Offset, producer_id: ProducerId, base_sequence: i32) -> BatchSummary {
+            BatchSummary { producer_id, producer_epoch: 0, base_sequence, ..batch(base, 2, 0, 1) }
         }
 
-        fn state(producer_id: ProducerId, last_sequence: i32, last_offset: Offset) -> ProducerFact {
-            ProducerFact { producer_id, producer_epoch: 0, last_sequence, last_offset }
+        fn state(producer_id: ProducerId, last_sequence: i32, last_offset: Offset) -> ProducerSummary {
+            ProducerSummary { producer_id, producer_epoch: 0, last_sequence, last_offset }
         }
 
-        /// Appends two batches of producer 9 and one of producer 4, truncates to `cut`, and reports `states`.
-        fn outcome(cut: Offset, states: &[ProducerFact]) -> CheckResult {
+        /// Appends two batches of producer 9 and one of producer 4, truncates to `truncate`, and reports `states`.
+        fn outcome(truncation: Offset, states: &[ProducerSummary]) -> CheckResult {
             let mut trace = TraceBuilder::started(config());
             for batch in [produced(0, 9, 0), produced(2, 4, i32::MAX), produced(4, 9, 2)] {
                 trace.write(0, &[], batch);
             }
-            trace.cut(0, 6, cut);
+            trace.truncate(0, 6, truncation);
             let states = states.to_vec();
-            trace.node(0, Observation::ProducerStates { log: log(), log_end: cut, states });
+            trace.node(0, Observation::ProducerStates { log: log(), log_end: truncation, states });
             trace.outcome("producer-state-is-fold")
         }
 
@@ -473,17 +483,17 @@ mod tests {
 
         const NAME: &str = "producer-id-unique";
 
-        fn allocated(broker: i32, first: ProducerId) -> MetadataFact {
-            MetadataFact::ProducerIdsAllocated { broker: NodeId(broker), first, size: 1_000 }
+        fn allocated(broker: i32, first: ProducerId) -> MetadataEvent {
+            MetadataEvent::ProducerIdsAllocated { broker: NodeId(broker), first, size: 1_000 }
         }
 
-        fn produced(base: Offset, producer_id: ProducerId) -> BatchFact {
-            BatchFact { producer_id, producer_epoch: 0, base_sequence: 0, ..batch(base, 2, 0, 1) }
+        fn produced(base: Offset, producer_id: ProducerId) -> BatchSummary {
+            BatchSummary { producer_id, producer_epoch: 0, base_sequence: 0, ..batch(base, 2, 0, 1) }
         }
 
         fn started() -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
-            trace.meta(allocated(0, 0)).meta(allocated(1, 1_000));
+            trace.commit_metadata(allocated(0, 0)).commit_metadata(allocated(1, 1_000));
             trace
         }
 
@@ -504,7 +514,7 @@ mod tests {
                 let mut config = config();
                 config.producers[0].transactional_id = id.map(str::to_owned);
                 let mut trace = TraceBuilder::started(config);
-                trace.meta(allocated(0, 0)).write(0, &[], produced(0, 5)).ack(0, values(1..3));
+                trace.commit_metadata(allocated(0, 0)).write(0, &[], produced(0, 5)).ack(0, values(1..3));
                 trace.write(0, &[], produced(2, 5)).ack(2, vec![Value::new(PRODUCER_NUMBER + 1, 0)]);
                 assert_eq!(trace.outcome(NAME), wanted);
             }
@@ -514,7 +524,7 @@ mod tests {
         fn d_6_blocks_that_overlap_are_rejected() {
             for first in [0, 500, 1_999] {
                 let mut trace = started();
-                trace.meta(allocated(2, first));
+                trace.commit_metadata(allocated(2, first));
                 assert_eq!(trace.outcome(NAME), CheckResult::Violated, "{first}");
             }
         }
@@ -534,25 +544,26 @@ mod tests {
     mod retry_offset {
         use super::*;
 
-        fn outcome(batch: BatchFact, told: i64) -> CheckResult {
+        fn outcome(batch: BatchSummary, reported: i64) -> CheckResult {
             let mut trace = TraceBuilder::started(config());
-            trace.write(0, &[1, 2], batch).commit(0, 0, 0, 2).ack(told, values(1..3));
+            trace.write(0, &[1, 2], batch).commit(0, 0, 0, 2).ack(reported, values(1..3));
             trace.outcome("retry-same-offset")
         }
 
         #[test]
         fn acknowledgement_with_the_batch_offset_is_accepted() {
             let batch =
-                BatchFact { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
+                BatchSummary { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
             assert_eq!(outcome(batch, 0), CheckResult::Held);
         }
 
         #[test]
         fn d_5_wrong_offset_size_or_producer_is_rejected() {
-            let own = BatchFact { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
+            let own =
+                BatchSummary { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
             assert_eq!(outcome(own, 1), CheckResult::Violated);
-            assert_eq!(outcome(BatchFact { last_offset: 2, ..own }, 0), CheckResult::Violated);
-            assert_eq!(outcome(BatchFact { producer_id: -1, ..own }, 0), CheckResult::Violated);
+            assert_eq!(outcome(BatchSummary { last_offset: 2, ..own }, 0), CheckResult::Violated);
+            assert_eq!(outcome(BatchSummary { producer_id: -1, ..own }, 0), CheckResult::Violated);
         }
     }
 }

@@ -7,14 +7,15 @@ use std::collections::BTreeMap;
 
 use broker::ids::TopicPartition;
 use engine::history::{HistoryEvent, Value};
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
-use super::written;
+use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::{ACKED_BY_DELETED_TOPIC, Rejection};
 use crate::ranges::RangeSet;
 use crate::{
-    Check, EndOfRun, Findings, Interest, Model, Responsible, Step, TopicDeletion, Violation, WHOLE_TOPIC,
+    Check, ContributingEvent, EndOfRun, Findings, Interest, Model, Step, TopicDeletion, Violation,
+    WHOLE_TOPIC,
 };
 
 /// Every record that an application sends is acknowledged or, with `acks=0`, is in the log at the end.
@@ -25,19 +26,19 @@ use crate::{
 #[derive(Debug, Default)]
 pub struct WritesSucceed {
     /// For each partition, the first event that sent records with `acks=0`, and all records sent that way.
-    unanswered: BTreeMap<TopicPartition, (Responsible, RangeSet)>,
+    sent_without_acks: BTreeMap<TopicPartition, (ContributingEvent, RangeSet)>,
 }
 
 /// Reports records that failed with this error.
-fn failed(
+fn report_failed(
     event: &TraceEvent,
-    place: TopicPartition,
+    partition: TopicPartition,
     (error, values): (&str, &[Value]),
     model: &Model,
-    found: &mut Findings,
+    findings: &mut Findings,
 ) {
     let Some((host, writer)) =
-        event.host.zip(values.first().and_then(|value| model.config().writer_of(*value)))
+        event.host.zip(values.first().and_then(|value| model.config().producer_of(*value)))
     else {
         return;
     };
@@ -47,13 +48,14 @@ fn failed(
         _ => return,
     };
     let (name, records) = (model.name(host), values.len() as u64);
-    found.compared(records);
+    findings.count_comparison(records);
     let summary = format!(
         "{name}: {records} records for {} fail with {error}, which neither a configured limit nor an unavailable partition explains",
-        place.topic
+        partition.topic
     );
-    let anomaly = Anomaly::new(kind, [Subject::Response(host).whole()], summary).in_log(model.log_of(&place));
-    found.anomaly(anomaly.listed_as(place).of(records));
+    let anomaly =
+        Anomaly::new(kind, [Subject::Response(host).whole()], summary).in_log(model.log_of(&partition));
+    findings.anomaly(anomaly.reported_under(partition).with_record_count(records));
 }
 
 impl Check for WritesSucceed {
@@ -61,37 +63,43 @@ impl Check for WritesSucceed {
         Interest::ACKED.and(Interest::FAILED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        match &event.fact {
-            Fact::Client(HistoryEvent::Failed { partition, error, values, .. }) => {
-                failed(event, partition.clone(), (error, values), model, found);
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        match &event.data {
+            EventData::Client(HistoryEvent::Failed { partition, error, values, .. }) => {
+                report_failed(event, partition.clone(), (error, values), model, findings);
             }
-            Fact::Client(HistoryEvent::Refused { topic, value, error, .. }) => {
-                failed(
+            EventData::Client(HistoryEvent::Refused { topic, value, error, .. }) => {
+                report_failed(
                     event,
                     TopicPartition::new(topic.clone(), WHOLE_TOPIC),
                     (error, &[*value]),
                     model,
-                    found,
+                    findings,
                 );
             }
-            Fact::Client(HistoryEvent::Acked { partition, base_offset, values, acks, is_idempotent }) => {
-                found.compared(values.len() as u64);
+            EventData::Client(HistoryEvent::Acked {
+                partition,
+                base_offset,
+                values,
+                acks,
+                is_idempotent,
+            }) => {
+                findings.count_comparison(values.len() as u64);
                 if base_offset.is_none() && *acks == engine::history::Acks::None {
                     let first = || {
-                        Responsible::event(
+                        ContributingEvent::event(
                             event,
                             format!("records of {partition} are sent without waiting for a response"),
                         )
                     };
                     let (_, sent) = self
-                        .unanswered
+                        .sent_without_acks
                         .entry(partition.clone())
                         .or_insert_with(|| (first(), RangeSet::default()));
-                    values.iter().for_each(|value| _ = sent.add(value.0 as i64));
+                    values.iter().for_each(|value| _ = sent.insert(value.0 as i64));
                 } else if base_offset.is_none()
                     && !is_idempotent
-                    && model.old_logs(partition).next().is_none()
+                    && model.deleted_logs(partition).next().is_none()
                 {
                     // Only a duplicate sequence number, or a response about a deleted topic, comes without an offset.
                     let summary = format!(
@@ -99,36 +107,43 @@ impl Check for WritesSucceed {
                          base offset",
                         values.len()
                     );
-                    found.violation(Violation::seen_at(event, model, model.log_of(partition), summary));
+                    findings.violation(Violation::detected_at(
+                        event,
+                        model,
+                        model.log_of(partition),
+                        summary,
+                    ));
                 }
             }
             _ => {}
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
-        for (_, (_, values)) in self.unanswered.extract_if(.., |partition, _| gone.had(partition)) {
-            found.skip(values.count(), REMOVED);
+        for (_, (_, values)) in
+            self.sent_without_acks.extract_if(.., |partition, _| deletion.includes(partition))
+        {
+            findings.skip(values.count(), REMOVED);
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (partition, (first, values)) in std::mem::take(&mut self.unanswered) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (partition, (first, values)) in std::mem::take(&mut self.sent_without_acks) {
             let log =
                 model.log_of(&partition).filter(|_| end.is_drained && end.logs.contains_key(&partition));
             let Some((index, log)) = log.map(|index| (index, model.log(index))) else {
-                found.skip(values.count(), "the run ended before the partition had settled");
+                findings.skip(values.count(), "the run ended before the partition had settled");
                 continue;
             };
-            let mut held = RangeSet::default();
-            written(log, end).for_each(|(_, value)| _ = held.add(value.0 as i64));
-            let lost = values.ranges().flatten().filter(|value| !held.has(*value));
+            let mut in_log = RangeSet::default();
+            written_records(log, end).for_each(|(_, value)| _ = in_log.insert(value.0 as i64));
+            let lost = values.ranges().flatten().filter(|value| !in_log.contains(*value));
             let mut lost: Vec<Value> = lost.map(|value| Value(value as u64)).collect();
             if log.start > 0 || log.compacted.end > 0 {
                 // A record that was read at an offset which deletion and compaction have not reached is lost all the same.
@@ -136,16 +151,18 @@ impl Check for WritesSucceed {
                 let mut read = RangeSet::default();
                 log.delivered
                     .range((removed_end, Value(0))..)
-                    .for_each(|(_, value)| _ = read.add(value.0 as i64));
-                let unknown = lost.extract_if(.., |value| !read.has(value.0 as i64));
-                found.skip(unknown.count() as u64, REMOVED);
+                    .for_each(|(_, value)| _ = read.insert(value.0 as i64));
+                let unknown = lost.extract_if(.., |value| !read.contains(value.0 as i64));
+                findings.skip(unknown.count() as u64, REMOVED);
             }
             let total = lost.len();
             for lost in lost.chunk_by(|one, next| one.0 + 1 == next.0) {
                 let summary = format!("{partition} lacks {total} of the records that were sent with acks=0");
                 let ids = lost[0].0 as i64..lost[0].0 as i64 + lost.len() as i64;
                 let anomaly = Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], summary);
-                found.anomaly(anomaly.in_log(index).of(lost.len() as u64).with_evidence([first.clone()]));
+                findings.anomaly(
+                    anomaly.in_log(index).with_record_count(lost.len() as u64).with_evidence([first.clone()]),
+                );
             }
         }
     }
@@ -162,29 +179,29 @@ impl Check for NoFatalErrors {
         Interest::STOPPED.and(Interest::GROUP_CLIENT)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host.filter(|host| model.node_of(*host).is_none()) else { return };
-        let error = match &event.fact {
-            Fact::World(WorldFact::Stopped { kind: kind @ StopKind::Halt { reason } })
-                if !kind.is_orderly() =>
+        let error = match &event.data {
+            EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
+                if !kind.is_controlled_shutdown() =>
             {
                 reason
             }
-            Fact::Client(HistoryEvent::GroupFenced { .. }) => "FENCED_INSTANCE_ID",
-            Fact::World(_) => return found.compared(1),
+            EventData::Client(HistoryEvent::GroupFenced { .. }) => "FENCED_INSTANCE_ID",
+            EventData::World(_) => return findings.count_comparison(1),
             _ => return,
         };
-        found.compared(1);
+        findings.count_comparison(1);
         let summary = format!(
             "{} exits with {error}, which neither its settings nor the faults explain",
             model.name(host)
         );
-        found.anomaly(Anomaly::new(AnomalyKind::Exited, [Subject::Client(host).whole()], summary));
+        findings.anomaly(Anomaly::new(AnomalyKind::Exited, [Subject::Client(host).whole()], summary));
     }
 
-    fn finish(&mut self, _end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let members = model.config().groups.values().flat_map(|group| &group.members);
-        members.filter(|member| model.runs(**member)).for_each(|_| found.compared(1));
+        members.filter(|member| model.is_running(**member)).for_each(|_| findings.count_comparison(1));
     }
 }
 
@@ -201,7 +218,7 @@ mod tests {
     const NAME: &str = "writes-succeed";
 
     /// Returns a configuration with `delivery.timeout.ms=5000`.
-    fn impatient() -> CheckerConfig {
+    fn short_timeout_config() -> CheckerConfig {
         config().with_producer(|one| one.limits.delivery_timeout = Duration::from_secs(5))
     }
 
@@ -229,7 +246,7 @@ mod tests {
         let cases: [(Meanwhile, CheckResult); 4] = [
             (|_| (), CheckResult::Violated),
             (|trace| _ = trace.elect(Some(0), 0, &[0]), CheckResult::PermittedLoss),
-            (|trace| _ = trace.wait(30_000).operate(CONFIGURE), CheckResult::PermittedLoss),
+            (|trace| _ = trace.wait(30_000).fire_admin_fault(CONFIGURE), CheckResult::PermittedLoss),
             (
                 |trace| _ = trace.wait(30_000).write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1),
                 CheckResult::PermittedLoss,
@@ -278,7 +295,7 @@ mod tests {
 
     #[test]
     fn failed_sends_are_counted_with_their_error_and_the_limit_that_was_reached() {
-        let config = impatient().with_setting("cleanup.policy", "compact");
+        let config = short_timeout_config().with_setting("cleanup.policy", "compact");
         let mut trace = TraceBuilder::with(config.with_producer(|one| one.limits.has_keys = false));
         trace.send(values(1..9)).ack(0, values(1..3)).wait(5_000);
         trace.fail("TimeoutException", values(3..5)).fail("TimeoutException", values(5..7));
@@ -304,7 +321,7 @@ mod tests {
             "RECORD_LIST_TOO_LARGE",
             "INVALID_TIMESTAMP",
         ] {
-            let mut trace = TraceBuilder::started(impatient());
+            let mut trace = TraceBuilder::started(short_timeout_config());
             // The setting that the producer blames does not count.
             let (setting, values) = (Some("delivery.timeout.ms=5000".to_owned()), values(1..3));
             trace.send(values.clone()).wait(4_000);
@@ -322,14 +339,14 @@ mod tests {
 
     #[test]
     fn a_longer_timeout_is_no_remedy_for_a_deleted_topic() {
-        let mut trace = TraceBuilder::started(impatient());
+        let mut trace = TraceBuilder::started(short_timeout_config());
         trace.send(values(3..5)).delete_topic().wait(5_000).fail("TimeoutException", values(3..5));
         assert_eq!(trace.verdict(NAME).permitted[0].prevented_by, None);
     }
 
     #[test]
     fn a_timeout_below_min_insync_replicas_names_that_setting() {
-        let mut trace = TraceBuilder::started(impatient());
+        let mut trace = TraceBuilder::started(short_timeout_config());
         trace.elect(Some(0), 0, &[0]).send(values(3..5)).wait(5_000).fail("TimeoutException", values(3..5));
         let reason = trace.verdict(NAME).permitted[0].reason.clone();
         assert_eq!(reason, "TimeoutException (delivery.timeout.ms=5000); min.insync.replicas=2, 1 in sync");
@@ -337,32 +354,33 @@ mod tests {
 
     #[test]
     fn acks_0_records_are_looked_up_in_the_final_log() {
-        let unanswered = || HistoryEvent::Acked {
+        let sent_without_acks = || HistoryEvent::Acked {
             partition: partition(),
             acks: Acks::None,
             is_idempotent: false,
             base_offset: None,
             values: values(1..4),
         };
-        for (held, lost) in [(1..4, None), (2..3, Some(2))] {
+        for (in_log, lost) in [(1..4, None), (2..3, Some(2))] {
             let mut trace = TraceBuilder::started(config().with_producer(|one| one.acks = Acks::None));
-            trace.client(PRODUCER, unanswered()).hold(0, None, values(held));
+            trace.client(PRODUCER, sent_without_acks()).add_final_records(0, None, values(in_log));
             let result = trace.verdict(NAME);
-            let told = result.permitted.first();
-            assert_eq!(told.map(|one| (one.anomaly, one.records)), lost.map(|lost| (Harm::Lost, lost)));
+            let loss = result.permitted.first();
+            assert_eq!(loss.map(|one| (one.anomaly, one.records)), lost.map(|lost| (Harm::Lost, lost)));
         }
     }
 
     #[test]
     fn record_refused_by_the_client_has_no_partition() {
-        let mut trace = TraceBuilder::with(config().with_producer(|one| one.limits.largest_record = 2 << 20));
+        let mut trace =
+            TraceBuilder::with(config().with_producer(|one| one.limits.max_record_bytes = 2 << 20));
         let (error, setting) = ("RecordTooLargeException".to_owned(), "max.request.size=1048576".to_owned());
         let value = values(3..4)[0];
         trace.client(
             PRODUCER,
             HistoryEvent::Refused { topic: "orders".into(), value, error, setting, bytes: None },
         );
-        assert_eq!(trace.verdict(NAME).permitted[0].place(), "orders");
+        assert_eq!(trace.verdict(NAME).permitted[0].partition_label(), "orders");
     }
 
     #[test]
@@ -402,7 +420,7 @@ mod tests {
             (2 << 20, "INVALID_TXN_STATE", CheckResult::Violated),
         ] {
             let mut trace = TraceBuilder::started(
-                copying().with_producer(|one| one.limits.largest_record = largest_record),
+                transform_config().with_producer(|one| one.limits.max_record_bytes = largest_record),
             );
             trace.send(values(1..2)).fail("MESSAGE_TOO_LARGE", values(1..2)).halt(PRODUCER, reason);
             assert_eq!(trace.outcome("no-fatal-errors"), expected, "{largest_record} {reason}");

@@ -9,7 +9,7 @@ use broker::collections::VecSet;
 use broker::ids::Offset;
 use broker::trace::{Observation, TruncationReason};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::log::agrees_below_high_watermark;
 use crate::model::{LogModel, Replica};
@@ -23,7 +23,7 @@ pub struct QuorumLogMatching {
 }
 
 /// Returns a description of the conflict if a node's high watermark contradicts what was committed earlier.
-pub(super) fn contradicts(step: &Step, log: &LogModel, host: HostId) -> Option<&'static str> {
+pub(super) fn find_conflict(step: &Step, log: &LogModel, host: HostId) -> Option<&'static str> {
     if step.conflict.is_some() {
         return Some("a leader commits records that conflict with already committed ones");
     }
@@ -31,11 +31,11 @@ pub(super) fn contradicts(step: &Step, log: &LogModel, host: HostId) -> Option<&
         .then_some("the log differs from the committed one below its high watermark")
 }
 
-/// Returns whether the voter has synced the leader's log up to `border`.
-fn has_synced(log: &LogModel, voter: HostId, leader: &Replica, border: Offset) -> bool {
+/// Returns whether the voter has synced the leader's log up to `boundary`.
+fn has_synced(log: &LogModel, voter: HostId, leader: &Replica, boundary: Offset) -> bool {
     log.replica(voter).is_some_and(|replica| {
-        let is_same = || replica.chain.hash_at(border) == leader.chain.hash_at(border);
-        replica.flushed >= border && (!replica.chain.is_anchored() || is_same())
+        let is_same = || replica.chain.hash_at(boundary) == leader.chain.hash_at(boundary);
+        replica.flushed >= boundary && (!replica.chain.is_anchored() || is_same())
     })
 }
 
@@ -44,18 +44,18 @@ impl Check for QuorumLogMatching {
         Interest::QUORUM_APPENDED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let Some((index, host)) = step.log.filter(|log| model.log(*log).id.is_metadata()).zip(event.host)
         else {
             return;
         };
-        found.compared(1);
-        if (step.matches_leader == Some(false) || step.rival.is_some()) && self.reported.insert(host) {
+        findings.count_comparison(1);
+        if (step.matches_leader == Some(false) || step.other_leader.is_some()) && self.reported.insert(host) {
             let summary = format!(
                 "{}: a batch differs from the one that the leader of its epoch wrote there (metadata log)",
                 model.name(host)
             );
-            found.violation(Violation::seen_at(event, model, Some(index), summary));
+            findings.violation(Violation::detected_at(event, model, Some(index), summary));
         }
     }
 }
@@ -76,8 +76,8 @@ impl Check for QuorumCommitOnMajority {
         Interest::QUORUM_HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::HighWatermark { to, leader: Some(view), .. }) = &event.fact else {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::HighWatermark { to, leader: Some(view), .. }) = &event.data else {
             return;
         };
         let (Some(index), Some(host)) = (step.log, event.host) else { return };
@@ -86,12 +86,12 @@ impl Check for QuorumCommitOnMajority {
             return;
         }
         let Some(leader) = log.replica(host) else { return };
-        let border = leader.chain.border(*to);
-        let has_it =
-            |voter: &HostId| has_synced(log, *voter, leader, border) || model.has_lost_metadata(*voter);
+        let boundary = leader.chain.batch_boundary(*to);
+        let is_durable =
+            |voter: &HostId| has_synced(log, *voter, leader, boundary) || model.has_lost_metadata(*voter);
         let hosts = view.isr.iter().filter_map(|voter| model.host_of(*voter));
-        let durable = hosts.filter(has_it).count();
-        found.compared(view.isr.len() as u64);
+        let durable = hosts.filter(is_durable).count();
+        findings.count_comparison(view.isr.len() as u64);
         if 2 * durable > view.isr.len() || !self.reported.insert(host) {
             return;
         }
@@ -100,7 +100,7 @@ impl Check for QuorumCommitOnMajority {
             "{name} committed the metadata log up to offset {to}, which only {durable} of {voters} voters \
              have flushed, expected a majority"
         );
-        found.violation(Violation::seen_at(event, model, Some(index), summary));
+        findings.violation(Violation::detected_at(event, model, Some(index), summary));
     }
 }
 
@@ -114,14 +114,16 @@ impl Check for NoTruncationBelowCommit {
         Interest::TRUNCATED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::Truncated { log, to, reason, .. }) = &event.fact else { return };
-        let (Some(mark), Some(host)) = (step.high_watermark_before_truncation, event.host) else { return };
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::Truncated { log, to, reason, .. }) = &event.data else { return };
+        let (Some(high_watermark), Some(host)) = (step.high_watermark_before_truncation, event.host) else {
+            return;
+        };
         if !log.is_metadata() {
             return;
         }
-        found.compared(1);
-        if *to >= mark {
+        findings.count_comparison(1);
+        if *to >= high_watermark {
             return;
         }
         let how = if *reason == TruncationReason::Snapshot {
@@ -129,9 +131,13 @@ impl Check for NoTruncationBelowCommit {
         } else {
             "truncates its log to"
         };
-        let summary =
-            format!("{} {how} {to}, below its high watermark {mark} (metadata log)", model.name(host));
-        found.violation(Violation::seen_at(event, model, step.log, summary).with_offsets(*to, mark));
+        let summary = format!(
+            "{} {how} {to}, below its high watermark {high_watermark} (metadata log)",
+            model.name(host)
+        );
+        findings.violation(
+            Violation::detected_at(event, model, step.log, summary).with_offsets(*to, high_watermark),
+        );
     }
 }
 
@@ -146,8 +152,9 @@ impl Check for CommitInOwnEpoch {
         Interest::QUORUM_HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::HighWatermark { log, to, leader: Some(view), .. }) = &event.fact else {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::HighWatermark { log, to, leader: Some(view), .. }) = &event.data
+        else {
             return;
         };
         let (Some(index), Some(host)) = (step.log, event.host) else { return };
@@ -156,7 +163,7 @@ impl Check for CommitInOwnEpoch {
         }
         let Some(replica) = model.log(index).replica(host) else { return };
         let Some(epoch) = replica.chain.epoch_at(to - 1) else { return };
-        found.compared(1);
+        findings.count_comparison(1);
         if epoch == view.leader_epoch {
             return;
         }
@@ -166,14 +173,15 @@ impl Check for CommitInOwnEpoch {
             model.name(host),
             view.leader_epoch
         );
-        found.violation(Violation::seen_at(event, model, Some(index), summary).with_offsets(to - 1, *to));
+        findings
+            .violation(Violation::detected_at(event, model, Some(index), summary).with_offsets(to - 1, *to));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use broker::ids::{LogId, NodeId, Offset};
-    use broker::trace::{AppendRole, BatchFact, LeaderView, TruncationReason};
+    use broker::trace::{AppendRole, BatchSummary, LeaderView, TruncationReason};
 
     use super::*;
     use crate::CheckResult;
@@ -184,7 +192,7 @@ mod tests {
 
         const NAME: &str = "quorum-log-matching";
 
-        fn append(role: AppendRole, batch: BatchFact) -> Observation {
+        fn append(role: AppendRole, batch: BatchSummary) -> Observation {
             Observation::Appended { log: LogId::metadata(), role, batch }
         }
 
@@ -192,7 +200,7 @@ mod tests {
             Observation::Flushed { log: LogId::metadata(), up_to }
         }
 
-        fn mark(to: i64, epoch: Option<i32>) -> Observation {
+        fn high_watermark(to: i64, epoch: Option<i32>) -> Observation {
             let voters: Vec<NodeId> = (0..3).map(NodeId).collect();
             let leader = epoch.map(|leader_epoch| LeaderView {
                 leader_epoch,
@@ -222,7 +230,7 @@ mod tests {
         fn a_majority_on_disk_is_accepted() {
             for check in [NAME, "quorum-commit-on-majority"] {
                 let mut trace = replicated();
-                trace.node(0, mark(1, Some(1))).node(1, mark(1, None));
+                trace.node(0, high_watermark(1, Some(1))).node(1, high_watermark(1, None));
                 assert_eq!(trace.outcome(check), CheckResult::Held, "{check}");
             }
         }
@@ -238,24 +246,26 @@ mod tests {
         fn q_7_a_commit_without_a_durable_majority_is_rejected() {
             let mut trace = TraceBuilder::new();
             trace.node(0, append(AppendRole::Leader(1), batch(0, 1, 1, 1))).node(0, flushed(1));
-            trace.node(1, append(AppendRole::Follower, batch(0, 1, 1, 1))).node(0, mark(1, Some(1)));
+            trace
+                .node(1, append(AppendRole::Follower, batch(0, 1, 1, 1)))
+                .node(0, high_watermark(1, Some(1)));
             assert_eq!(trace.outcome("quorum-commit-on-majority"), CheckResult::Violated);
         }
 
         #[test]
         fn q_4_another_committed_history_is_rejected() {
             let mut trace = replicated();
-            trace.node(0, mark(1, Some(1)));
+            trace.node(0, high_watermark(1, Some(1)));
             for host in [1, 2] {
-                let cut = TruncationReason::DivergingEpoch;
+                let truncation = TruncationReason::DivergingEpoch;
                 trace.node(
                     host,
-                    Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason: cut },
+                    Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason: truncation },
                 );
             }
             trace.node(2, append(AppendRole::Leader(2), batch(0, 1, 2, 5))).node(2, flushed(1));
             trace.node(1, append(AppendRole::Follower, batch(0, 1, 2, 5))).node(1, flushed(1));
-            trace.node(2, mark(1, Some(2)));
+            trace.node(2, high_watermark(1, Some(2)));
             let result = trace.verdict("quorum-commit-durable");
             assert!(
                 result
@@ -268,7 +278,7 @@ mod tests {
         #[test]
         fn q_9_truncation_below_the_high_watermark_is_rejected() {
             let mut trace = replicated();
-            trace.node(0, mark(1, Some(1))).node(1, mark(1, None));
+            trace.node(0, high_watermark(1, Some(1))).node(1, high_watermark(1, None));
             let reason = TruncationReason::DivergingEpoch;
             trace.node(1, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
             assert_eq!(trace.outcome("no-truncation-below-commit"), CheckResult::Violated);

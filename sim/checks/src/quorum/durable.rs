@@ -8,9 +8,9 @@ use broker::collections::VecSet;
 use broker::ids::Offset;
 use broker::trace::{Observation, QuorumRole};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
-use super::commit::contradicts;
+use super::commit::find_conflict;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::model::{LogModel, Replica};
 use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
@@ -26,20 +26,22 @@ use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 pub struct QuorumCommitDurable;
 
 /// Returns whether this replica would still have the latest committed record after a power loss now.
-fn keeps(replica: &Replica, log: &LogModel) -> bool {
-    let border = log.committed.end();
-    let has_it =
-        !replica.chain.is_anchored() || replica.chain.hash_at(border) == log.committed.hash_at(border);
-    let is_behind = replica.chain.end() < border;
-    !is_behind && has_it && (replica.power.is_none() || replica.flushed >= border)
+fn has_durable_commit(replica: &Replica, log: &LogModel) -> bool {
+    let boundary = log.committed.end();
+    let has_commit =
+        !replica.chain.is_anchored() || replica.chain.hash_at(boundary) == log.committed.hash_at(boundary);
+    let is_behind = replica.chain.end() < boundary;
+    !is_behind && has_commit && (replica.power_loss.is_none() || replica.flushed >= boundary)
 }
 
-fn is_gone(log: &LogModel, model: &Model) -> bool {
+fn is_commit_lost(log: &LogModel, model: &Model) -> bool {
     log.committed.end() > 0
-        && !model.controllers().any(|host| log.replica(host).is_some_and(|replica| keeps(replica, log)))
+        && !model
+            .controllers()
+            .any(|host| log.replica(host).is_some_and(|replica| has_durable_commit(replica, log)))
 }
 
-fn wrong(
+fn check_observation(
     step: &Step,
     model: &Model,
     log: &LogModel,
@@ -47,9 +49,9 @@ fn wrong(
     observation: &Observation,
 ) -> Option<&'static str> {
     match observation {
-        Observation::HighWatermark { .. } => contradicts(step, log, host),
+        Observation::HighWatermark { .. } => find_conflict(step, log, host),
         Observation::QuorumRoleChanged { .. } => None,
-        _ => is_gone(log, model).then_some("no voter has the newest committed record any more"),
+        _ => is_commit_lost(log, model).then_some("no voter has the newest committed record any more"),
     }
 }
 
@@ -62,31 +64,35 @@ impl Check for QuorumCommitDurable {
             .and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let (Some((index, log)), Some(host)) = (model.metadata_log(), event.host) else { return };
-        let what = match &event.fact {
-            Fact::World(WorldFact::Stopped { .. }) => {
-                is_gone(log, model).then_some("no voter has the newest committed record any more")
+        let description = match &event.data {
+            EventData::World(WorldEvent::Stopped { .. }) => {
+                is_commit_lost(log, model).then_some("no voter has the newest committed record any more")
             }
-            Fact::Node(Observation::QuorumRoleChanged { role, .. }) if *role != QuorumRole::Leader => return,
-            Fact::Node(observation @ Observation::QuorumRoleChanged { .. }) => {
-                wrong(step, model, log, host, observation)
+            EventData::Node(Observation::QuorumRoleChanged { role, .. }) if *role != QuorumRole::Leader => {
+                return;
             }
-            Fact::Node(observation) if step.log == Some(index) => wrong(step, model, log, host, observation),
+            EventData::Node(observation @ Observation::QuorumRoleChanged { .. }) => {
+                check_observation(step, model, log, host, observation)
+            }
+            EventData::Node(observation) if step.log == Some(index) => {
+                check_observation(step, model, log, host, observation)
+            }
             _ => return,
         };
-        found.evaluations += u64::from(log.committed.end() > 0);
-        found.examined += 1;
-        let report = |kind, what| {
-            let summary = format!("{}: {what} (metadata log)", model.name(host));
+        findings.evaluations += u64::from(log.committed.end() > 0);
+        findings.examined += 1;
+        let report = |kind, description| {
+            let summary = format!("{}: {description} (metadata log)", model.name(host));
             Anomaly::new(kind, [Subject::Quorum.whole()], summary).in_log(index)
         };
         if step.is_quorum_incomplete {
             let (from, to) = (log.start, log.committed.end());
             let lost = report(AnomalyKind::Lost, "a leader of the quorum lacks committed records");
-            found.anomaly(lost.at(index, from..to).of((to - from) as u64));
-        } else if let Some(what) = what {
-            found.anomaly(report(AnomalyKind::Incomplete, what));
+            findings.anomaly(lost.at(index, from..to).with_record_count((to - from) as u64));
+        } else if let Some(description) = description {
+            findings.anomaly(report(AnomalyKind::Incomplete, description));
         }
     }
 }
@@ -110,9 +116,9 @@ pub struct QuorumHighWatermarkMonotone {
 }
 
 /// Stores `now` in `last`, and returns a description of the violation if it is lower than the previous value.
-fn follows(last: &mut Option<Offset>, now: Offset, what: &str) -> Option<String> {
+fn check_monotone(last: &mut Option<Offset>, now: Offset, description: &str) -> Option<String> {
     let before = last.replace(now).filter(|before| *before > now)?;
-    Some(format!("{what} decreases from {before} to {now}"))
+    Some(format!("{description} decreases from {before} to {now}"))
 }
 
 impl Check for QuorumHighWatermarkMonotone {
@@ -128,15 +134,15 @@ impl Check for QuorumHighWatermarkMonotone {
             .and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let Some(reported_offsets) =
             event.host.and_then(|host| self.reported_offsets.get_mut(host.0 as usize))
         else {
             return;
         };
-        let wrong = match &event.fact {
-            Fact::Node(Observation::HighWatermark { log, to, leader, .. }) if log.is_metadata() => {
-                let own = follows(&mut reported_offsets.committed, *to, "its high watermark");
+        let problem = match &event.data {
+            EventData::Node(Observation::HighWatermark { log, to, leader, .. }) if log.is_metadata() => {
+                let own = check_monotone(&mut reported_offsets.committed, *to, "its high watermark");
                 let is_exposed = leader.is_some() && step.is_current_leader;
                 let lower = is_exposed && *to < self.exposed;
                 let before = self.exposed;
@@ -149,24 +155,26 @@ impl Check for QuorumHighWatermarkMonotone {
                     })
                 })
             }
-            Fact::Node(Observation::MetadataCommitted { offset, .. }) => follows(
+            EventData::Node(Observation::MetadataCommitted { offset, .. }) => check_monotone(
                 &mut reported_offsets.applied,
                 *offset,
                 "the metadata offset that its controller has applied",
             ),
-            Fact::Node(Observation::MetadataApplied { offset, .. }) => {
-                follows(&mut reported_offsets.digested, *offset, "the metadata offset that it has applied")
-            }
-            Fact::Node(_) => return,
+            EventData::Node(Observation::MetadataApplied { offset, .. }) => check_monotone(
+                &mut reported_offsets.digested,
+                *offset,
+                "the metadata offset that it has applied",
+            ),
+            EventData::Node(_) => return,
             _ => {
                 *reported_offsets = ReportedOffsets::default();
                 return;
             }
         };
-        found.compared(1);
-        if let (Some(what), Some(host)) = (wrong, event.host) {
-            let summary = format!("{}: {what} (metadata log)", model.name(host));
-            found.violation(Violation::seen_at(
+        findings.count_comparison(1);
+        if let (Some(description), Some(host)) = (problem, event.host) {
+            let summary = format!("{}: {description} (metadata log)", model.name(host));
+            findings.violation(Violation::detected_at(
                 event,
                 model,
                 model.metadata_log().map(|(log, _)| log),
@@ -199,21 +207,21 @@ impl Check for SyncedBeforePromised {
         Interest::QUORUM_FETCHED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Node(Observation::QuorumFetched { offset, .. }) = &event.fact else { return };
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Node(Observation::QuorumFetched { offset, .. }) = &event.data else { return };
         let (Some(host), Some((index, log))) = (event.host, model.metadata_log()) else { return };
         if !self.voters.contains(&host) {
             return;
         }
-        found.compared(1);
+        findings.count_comparison(1);
         let flushed: Offset = log.replica(host).map_or(0, |replica| replica.flushed);
         if *offset > flushed && self.reported.insert(host) {
             let name = model.name(host);
             let summary = format!(
                 "{name} fetches the metadata log at offset {offset}, but has synced it only up to {flushed}"
             );
-            let violation = Violation::seen_at(event, model, Some(index), summary);
-            found.violation(violation.with_offsets(flushed, *offset));
+            let violation = Violation::detected_at(event, model, Some(index), summary);
+            findings.violation(violation.with_offsets(flushed, *offset));
         }
     }
 }
@@ -221,8 +229,8 @@ impl Check for SyncedBeforePromised {
 #[cfg(test)]
 mod tests {
     use broker::ids::{LogId, NodeId};
-    use broker::trace::{AppendRole, BatchFact, TruncationReason};
-    use engine::trace::{CrashMode, WorldFact};
+    use broker::trace::{AppendRole, BatchSummary, TruncationReason};
+    use engine::trace::{CrashMode, WorldEvent};
 
     use super::*;
     use crate::CheckResult;
@@ -233,8 +241,8 @@ mod tests {
 
         const NAME: &str = "quorum-commit-durable";
 
-        fn reopened(host: u32, trace: &mut TraceBuilder, batches: &[BatchFact]) {
-            trace.world(host, WorldFact::Started { incarnation: 1 });
+        fn reopened(host: u32, trace: &mut TraceBuilder, batches: &[BatchSummary]) {
+            trace.world(host, WorldEvent::Started { incarnation: 1 });
             let log_end = batches.last().map_or(0, |batch| batch.last_offset + 1);
             let (log, batches) = (LogId::metadata(), batches.to_vec());
             trace.node(
@@ -320,7 +328,7 @@ mod tests {
         #[test]
         fn increasing_high_watermarks_are_accepted_and_a_boot_resets_them() {
             let mut trace = two_batches();
-            trace.quorum_high_watermark(1, 0, 2, None).world(1, WorldFact::Started { incarnation: 1 });
+            trace.quorum_high_watermark(1, 0, 2, None).world(1, WorldEvent::Started { incarnation: 1 });
             trace.quorum_high_watermark(1, 0, 1, None);
             assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }

@@ -16,6 +16,6 @@ mod votes;
 
 pub use commit::{CommitInOwnEpoch, NoTruncationBelowCommit, QuorumCommitOnMajority, QuorumLogMatching};
 pub use durable::{QuorumCommitDurable, QuorumHighWatermarkMonotone, SyncedBeforePromised};
-pub use roles::{PreVoteQuiet, QuorumRolesLegal, SingleActive};
+pub use roles::{PreVoteQuiet, QuorumRolesLegal, SingleActiveController};
 pub use voters_change::VotersOneAtATime;
 pub use votes::{OneVote, QuorumElectionSafety, QuorumEpochMonotone};

@@ -9,7 +9,7 @@ use broker::ids::{LeaderEpoch, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::{Observation, QuorumRole};
 use engine::plan::{HostId, HostKind};
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use crate::{
     Check, CheckerConfig, EndOfRun, EvidenceStep, Findings, Interest, Model, QuorumState, Step, Violation,
@@ -34,9 +34,9 @@ impl PreVoteQuiet {
         epoch: LeaderEpoch,
         candidate: NodeId,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) -> Option<String> {
-        found.evaluations += 1;
+        findings.evaluations += 1;
         let (in_epoch, hosts) = self.granted.entry(candidate).or_default();
         if *in_epoch < epoch {
             (*in_epoch, *hosts) = (epoch, VecSet::new());
@@ -51,26 +51,26 @@ impl PreVoteQuiet {
     }
 
     /// Checks that a node that becomes a candidate in `epoch` had a majority of pre-votes.
-    fn stands(
+    fn check_candidacy(
         &mut self,
         host: HostId,
         epoch: LeaderEpoch,
         step: &Step,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) -> Option<String> {
         let before = step.quorum_state_before.filter(|before| before.epoch < epoch)?;
-        found.evaluations += 1;
+        findings.evaluations += 1;
         let (node, voters) = (model.node_of(host)?, model.voters(host));
-        let others = self.granted.get(&node).filter(|(asked, _)| *asked == before.epoch);
+        let others = self.granted.get(&node).filter(|(grant_epoch, _)| *grant_epoch == before.epoch);
         // The candidate's own vote counts only if it is a voter (KIP-853).
         let granted_pre_vote = |voter: &&NodeId| {
             let other = model.host_of(**voter);
             **voter == node || others.zip(other).is_some_and(|((_, hosts), other)| hosts.contains(&other))
         };
-        let (yes, all) = (voters.iter().filter(granted_pre_vote).count(), voters.len());
-        (2 * yes <= all)
-            .then(|| format!("bumps the epoch to {epoch} with pre-votes from only {yes} of {all} voters"))
+        let (grants, all) = (voters.iter().filter(granted_pre_vote).count(), voters.len());
+        (2 * grants <= all)
+            .then(|| format!("bumps the epoch to {epoch} with pre-votes from only {grants} of {all} voters"))
     }
 }
 
@@ -79,14 +79,14 @@ impl Check for PreVoteQuiet {
         Interest::PRE_VOTE.and(Interest::QUORUM_ROLE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
-        let wrong = match observation {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        let problem = match observation {
             Observation::PreVoteGranted { epoch, candidate } => {
-                self.granted_pre_vote(host, *epoch, *candidate, model, found)
+                self.granted_pre_vote(host, *epoch, *candidate, model, findings)
             }
             Observation::QuorumRoleChanged { epoch, role: QuorumRole::Candidate, .. } => {
-                self.stands(host, *epoch, step, model, found)
+                self.check_candidacy(host, *epoch, step, model, findings)
             }
             Observation::QuorumRoleChanged { role, .. } => {
                 if *role == QuorumRole::Prospective {
@@ -97,10 +97,10 @@ impl Check for PreVoteQuiet {
             }
             _ => return,
         };
-        found.examined += 1;
-        if let Some(what) = wrong {
-            let summary = format!("{}: {what}", model.name(host));
-            found.violation(Violation::seen_at(event, model, None, summary));
+        findings.examined += 1;
+        if let Some(description) = problem {
+            let summary = format!("{}: {description}", model.name(host));
+            findings.violation(Violation::detected_at(event, model, None, summary));
         }
     }
 }
@@ -112,21 +112,21 @@ impl Check for PreVoteQuiet {
 #[derive(Debug, Default)]
 pub struct QuorumRolesLegal {
     /// For each node, the latest epoch in which it knew a leader, and that leader.
-    heard: VecMap<HostId, (LeaderEpoch, NodeId)>,
+    known_leaders: VecMap<HostId, (LeaderEpoch, NodeId)>,
     reported: VecSet<HostId>,
 }
 
 impl QuorumRolesLegal {
-    fn two_leaders(&mut self, host: HostId, now: &QuorumState, model: &Model) -> Option<String> {
+    fn check_single_leader(&mut self, host: HostId, now: &QuorumState, model: &Model) -> Option<String> {
         let leader = now.leader?;
-        let (epoch, known) = self.heard.insert(host, (now.epoch, leader))?;
+        let (epoch, known) = self.known_leaders.insert(host, (now.epoch, leader))?;
         (epoch == now.epoch && known != leader && !model.cluster().may_elect_again(epoch))
             .then(|| format!("recognizes first {known} and then {leader} as the leader of epoch {epoch}"))
     }
 }
 
 /// Returns whether the node's known leader is consistent with its role.
-fn names_its_leader(now: &QuorumState, node: NodeId) -> bool {
+fn has_consistent_leader(now: &QuorumState, node: NodeId) -> bool {
     match now.role {
         QuorumRole::Leader => now.leader == Some(node),
         QuorumRole::Follower => now.leader.is_some_and(|leader| leader != node),
@@ -136,7 +136,7 @@ fn names_its_leader(now: &QuorumState, node: NodeId) -> bool {
 }
 
 /// Returns whether the protocol allows the transition from `before` (`None` at boot) to `now`.
-fn is_known(before: Option<&QuorumState>, now: &QuorumState) -> bool {
+fn is_legal_transition(before: Option<&QuorumState>, now: &QuorumState) -> bool {
     use QuorumRole::{Candidate, Follower, Leader, Prospective, Resigned, Unattached};
     let Some(before) = before else { return now.role != Leader };
     if now.epoch != before.epoch {
@@ -161,26 +161,26 @@ impl Check for QuorumRolesLegal {
         Interest::QUORUM_ROLE
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(Observation::QuorumRoleChanged { .. }), Some(host)) = (&event.fact, event.host)
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(Observation::QuorumRoleChanged { .. }), Some(host)) = (&event.data, event.host)
         else {
             return;
         };
         let (Some(now), Some(node)) = (model.quorum_state(host).copied(), model.node_of(host)) else {
             return;
         };
-        found.compared(1);
+        findings.count_comparison(1);
         let kind = model.config().hosts.get(host.0 as usize);
         let may_vote = !matches!(kind, Some(HostKind::Node { is_controller: false, .. }));
         let role = now.role;
         let epoch = now.epoch;
-        let twice = self.two_leaders(host, &now, model);
-        let what = if !may_vote && !matches!(role, QuorumRole::Unattached | QuorumRole::Follower) {
+        let twice = self.check_single_leader(host, &now, model);
+        let description = if !may_vote && !matches!(role, QuorumRole::Unattached | QuorumRole::Follower) {
             format!("is not a voter but becomes {role:?}")
-        } else if !names_its_leader(&now, node) {
+        } else if !has_consistent_leader(&now, node) {
             let leader = now.leader.map_or("none".to_owned(), |leader| leader.to_string());
             format!("becomes {role:?} in epoch {epoch} with leader id {leader}, which contradicts that role")
-        } else if !is_known(step.quorum_state_before.as_ref(), &now) {
+        } else if !is_legal_transition(step.quorum_state_before.as_ref(), &now) {
             let before = step.quorum_state_before;
             let from =
                 before.map_or("at boot".to_owned(), |b| format!("from {:?} in epoch {}", b.role, b.epoch));
@@ -191,19 +191,19 @@ impl Check for QuorumRolesLegal {
             return;
         };
         if self.reported.insert(host) {
-            let summary = format!("{} {what} (metadata quorum)", model.name(host));
-            found.violation(Violation::seen_at(event, model, None, summary));
+            let summary = format!("{} {description} (metadata quorum)", model.name(host));
+            findings.violation(Violation::detected_at(event, model, None, summary));
         }
     }
 }
 
-/// Two running nodes are never both the active controller for longer than [`SingleActive::FETCH_TIMEOUTS`]
+/// Two running nodes are never both the active controller for longer than [`SingleActiveController::FETCH_TIMEOUTS`]
 /// fetch timeouts. A short overlap is normal: an isolated leader resigns 1.5 fetch timeouts after a majority
 /// last fetched, and a new one can be elected after one fetch timeout. Source: K05, KAFKA-15489, Q-1.
 ///
 /// A paused machine does not count, because it serves no requests.
 #[derive(Debug, Default)]
-pub struct SingleActive {
+pub struct SingleActiveController {
     bound: Duration,
     /// Whether each host reports itself as the active controller.
     active: Vec<bool>,
@@ -211,39 +211,42 @@ pub struct SingleActive {
     since: Option<(Instant, [HostId; 2])>,
 }
 
-impl SingleActive {
+impl SingleActiveController {
     /// The longest allowed overlap of two active controllers, in fetch timeouts.
     const FETCH_TIMEOUTS: u32 = 3;
 
     /// Returns two controllers that are both active and running, if there are two.
-    fn two(&self, model: &Model) -> Option<[HostId; 2]> {
-        let runs = |host: &HostId| model.runs(*host);
-        let said = self.active.iter().enumerate().filter(|(_, active)| **active);
-        let mut both = said.map(|(index, _)| HostId(index as u32)).filter(runs);
+    fn active_pair(&self, model: &Model) -> Option<[HostId; 2]> {
+        let runs = |host: &HostId| model.is_running(*host);
+        let claimed = self.active.iter().enumerate().filter(|(_, active)| **active);
+        let mut both = claimed.map(|(index, _)| HostId(index as u32)).filter(runs);
         Some([both.next()?, both.next()?])
     }
 
     /// Returns the start and a description of the current overlap if it exceeds the bound at `now`.
-    fn over(&self, now: Instant, model: &Model) -> Option<(Instant, String)> {
+    fn exceeded_bound(&self, now: Instant, model: &Model) -> Option<(Instant, String)> {
         let (since, [one, other]) = self.since?;
         let lasted = now - since;
         (lasted > self.bound).then(|| {
             let (one, other) = (model.name(one), model.name(other));
             let (ms, bound) = (lasted.as_millis(), self.bound.as_millis());
-            let what = format!(
+            let description = format!(
                 "{one} and {other} are both the active controller for {ms} ms ({bound} ms are allowed)"
             );
-            (since, what)
+            (since, description)
         })
     }
 
-    fn look(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
-        match (self.two(model), self.since) {
+    fn update_overlap(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
+        match (self.active_pair(model), self.since) {
             (Some(_), Some(_)) | (None, None) => {}
             (Some(both), None) => self.since = Some((event.at, both)),
             (None, Some(_)) => {
-                if let Some((since, summary)) = self.over(event.at, model) {
-                    found.violation(begun(Violation::seen_at(event, model, None, summary), since));
+                if let Some((since, summary)) = self.exceeded_bound(event.at, model) {
+                    findings.violation(with_overlap_start(
+                        Violation::detected_at(event, model, None, summary),
+                        since,
+                    ));
                 }
                 self.since = None;
             }
@@ -251,44 +254,45 @@ impl SingleActive {
     }
 }
 
-fn begun(mut violation: Violation, since: Instant) -> Violation {
-    let what = "two controllers are active from here on".to_owned();
-    violation.steps.push(EvidenceStep::new(violation.event, since, None, what));
+fn with_overlap_start(mut violation: Violation, since: Instant) -> Violation {
+    let description = "two controllers are active from here on".to_owned();
+    violation.steps.push(EvidenceStep::new(violation.event, since, None, description));
     sort_by_key(&mut violation.steps, |step| step.at);
     violation
 }
 
-impl Check for SingleActive {
+impl Check for SingleActiveController {
     fn new(config: &CheckerConfig) -> Self {
         let active = vec![false; config.hosts.len()];
-        let bound = config.quorum_fetch_timeout * Self::FETCH_TIMEOUTS + config.clocks_lose;
-        SingleActive { bound, active, ..SingleActive::default() }
+        let bound = config.quorum_fetch_timeout * Self::FETCH_TIMEOUTS + config.max_clock_loss;
+        SingleActiveController { bound, active, ..SingleActiveController::default() }
     }
 
     fn interest(&self) -> Interest {
         Interest::CONTROLLER.and(Interest::STARTED).and(Interest::STOPPED).and(Interest::PAUSED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let Some(active) = self.active.get_mut(host.0 as usize) else { return };
-        match &event.fact {
-            Fact::Node(Observation::ControllerActive { active: says, .. }) => {
-                *active = *says;
-                found.evaluations += u64::from(*says);
-                found.examined += 1;
+        match &event.data {
+            EventData::Node(Observation::ControllerActive { active: is_active, .. }) => {
+                *active = *is_active;
+                findings.evaluations += u64::from(*is_active);
+                findings.examined += 1;
             }
             // The end of the run stops every node. `finish` checks an overlap that lasts until then.
-            Fact::World(WorldFact::Stopped { kind: StopKind::End }) => return,
-            Fact::World(WorldFact::Stopped { .. } | WorldFact::Started { .. }) => *active = false,
+            EventData::World(WorldEvent::Stopped { kind: StopKind::End }) => return,
+            EventData::World(WorldEvent::Stopped { .. } | WorldEvent::Started { .. }) => *active = false,
             _ => {}
         }
-        self.look(event, model, found);
+        self.update_overlap(event, model, findings);
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        if let Some((since, summary)) = self.over(end.at, model) {
-            found.violation(begun(Violation::seen_at_end(end, model, None, summary), since));
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        if let Some((since, summary)) = self.exceeded_bound(end.at, model) {
+            findings
+                .violation(with_overlap_start(Violation::detected_at_end(end, model, None, summary), since));
         }
     }
 }
@@ -310,7 +314,7 @@ mod tests {
             Observation::QuorumRoleChanged { epoch, role, leader: None }
         }
 
-        fn yes(epoch: i32, candidate: i32) -> Observation {
+        fn grant_pre_vote(epoch: i32, candidate: i32) -> Observation {
             Observation::PreVoteGranted { epoch, candidate: NodeId(candidate) }
         }
 
@@ -324,7 +328,7 @@ mod tests {
         }
 
         /// Returns a trace in which node 1 lost its leader in epoch 3 and requests pre-votes.
-        fn asking() -> TraceBuilder {
+        fn prospective() -> TraceBuilder {
             let mut trace = booted(&[0, 1, 2]);
             trace.node(0, role(3, QuorumRole::Leader)).node(2, role(3, QuorumRole::Unattached));
             trace.node(1, role(3, QuorumRole::Follower)).node(1, role(3, QuorumRole::Prospective));
@@ -333,8 +337,8 @@ mod tests {
 
         #[test]
         fn a_candidate_that_a_majority_would_elect_is_accepted() {
-            let mut trace = asking();
-            trace.node(2, yes(3, 1)).node(1, role(4, QuorumRole::Candidate));
+            let mut trace = prospective();
+            trace.node(2, grant_pre_vote(3, 1)).node(1, role(4, QuorumRole::Candidate));
             assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
@@ -342,18 +346,21 @@ mod tests {
         fn late_grant_from_an_earlier_epoch_does_not_discard_current_grants() {
             let mut trace = booted(&[0, 1, 2]);
             trace.node(1, role(3, QuorumRole::Follower)).node(1, role(3, QuorumRole::Prospective));
-            trace.node(2, yes(3, 1)).node(0, yes(2, 1)).node(1, role(4, QuorumRole::Candidate));
+            trace
+                .node(2, grant_pre_vote(3, 1))
+                .node(0, grant_pre_vote(2, 1))
+                .node(1, role(4, QuorumRole::Candidate));
             assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
 
         #[test]
         fn q_18_candidate_without_current_pre_votes_is_rejected() {
-            let mut trace = asking();
+            let mut trace = prospective();
             trace.node(1, role(4, QuorumRole::Candidate));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
-            let mut trace = asking();
+            let mut trace = prospective();
             trace
-                .node(2, yes(3, 1))
+                .node(2, grant_pre_vote(3, 1))
                 .node(1, role(3, QuorumRole::Follower))
                 .node(1, role(3, QuorumRole::Prospective));
             trace.node(1, role(4, QuorumRole::Candidate));
@@ -380,25 +387,25 @@ mod tests {
                     trace.node(1, Observation::VotersChanged { offset: 5, voters: nodes(now) });
                 }
                 trace.node(1, role(3, QuorumRole::Follower)).node(1, role(3, QuorumRole::Prospective));
-                trace.node(2, yes(3, 1)).node(1, role(4, QuorumRole::Candidate));
+                trace.node(2, grant_pre_vote(3, 1)).node(1, role(4, QuorumRole::Candidate));
                 assert_eq!(trace.outcome(NAME), expected, "{voters:?} {now:?}");
             }
         }
 
         #[test]
         fn q_18_a_leader_that_would_vote_for_another_is_rejected() {
-            let mut trace = asking();
-            trace.node(0, yes(3, 1));
+            let mut trace = prospective();
+            trace.node(0, grant_pre_vote(3, 1));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
         #[test]
         fn a_candidacy_taken_up_again_at_boot_is_accepted() {
-            let mut trace = asking();
-            trace.node(2, yes(3, 1)).node(0, role(4, QuorumRole::Candidate));
+            let mut trace = prospective();
+            trace.node(2, grant_pre_vote(3, 1)).node(0, role(4, QuorumRole::Candidate));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated, "it was the leader");
             let mut trace = TraceBuilder::with(quorum());
-            trace.node(1, yes(3, 2)).node(0, role(4, QuorumRole::Candidate));
+            trace.node(1, grant_pre_vote(3, 2)).node(0, role(4, QuorumRole::Candidate));
             assert_eq!(trace.outcome(NAME), CheckResult::Held);
         }
     }
@@ -421,7 +428,7 @@ mod tests {
 
         #[test]
         fn legal_role_sequence_of_a_voter_is_accepted() {
-            let life = [
+            let transitions = [
                 (0, Unattached, None),
                 (0, Prospective, None),
                 (1, Candidate, None),
@@ -435,12 +442,12 @@ mod tests {
                 (3, Follower, Some(2)),
                 (5, Follower, Some(0)),
             ];
-            assert_eq!(outcome(quorum(), 1, &life), CheckResult::Held);
+            assert_eq!(outcome(quorum(), 1, &transitions), CheckResult::Held);
         }
 
         #[test]
         fn q_13_illegal_role_transitions_are_rejected() {
-            for life in [
+            for transitions in [
                 &[(1, Leader, Some(1))][..],
                 &[(1, Unattached, None), (2, Leader, Some(1))],
                 &[(1, Candidate, None), (1, Leader, Some(1)), (1, Follower, Some(2))],
@@ -450,12 +457,12 @@ mod tests {
                 &[(1, Candidate, None), (1, Leader, Some(2))],
                 &[(1, Follower, Some(2)), (0, Unattached, None)],
             ] {
-                assert_eq!(outcome(quorum(), 1, life), CheckResult::Violated, "{life:?}");
+                assert_eq!(outcome(quorum(), 1, transitions), CheckResult::Violated, "{transitions:?}");
             }
         }
 
         #[test]
-        fn q_12_a_broker_that_stands_for_election_is_rejected() {
+        fn q_12_a_broker_that_becomes_a_candidate_is_rejected() {
             assert_eq!(outcome(config(), 1, &[(1, Follower, Some(3000))]), CheckResult::Held);
             assert_eq!(outcome(config(), 1, &[(1, Prospective, None)]), CheckResult::Violated);
         }
@@ -474,7 +481,7 @@ mod tests {
         fn overlap(ms: u64) -> TraceBuilder {
             let mut trace = TraceBuilder::with(quorum());
             (0..3).for_each(|host| {
-                trace.world(host, WorldFact::Started { incarnation: 0 });
+                trace.world(host, WorldEvent::Started { incarnation: 0 });
             });
             trace.node(0, active(1, true)).node(1, active(2, true)).wait(ms);
             trace
@@ -498,11 +505,11 @@ mod tests {
 
         #[test]
         fn a_paused_or_dead_one_does_not_count() {
-            for fact in
-                [WorldFact::Paused, WorldFact::Stopped { kind: StopKind::Halt { reason: String::new() } }]
+            for data in
+                [WorldEvent::Paused, WorldEvent::Stopped { kind: StopKind::Halt { reason: String::new() } }]
             {
                 let mut trace = overlap(1_000);
-                trace.world(0, fact).wait(60_000).node(1, active(2, false));
+                trace.world(0, data).wait(60_000).node(1, active(2, false));
                 assert_eq!(trace.outcome(NAME), CheckResult::Held);
             }
         }

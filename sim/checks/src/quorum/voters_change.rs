@@ -4,7 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset};
 use broker::trace::{Observation, QuorumRole};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -17,17 +17,17 @@ pub struct VotersOneAtATime {
     known: VecMap<HostId, (Offset, Vec<NodeId>)>,
 }
 
-fn wrong(
+fn check_voter_change(
     model: &Model,
     host: HostId,
     offset: Offset,
     (old_offset, old): (Offset, &[NodeId]),
     new: &[NodeId],
 ) -> Option<String> {
-    let gone = old.iter().filter(|voter| !new.contains(voter)).count();
-    let came = new.iter().filter(|voter| !old.contains(voter)).count();
+    let removed = old.iter().filter(|voter| !new.contains(voter)).count();
+    let added = new.iter().filter(|voter| !old.contains(voter)).count();
     let ids = |voters: &[NodeId]| voters.iter().map(|voter| voter.0).collect::<Vec<i32>>();
-    if gone + came > 1 {
+    if removed + added > 1 {
         return Some(format!(
             "the voter set changes from {:?} to {:?} in one step, expected one voter at a time",
             ids(old),
@@ -36,15 +36,15 @@ fn wrong(
     }
     let (_, log) = model.metadata_log()?;
     let replica = log.replica(host)?;
-    let mark = replica.high_watermark;
-    if gone + came == 1 && old_offset >= mark {
+    let high_watermark = replica.high_watermark;
+    if removed + added == 1 && old_offset >= high_watermark {
         return Some(format!(
             "the voter set changes at offset {offset} before the change at offset {old_offset} is committed"
         ));
     }
     let epoch = model.quorum_state(host)?.epoch;
-    let committed = replica.chain.epoch_at(mark - 1);
-    (gone + came == 1 && committed != Some(epoch))
+    let committed = replica.chain.epoch_at(high_watermark - 1);
+    (removed + added == 1 && committed != Some(epoch))
         .then(|| format!("the voter set changes before any record of epoch {epoch} is committed"))
 }
 
@@ -53,15 +53,15 @@ impl Check for VotersOneAtATime {
         Interest::VOTERS.and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        let (offset, voters) = match &event.fact {
-            Fact::Node(Observation::VotersChanged { offset, voters }) => (*offset, voters),
-            Fact::Node(Observation::VotersKnown { offset, voters }) => {
+        let (offset, voters) = match &event.data {
+            EventData::Node(Observation::VotersChanged { offset, voters }) => (*offset, voters),
+            EventData::Node(Observation::VotersKnown { offset, voters }) => {
                 self.known.insert(host, (*offset, voters.clone()));
                 return;
             }
-            Fact::World(WorldFact::Started { .. }) => {
+            EventData::World(WorldEvent::Started { .. }) => {
                 self.known.remove(&host);
                 return;
             }
@@ -75,11 +75,11 @@ impl Check for VotersOneAtATime {
         if !leads || offset <= old_offset {
             return;
         }
-        found.compared(1);
-        if let Some(what) = wrong(model, host, offset, (old_offset, &old), voters) {
-            let summary = format!("{}: {what}", model.name(host));
+        findings.count_comparison(1);
+        if let Some(description) = check_voter_change(model, host, offset, (old_offset, &old), voters) {
+            let summary = format!("{}: {description}", model.name(host));
             let log = model.metadata_log().map(|(log, _)| log);
-            found.violation(Violation::seen_at(event, model, log, summary));
+            findings.violation(Violation::detected_at(event, model, log, summary));
         }
     }
 }

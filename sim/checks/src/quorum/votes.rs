@@ -8,37 +8,47 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, NodeId};
 use broker::trace::{AppendRole, Observation, QuorumRole};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
 /// The epochs and votes persisted in all nodes' `quorum-state` files, by host and disk. A replaced disk
 /// starts empty.
 #[derive(Debug, Default)]
-struct OnDisk {
+struct PersistedState {
     epochs: VecMap<(HostId, u32), LeaderEpoch>,
     votes: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
 }
 
-impl OnDisk {
+impl PersistedState {
     /// Records a persisted epoch. Returns the previous epoch if that was higher.
-    fn fallen(&mut self, host: HostId, epoch: LeaderEpoch, model: &Model) -> Option<LeaderEpoch> {
-        self.epochs.insert((host, model.disk(host)), epoch).filter(|before| *before > epoch)
+    fn record_epoch(&mut self, host: HostId, epoch: LeaderEpoch, model: &Model) -> Option<LeaderEpoch> {
+        self.epochs.insert((host, model.disk_generation(host)), epoch).filter(|before| *before > epoch)
     }
 
     /// Records a persisted vote. Returns a description of the violation if the node already voted for another
     /// candidate in this epoch.
-    fn voted(&mut self, host: HostId, epoch: LeaderEpoch, vote: NodeId, model: &Model) -> Option<String> {
-        twice(*self.votes.entry((host, model.disk(host), epoch)).or_insert(vote), vote, epoch)
+    fn record_vote(
+        &mut self,
+        host: HostId,
+        epoch: LeaderEpoch,
+        vote: NodeId,
+        model: &Model,
+    ) -> Option<String> {
+        check_same_vote(
+            *self.votes.entry((host, model.disk_generation(host), epoch)).or_insert(vote),
+            vote,
+            epoch,
+        )
     }
 
     fn has(&self, host: HostId, epoch: LeaderEpoch, vote: NodeId, model: &Model) -> bool {
-        self.votes.get(&(host, model.disk(host), epoch)) == Some(&vote)
+        self.votes.get(&(host, model.disk_generation(host), epoch)) == Some(&vote)
     }
 }
 
 /// Returns a description of the violation if two votes in one epoch differ.
-fn twice(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<String> {
+fn check_same_vote(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<String> {
     (known != vote).then(|| {
         format!("voted for node {known} and then for node {vote} in quorum epoch {epoch}, expected one vote")
     })
@@ -58,9 +68,9 @@ impl QuorumElectionSafety {
         epoch: LeaderEpoch,
         leader: NodeId,
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) -> Option<String> {
-        found.evaluations += 1;
+        findings.evaluations += 1;
         let known = *self.leaders.entry(epoch).or_insert(leader);
         let is_wrong =
             known != leader && !model.cluster().may_elect_again(epoch) && self.reported.insert(epoch);
@@ -73,26 +83,26 @@ impl Check for QuorumElectionSafety {
         Interest::QUORUM_ROLE.and(Interest::QUORUM_STATE).and(Interest::QUORUM_APPENDED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let node = model.node_of(host);
-        let wrong = match observation {
+        let problem = match observation {
             Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, .. } => {
-                node.and_then(|node| self.leads(*epoch, node, model, found))
+                node.and_then(|node| self.leads(*epoch, node, model, findings))
             }
             Observation::Appended { log, role: AppendRole::Leader(epoch), .. } if log.is_metadata() => {
-                node.and_then(|node| self.leads(*epoch, node, model, found))
+                node.and_then(|node| self.leads(*epoch, node, model, findings))
             }
             Observation::QuorumRoleChanged { epoch, leader: Some(leader), .. }
             | Observation::QuorumStatePersisted { epoch, leader: Some(leader), .. } => {
-                self.leads(*epoch, *leader, model, found)
+                self.leads(*epoch, *leader, model, findings)
             }
             _ => return,
         };
-        found.examined += 1;
-        if let Some(what) = wrong {
-            let summary = format!("{}: {what}", model.name(host));
-            found.violation(Violation::seen_at(event, model, None, summary));
+        findings.examined += 1;
+        if let Some(description) = problem {
+            let summary = format!("{}: {description}", model.name(host));
+            findings.violation(Violation::detected_at(event, model, None, summary));
         }
     }
 }
@@ -103,9 +113,9 @@ impl Check for QuorumElectionSafety {
 /// A node whose disk was replaced has lost its votes and is treated as new.
 #[derive(Debug, Default)]
 pub struct OneVote {
-    on_disk: OnDisk,
+    on_disk: PersistedState,
     /// The granted votes, by host, disk and epoch.
-    given: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
+    granted_votes: VecMap<(HostId, u32, LeaderEpoch), NodeId>,
 }
 
 impl Check for OneVote {
@@ -113,26 +123,26 @@ impl Check for OneVote {
         Interest::QUORUM_STATE.and(Interest::VOTE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
-        let wrong = match observation {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        let problem = match observation {
             Observation::QuorumStatePersisted { epoch, voted_for: Some(vote), .. } => {
-                self.on_disk.voted(host, *epoch, *vote, model)
+                self.on_disk.record_vote(host, *epoch, *vote, model)
             }
             Observation::VoteGranted { epoch, candidate } => {
-                let key = (host, model.disk(host), *epoch);
-                let known = *self.given.entry(key).or_insert(*candidate);
+                let key = (host, model.disk_generation(host), *epoch);
+                let known = *self.granted_votes.entry(key).or_insert(*candidate);
                 let early = (!self.on_disk.has(host, *epoch, *candidate, model)).then(|| {
                     format!("grants its vote for epoch {epoch} to {candidate} before it is durable")
                 });
-                twice(known, *candidate, *epoch).or(early)
+                check_same_vote(known, *candidate, *epoch).or(early)
             }
             _ => return,
         };
-        found.compared(1);
-        if let Some(what) = wrong {
-            let summary = format!("{} {what}", model.name(host));
-            found.violation(Violation::seen_at(event, model, None, summary));
+        findings.count_comparison(1);
+        if let Some(description) = problem {
+            let summary = format!("{} {description}", model.name(host));
+            findings.violation(Violation::detected_at(event, model, None, summary));
         }
     }
 }
@@ -143,11 +153,11 @@ impl Check for OneVote {
 /// A node whose disk was replaced is treated as new.
 #[derive(Debug, Default)]
 pub struct QuorumEpochMonotone {
-    on_disk: OnDisk,
+    on_disk: PersistedState,
 }
 
 impl QuorumEpochMonotone {
-    fn acts(
+    fn check_role_epoch(
         &self,
         host: HostId,
         epoch: LeaderEpoch,
@@ -155,13 +165,14 @@ impl QuorumEpochMonotone {
         step: &Step,
         model: &Model,
     ) -> Option<String> {
-        let durable = self.on_disk.epochs.get(&(host, model.disk(host))).copied();
+        let durable = self.on_disk.epochs.get(&(host, model.disk_generation(host))).copied();
         let before = step.quorum_state_before.map(|before| before.epoch);
         if let Some(newest) = before.max(durable).filter(|newest| *newest > epoch) {
             return Some(format!("goes back to epoch {epoch} from epoch {newest}"));
         }
-        let binds = matches!(role, QuorumRole::Leader | QuorumRole::Candidate | QuorumRole::Follower);
-        (binds && durable != Some(epoch)).then(|| {
+        let needs_persisted_epoch =
+            matches!(role, QuorumRole::Leader | QuorumRole::Candidate | QuorumRole::Follower);
+        (needs_persisted_epoch && durable != Some(epoch)).then(|| {
             let durable = durable.map_or("nothing".to_owned(), |epoch| format!("epoch {epoch}"));
             format!("is {role:?} in epoch {epoch}, but has {durable} on disk")
         })
@@ -173,20 +184,22 @@ impl Check for QuorumEpochMonotone {
         Interest::QUORUM_STATE.and(Interest::QUORUM_ROLE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return };
-        let wrong = match observation {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
+        let problem = match observation {
             Observation::QuorumStatePersisted { epoch, .. } => {
-                let fallen = self.on_disk.fallen(host, *epoch, model);
-                fallen.map(|before| format!("persists epoch {epoch} after the newer epoch {before}"))
+                let higher_epoch = self.on_disk.record_epoch(host, *epoch, model);
+                higher_epoch.map(|before| format!("persists epoch {epoch} after the newer epoch {before}"))
             }
-            Observation::QuorumRoleChanged { epoch, role, .. } => self.acts(host, *epoch, *role, step, model),
+            Observation::QuorumRoleChanged { epoch, role, .. } => {
+                self.check_role_epoch(host, *epoch, *role, step, model)
+            }
             _ => return,
         };
-        found.compared(1);
-        if let Some(what) = wrong {
-            let summary = format!("{} {what} (metadata quorum)", model.name(host));
-            found.violation(Violation::seen_at(event, model, None, summary));
+        findings.count_comparison(1);
+        if let Some(description) = problem {
+            let summary = format!("{} {description} (metadata quorum)", model.name(host));
+            findings.violation(Violation::detected_at(event, model, None, summary));
         }
     }
 }
@@ -196,7 +209,7 @@ mod tests {
     use super::*;
     use crate::CheckResult;
     use crate::fixture::*;
-    use engine::trace::{CrashMode, WorldFact};
+    use engine::trace::{CrashMode, WorldEvent};
 
     fn persisted(epoch: LeaderEpoch, vote: i32) -> Observation {
         Observation::QuorumStatePersisted { epoch, voted_for: Some(NodeId(vote)), leader: None }
@@ -286,7 +299,7 @@ mod tests {
             let mut trace = TraceBuilder::with(quorum());
             trace.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Process);
             trace
-                .world(1, WorldFact::Started { incarnation: 1 })
+                .world(1, WorldEvent::Started { incarnation: 1 })
                 .node(1, granted(1, 0))
                 .node(1, persisted(2, 2));
             assert_eq!(trace.outcome(NAME), CheckResult::Held);
@@ -296,7 +309,7 @@ mod tests {
         fn q_2_a_second_vote_is_rejected_across_restarts() {
             let mut trace = TraceBuilder::with(quorum());
             trace.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Power);
-            trace.world(1, WorldFact::Started { incarnation: 1 }).node(1, persisted(1, 2));
+            trace.world(1, WorldEvent::Started { incarnation: 1 }).node(1, persisted(1, 2));
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }
 
@@ -319,17 +332,17 @@ mod tests {
             Observation::QuorumRoleChanged { epoch, role, leader: None }
         }
 
-        fn outcome(facts: &[Observation]) -> CheckResult {
+        fn outcome(events: &[Observation]) -> CheckResult {
             let mut trace = TraceBuilder::with(quorum());
-            facts.iter().for_each(|fact| {
-                trace.node(1, fact.clone());
+            events.iter().for_each(|data| {
+                trace.node(1, data.clone());
             });
             trace.outcome("quorum-epoch-monotone")
         }
 
         #[test]
         fn epochs_that_rise_on_disk_first_are_accepted() {
-            let facts = [
+            let events = [
                 is(0, QuorumRole::Unattached),
                 persisted(1),
                 is(1, QuorumRole::Candidate),
@@ -338,14 +351,14 @@ mod tests {
                 is(3, QuorumRole::Follower),
                 is(3, QuorumRole::Prospective),
             ];
-            assert_eq!(outcome(&facts), CheckResult::Held);
+            assert_eq!(outcome(&events), CheckResult::Held);
         }
 
         #[test]
         fn q_3_epochs_that_fall_are_rejected() {
             assert_eq!(outcome(&[persisted(3), persisted(2)]), CheckResult::Violated);
-            let fallen = [persisted(3), is(3, QuorumRole::Follower), is(2, QuorumRole::Unattached)];
-            assert_eq!(outcome(&fallen), CheckResult::Violated);
+            let higher_epoch = [persisted(3), is(3, QuorumRole::Follower), is(2, QuorumRole::Unattached)];
+            assert_eq!(outcome(&higher_epoch), CheckResult::Violated);
         }
 
         #[test]
@@ -357,7 +370,7 @@ mod tests {
         fn q_3_persisted_epoch_is_checked_across_restarts() {
             let mut trace = TraceBuilder::with(quorum());
             trace.node(1, persisted(4)).crash(1, CrashMode::Power);
-            trace.world(1, WorldFact::Started { incarnation: 1 }).node(1, is(2, QuorumRole::Unattached));
+            trace.world(1, WorldEvent::Started { incarnation: 1 }).node(1, is(2, QuorumRole::Unattached));
             assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Violated);
         }
     }

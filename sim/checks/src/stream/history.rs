@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use streams::plain::Difference;
+use streams::reference::Difference;
 use streams::value::Millis;
 
 use super::partitions;
@@ -14,19 +14,19 @@ use crate::{EndOfRun, Model};
 /// delivery or commit. A result has the timestamp of its input, which links the two. Empty if records were
 /// compacted away or a topic was re-created.
 #[derive(Debug, Default)]
-pub(super) struct History(BTreeMap<Millis, Vec<Range<i64>>>);
+pub(super) struct ProcessingHistory(BTreeMap<Millis, Vec<Range<i64>>>);
 
-impl History {
-    pub(super) fn new(name: &str, end: &EndOfRun, model: &Model) -> History {
-        let (facts, mut history) = (&model.config().streams[name], History::default());
-        for (id, topic) in facts.topology.topics.iter().enumerate() {
-            for partition in partitions(facts, id, end) {
+impl ProcessingHistory {
+    pub(super) fn new(name: &str, end: &EndOfRun, model: &Model) -> ProcessingHistory {
+        let (spec, mut history) = (&model.config().streams[name], ProcessingHistory::default());
+        for (id, topic) in spec.topology.topics.iter().enumerate() {
+            for partition in partitions(spec, id, end) {
                 let Some((index, log)) = model.log_of(partition).map(|index| (index, model.log(index)))
                 else {
                     continue;
                 };
-                if log.compacted.end > 0 || model.old_logs(partition).next().is_some() {
-                    return History::default();
+                if log.compacted.end > 0 || model.deleted_logs(partition).next().is_some() {
+                    return ProcessingHistory::default();
                 }
                 let spans = model.activity(name, index).map(|activity| activity.spans()).unwrap_or_default();
                 for (offset, _, raw) in &end.contents[partition] {
@@ -47,9 +47,9 @@ impl History {
     pub(super) fn spans(&self, difference: &Difference) -> Vec<Range<i64>> {
         let mut events = RangeSet::default();
         let known = difference.timestamps.iter().flatten().filter_map(|timestamp| self.0.get(timestamp));
-        known.flatten().for_each(|span| events.fill(span.start, span.end));
+        known.flatten().for_each(|span| events.insert_range(span.start, span.end));
         if events.end() == 0 {
-            events.fill(0, i64::MAX);
+            events.insert_range(0, i64::MAX);
         }
         events.ranges().collect()
     }

@@ -2,7 +2,7 @@
 
 use broker::metadata::STREAMS_VERSION;
 use engine::history::{HistoryEvent, StreamEvent};
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
@@ -18,9 +18,9 @@ impl Check for StandbysConfigured {
         Interest::STREAM
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let Fact::Client(HistoryEvent::Stream(StreamEvent::Holds { changelog, is_standby, .. })) =
-            &event.fact
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let EventData::Client(HistoryEvent::Stream(StreamEvent::Holds { changelog, is_standby, .. })) =
+            &event.data
         else {
             return;
         };
@@ -28,16 +28,19 @@ impl Check for StandbysConfigured {
         let Some(((name, _), host)) = config.stream_of(event).zip(event.host) else { return };
         let allows_standbys =
             config.settings.nodes.iter().any(|node| node.group_streams_standby_replicas > 0);
-        if config.is_open || allows_standbys || config.groups[name].feature != Some(STREAMS_VERSION) {
+        if config.has_external_clients
+            || allows_standbys
+            || config.groups[name].feature != Some(STREAMS_VERSION)
+        {
             return;
         }
-        found.compared(1);
+        findings.count_comparison(1);
         if *is_standby {
             let summary = format!(
                 "{} has a standby of {changelog}, expected none with group.streams.num.standby.replicas=0",
                 model.name(host)
             );
-            found.violation(Violation::seen_at(event, model, model.log_of(changelog), summary));
+            findings.violation(Violation::detected_at(event, model, model.log_of(changelog), summary));
         }
     }
 }
@@ -51,7 +54,7 @@ mod tests {
     use super::*;
     use crate::CheckResult::{Held, Vacuous, Violated};
     use crate::fixture::{CONSUMER, TraceBuilder, config, partition};
-    use crate::{GroupSpec, StreamFacts};
+    use crate::{GroupSpec, StreamSpec};
 
     #[test]
     fn a_standby_needs_the_setting() {
@@ -59,7 +62,7 @@ mod tests {
         {
             let (mut config, members) = (config(), vec![HostId(CONSUMER)]);
             let group = GroupSpec { members, feature: Some(STREAMS_VERSION), ..GroupSpec::default() };
-            let stream = StreamFacts {
+            let stream = StreamSpec {
                 topology: Default::default(),
                 is_exactly_once: true,
                 probing_interval: Duration::ZERO,

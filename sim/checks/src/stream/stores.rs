@@ -4,10 +4,10 @@
 use broker::collections::{VecMap, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{HistoryEvent, StreamEvent};
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 use streams::store::Store;
 
-use super::committed;
+use super::committed_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
@@ -22,64 +22,64 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
         Interest::STREAM
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _found: &mut Findings) {
-        if let Fact::Client(HistoryEvent::Stream(StreamEvent::Holds {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _findings: &mut Findings) {
+        if let EventData::Client(HistoryEvent::Stream(StreamEvent::Holds {
             changelog,
             offset,
             digest,
             is_standby,
-        })) = &event.fact
+        })) = &event.data
             && *is_standby == STANDBY
         {
             self.0.entry(changelog.clone()).or_default().push((*offset, *digest, event.clone()));
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (changelog, claims) in &mut self.0 {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (changelog, reports) in &mut self.0 {
             let Some(((name, _), index)) =
-                model.config().stream_of(&claims[0].2).zip(model.log_of(changelog))
+                model.config().stream_of(&reports[0].2).zip(model.log_of(changelog))
             else {
                 continue;
             };
             let log = model.log(index);
             // The final contents reach up to the first open transaction.
-            let readable = model.first_undecided(log).unwrap_or(Offset::MAX);
+            let readable = model.first_unstable_offset(log).unwrap_or(Offset::MAX);
             let is_known = end.is_drained
                 && end.contents.contains_key(changelog)
-                && model.old_logs(changelog).next().is_none()
+                && model.deleted_logs(changelog).next().is_none()
                 && log.start == 0;
-            let count = claims.len();
-            claims.retain(|(offset, ..)| is_known && (log.compacted.end..=readable).contains(offset));
-            found.skip(
-                (count - claims.len()) as u64,
+            let count = reports.len();
+            reports.retain(|(offset, ..)| is_known && (log.compacted.end..=readable).contains(offset));
+            findings.skip(
+                (count - reports.len()) as u64,
                 "the changelog was compacted or deleted, or has not settled",
             );
-            sort_by_key(claims, |(offset, ..)| *offset);
+            sort_by_key(reports, |(offset, ..)| *offset);
             let (mut store, mut rows) =
-                (Store::default(), committed(name, changelog, end, model).into_iter().peekable());
-            for (offset, digest, event) in claims.iter() {
+                (Store::default(), committed_records(name, changelog, end, model).into_iter().peekable());
+            for (offset, digest, event) in reports.iter() {
                 while let Some((.., row)) = rows.next_if(|(at, ..)| at < offset) {
                     store.put(&row);
                 }
-                found.compared(1);
+                findings.count_comparison(1);
                 if store.digest() != *digest {
-                    let (who, what) = (
+                    let (instance, store_kind) = (
                         event.host.map(|host| model.name(host)).unwrap_or_default(),
                         if STANDBY { "standby" } else { "store" },
                     );
                     let summary = format!(
-                        "the {what} of {who} differs from the committed content of {changelog} below offset {offset}"
+                        "the {store_kind} of {instance} differs from the committed content of {changelog} below offset {offset}"
                     );
                     let anomaly =
                         Anomaly::new(AnomalyKind::Conflict, [Subject::Store(index).at(*offset)], summary);
-                    let anomaly = anomaly.with_evidence([crate::Responsible::event(
+                    let anomaly = anomaly.with_evidence([crate::ContributingEvent::event(
                         event,
-                        format!("{who} reports its {what}"),
+                        format!("{instance} reports its {store_kind}"),
                     )]);
                     // A later loss in the changelog changes what the store is compared with.
                     let is_rewritten = !log.forks.is_empty() || !log.compacted.missed_markers.is_empty();
-                    found.anomaly(if is_rewritten { anomaly } else { anomaly.happened(event.event) });
+                    findings.anomaly(if is_rewritten { anomaly } else { anomaly.occurred_at(event.event) });
                 }
             }
         }

@@ -5,7 +5,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::history::{HistoryEvent, StreamEvent, task_name};
 use engine::plan::HostId;
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use streams::assignor::TaskId;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
@@ -28,15 +28,15 @@ impl Instances {
 
     /// Updates the state with an event. Returns the instance if it joined a generation or opened a task.
     fn observe(&mut self, event: &TraceEvent) -> Option<&Instance> {
-        let told = match &event.fact {
-            Fact::Client(HistoryEvent::Stream(told)) => told,
-            Fact::World(WorldFact::Stopped { kind }) if *kind != StopKind::End => {
+        let stream_event = match &event.data {
+            EventData::Client(HistoryEvent::Stream(stream_event)) => stream_event,
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 return self.0.remove(&event.host?).and(None);
             }
             _ => return None,
         };
         let instance = self.0.entry(event.host?).or_default();
-        match told {
+        match stream_event {
             StreamEvent::Joined { generation, is_warming } => {
                 (instance.generation, instance.warming_since) = (*generation, is_warming.then_some(event.at));
             }
@@ -64,11 +64,11 @@ impl Check for TaskOwnedOnce {
         Instances::INTEREST.and(Interest::GROUP)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        if let Fact::Node(
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        if let EventData::Node(
             Observation::GroupAssigned { group, generation, .. }
             | Observation::GroupMembers { group, group_epoch: generation, .. },
-        ) = &event.fact
+        ) = &event.data
             && model.config().streams.contains_key(&**group)
         {
             self.reported.entry((group.to_string(), *generation)).or_default().push(event.event);
@@ -76,7 +76,7 @@ impl Check for TaskOwnedOnce {
         let Some(Instance { generation, tasks, .. }) = self.instances.observe(event) else { return };
         let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
         for task in tasks {
-            found.compared(1);
+            findings.count_comparison(1);
             let other = self.owners.insert((name.clone(), *generation, *task), host);
             if let Some(other) = other.filter(|other| *other != host) {
                 let (one, other, task) = (model.name(other), model.name(host), task_name(*task));
@@ -87,7 +87,7 @@ impl Check for TaskOwnedOnce {
                 // A coordinator that has lost a generation reuses its number.
                 let reports = self.reported.get(&(name.clone(), *generation)).into_iter().flatten();
                 let scopes = reports.map(|event| Subject::Membership(name.as_str().into()).at(*event as i64));
-                found.anomaly(Anomaly::new(AnomalyKind::Rewind, scopes, summary));
+                findings.anomaly(Anomaly::new(AnomalyKind::Rewind, scopes, summary));
             }
         }
     }
@@ -111,14 +111,14 @@ impl Check for TasksBalanced {
         Instances::INTEREST
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
         self.instances.observe(event);
-        let (Fact::Client(HistoryEvent::Stream(told)), Some((name, _))) =
-            (&event.fact, model.config().stream_of(event))
+        let (EventData::Client(HistoryEvent::Stream(stream_event)), Some((name, _))) =
+            (&event.data, model.config().stream_of(event))
         else {
             return;
         };
-        match told {
+        match stream_event {
             StreamEvent::Closed { task, is_clean: true } => {
                 _ = self.in_handover.insert((name.clone(), *task), event.at)
             }
@@ -127,12 +127,12 @@ impl Check for TasksBalanced {
         }
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let config = model.config();
-        for (name, facts) in config.streams.iter().filter(|_| end.settled) {
+        for (name, spec) in config.streams.iter().filter(|_| end.settled) {
             let instances =
                 || config.groups[name].members.iter().filter_map(|member| self.instances.0.get(member));
-            let grace_period = facts.probing_interval + config.clocks_lose + Duration::from_secs(1);
+            let grace_period = spec.probing_interval + config.max_clock_loss + Duration::from_secs(1);
             let waits = instances()
                 .any(|one| one.warming_since.is_some_and(|since| end.at < since + grace_period))
                 || self
@@ -145,13 +145,13 @@ impl Check for TasksBalanced {
             else {
                 continue;
             };
-            found.compared(instances().count() as u64);
+            findings.count_comparison(instances().count() as u64);
             if most - least > 1 {
                 let summary = format!(
                     "one instance of {name} has {most} tasks and another has {least}, expected a \
                      difference of at most 1 when no rebalance is pending"
                 );
-                found.anomaly(Anomaly::new(
+                findings.anomaly(Anomaly::new(
                     AnomalyKind::Stalled,
                     [Subject::Group(name.as_str().into()).whole()],
                     summary,
@@ -165,20 +165,20 @@ impl Check for TasksBalanced {
 mod tests {
     use super::*;
     use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, config};
-    use crate::{CheckResult, GroupSpec, StreamFacts};
+    use crate::{CheckResult, GroupSpec, StreamSpec};
 
     /// Two instances, each in a generation with tasks of these partitions.
-    fn trace(shares: [(i32, &[u32]); 2], is_warming: bool) -> TraceBuilder {
+    fn trace(assignments: [(i32, &[u32]); 2], is_warming: bool) -> TraceBuilder {
         let (mut config, members) = (config(), vec![HostId(PRODUCER), HostId(CONSUMER)]);
         config.groups = [("app".to_owned(), GroupSpec { members, ..GroupSpec::default() })].into();
-        let facts = StreamFacts {
+        let spec = StreamSpec {
             topology: Default::default(),
             is_exactly_once: true,
             probing_interval: Duration::from_secs(60),
         };
-        config.streams.insert("app".to_owned(), facts);
+        config.streams.insert("app".to_owned(), spec);
         let mut trace = TraceBuilder::started(config);
-        for (host, (generation, partitions)) in [PRODUCER, CONSUMER].into_iter().zip(shares) {
+        for (host, (generation, partitions)) in [PRODUCER, CONSUMER].into_iter().zip(assignments) {
             trace.client(host, HistoryEvent::Stream(StreamEvent::Joined { generation, is_warming }));
             partitions.iter().for_each(|n| {
                 _ = trace.client(host, HistoryEvent::Stream(StreamEvent::Opened { task: (0, *n) }))

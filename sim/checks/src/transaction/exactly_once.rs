@@ -6,17 +6,17 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
-use crate::group::Due;
+use crate::group::ExpectedStarts;
 use crate::model::ACKED_BY_DELETED_TOPIC;
 use crate::ranges::RangeSet;
 use crate::{Check, EndOfRun, Findings, GroupSpec, Interest, Model, Step, TopicDeletion};
 
 /// An input log of a group, with the offsets whose output copies were delivered.
 #[derive(Debug)]
-struct Source {
+struct InputLog {
     group: String,
     log: usize,
     copied: RangeSet,
@@ -24,7 +24,7 @@ struct Source {
 
 /// Consecutive output records that one transaction derived from consecutive input records.
 #[derive(Debug, Clone, Copy)]
-struct Run {
+struct OutputRun {
     source: usize,
     offset: Offset,
     len: u64,
@@ -34,7 +34,7 @@ struct Run {
 
 /// An output record that was acknowledged and that no `read_committed` consumer has received yet.
 #[derive(Debug, Clone, Copy)]
-struct Pending {
+struct PendingOutput {
     log: usize,
     offset: Offset,
     /// Whether its producer was told that its transaction committed.
@@ -45,26 +45,26 @@ struct Pending {
 /// one input record, and when the run has settled it has received one copy of each. Source: T-9, KIP-98, KIP-447.
 #[derive(Debug, Default)]
 pub struct ExactlyOnce {
-    sources: Vec<Source>,
+    sources: Vec<InputLog>,
     /// The ranges of consecutive output records, keyed by the id of the first record of each.
-    runs: BTreeMap<Value, Run>,
+    runs: BTreeMap<Value, OutputRun>,
     /// The ids of the output records that a `read_committed` consumer received.
     delivered: RangeSet,
-    pending: BTreeMap<Value, Pending>,
+    pending: BTreeMap<Value, PendingOutput>,
     /// The first and the last output record of each member's open transaction.
     open: VecMap<HostId, (Value, Value)>,
-    due: Due,
+    expected_start: ExpectedStarts,
 }
 
 impl ExactlyOnce {
     fn source(&mut self, group: &str, log: usize) -> usize {
         self.sources.iter().position(|one| one.log == log && one.group == group).unwrap_or_else(|| {
-            self.sources.push(Source { group: group.to_owned(), log, copied: RangeSet::default() });
+            self.sources.push(InputLog { group: group.to_owned(), log, copied: RangeSet::default() });
             self.sources.len() - 1
         })
     }
 
-    fn made(&mut self, host: HostId, value: Value, (source, offset): (usize, Offset), event: u64) {
+    fn record_output(&mut self, host: HostId, value: Value, (source, offset): (usize, Offset), event: u64) {
         let first = self.open.get(&host).map_or(value, |(first, _)| *first);
         self.open.insert(host, (first, value));
         match self.runs.range_mut(first..value).next_back() {
@@ -75,26 +75,26 @@ impl ExactlyOnce {
             {
                 (run.len, run.event) = (run.len + 1, event);
             }
-            _ => _ = self.runs.insert(value, Run { source, offset, len: 1, event }),
+            _ => _ = self.runs.insert(value, OutputRun { source, offset, len: 1, event }),
         }
     }
 
     /// Returns the range that contains an output record, and the offset of the input that it was derived
     /// from.
-    fn input_of(&self, value: Value) -> Option<(Run, Offset)> {
+    fn input_of(&self, value: Value) -> Option<(OutputRun, Offset)> {
         let (start, run) = self.runs.range(..=value).next_back()?;
         (value.0 - start.0 < run.len).then(|| (*run, run.offset + (value.0 - start.0) as Offset))
     }
 
-    fn acked(&mut self, log: usize, copies: impl Iterator<Item = (Offset, Value)>) {
+    fn on_ack(&mut self, log: usize, copies: impl Iterator<Item = (Offset, Value)>) {
         for (offset, value) in copies {
-            if self.input_of(value).is_some() && !self.delivered.has(value.0 as i64) {
-                self.pending.insert(value, Pending { log, offset, is_committed: false });
+            if self.input_of(value).is_some() && !self.delivered.contains(value.0 as i64) {
+                self.pending.insert(value, PendingOutput { log, offset, is_committed: false });
             }
         }
     }
 
-    fn ended(&mut self, host: HostId, is_committed: Option<bool>) {
+    fn on_transaction_ended(&mut self, host: HostId, is_committed: Option<bool>) {
         let Some((first, last)) = self.open.remove(&host) else { return };
         match is_committed {
             Some(true) => self.pending.range_mut(first..=last).for_each(|(_, copy)| copy.is_committed = true),
@@ -108,29 +108,29 @@ impl ExactlyOnce {
         partition: &TopicPartition,
         (at, value): (Offset, Value),
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
         let Some((run, offset)) = self.input_of(value) else { return };
-        found.compared(1);
+        findings.count_comparison(1);
         self.pending.remove(&value);
-        if !self.delivered.add(value.0 as i64) || self.sources[run.source].copied.add(offset) {
+        if !self.delivered.insert(value.0 as i64) || self.sources[run.source].copied.insert(offset) {
             return;
         }
-        let Source { group, log, .. } = &self.sources[run.source];
+        let InputLog { group, log, .. } = &self.sources[run.source];
         let (from, output) = (&model.log(*log).id.partition, model.log_of(partition));
         let summary = format!(
             "offset {offset} of {from} was transformed twice by {group}, and both outputs are committed: \
              the second is at {partition}:{at}"
         );
-        let copies = self.delivered_copies(run.source, offset);
+        let copies = self.delivered_outputs(run.source, offset);
         let mut scopes = vec![Subject::Input(*log, group.as_str().into()).at(offset)];
         scopes.extend(copies.iter().map(|(value, _)| Subject::Records(None).at(value.0 as i64)));
         scopes.extend(output.map(|output| Subject::Transactions(output).at(at)));
         let happened = copies.iter().map(|(_, event)| *event).fold(run.event, u64::max);
         let anomaly = Anomaly::new(AnomalyKind::Duplicate, scopes, summary)
             .at(output, at..at + 1)
-            .listed_as(from.clone());
-        found.anomaly(match model.log(*log).is_forked_at(offset) {
+            .reported_under(from.clone());
+        findings.anomaly(match model.log(*log).is_forked_at(offset) {
             // The two copies may be of different records.
             true => Anomaly {
                 kind: AnomalyKind::Conflict,
@@ -142,7 +142,7 @@ impl ExactlyOnce {
                     model.log(log).compacted.missed_markers.is_empty() && model.log(log).forks.is_empty()
                 }) =>
             {
-                anomaly.happened(happened)
+                anomaly.occurred_at(happened)
             }
             // An aborted copy becomes visible when its marker is lost, which is later than it was made.
             false => anomaly,
@@ -150,37 +150,37 @@ impl ExactlyOnce {
     }
 
     /// Returns the delivered copies of an input record, each with the event at which it was made.
-    fn delivered_copies(&self, source: usize, offset: Offset) -> Vec<(Value, u64)> {
+    fn delivered_outputs(&self, source: usize, offset: Offset) -> Vec<(Value, u64)> {
         let runs = self.runs.iter().filter(|(_, run)| {
             run.source == source && (run.offset..run.offset + run.len as Offset).contains(&offset)
         });
         let copies = runs.map(|(start, run)| (Value(start.0 + (offset - run.offset) as u64), run.event));
-        copies.filter(|(value, _)| self.delivered.has(value.0 as i64)).collect()
+        copies.filter(|(value, _)| self.delivered.contains(value.0 as i64)).collect()
     }
 
     /// Reports the inputs whose copies were written and never delivered to `reader`.
-    fn check_pending(&mut self, group: &str, reader: HostId, model: &Model, found: &mut Findings) {
-        let own = |(value, copy): (&Value, &Pending)| Some((*value, *copy, self.input_of(*value)?));
+    fn check_pending(&mut self, group: &str, reader: HostId, model: &Model, findings: &mut Findings) {
+        let own = |(value, copy): (&Value, &PendingOutput)| Some((*value, *copy, self.input_of(*value)?));
         let mut copies: Vec<_> = self.pending.iter().filter_map(own).collect();
         copies.retain(|(.., (run, _))| self.sources[run.source].group == group);
         copies.sort_by_key(|(_, copy, _)| !copy.is_committed);
         for (value, copy, (run, offset)) in copies {
-            let Source { log, copied, .. } = &mut self.sources[run.source];
+            let InputLog { log, copied, .. } = &mut self.sources[run.source];
             let output = model.log(copy.log);
             // `compaction-keeps-latest` checks what the cleaner removes.
-            if output.compacted.next_kept(copy.offset) > copy.offset {
+            if output.compacted.next_retained(copy.offset) > copy.offset {
                 // The cleaner also removes aborted records, whose input must still be processed.
                 if copy.is_committed || output.aborted_between(copy.offset, copy.offset + 1) == 0 {
-                    copied.add(offset);
+                    copied.insert(offset);
                 }
                 continue;
             }
-            if !copied.add(offset) {
+            if !copied.insert(offset) {
                 continue;
             }
             // The input of an aborted transaction may be compacted away before it is read again.
-            if !copy.is_committed && model.log(*log).compacted.next_kept(offset) > offset {
-                found.skip(1, "the outcome of a transaction is unknown, and its input was compacted away");
+            if !copy.is_committed && model.log(*log).compacted.next_retained(offset) > offset {
+                findings.skip(1, "the outcome of a transaction is unknown, and its input was compacted away");
                 continue;
             }
             let position = model.client(reader).reads.get(&copy.log).and_then(|read| read.position);
@@ -190,31 +190,37 @@ impl ExactlyOnce {
             if !copy.is_committed {
                 scopes.extend(Scope::of_unread_by(group, *log, offset..offset + 1, true));
             }
-            let kind = if is_passed { AnomalyKind::CopyMissing } else { AnomalyKind::NotCopied };
+            let kind =
+                if is_passed { AnomalyKind::OutputNotDelivered } else { AnomalyKind::OutputNotProduced };
             let (from, to) = (&model.log(*log).id.partition, &model.log(copy.log).id.partition);
             let summary = format!(
                 "the output of {group} for offset {offset} of {from}, at {to}:{}, was never delivered",
                 copy.offset
             );
-            found.anomaly(
+            findings.anomaly(
                 Anomaly::new(kind, scopes, summary).at(copy.log, copy.offset..copy.offset + 1).since(0),
             );
         }
     }
 
     /// Reports the input records for which no output was written.
-    fn check_inputs(&mut self, (group, facts): (&str, &GroupSpec), model: &Model, found: &mut Findings) {
-        for (index, log) in model.logs().filter(|(_, log)| facts.wants(&log.id.partition.topic)) {
-            found.evaluations += 1;
+    fn check_inputs(&mut self, (group, spec): (&str, &GroupSpec), model: &Model, findings: &mut Findings) {
+        for (index, log) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
+            findings.evaluations += 1;
             let (source, partition) = (self.source(group, index), &log.id.partition);
-            let first = if facts.skips.is_some() { self.due.from(group, partition) } else { 0 };
+            let first = if spec.skipping_reset_policy.is_some() {
+                self.expected_start.start_offset(group, partition)
+            } else {
+                0
+            };
             for (from, to) in self.sources[source].copied.gaps(first, log.committed.end()) {
-                let Some(first) = log.first_readable(from, to, facts.is_read_committed) else { continue };
+                let Some(first) = log.first_readable(from, to, spec.is_read_committed) else { continue };
                 let summary =
                     format!("no output of {group} for offset {first} of {partition} was ever delivered");
-                let scopes = Scope::of_unread_by(group, index, first..to, facts.is_read_committed);
-                let anomaly = Anomaly::new(AnomalyKind::NotCopied, scopes, summary).at(index, first..to);
-                found.anomaly(anomaly.of_readable(facts.is_read_committed).since(0));
+                let scopes = Scope::of_unread_by(group, index, first..to, spec.is_read_committed);
+                let anomaly =
+                    Anomaly::new(AnomalyKind::OutputNotProduced, scopes, summary).at(index, first..to);
+                findings.anomaly(anomaly.counting_readable(spec.is_read_committed).since(0));
             }
         }
     }
@@ -222,9 +228,10 @@ impl ExactlyOnce {
 
 /// Returns a client that reads everything that a group writes, and only what is committed.
 fn reader_of(group: &GroupSpec, model: &Model) -> Option<HostId> {
-    let whole = model.config().consumers.iter().filter(|one| one.partitions.is_none() && !one.begins_at_end);
+    let whole =
+        model.config().consumers.iter().filter(|one| one.partitions.is_none() && !one.resets_to_latest);
     let mut readers =
-        whole.filter(|one| one.is_read_committed && Some(&one.topic) == group.transforms_to.as_ref());
+        whole.filter(|one| one.is_read_committed && Some(&one.topic) == group.output_topic.as_ref());
     readers.next_back().map(|one| one.host)
 }
 
@@ -237,68 +244,70 @@ impl Check for ExactlyOnce {
             .and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host.filter(|_| model.config().has_transactions()) else { return };
-        self.due.observe(event, model);
-        let deleted = |partition| model.old_logs(partition).last().and_then(|log| model.index_of(&log.id));
-        match &event.fact {
-            Fact::Client(HistoryEvent::Derived { value, from, offset }) => {
+        self.expected_start.observe(event, model);
+        let deleted =
+            |partition| model.deleted_logs(partition).last().and_then(|log| model.index_of(&log.id));
+        match &event.data {
+            EventData::Client(HistoryEvent::Derived { value, from, offset }) => {
                 let Some((group, log)) = model.config().group_of(host).zip(model.log_of(from)) else {
                     return;
                 };
                 let source = self.source(group, log);
-                self.made(host, *value, (source, *offset), event.event);
+                self.record_output(host, *value, (source, *offset), event.event);
             }
-            Fact::Client(HistoryEvent::TransactionBegun) => self.ended(host, None),
-            Fact::Client(HistoryEvent::TransactionEnded { is_committed }) => self.ended(host, *is_committed),
-            Fact::Client(HistoryEvent::Acked { partition, base_offset: Some(base), values, .. }) => {
+            EventData::Client(HistoryEvent::TransactionBegun) => self.on_transaction_ended(host, None),
+            EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {
+                self.on_transaction_ended(host, *is_committed)
+            }
+            EventData::Client(HistoryEvent::Acked { partition, base_offset: Some(base), values, .. }) => {
                 model
                     .log_of(partition)
                     .into_iter()
-                    .for_each(|log| self.acked(log, (*base..).zip(values.iter().copied())));
+                    .for_each(|log| self.on_ack(log, (*base..).zip(values.iter().copied())));
             }
-            Fact::Client(HistoryEvent::Failed { error, .. }) if error != ACKED_BY_DELETED_TOPIC => {}
+            EventData::Client(HistoryEvent::Failed { error, .. }) if error != ACKED_BY_DELETED_TOPIC => {}
             // These records were acknowledged by a topic that has been deleted.
-            Fact::Client(
+            EventData::Client(
                 HistoryEvent::Acked { partition, values, .. }
                 | HistoryEvent::Failed { partition, values, .. },
             ) => {
                 deleted(partition)
                     .into_iter()
-                    .for_each(|log| self.acked(log, values.iter().map(|value| (0, *value))));
+                    .for_each(|log| self.on_ack(log, values.iter().map(|value| (0, *value))));
             }
-            Fact::Client(HistoryEvent::Polled { partition, records })
+            EventData::Client(HistoryEvent::Polled { partition, records })
                 if model.config().reads_transactions(host, &partition.topic) =>
             {
-                records.iter().for_each(|record| self.read(partition, *record, model, found));
+                records.iter().for_each(|record| self.read(partition, *record, model, findings));
             }
             _ => {}
         }
     }
 
-    fn topic_gone(
+    fn on_topic_deleted(
         &mut self,
-        gone: &TopicDeletion,
+        deletion: &TopicDeletion,
         _event: &TraceEvent,
         _model: &Model,
-        _found: &mut Findings,
+        _findings: &mut Findings,
     ) {
-        self.due.topic_gone(&gone.topic);
+        self.expected_start.on_topic_deleted(&deletion.topic);
     }
 
-    fn finish(&mut self, end: &EndOfRun, model: &Model, found: &mut Findings) {
-        for (group, facts) in model.config().groups.iter().filter(|(_, facts)| facts.transforms_to.is_some())
-        {
-            match reader_of(facts, model) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (group, spec) in model.config().groups.iter().filter(|(_, spec)| spec.output_topic.is_some()) {
+            match reader_of(spec, model) {
                 Some(reader) if end.is_drained => {
-                    self.check_pending(group, reader, model, found);
-                    self.check_inputs((group, facts), model, found);
+                    self.check_pending(group, reader, model, findings);
+                    self.check_inputs((group, spec), model, findings);
                 }
-                Some(_) => found.skip(
+                Some(_) => findings.skip(
                     1,
                     "the run ended before the application had finished, so missing output is not looked for",
                 ),
-                None => found.skip(
+                None => findings.skip(
                     1,
                     "no read_committed consumer reads the whole output, so missing output is not looked for",
                 ),
@@ -310,9 +319,9 @@ impl Check for ExactlyOnce {
 #[cfg(test)]
 mod tests {
     use broker::ids::{NodeId, TopicId, TopicPartition};
-    use broker::trace::{AppendRole, Election, MetadataFact};
+    use broker::trace::{AppendRole, Election, MetadataEvent};
     use engine::history::{Acks, HistoryEvent, PositionReason};
-    use engine::trace::{CrashMode, Fact, WorldFact};
+    use engine::trace::{CrashMode, EventData, WorldEvent};
     use reports::model::Anomaly;
 
     use crate::fixture::*;
@@ -338,17 +347,17 @@ mod tests {
 
     #[test]
     fn one_copy_of_each_record_is_accepted_however_often_it_is_read() {
-        let mut trace = copied(copying());
+        let mut trace = copied(transform_config());
         derive(&mut trace, 9, 1);
-        trace.poll_copies(0, values(1..4)).poll_copies(0, values(1..4));
+        trace.poll_output(0, values(1..4)).poll_output(0, values(1..4));
         assert_eq!(trace.outcome(NAME), CheckResult::Held, "copy 9 was aborted");
     }
 
     #[test]
     fn t_9_two_copies_of_one_record_are_rejected() {
-        let mut trace = copied(copying());
+        let mut trace = copied(transform_config());
         derive(&mut trace, 9, 1);
-        trace.poll_copies(0, values(1..4)).poll_copies(5, values(9..10));
+        trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
         let result = trace.verdict(NAME);
         assert_eq!((result.result, result.violations.len()), (CheckResult::Violated, 1));
         assert!(result.violations[0].summary.starts_with("offset 1 of orders"), "{result:?}");
@@ -358,26 +367,26 @@ mod tests {
     /// A cause that stops a group from reading does not permit a duplicate.
     #[test]
     fn cause_that_blocks_reading_permits_no_duplicate() {
-        let mut config = copying();
-        let obstacle = Some(("a setting".to_owned(), "another".to_owned()));
-        config.groups.values_mut().for_each(|group| group.obstacle = obstacle.clone());
+        let mut config = transform_config();
+        let blocking_setting = Some(("a setting".to_owned(), "another".to_owned()));
+        config.groups.values_mut().for_each(|group| group.blocking_setting = blocking_setting.clone());
         let mut trace = copied(config);
         derive(&mut trace, 9, 1);
-        trace.poll_copies(0, values(1..4)).poll_copies(5, values(9..10));
+        trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
         assert_eq!(trace.outcome(NAME), CheckResult::Violated);
     }
 
     #[test]
     fn record_that_replaces_a_lost_one_has_its_own_copy() {
         for (offset, wanted) in [(3, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
-            let mut trace = copied(copying().with_unclean_elections());
+            let mut trace = copied(transform_config().with_unclean_elections());
             // Broker 1 does not have the fourth one.
             trace.append(0, AppendRole::Leader(0), batch(3, 1, 0, 2)).commit(0, 0, 3, 4);
             derive(&mut trace, 4, 3);
-            trace.poll_copies(0, values(1..5)).crash(0, CrashMode::Process);
+            trace.poll_output(0, values(1..5)).crash(0, CrashMode::Process);
             trace.change(Election::Unclean, Some(1), 1, &[1, 2]).lead(1, 1, 3);
             derive(&mut trace, 9, offset);
-            trace.poll_copies(4, values(9..10));
+            trace.poll_output(4, values(9..10));
             assert_eq!(trace.outcome(NAME), wanted, "{offset}");
         }
     }
@@ -386,31 +395,31 @@ mod tests {
     fn t_9_record_without_a_copy_is_rejected_once_the_run_has_settled() {
         let outcome = |config: CheckerConfig, is_settled: bool| {
             let mut trace = copied(config);
-            trace.poll_copies(0, values(1..3));
+            trace.poll_output(0, values(1..3));
             let mut end = trace.end();
             (end.settled, end.is_drained) = (is_settled, is_settled);
             trace.verdict_at(&end, NAME).result
         };
-        assert_eq!(outcome(copying(), true), CheckResult::Violated);
-        assert_eq!(outcome(copying(), false), CheckResult::Held, "it may still come");
-        let mut late = copying();
-        late.consumers[0].begins_at_end = true;
+        assert_eq!(outcome(transform_config(), true), CheckResult::Violated);
+        assert_eq!(outcome(transform_config(), false), CheckResult::Held, "it may still come");
+        let mut late = transform_config();
+        late.consumers[0].resets_to_latest = true;
         assert_eq!(outcome(late, true), CheckResult::Held, "no consumer has read all of them");
     }
 
     #[test]
     fn an_aborted_output_that_was_compacted_away_does_not_count() {
-        use broker::trace::{Observation, RecordFact, RecordKind};
+        use broker::trace::{Observation, RecordKind, RecordSummary};
         for (is_aborted, expected) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
-            let mut trace = copied(copying());
+            let mut trace = copied(transform_config());
             // The third output is at offset 3 of the input's own log, and its producer never learns the outcome.
             trace
-                .poll_copies(0, values(1..3))
+                .poll_output(0, values(1..3))
                 .transaction(3, is_aborted)
                 .commit(0, 0, 3, 5)
                 .ack(3, values(3..4));
             let kind = RecordKind::Value { key: 1 };
-            let records = vec![RecordFact { offset: 3, kind, transaction: Some(9), content: 0 }];
+            let records = vec![RecordSummary { offset: 3, kind, transaction: Some(9), content: 0 }];
             let (now_ms, delete_retention_ms) = (0, 0);
             trace.node(
                 0,
@@ -430,10 +439,10 @@ mod tests {
             (true, Some(false), CheckResult::Violated),
             (false, Some(true), CheckResult::Violated),
         ] {
-            let mut config = copying();
-            config.deletions.insert(DELETE_TOPIC.to_owned(), "copies".to_owned());
+            let mut config = transform_config();
+            config.topic_deletions.insert(DELETE_TOPIC.to_owned(), "copies".to_owned());
             let mut trace = copied(config);
-            trace.create("copies", NEW, 3).poll_copies(0, values(1..3));
+            trace.create("copies", NEW, 3).poll_output(0, values(1..3));
             if is_written {
                 let (partition, values) = (TopicPartition::new("copies", 0), values(3..4));
                 trace.client(
@@ -447,8 +456,10 @@ mod tests {
                     },
                 );
             }
-            trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed }).operate(DELETE_TOPIC);
-            trace.meta(MetadataFact::TopicDeleted { topic: "copies".to_owned(), topic_id: NEW });
+            trace
+                .client(PRODUCER, HistoryEvent::TransactionEnded { is_committed })
+                .fire_admin_fault(DELETE_TOPIC);
+            trace.commit_metadata(MetadataEvent::TopicDeleted { topic: "copies".to_owned(), topic_id: NEW });
             assert_eq!(trace.outcome(NAME), wanted, "{is_written} {is_committed:?}");
         }
     }
@@ -456,8 +467,12 @@ mod tests {
     #[test]
     fn kafka_12257_records_of_a_recreated_topic_above_the_old_end_must_be_copied() {
         for (is_copied, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
-            let mut trace = copied(copying());
-            trace.poll_copies(0, values(1..4)).operate(DELETE_TOPIC).delete_topic().create("orders", NEW, 5);
+            let mut trace = copied(transform_config());
+            trace
+                .poll_output(0, values(1..4))
+                .fire_admin_fault(DELETE_TOPIC)
+                .delete_topic()
+                .create("orders", NEW, 5);
             let topic = "orders".to_owned();
             // The application still holds one of the old records, and receives another one once its metadata
             // is up to date.
@@ -469,12 +484,12 @@ mod tests {
             let given = HistoryEvent::Polled { partition: partition(), records };
             trace.client(PRODUCER, given.clone()).client(PRODUCER, HistoryEvent::TransactionBegun);
             derive(&mut trace, 10, 4);
-            trace.poll_copies(10, values(8..11)).client(PRODUCER, given);
+            trace.poll_output(10, values(8..11)).client(PRODUCER, given);
             for offset in 3..5 {
                 derive(&mut trace, offset as u64 + 10, offset);
             }
             if is_copied {
-                trace.poll_copies(3, values(13..15));
+                trace.poll_output(3, values(13..15));
             }
             assert_eq!(trace.outcome(NAME), wanted, "{is_copied}");
         }
@@ -487,8 +502,8 @@ mod tests {
             (true, 2, CheckResult::Violated),
             (false, 1, CheckResult::Violated),
         ] {
-            let mut config = copying();
-            config.deletions.insert("drop".to_owned(), "orders".to_owned());
+            let mut config = transform_config();
+            config.topic_deletions.insert("drop".to_owned(), "orders".to_owned());
             config.groups.values_mut().for_each(|group| {
                 group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION)
             });
@@ -497,17 +512,18 @@ mod tests {
                 let (group, partitions) = ("copy".into(), vec![partition()]);
                 HistoryEvent::GroupAssigned { group, generation, partitions }
             };
-            let (id, kind, what) = ("drop".to_owned(), "admin".to_owned(), "delete topic orders".to_owned());
-            let fired = WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() };
+            let (id, kind, description) =
+                ("drop".to_owned(), "admin".to_owned(), "delete topic orders".to_owned());
+            let fired = WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: Vec::new() };
             let reason = engine::history::PositionReason::Start;
             trace.client(PRODUCER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
-            trace.client(PRODUCER, assigned(1)).fact(None, Fact::World(fired));
+            trace.client(PRODUCER, assigned(1)).event(None, EventData::World(fired));
             trace.delete_topic().create("orders", NEW, 3);
             let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
             let given = HistoryEvent::Polled { partition: partition(), records: vec![(1, values(0..1)[0])] };
             trace.client(PRODUCER, replaced).client(PRODUCER, assigned(generation)).client(PRODUCER, given);
             (8..10).for_each(|n| derive(&mut trace, n, 1));
-            trace.poll_copies(3, values(8..10));
+            trace.poll_output(3, values(8..10));
             let result = trace.verdict(NAME);
             assert_eq!(result.result, wanted, "{is_assigned_by_broker} {generation}");
             assert!(result.permitted.iter().all(|found| found.anomaly == Anomaly::Duplicated));
@@ -517,12 +533,13 @@ mod tests {
     #[test]
     fn the_leader_of_a_deleted_topic_may_send_an_application_back_in_the_new_one() {
         for (back_to, wanted) in [(1, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
-            let mut config = copying();
-            config.deletions.insert("drop".to_owned(), "orders".to_owned());
+            let mut config = transform_config();
+            config.topic_deletions.insert("drop".to_owned(), "orders".to_owned());
             let mut trace = copied(config);
-            let (id, kind, what) = ("drop".to_owned(), "admin".to_owned(), "delete topic orders".to_owned());
-            let fired = WorldFact::FaultFired { id, n: 1, kind, what, targets: Vec::new() };
-            trace.fact(None, Fact::World(fired)).delete_topic().create("orders", NEW, 3);
+            let (id, kind, description) =
+                ("drop".to_owned(), "admin".to_owned(), "delete topic orders".to_owned());
+            let fired = WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: Vec::new() };
+            trace.event(None, EventData::World(fired)).delete_topic().create("orders", NEW, 3);
             let replaced = |topic_id| HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id };
             let given = HistoryEvent::Polled { partition: partition(), records: vec![(1, values(0..1)[0])] };
             trace.client(PRODUCER, replaced(NEW)).client(PRODUCER, given.clone());
@@ -532,7 +549,7 @@ mod tests {
             trace.client(PRODUCER, replaced(OLD)).client(PRODUCER, back);
             trace.client(PRODUCER, replaced(NEW)).client(PRODUCER, given);
             derive(&mut trace, 9, 1);
-            trace.poll_copies(3, values(8..10));
+            trace.poll_output(3, values(8..10));
             assert_eq!(trace.outcome(NAME), wanted, "{back_to}");
         }
     }
@@ -542,15 +559,16 @@ mod tests {
         for (by, offset, wanted) in
             [(0, 1, CheckResult::PermittedLoss), (0, 2, CheckResult::Violated), (1, 1, CheckResult::Violated)]
         {
-            let mut trace = copied(copying());
+            let mut trace = copied(transform_config());
             let records = (0..).zip(values(10..13)).collect();
             trace.client(PRODUCER, HistoryEvent::Polled { partition: partition(), records });
             trace.coordinate(0).commit_input(3).coordinate(1);
             let (group, by, offsets) = ("copy".into(), NodeId(by), vec![(partition(), Some(offset))]);
-            let asked_at = trace.at();
-            trace.client(PRODUCER, HistoryEvent::OffsetsFetched { group, by, asked_at, offsets });
+            let requested_at = trace.at();
+            trace
+                .client(PRODUCER, HistoryEvent::OffsetsFetched { group, by, sent_at: requested_at, offsets });
             derive(&mut trace, 4, 1);
-            trace.poll_copies(0, values(1..5));
+            trace.poll_output(0, values(1..5));
             assert_eq!(trace.outcome(NAME), wanted, "{by:?} {offset}");
         }
     }
@@ -558,7 +576,7 @@ mod tests {
     #[test]
     fn application_waiting_for_the_old_topics_leader_epoch_copies_nothing() {
         for (waits, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
-            let mut trace = TraceBuilder::started(copying());
+            let mut trace = TraceBuilder::started(transform_config());
             trace.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 0);
             trace.delete_topic().create("orders", NEW, 5);
             let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
@@ -581,8 +599,9 @@ mod tests {
             (16_384, ERROR, (CheckResult::Violated, 0)),
             (2 << 30, "controlled shutdown", (CheckResult::Violated, 0)),
         ] {
-            let mut trace = copied(copying().with_producer(|one| one.limits.batch_size = batch_size));
-            trace.poll_copies(0, values(1..2)).fail(ERROR, values(2..4)).halt(PRODUCER, reason);
+            let mut trace =
+                copied(transform_config().with_producer(|one| one.limits.batch_size = batch_size));
+            trace.poll_output(0, values(1..2)).fail(ERROR, values(2..4)).halt(PRODUCER, reason);
             let result = trace.verdict(NAME);
             assert_eq!((result.result, result.explained), wanted, "{batch_size} {reason}");
         }
@@ -591,10 +610,10 @@ mod tests {
     #[test]
     fn only_a_read_uncommitted_application_copies_aborted_records() {
         for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
-            let mut config = copying();
+            let mut config = transform_config();
             config.groups.values_mut().for_each(|group| group.is_read_committed = is_read_committed);
             let mut trace = copied(config);
-            trace.transaction(3, true).commit(0, 0, 3, 5).poll_copies(0, values(1..4));
+            trace.transaction(3, true).commit(0, 0, 3, 5).poll_output(0, values(1..4));
             let mut end = trace.end();
             end.settled = true;
             assert_eq!(trace.verdict_at(&end, NAME).result, wanted, "{is_read_committed}");
@@ -603,11 +622,11 @@ mod tests {
 
     #[test]
     fn read_uncommitted_consumer_may_see_aborted_copies() {
-        let mut config = copying();
+        let mut config = transform_config();
         config.consumers[0].is_read_committed = false;
         let mut trace = copied(config);
         derive(&mut trace, 9, 1);
-        trace.poll_copies(0, values(1..4)).poll_copies(5, values(9..10));
+        trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
         assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
     }
 }

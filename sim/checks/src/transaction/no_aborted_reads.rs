@@ -6,7 +6,7 @@ use broker::collections::VecMap;
 use broker::ids::Offset;
 use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::ranges::RangeSet;
@@ -21,7 +21,7 @@ pub struct NoAbortedReads {
     open: VecMap<HostId, Option<(Value, Value)>>,
     /// The records of open transactions that a `read_committed` client has received, with the client, log and
     /// offset.
-    early: BTreeMap<Value, (HostId, usize, Offset)>,
+    read_while_open: BTreeMap<Value, (HostId, usize, Offset)>,
     /// The records whose producers were told that they are aborted.
     aborted: RangeSet,
     /// By log and whether the readers are `read_committed`: the first reader, and the offsets received and not yet reported.
@@ -33,7 +33,9 @@ fn aborted_read(reader: HostId, log: usize, (from, to): (Offset, Offset), model:
     let (name, partition) = (model.name(reader), &model.log(log).id.partition);
     let summary = format!("{name} received offset {from} of {partition}, whose transaction was aborted");
     let scopes = [Subject::Transactions(log).over(from..to), Subject::Client(reader).whole()];
-    Anomaly::new(AnomalyKind::AbortedRead, scopes, summary).at(log, from..to).of((to - from) as u64)
+    Anomaly::new(AnomalyKind::AbortedRead, scopes, summary)
+        .at(log, from..to)
+        .with_record_count((to - from) as u64)
 }
 
 /// Like [`aborted_read`], for one record whose producer was notified of the abort.
@@ -44,44 +46,46 @@ fn aborted_record(value: Value, (reader, log, offset): (HostId, usize, Offset), 
 }
 
 impl NoAbortedReads {
-    fn ended(&mut self, host: HostId, is_aborted: bool, model: &Model, found: &mut Findings) {
+    fn ended(&mut self, host: HostId, is_aborted: bool, model: &Model, findings: &mut Findings) {
         let Some((first, last)) = self.open.remove(&host).flatten() else { return };
-        let early: Vec<_> = self.early.extract_if(first..=last, |_, _| true).collect();
+        let read_while_open: Vec<_> = self.read_while_open.extract_if(first..=last, |_, _| true).collect();
         if is_aborted {
-            found.evaluations += last.0 - first.0 + 1;
-            self.aborted.fill(first.0 as i64, last.0 as i64 + 1);
-            early.into_iter().for_each(|(value, read)| found.anomaly(aborted_record(value, read, model)));
+            findings.evaluations += last.0 - first.0 + 1;
+            self.aborted.insert_range(first.0 as i64, last.0 as i64 + 1);
+            read_while_open
+                .into_iter()
+                .for_each(|(value, read)| findings.anomaly(aborted_record(value, read, model)));
         }
     }
 
-    fn polled(
+    fn on_poll(
         &mut self,
         (host, log): (HostId, usize),
         records: &[(Offset, Value)],
         model: &Model,
-        found: &mut Findings,
+        findings: &mut Findings,
     ) {
         let topic = &model.log(log).id.partition.topic;
         let is_read_committed = model.config().reads_transactions(host, topic);
         if !is_read_committed && !model.config().reads_aborted(host, topic) {
             return;
         }
-        found.examined += records.len() as u64;
+        findings.examined += records.len() as u64;
         let (_, received) =
             self.received.entry((log, is_read_committed)).or_insert_with(|| (host, RangeSet::default()));
-        let is_aborted = |value: Value| is_read_committed && self.aborted.has(value.0 as i64);
+        let is_aborted = |value: Value| is_read_committed && self.aborted.contains(value.0 as i64);
         for run in records.chunk_by(|one, next| is_aborted(one.1) == is_aborted(next.1)) {
             match is_aborted(run[0].1) {
                 true => run.iter().for_each(|(offset, value)| {
-                    found.anomaly(aborted_record(*value, (host, log, *offset), model))
+                    findings.anomaly(aborted_record(*value, (host, log, *offset), model))
                 }),
-                false => received.add_polled(run),
+                false => received.insert_polled(run),
             }
         }
         let is_open =
             |value: &Value| self.open.values().flatten().any(|(first, last)| (first..=last).contains(&value));
-        let early = records.iter().filter(|(_, value)| is_read_committed && is_open(value));
-        self.early.extend(early.map(|(offset, value)| (*value, (host, log, *offset))));
+        let read_while_open = records.iter().filter(|(_, value)| is_read_committed && is_open(value));
+        self.read_while_open.extend(read_while_open.map(|(offset, value)| (*value, (host, log, *offset))));
     }
 }
 
@@ -90,43 +94,43 @@ impl Check for NoAbortedReads {
         Interest::TRANSACTION.and(Interest::SENT).and(Interest::POLLED).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
-        match &event.fact {
-            Fact::Client(HistoryEvent::TransactionBegun) => _ = self.open.insert(host, None),
+        match &event.data {
+            EventData::Client(HistoryEvent::TransactionBegun) => _ = self.open.insert(host, None),
             // The outcome of an earlier incarnation's transaction is unknown.
-            Fact::World(WorldFact::Started { .. }) => self.ended(host, false, model, found),
-            Fact::Client(HistoryEvent::Sent { value, .. }) => {
+            EventData::World(WorldEvent::Started { .. }) => self.ended(host, false, model, findings),
+            EventData::Client(HistoryEvent::Sent { value, .. }) => {
                 let records = self.open.get_mut(&host).into_iter();
                 records.for_each(|records| {
                     *records = Some((records.map_or(*value, |(first, _)| first), *value))
                 });
             }
-            Fact::Client(HistoryEvent::TransactionEnded { is_committed }) => {
-                self.ended(host, *is_committed == Some(false), model, found)
+            EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {
+                self.ended(host, *is_committed == Some(false), model, findings)
             }
-            Fact::Client(HistoryEvent::Polled { partition, records }) => {
+            EventData::Client(HistoryEvent::Polled { partition, records }) => {
                 model
                     .log_of(partition)
                     .into_iter()
-                    .for_each(|log| self.polled((host, log), records, model, found));
+                    .for_each(|log| self.on_poll((host, log), records, model, findings));
             }
             _ => {}
         }
     }
 
-    fn finish(&mut self, _end: &EndOfRun, model: &Model, found: &mut Findings) {
+    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (&(index, _), (reader, received)) in &self.received {
             let log = model.log(index);
-            for (from, to) in log.aborted_runs(0, log.committed.end()) {
-                found.evaluations += 1;
+            for (from, to) in log.aborted_ranges(0, log.committed.end()) {
+                findings.evaluations += 1;
                 // At a forked offset the reader may have received another record.
-                found.skip(
+                findings.skip(
                     (from..to).filter(|at| log.is_forked_at(*at)).count() as u64,
                     "the log has forked at these offsets",
                 );
-                let read = (from..to).filter(|at| received.has(*at) && !log.is_forked_at(*at));
-                read.for_each(|at| found.anomaly(aborted_read(*reader, index, (at, at + 1), model)));
+                let read = (from..to).filter(|at| received.contains(*at) && !log.is_forked_at(*at));
+                read.for_each(|at| findings.anomaly(aborted_read(*reader, index, (at, at + 1), model)));
             }
         }
     }
@@ -140,12 +144,12 @@ mod tests {
 
     const NAME: &str = "no-aborted-reads";
 
-    /// Records 1 and 2 are sent in a transaction that ends like this, after the first `early` of them were read.
-    fn ended(is_committed: Option<bool>, early: u64) -> TraceBuilder {
-        let mut trace = TraceBuilder::started(copying());
+    /// Records 1 and 2 are sent in a transaction that ends like this, after the first `read_while_open` of them were read.
+    fn ended(is_committed: Option<bool>, read_while_open: u64) -> TraceBuilder {
+        let mut trace = TraceBuilder::started(transform_config());
         trace.create("copies", broker::ids::TopicId::from_u128(9), 2);
         trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(1..3));
-        trace.poll_copies(0, values(1..1 + early));
+        trace.poll_output(0, values(1..1 + read_while_open));
         trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed });
         trace
     }
@@ -155,7 +159,7 @@ mod tests {
         assert_eq!(ended(Some(false), 0).outcome(NAME), CheckResult::Held);
         assert_eq!(ended(Some(false), 1).verdict(NAME).violations.len(), 1, "before it was aborted");
         let mut trace = ended(Some(false), 0);
-        trace.poll_copies(0, values(1..3));
+        trace.poll_output(0, values(1..3));
         assert_eq!(trace.verdict(NAME).violations.len(), 2, "after it was aborted");
     }
 
@@ -167,8 +171,8 @@ mod tests {
             (true, false, false, vec![]),
             (true, true, true, vec![]),
         ] {
-            let mut config = copying();
-            config.groups.values_mut().for_each(|group| group.transforms_to = Some("orders".to_owned()));
+            let mut config = transform_config();
+            config.groups.values_mut().for_each(|group| group.output_topic = Some("orders".to_owned()));
             let reader = &mut config.consumers[0];
             (reader.topic, reader.is_read_committed) = ("orders".to_owned(), false);
             reader.is_verifier = is_verifier;
@@ -185,7 +189,7 @@ mod tests {
     fn what_was_committed_or_may_have_been_is_accepted() {
         for is_committed in [Some(true), None] {
             let mut trace = ended(is_committed, 1);
-            trace.poll_copies(1, values(2..3));
+            trace.poll_output(1, values(2..3));
             assert_eq!(trace.outcome(NAME), CheckResult::Vacuous, "{is_committed:?}");
         }
     }

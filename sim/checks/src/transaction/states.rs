@@ -8,7 +8,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::{Observation, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 
@@ -39,7 +39,7 @@ struct Reported {
     written_after: Option<Instant>,
 }
 
-fn may_follow(before: TransactionState, state: TransactionState) -> bool {
+fn is_valid_transition(before: TransactionState, state: TransactionState) -> bool {
     use TransactionState::*;
     match before {
         Empty | CompleteCommit | CompleteAbort => matches!(state, Empty | Ongoing | PrepareAbort | Dead),
@@ -53,12 +53,18 @@ fn may_follow(before: TransactionState, state: TransactionState) -> bool {
 /// Returns the shortest time after which a broker, whatever happens to its clock, may expire an idle transactional id.
 fn shortest_expiration(config: &CheckerConfig) -> Duration {
     let configured = config.settings.nodes.iter().map(|node| node.transactional_id_expiration).min();
-    let errors = [config.clocks_gain, config.clocks_lose, config.clocks_apart, Duration::from_millis(1)];
+    let errors =
+        [config.max_clock_gain, config.max_clock_loss, config.max_clock_skew, Duration::from_millis(1)];
     errors.into_iter().fold(configured.unwrap_or_default(), Duration::saturating_sub)
 }
 
 /// Returns whether a change aborts an open transaction in an epoch that its producer did not request.
-fn fences(before: &Reported, after: &Reported, transactional_id: &str, config: &CheckerConfig) -> bool {
+fn is_fencing_abort(
+    before: &Reported,
+    after: &Reported,
+    transactional_id: &str,
+    config: &CheckerConfig,
+) -> bool {
     let is_raised = (before.state, after.state)
         == (TransactionState::Ongoing, TransactionState::PrepareAbort)
         && before.producer != after.producer;
@@ -71,9 +77,9 @@ fn fences(before: &Reported, after: &Reported, transactional_id: &str, config: &
 }
 
 /// Returns what is wrong with a change that is committed now.
-fn wrong(before: &Reported, after: &Reported, model: &Model) -> Option<String> {
+fn check_transition(before: &Reported, after: &Reported, model: &Model) -> Option<String> {
     let ((id, epoch), (next_id, next_epoch)) = (before.producer, after.producer);
-    if !may_follow(before.state, after.state) {
+    if !is_valid_transition(before.state, after.state) {
         return Some(format!(
             "made an illegal state transition from {:?} to {:?}",
             before.state, after.state
@@ -103,9 +109,9 @@ impl Check for TransactionStates {
         Interest::OTHER_NODE.and(Interest::BECAME_LEADER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
-        let (Some(host), Fact::Node(fact)) = (event.host, &event.fact) else { return };
-        match fact {
+    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+        let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
+        match data {
             // A broker that restarts can load the log again in the same epoch.
             Observation::BecameLeader { log, .. } if *log.partition.topic == *TRANSACTION_STATE_TOPIC => {
                 self.0.retain(|(other, _), _| *other != host);
@@ -129,13 +135,13 @@ impl Check for TransactionStates {
                     written_after: before.and_then(|before| before.committed_at),
                 };
                 if let Some(before) = before {
-                    found.compared(1);
+                    findings.count_comparison(1);
                     after.is_fencing_epoch = before.is_fencing_epoch && before.producer == after.producer
-                        || fences(before, &after, transactional_id, model.config());
-                    if let Some(wrong) = wrong(before, &after, model) {
+                        || is_fencing_abort(before, &after, transactional_id, model.config());
+                    if let Some(problem) = check_transition(before, &after, model) {
                         let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, transactional_id);
-                        let summary = format!("transactional id {transactional_id} {wrong}");
-                        found.violation(Violation::seen_at(event, model, log, summary));
+                        let summary = format!("transactional id {transactional_id} {problem}");
+                        findings.violation(Violation::detected_at(event, model, log, summary));
                     }
                 }
                 self.0.insert(key, after);

@@ -8,7 +8,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::{Observation, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 
@@ -38,16 +38,16 @@ const SLACK: Duration = Duration::from_secs(10);
 fn timeout(transactional_id: &str, config: &CheckerConfig) -> Option<(Duration, Duration)> {
     let producer =
         config.producers.iter().find(|one| one.transactional_id.as_deref() == Some(transactional_id))?;
-    let errors = [config.clocks_gain, config.clocks_lose, config.clocks_apart];
+    let errors = [config.max_clock_gain, config.max_clock_loss, config.max_clock_skew];
     Some((
         producer.transaction_timeout,
         errors.into_iter().fold(Duration::from_millis(1), Duration::saturating_add),
     ))
 }
 
-fn violation(event: &TraceEvent, transactional_id: &str, what: &str, model: &Model) -> Violation {
+fn violation(event: &TraceEvent, transactional_id: &str, description: &str, model: &Model) -> Violation {
     let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, transactional_id);
-    Violation::seen_at(event, model, log, format!("the transaction of {transactional_id} {what}"))
+    Violation::detected_at(event, model, log, format!("the transaction of {transactional_id} {description}"))
 }
 
 impl TransactionTimeouts {
@@ -59,17 +59,17 @@ impl TransactionTimeouts {
         }
     }
 
-    fn timed_out(&self, event: &TraceEvent, key: (HostId, Arc<str>), model: &Model, found: &mut Findings) {
+    fn timed_out(&self, event: &TraceEvent, key: (HostId, Arc<str>), model: &Model, findings: &mut Findings) {
         let after = self.0.get(&key).filter(|reported| reported.is_open).and_then(|reported| reported.after);
         let Some((after, (timeout, error))) = after.zip(timeout(&key.1, model.config())) else { return };
-        found.compared(1);
+        findings.count_comparison(1);
         if (event.at - after).saturating_add(error) < timeout {
-            let what = format!(
+            let description = format!(
                 "timed out after at most {} ms, expected no timeout before transaction.timeout.ms={}",
                 (event.at - after).as_millis(),
                 timeout.as_millis()
             );
-            found.violation(violation(event, &key.1, &what, model));
+            findings.violation(violation(event, &key.1, &description, model));
         }
     }
 }
@@ -79,9 +79,9 @@ impl Check for TransactionTimeouts {
         Interest::OTHER_NODE.and(Interest::BECAME_LEADER).and(Interest::TICK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
-        let (Some(host), Fact::Node(fact)) = (event.host, &event.fact) else { return };
-        match fact {
+    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+        let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
+        match data {
             // A broker that restarts can load the log again in the same epoch.
             Observation::BecameLeader { .. } => {
                 self.0.retain(|(other, id), _| {
@@ -101,13 +101,13 @@ impl Check for TransactionTimeouts {
                 self.changed((host, transactional_id.clone()), now);
             }
             Observation::TransactionTimedOut { transactional_id } => {
-                self.timed_out(event, (host, transactional_id.clone()), model, found)
+                self.timed_out(event, (host, transactional_id.clone()), model, findings)
             }
             _ => {}
         }
     }
 
-    fn tick(&mut self, event: &TraceEvent, model: &Model, found: &mut Findings) {
+    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let config = model.config();
         for ((_, id), reported) in self.0.iter_mut().filter(|(_, reported)| reported.is_open) {
             let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, id).map(|log| model.log(log));
@@ -127,15 +127,16 @@ impl Check for TransactionTimeouts {
                 .unwrap_or_default();
             let expired_at = reported.since + timeout + error;
             let working_since = fault_free_since.max(log.changed_at).max(log.resumed_at);
-            found.compared(1);
-            if event.at > expired_at.max(working_since) + scan + error + SLACK && log.waits_since().is_none()
+            findings.count_comparison(1);
+            if event.at > expired_at.max(working_since) + scan + error + SLACK
+                && log.uncommitted_since().is_none()
             {
-                let what = format!(
+                let description = format!(
                     "is still open after {} ms, expected an abort after transaction.timeout.ms={}",
                     (event.at - reported.since).as_millis(),
                     timeout.as_millis()
                 );
-                found.violation(violation(event, id, &what, model));
+                findings.violation(violation(event, id, &description, model));
                 reported.is_open = false;
             }
         }

@@ -1,7 +1,7 @@
 //! Formats the text of explanation steps.
 
 use broker::ids::{LeaderEpoch, NodeId, Offset};
-use broker::trace::{Election, MetadataFact, Observation, PartitionFact, QuorumRole, TruncationReason};
+use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TruncationReason};
 use engine::history::{Acks, HistoryEvent, Value};
 use engine::plan::Plan;
 
@@ -17,8 +17,8 @@ impl StepFormatter<'_> {
     }
 
     /// Describes a fault firing, followed by the fault's name.
-    pub fn fault(&self, what: &str, id: &str, n: u32) -> String {
-        format!("{what} ({})", firing(id, n))
+    pub fn fault(&self, description: &str, id: &str, n: u32) -> String {
+        format!("{description} ({})", firing(id, n))
     }
 
     /// Describes the end of a fault.
@@ -27,17 +27,17 @@ impl StepFormatter<'_> {
     }
 
     /// Describes a partition's leader and ISR change. Returns `None` if neither changed.
-    pub fn change(&self, fact: &MetadataFact, before: Option<&PartitionFact>) -> Option<String> {
-        let MetadataFact::PartitionChanged { log, election, state } = fact else { return None };
+    pub fn change(&self, data: &MetadataEvent, before: Option<&PartitionSnapshot>) -> Option<String> {
+        let MetadataEvent::PartitionChanged { log, election, state } = data else { return None };
         let id = &log.partition;
         let leader = |leader: Option<NodeId>| leader.map_or("none".to_owned(), |leader| self.node(leader));
         let old_leader = before.and_then(|before| before.leader);
         let mut parts = Vec::new();
         if old_leader != state.leader || before.is_none_or(|before| before.leader_epoch != state.leader_epoch)
         {
-            let word = if *election == Election::Unclean { "UNCLEAN " } else { "" };
+            let label = if *election == Election::Unclean { "UNCLEAN " } else { "" };
             let from = before.map(|before| format!("{} -> ", leader(before.leader))).unwrap_or_default();
-            parts.push(format!("{word}leader({id}) {from}{}", leader(state.leader)));
+            parts.push(format!("{label}leader({id}) {from}{}", leader(state.leader)));
         }
         if before.is_none_or(|before| before.isr != state.isr) {
             let from = before.map(|before| format!("{} -> ", ids(&before.isr))).unwrap_or_default();
@@ -51,15 +51,15 @@ impl StepFormatter<'_> {
     }
 
     /// Describes a log truncation.
-    pub fn cut(&self, from: Offset, to: Offset, reason: TruncationReason) -> String {
-        let why = match reason {
+    pub fn truncation(&self, from: Offset, to: Offset, reason: TruncationReason) -> String {
+        let explanation = match reason {
             TruncationReason::DivergingEpoch => "it diverges from the leader's log",
             TruncationReason::HighWatermark => "to its own high watermark",
             TruncationReason::OutOfRange => "out of the leader's range",
             TruncationReason::Recovery => "torn by a crash",
             TruncationReason::Snapshot => "replaced by a snapshot",
         };
-        format!("truncates its log from {from} to {to} ({why})")
+        format!("truncates its log from {from} to {to} ({explanation})")
     }
 
     /// Describes a leader's ISR proposal.
@@ -85,7 +85,7 @@ impl StepFormatter<'_> {
     pub fn quorum(&self, observation: &Observation) -> Option<(String, LeaderEpoch)> {
         match observation {
             Observation::QuorumRoleChanged { epoch, role, .. } => {
-                let word = match role {
+                let label = match role {
                     QuorumRole::Leader => "leads the metadata quorum",
                     QuorumRole::Candidate => "requests votes",
                     QuorumRole::Prospective => "requests pre-votes",
@@ -93,7 +93,7 @@ impl StepFormatter<'_> {
                     QuorumRole::Unattached => "knows no leader",
                     QuorumRole::Follower => "follows",
                 };
-                Some((word.to_owned(), *epoch))
+                Some((label.to_owned(), *epoch))
             }
             Observation::VoteGranted { epoch, candidate } => {
                 Some((format!("votes for {}", self.node(*candidate)), *epoch))
@@ -103,8 +103,8 @@ impl StepFormatter<'_> {
     }
 
     /// Describes the acknowledgement of the record at `offset`, with the replicas that hold it.
-    pub fn ack(&self, fact: &HistoryEvent, offset: Offset, holders: &[&str]) -> String {
-        let HistoryEvent::Acked { partition, acks, base_offset, values, .. } = fact else {
+    pub fn ack(&self, data: &HistoryEvent, offset: Offset, holders: &[&str]) -> String {
+        let HistoryEvent::Acked { partition, acks, base_offset, values, .. } = data else {
             return String::new();
         };
         let index = offset - base_offset.unwrap_or(offset);
@@ -120,19 +120,19 @@ impl StepFormatter<'_> {
     }
 
     /// Describes a consumer's poll or position change. Also returns the offset.
-    pub fn read(&self, fact: &HistoryEvent) -> (String, Option<Offset>) {
-        match fact {
+    pub fn read(&self, data: &HistoryEvent) -> (String, Option<Offset>) {
+        match data {
             HistoryEvent::Polled { partition, records } => {
                 let end = |record: Option<&(Offset, Value)>| {
                     record.map_or("nothing".to_owned(), |(offset, value)| {
                         format!("{} at {offset}", self.record(*value))
                     })
                 };
-                let what = match records.len() {
+                let description = match records.len() {
                     1 => format!("reads {partition}: {}", end(records.first())),
                     _ => format!("reads {partition}: {} to {}", end(records.first()), end(records.last())),
                 };
-                (what, records.first().map(|(offset, _)| *offset))
+                (description, records.first().map(|(offset, _)| *offset))
             }
             HistoryEvent::Positioned { partition, offset, reason } => {
                 (format!("resumes reading {partition} at {offset} ({reason:?})"), Some(*offset))

@@ -3,18 +3,18 @@
 use broker::collections::{VecSet, sort, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{Observation, PartitionFact, TruncationReason};
+use broker::trace::{Observation, PartitionSnapshot, TruncationReason};
 use engine::history::{HistoryEvent, StreamEvent};
 use engine::plan::{HostId, Plan};
-use engine::trace::{Fact, StopKind, TraceEvent, WorldFact};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::describe::{StepFormatter, record_name};
 use super::faults::{Firing, firings};
-use super::kind::Kind;
+use super::kind::EvidenceKind;
 use super::query::ExplainQuery;
 use super::state::{PartitionState, log_of};
 use super::window::{self, Window, acks};
-use crate::{CHECKS, EvidenceStep, StepFacts};
+use crate::{CHECKS, EvidenceStep, StepState};
 
 /// The few events that explain a finding.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -26,17 +26,17 @@ pub struct Explanation {
 }
 
 /// Maximum number of steps in an explanation. The least important are dropped first.
-const STEPS: usize = 24;
+const MAX_STEPS: usize = 24;
 /// Maximum number of records named in an explanation.
-const RECORDS: usize = 5;
+const MAX_RECORDS: usize = 5;
 
 /// Selects the events that explain a finding. `trace` must extend to the finding. Returns `None` if the check
 /// supplies its own complete explanation.
 pub fn explain(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> Option<Explanation> {
     let mut picked = evidence(plan, trace, query)?;
     // The finding replaces any other step for the same event.
-    picked.retain(|(kind, step)| *kind == Kind::Finding || step.event != query.event);
-    leave_out(&mut picked);
+    picked.retain(|(kind, step)| *kind == EvidenceKind::Finding || step.event != query.event);
+    drop_least_important(&mut picked);
     let steps = picked.into_iter().map(|(_, step)| step).collect();
     Some(Explanation { steps, records: records(plan, up_to(trace, query), query) })
 }
@@ -47,13 +47,13 @@ pub fn evidence(
     plan: &Plan,
     trace: &[TraceEvent],
     query: &ExplainQuery<'_>,
-) -> Option<Vec<(Kind, EvidenceStep)>> {
+) -> Option<Vec<(EvidenceKind, EvidenceStep)>> {
     let row = CHECKS.iter().find(|row| row.name == query.check)?;
     let evidence_kinds = Some(row.evidence).filter(|evidence_kinds| !evidence_kinds.is_empty())?;
     let trace = up_to(trace, query);
-    let window = window::of(query, evidence_kinds, trace);
+    let window = window::find(query, evidence_kinds, trace);
     let mut selector = Selector::new(plan, trace, query, evidence_kinds, window);
-    selector.walk();
+    selector.scan();
     selector.finding();
     sort_by_key(&mut selector.picked, |(_, step)| step.event);
     Some(selector.picked)
@@ -63,9 +63,9 @@ fn up_to<'a>(trace: &'a [TraceEvent], query: &ExplainQuery<'_>) -> &'a [TraceEve
     &trace[..trace.partition_point(|event| event.event <= query.event)]
 }
 
-/// Drops the least important steps, earliest first, until at most [`STEPS`] remain.
-fn leave_out(picked: &mut Vec<(Kind, EvidenceStep)>) {
-    while picked.len() > STEPS {
+/// Drops the least important steps, earliest first, until at most [`MAX_STEPS`] remain.
+fn drop_least_important(picked: &mut Vec<(EvidenceKind, EvidenceStep)>) {
+    while picked.len() > MAX_STEPS {
         let least = picked.iter().enumerate().min_by_key(|(_, (kind, _))| *kind).map(|(at, _)| at);
         picked.remove(least.unwrap_or(0));
     }
@@ -78,13 +78,13 @@ fn records(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> Vec<S
     };
     let mut known: Vec<(Offset, String)> = Vec::new();
     for event in trace {
-        let records: Vec<_> = match &event.fact {
-            Fact::Client(HistoryEvent::Acked { partition: of, base_offset: Some(base), values, .. })
-                if of == partition =>
-            {
+        let records: Vec<_> = match &event.data {
+            EventData::Client(HistoryEvent::Acked {
+                partition: of, base_offset: Some(base), values, ..
+            }) if of == partition => {
                 values.iter().enumerate().map(|(i, value)| (base + i as Offset, *value)).collect()
             }
-            Fact::Client(HistoryEvent::Polled { partition: of, records }) if of == partition => {
+            EventData::Client(HistoryEvent::Polled { partition: of, records }) if of == partition => {
                 records.clone()
             }
             _ => continue,
@@ -95,7 +95,7 @@ fn records(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> Vec<S
     }
     sort(&mut known);
     known.dedup();
-    known.into_iter().take(RECORDS).map(|(_, name)| name).collect()
+    known.into_iter().take(MAX_RECORDS).map(|(_, name)| name).collect()
 }
 
 struct Selector<'a> {
@@ -103,7 +103,7 @@ struct Selector<'a> {
     plan: &'a Plan,
     trace: &'a [TraceEvent],
     query: &'a ExplainQuery<'a>,
-    evidence_kinds: &'static [Kind],
+    evidence_kinds: &'static [EvidenceKind],
     window: Window,
     firings: Vec<Firing<'a>>,
     /// The relevant machines: those with a replica of the partition or, without a partition, the controllers
@@ -115,8 +115,8 @@ struct Selector<'a> {
     last_change: usize,
     state: PartitionState,
     /// The trace indexes of the fault firings included so far.
-    told: VecSet<usize>,
-    picked: Vec<(Kind, EvidenceStep)>,
+    included_firings: VecSet<usize>,
+    picked: Vec<(EvidenceKind, EvidenceStep)>,
 }
 
 impl<'a> Selector<'a> {
@@ -124,7 +124,7 @@ impl<'a> Selector<'a> {
         plan: &'a Plan,
         trace: &'a [TraceEvent],
         query: &'a ExplainQuery<'a>,
-        evidence_kinds: &'static [Kind],
+        evidence_kinds: &'static [EvidenceKind],
         window: Window,
     ) -> Selector<'a> {
         let mut hosts = VecSet::new();
@@ -136,7 +136,7 @@ impl<'a> Selector<'a> {
                 if !state.observe(partition, event) {
                     continue;
                 }
-                let Some(PartitionFact { leader, replicas, .. }) = &state.registration else { continue };
+                let Some(PartitionSnapshot { leader, replicas, .. }) = &state.registration else { continue };
                 last_change = at;
                 hosts.extend(replicas.iter().filter_map(|node| plan.node(*node)));
                 if at >= window.start {
@@ -144,7 +144,7 @@ impl<'a> Selector<'a> {
                 }
             }
         }
-        if hosts.is_empty() && evidence_kinds.contains(&Kind::Quorum) {
+        if hosts.is_empty() && evidence_kinds.contains(&EvidenceKind::Quorum) {
             hosts.extend(plan.controllers());
         } else if hosts.is_empty() {
             hosts.extend(plan.hosts().map(|(host, _)| host));
@@ -161,23 +161,31 @@ impl<'a> Selector<'a> {
             key_hosts,
             last_change,
             state: PartitionState::default(),
-            told: VecSet::new(),
+            included_firings: VecSet::new(),
             picked: Vec::new(),
         }
     }
 
-    fn wants(&self, kind: Kind) -> bool {
+    fn wants(&self, kind: EvidenceKind) -> bool {
         self.evidence_kinds.contains(&kind)
     }
 
-    fn pick(&mut self, kind: Kind, at: usize, what: String, facts: StepFacts, fault: Option<String>) {
+    fn pick(
+        &mut self,
+        kind: EvidenceKind,
+        at: usize,
+        description: String,
+        step_state: StepState,
+        fault: Option<String>,
+    ) {
         let TraceEvent { event, at, host, .. } = &self.trace[at];
-        let step = EvidenceStep { event: *event, at: *at, host: *host, what, facts, fault };
+        let step =
+            EvidenceStep { event: *event, at: *at, host: *host, description, state: step_state, fault };
         self.picked.push((kind, step));
     }
 
     /// Scans the trace once and selects the events that belong to the explanation.
-    fn walk(&mut self) {
+    fn scan(&mut self) {
         let trace = self.trace;
         for (at, event) in trace.iter().enumerate() {
             let before = self.state.registration.clone();
@@ -188,89 +196,106 @@ impl<'a> Selector<'a> {
                 }
                 None => false,
             };
-            if is_change && at >= self.window.start && self.wants(Kind::Change) {
+            if is_change && at >= self.window.start && self.wants(EvidenceKind::Change) {
                 self.changed(at, before.as_ref());
             }
-            match &event.fact {
-                Fact::World(fact) => self.world(at, fact),
-                Fact::Node(observation) => self.node(at, observation),
-                Fact::Client(HistoryEvent::Stream(told)) => self.task(at, told),
-                Fact::Client(fact) => self.client(at, fact),
+            match &event.data {
+                EventData::World(data) => self.world(at, data),
+                EventData::Node(observation) => self.node(at, observation),
+                EventData::Client(HistoryEvent::Stream(stream_event)) => self.task(at, stream_event),
+                EventData::Client(data) => self.client(at, data),
             }
         }
     }
 
     /// Selects a task start or unclean close, except before any other step, where it is routine.
-    fn task(&mut self, at: usize, told: &StreamEvent) {
-        let is_turn =
-            matches!(told, StreamEvent::Running { .. } | StreamEvent::Closed { is_clean: false, .. });
-        if is_turn && self.wants(Kind::Task) && !self.picked.is_empty() {
-            self.pick(Kind::Task, at, told.to_string(), StepFacts::default(), None);
+    fn task(&mut self, at: usize, stream_event: &StreamEvent) {
+        let is_transition =
+            matches!(stream_event, StreamEvent::Running { .. } | StreamEvent::Closed { is_clean: false, .. });
+        if is_transition && self.wants(EvidenceKind::Task) && !self.picked.is_empty() {
+            self.pick(EvidenceKind::Task, at, stream_event.to_string(), StepState::default(), None);
         }
     }
 
-    fn changed(&mut self, at: usize, before: Option<&PartitionFact>) {
-        let Fact::Node(Observation::MetadataCommitted { fact, .. }) = &self.trace[at].fact else { return };
-        let Some(what) = self.describe.change(fact, before) else { return };
-        let facts = self.state.registration.as_ref().map_or_else(StepFacts::default, |state| StepFacts {
-            leader_epoch: Some(state.leader_epoch),
-            partition_epoch: Some(state.partition_epoch),
-            ..StepFacts::default()
-        });
+    fn changed(&mut self, at: usize, before: Option<&PartitionSnapshot>) {
+        let EventData::Node(Observation::MetadataCommitted { record: data, .. }) = &self.trace[at].data
+        else {
+            return;
+        };
+        let Some(description) = self.describe.change(data, before) else { return };
+        let step_state =
+            self.state.registration.as_ref().map_or_else(StepState::default, |state| StepState {
+                leader_epoch: Some(state.leader_epoch),
+                partition_epoch: Some(state.partition_epoch),
+                ..StepState::default()
+            });
         let leader = self.state.registration.as_ref().and_then(|state| state.leader);
         let is_election = leader.is_some() && before.is_some_and(|before| before.leader != leader);
-        self.pick(if is_election { Kind::Election } else { Kind::Change }, at, what, facts, None);
+        self.pick(
+            if is_election { EvidenceKind::Election } else { EvidenceKind::Change },
+            at,
+            description,
+            step_state,
+            None,
+        );
     }
 
-    fn world(&mut self, at: usize, fact: &WorldFact) {
-        match fact {
-            WorldFact::FaultFired { what, id, n, .. } => self.fault_fired(at, what, id, *n),
-            WorldFact::FaultHealed { id, n } => self.healed(at, id, *n),
-            WorldFact::Stopped { kind } if at >= self.window.start => self.stopped(at, kind),
-            WorldFact::Started { incarnation } if at >= self.window.start && *incarnation > 0 => {
+    fn world(&mut self, at: usize, data: &WorldEvent) {
+        match data {
+            WorldEvent::FaultFired { what: description, id, n, .. } => {
+                self.fault_fired(at, description, id, *n)
+            }
+            WorldEvent::FaultHealed { id, n } => self.healed(at, id, *n),
+            WorldEvent::Stopped { kind } if at >= self.window.start => self.stopped(at, kind),
+            WorldEvent::Started { incarnation } if at >= self.window.start && *incarnation > 0 => {
                 let is_key_host = self.trace[at].host.is_some_and(|host| self.key_hosts.contains(&host));
-                if is_key_host && self.wants(Kind::Return) && !self.coincides_with_fault(at) {
-                    self.pick(Kind::Return, at, "restarts".to_owned(), StepFacts::default(), None);
+                if is_key_host && self.wants(EvidenceKind::Restart) && !self.coincides_with_fault(at) {
+                    self.pick(EvidenceKind::Restart, at, "restarts".to_owned(), StepState::default(), None);
                 }
             }
-            WorldFact::DiskLost { bytes, .. }
-                if at >= self.window.start && self.wants(Kind::Lost) && self.is_on_relevant_host(at) =>
+            WorldEvent::DiskLost { bytes, .. }
+                if at >= self.window.start
+                    && self.wants(EvidenceKind::Lost)
+                    && self.is_on_relevant_host(at) =>
             {
-                let what = format!("the disk loses {bytes} unsynced bytes");
-                self.pick(Kind::Lost, at, what, StepFacts::default(), None);
+                let description = format!("the disk loses {bytes} unsynced bytes");
+                self.pick(EvidenceKind::Lost, at, description, StepState::default(), None);
             }
             _ => {}
         }
     }
 
-    fn fault_fired(&mut self, at: usize, what: &str, id: &str, n: u32) {
-        if !self.wants(Kind::Fault) {
+    fn fault_fired(&mut self, at: usize, description: &str, id: &str, n: u32) {
+        if !self.wants(EvidenceKind::Fault) {
             return;
         }
         let Some(firing) = self.firings.iter().find(|firing| firing.at == at) else { return };
-        let is_there = at >= self.window.start || firing.is_in_effect(self.window.start);
+        let is_in_window = at >= self.window.start || firing.is_in_effect(self.window.start);
         // A heal or restart matters only if a leader or ISR change followed it.
-        let is_idle = firing.is_return() && at > self.last_change;
-        if !is_there || is_idle || !firing.touches(&self.hosts) {
+        let is_irrelevant = firing.is_recovery() && at > self.last_change;
+        if !is_in_window || is_irrelevant || !firing.targets_any(&self.hosts) {
             return;
         }
-        let (text, fault) = (self.describe.fault(what, id, n), format!("{id}#{n}"));
-        self.told.insert(at);
-        self.pick(Kind::Fault, at, text, StepFacts::default(), Some(fault));
+        let (text, fault) = (self.describe.fault(description, id, n), format!("{id}#{n}"));
+        self.included_firings.insert(at);
+        self.pick(EvidenceKind::Fault, at, text, StepState::default(), Some(fault));
     }
 
     fn healed(&mut self, at: usize, id: &str, n: u32) {
         let ended =
             self.firings.iter().find(|firing| firing.end == Some(at) && firing.id == id && firing.n == n);
         let Some(firing) = ended.filter(|firing| firing.has_reportable_end()) else { return };
-        if !self.wants(Kind::Heal) || !self.told.contains(&firing.at) || self.coincides_with_fault(at) {
+        if !self.wants(EvidenceKind::Heal)
+            || !self.included_firings.contains(&firing.at)
+            || self.coincides_with_fault(at)
+        {
             return;
         }
         if at > self.last_change && self.query.partition.is_some() && self.query.check != "reads-monotonic" {
             return;
         }
         let text = self.describe.healed(id, n);
-        self.pick(Kind::Heal, at, text, StepFacts::default(), Some(format!("{id}#{n}")));
+        self.pick(EvidenceKind::Heal, at, text, StepState::default(), Some(format!("{id}#{n}")));
     }
 
     /// Returns whether a fault fired at the same time as this event, and so already accounts for it.
@@ -285,23 +310,23 @@ impl<'a> Selector<'a> {
     }
 
     fn stopped(&mut self, at: usize, kind: &StopKind) {
-        let what = match kind {
+        let description = match kind {
             StopKind::Halt { reason } => format!("halts: {reason}"),
             StopKind::Panic { message } => format!("PANIC {message}"),
             // The fault's own step covers this.
             StopKind::Crash(_) | StopKind::End => return,
         };
-        if self.is_on_relevant_host(at) && self.wants(Kind::Fault) {
-            self.pick(Kind::Fault, at, what, StepFacts::default(), None);
+        if self.is_on_relevant_host(at) && self.wants(EvidenceKind::Fault) {
+            self.pick(EvidenceKind::Fault, at, description, StepState::default(), None);
         }
     }
 
     fn node(&mut self, at: usize, observation: &Observation) {
         let Some(host) = self.trace[at].host else { return };
         if self.window.others.contains(&at) {
-            if let Some((what, epoch)) = self.describe.quorum(observation) {
-                let facts = StepFacts { leader_epoch: Some(epoch), ..StepFacts::default() };
-                self.pick(Kind::Quorum, at, what, facts, None);
+            if let Some((description, epoch)) = self.describe.quorum(observation) {
+                let step_state = StepState { leader_epoch: Some(epoch), ..StepState::default() };
+                self.pick(EvidenceKind::Quorum, at, description, step_state, None);
             }
             return;
         }
@@ -309,10 +334,10 @@ impl<'a> Selector<'a> {
             return;
         }
         let first = self.query.offsets.map(|(first, _)| first);
-        let facts = StepFacts { offset: first, ..self.state.facts(host) };
-        let place = Some(at);
-        if place == self.window.append || place == self.window.overwrite || place == self.window.commit {
-            self.of_record(at, observation, facts);
+        let step_state = StepState { offset: first, ..self.state.step_state(host) };
+        let index = Some(at);
+        if index == self.window.append || index == self.window.overwrite || index == self.window.commit {
+            self.pick_record_event(at, observation, step_state);
             return;
         }
         if at < self.window.start {
@@ -322,90 +347,111 @@ impl<'a> Selector<'a> {
             Observation::Truncated { from, to, reason, .. } if *reason != TruncationReason::Recovery => {
                 let reaches = self.query.offsets.is_none_or(|(_, last)| *to <= last)
                     && first.is_none_or(|first| *from > first);
-                if reaches && self.wants(Kind::Cut) {
-                    let facts = StepFacts { offset: Some(*to), ..facts };
-                    self.pick(Kind::Cut, at, self.describe.cut(*from, *to, *reason), facts, None);
+                if reaches && self.wants(EvidenceKind::Truncation) {
+                    let step_state = StepState { offset: Some(*to), ..step_state };
+                    self.pick(
+                        EvidenceKind::Truncation,
+                        at,
+                        self.describe.truncation(*from, *to, *reason),
+                        step_state,
+                        None,
+                    );
                 }
             }
-            Observation::SegmentCleaned { from, to, records, .. } if self.wants(Kind::Cleaning) => {
+            Observation::SegmentCleaned { from, to, records, .. } if self.wants(EvidenceKind::Cleaning) => {
                 let Some(offset) = first.filter(|first| (from..to).contains(&first)) else { return };
-                let fate =
+                let outcome =
                     if records.iter().any(|record| record.offset == offset) { "stays" } else { "is removed" };
                 self.pick(
-                    Kind::Cleaning,
+                    EvidenceKind::Cleaning,
                     at,
-                    format!("compacts {from}..{to}: offset {offset} {fate}"),
-                    facts,
+                    format!("compacts {from}..{to}: offset {offset} {outcome}"),
+                    step_state,
                     None,
                 );
             }
-            Observation::IsrProposed { from, to, .. } if self.wants(Kind::Proposal) => {
-                let what = self.describe.proposal(from, to);
-                self.pick(Kind::Proposal, at, what, StepFacts { offset: None, ..facts }, None);
+            Observation::IsrProposed { from, to, .. } if self.wants(EvidenceKind::Proposal) => {
+                let description = self.describe.proposal(from, to);
+                self.pick(
+                    EvidenceKind::Proposal,
+                    at,
+                    description,
+                    StepState { offset: None, ..step_state },
+                    None,
+                );
             }
             Observation::BecameLeader { .. } | Observation::BecameFollower { .. }
-                if self.wants(Kind::Role) =>
+                if self.wants(EvidenceKind::Role) =>
             {
-                let what = self.describe.role(observation);
-                self.pick(Kind::Role, at, what, StepFacts { offset: None, ..facts }, None);
+                let description = self.describe.role(observation);
+                self.pick(
+                    EvidenceKind::Role,
+                    at,
+                    description,
+                    StepState { offset: None, ..step_state },
+                    None,
+                );
             }
             _ => {}
         }
     }
 
-    fn of_record(&mut self, at: usize, observation: &Observation, facts: StepFacts) {
+    fn pick_record_event(&mut self, at: usize, observation: &Observation, step_state: StepState) {
         let partition = self.query.partition;
         let kind = match Some(at) {
-            place if place == self.window.append => Kind::Append,
-            place if place == self.window.commit => Kind::Commit,
-            _ => Kind::Overwrite,
+            index if index == self.window.append => EvidenceKind::Append,
+            index if index == self.window.commit => EvidenceKind::Commit,
+            _ => EvidenceKind::Overwrite,
         };
         if !self.wants(kind) {
             return;
         }
-        let (Some(partition), Some(offset)) = (partition, facts.offset) else { return };
-        let what = match (kind, observation) {
-            (Kind::Append, _) => format!("appends {partition}@{offset} as the leader"),
-            (Kind::Commit, _) => format!("the high watermark passes {partition}@{offset}: it is committed"),
+        let (Some(partition), Some(offset)) = (partition, step_state.offset) else { return };
+        let description = match (kind, observation) {
+            (EvidenceKind::Append, _) => format!("appends {partition}@{offset} as the leader"),
+            (EvidenceKind::Commit, _) => {
+                format!("the high watermark passes {partition}@{offset}: it is committed")
+            }
             _ => format!("appends a different record at {partition}@{offset}"),
         };
         let epoch = match observation {
             Observation::Appended { batch, .. } => Some(batch.leader_epoch),
-            _ => facts.leader_epoch,
+            _ => step_state.leader_epoch,
         };
-        self.pick(kind, at, what, StepFacts { leader_epoch: epoch, ..facts }, None);
+        self.pick(kind, at, description, StepState { leader_epoch: epoch, ..step_state }, None);
     }
 
     /// Selects a replica's restart without a record that it had. Must run before `state` observes the event,
     /// which overwrites the old log end offset.
     fn reopened(&mut self, at: usize, partition: &TopicPartition) {
-        let TraceEvent { host: Some(host), fact: Fact::Node(observation), .. } = &self.trace[at] else {
+        let TraceEvent { host: Some(host), data: EventData::Node(observation), .. } = &self.trace[at] else {
             return;
         };
         let Observation::LogOpened { log, log_end, high_watermark, .. } = observation else { return };
         let Some((first, last)) = self.query.offsets else { return };
-        let had = self.state.replicas.get(host).map_or(0, |replica| replica.log_end);
-        let is_lost = log.partition == *partition && had > first && *log_end <= last;
-        if !is_lost || at < self.window.start || !self.wants(Kind::Lost) {
+        let previous_end = self.state.replicas.get(host).map_or(0, |replica| replica.log_end);
+        let is_lost = log.partition == *partition && previous_end > first && *log_end <= last;
+        if !is_lost || at < self.window.start || !self.wants(EvidenceKind::Lost) {
             return;
         }
-        let what = format!("reopens its log of {partition} with log end offset {log_end}, down from {had}");
-        let facts = StepFacts {
+        let description =
+            format!("reopens its log of {partition} with log end offset {log_end}, down from {previous_end}");
+        let step_state = StepState {
             high_watermark: Some(*high_watermark),
             log_end: Some(*log_end),
-            ..StepFacts::default()
+            ..StepState::default()
         };
-        self.pick(Kind::Lost, at, what, facts, None);
+        self.pick(EvidenceKind::Lost, at, description, step_state, None);
     }
 
-    fn client(&mut self, at: usize, fact: &HistoryEvent) {
-        if self.window.others.contains(&at) && self.wants(Kind::Read) {
-            let (what, offset) = self.describe.read(fact);
-            let facts = StepFacts { offset, ..StepFacts::default() };
-            self.pick(Kind::Read, at, what, facts, None);
+    fn client(&mut self, at: usize, data: &HistoryEvent) {
+        if self.window.others.contains(&at) && self.wants(EvidenceKind::Read) {
+            let (description, offset) = self.describe.read(data);
+            let step_state = StepState { offset, ..StepState::default() };
+            self.pick(EvidenceKind::Read, at, description, step_state, None);
             return;
         }
-        if Some(at) != self.window.ack || !self.wants(Kind::Ack) {
+        if Some(at) != self.window.ack || !self.wants(EvidenceKind::Ack) {
             return;
         }
         let (Some(partition), Some((offset, _))) = (self.query.partition, self.query.offsets) else {
@@ -415,20 +461,34 @@ impl<'a> Selector<'a> {
             return;
         }
         let leader = self.state.registration.as_ref().and_then(|state| state.leader);
-        let facts = leader.and_then(|leader| self.plan.node(leader)).map(|host| self.state.facts(host));
+        let step_state =
+            leader.and_then(|leader| self.plan.node(leader)).map(|host| self.state.step_state(host));
         let holders = self.state.replicas.iter().filter(|(_, replica)| replica.log_end > offset);
         let holders: Vec<&str> = holders.map(|(host, _)| self.plan.host_name(*host)).collect();
-        let what = self.describe.ack(fact, offset, &holders);
-        self.pick(Kind::Ack, at, what, StepFacts { offset: Some(offset), ..facts.unwrap_or_default() }, None);
+        let description = self.describe.ack(data, offset, &holders);
+        self.pick(
+            EvidenceKind::Ack,
+            at,
+            description,
+            StepState { offset: Some(offset), ..step_state.unwrap_or_default() },
+            None,
+        );
     }
 
     /// Adds the last step, which is the finding itself.
     fn finding(&mut self) {
         let ExplainQuery { event, at, host, summary, offsets, .. } = self.query;
         let (event, at, host): (u64, Instant, Option<HostId>) = (*event, *at, *host);
-        let facts = host.map(|host| self.state.facts(host)).unwrap_or_default();
-        let facts = StepFacts { offset: offsets.map(|(first, _)| first), ..facts };
-        let step = EvidenceStep { event, at, host, what: (*summary).to_owned(), facts, fault: None };
-        self.picked.push((Kind::Finding, step));
+        let step_state = host.map(|host| self.state.step_state(host)).unwrap_or_default();
+        let step_state = StepState { offset: offsets.map(|(first, _)| first), ..step_state };
+        let step = EvidenceStep {
+            event,
+            at,
+            host,
+            description: (*summary).to_owned(),
+            state: step_state,
+            fault: None,
+        };
+        self.picked.push((EvidenceKind::Finding, step));
     }
 }

@@ -2,13 +2,13 @@
 
 use broker::collections::VecSet;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent, WorldFact};
+use engine::trace::{EventData, TraceEvent, WorldEvent};
 
 /// The fault types whose effect lasts until they are healed. The others act once.
-const LASTING: [&str; 6] = ["partition", "link", "pause", "crash", "disk", "clock"];
+const LASTING_FAULTS: [&str; 6] = ["partition", "link", "pause", "crash", "disk", "clock"];
 
 /// The fault types that only undo an earlier fault.
-const RETURNS: [&str; 2] = ["heal", "restart"];
+const RECOVERY_FAULTS: [&str; 2] = ["heal", "restart"];
 
 /// One firing of a fault.
 #[derive(Debug, Clone)]
@@ -23,25 +23,25 @@ pub(super) struct Firing<'a> {
 }
 
 impl Firing<'_> {
-    /// Returns whether the fault was still in effect at trace index `place`.
-    pub fn is_in_effect(&self, place: usize) -> bool {
-        LASTING.contains(&self.kind) && self.at < place && self.end.is_none_or(|end| end > place)
+    /// Returns whether the fault was still in effect at trace index `index`.
+    pub fn is_in_effect(&self, index: usize) -> bool {
+        LASTING_FAULTS.contains(&self.kind) && self.at < index && self.end.is_none_or(|end| end > index)
     }
 
     /// Returns whether the fault targets any of these machines, or the whole cluster.
-    pub fn touches(&self, hosts: &VecSet<HostId>) -> bool {
+    pub fn targets_any(&self, hosts: &VecSet<HostId>) -> bool {
         self.targets.is_empty() || self.targets.iter().any(|target| hosts.contains(target))
     }
 
     /// Returns whether the fault only undoes an earlier one (a heal or restart).
-    pub fn is_return(&self) -> bool {
-        RETURNS.contains(&self.kind)
+    pub fn is_recovery(&self) -> bool {
+        RECOVERY_FAULTS.contains(&self.kind)
     }
 
     /// Returns whether the end of the fault deserves its own step. A crash does not, because the restart is
     /// already a step.
     pub fn has_reportable_end(&self) -> bool {
-        LASTING.contains(&self.kind) && self.kind != "crash"
+        LASTING_FAULTS.contains(&self.kind) && self.kind != "crash"
     }
 }
 
@@ -49,17 +49,17 @@ impl Firing<'_> {
 pub(super) fn firings(trace: &[TraceEvent]) -> Vec<Firing<'_>> {
     let mut firings: Vec<Firing<'_>> = Vec::new();
     for (at, event) in trace.iter().enumerate() {
-        match &event.fact {
-            Fact::World(WorldFact::FaultFired { id, n, kind, targets, .. }) => {
+        match &event.data {
+            EventData::World(WorldEvent::FaultFired { id, n, kind, targets, .. }) => {
                 firings.push(Firing { id, n: *n, kind, targets, at, end: None });
             }
-            Fact::World(WorldFact::FaultHealed { id, n }) => {
+            EventData::World(WorldEvent::FaultHealed { id, n }) => {
                 let ended = firings.iter_mut().rev().find(|firing| firing.id == id && firing.n == *n);
                 if let Some(firing) = ended {
                     firing.end.get_or_insert(at);
                 }
             }
-            Fact::World(WorldFact::Started { .. }) => {
+            EventData::World(WorldEvent::Started { .. }) => {
                 let Some(host) = event.host else { continue };
                 let crashes = firings.iter_mut().filter(|firing| firing.kind == "crash");
                 for firing in crashes.filter(|firing| firing.targets.contains(&host)) {
@@ -78,28 +78,28 @@ mod tests {
 
     use super::*;
 
-    fn trace(facts: Vec<(Option<u32>, WorldFact)>) -> Vec<TraceEvent> {
-        let event = |(number, (host, fact)): (usize, (Option<u32>, WorldFact))| TraceEvent {
+    fn trace(events: Vec<(Option<u32>, WorldEvent)>) -> Vec<TraceEvent> {
+        let event = |(number, (host, data)): (usize, (Option<u32>, WorldEvent))| TraceEvent {
             event: number as u64 + 1,
             at: Instant(number as u64 * 1_000),
             host: host.map(HostId),
-            fact: Fact::World(fact),
+            data: EventData::World(data),
         };
-        facts.into_iter().enumerate().map(event).collect()
+        events.into_iter().enumerate().map(event).collect()
     }
 
-    fn fired(id: &str, kind: &str, target: u32) -> WorldFact {
-        let (id, kind, what) = (id.to_owned(), kind.to_owned(), String::new());
-        WorldFact::FaultFired { id, n: 1, kind, what, targets: vec![HostId(target)] }
+    fn fired(id: &str, kind: &str, target: u32) -> WorldEvent {
+        let (id, kind, description) = (id.to_owned(), kind.to_owned(), String::new());
+        WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: vec![HostId(target)] }
     }
 
-    fn phase() -> WorldFact {
-        WorldFact::PhaseStarted { name: "run".to_owned() }
+    fn phase() -> WorldEvent {
+        WorldEvent::PhaseStarted { name: "run".to_owned() }
     }
 
     #[test]
     fn fault_is_in_effect_until_it_is_healed() {
-        let healed = WorldFact::FaultHealed { id: "cut".to_owned(), n: 1 };
+        let healed = WorldEvent::FaultHealed { id: "cut".to_owned(), n: 1 };
         let trace = trace(vec![(None, fired("cut", "partition", 0)), (None, phase()), (None, healed)]);
         let firings = firings(&trace);
         assert!(firings[0].is_in_effect(1) && !firings[0].is_in_effect(2));
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn a_crash_is_in_effect_until_the_machine_is_back() {
-        let back = WorldFact::Started { incarnation: 1 };
+        let back = WorldEvent::Started { incarnation: 1 };
         let trace = trace(vec![
             (Some(0), fired("kill", "crash", 0)),
             (Some(1), back.clone()),
@@ -123,7 +123,7 @@ mod tests {
     fn fault_affects_its_targets_or_all_machines() {
         let firing = |targets| Firing { id: "a", n: 1, kind: "pause", targets, at: 0, end: None };
         let replicas = VecSet::from_iter([HostId(1)]);
-        assert!(firing(&[HostId(1)]).touches(&replicas) && firing(&[]).touches(&replicas));
-        assert!(!firing(&[HostId(2)]).touches(&replicas));
+        assert!(firing(&[HostId(1)]).targets_any(&replicas) && firing(&[]).targets_any(&replicas));
+        assert!(!firing(&[HostId(2)]).targets_any(&replicas));
     }
 }

@@ -3,11 +3,11 @@
 
 /// A kind of event in an explanation. Earlier variants are dropped first when an explanation is too long.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
+pub enum EvidenceKind {
     /// A fault ended.
     Heal,
     /// A machine restarted.
-    Return,
+    Restart,
     /// A leader proposed an ISR change.
     Proposal,
     /// A broker became leader or follower.
@@ -33,7 +33,7 @@ pub enum Kind {
     /// The cleaner processed the record's segment.
     Cleaning,
     /// A replica truncated the record away.
-    Cut,
+    Truncation,
     /// A replica restarted without the record.
     Lost,
     /// A later leader wrote a different record at the offset.

@@ -9,7 +9,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `query.rs` | [`ExplainQuery`]: the finding to explain |
-//! | `kind.rs` | [`Kind`]: the kinds of events that checks use as evidence |
+//! | `kind.rs` | [`EvidenceKind`]: the kinds of events that checks use as evidence |
 //! | `state.rs` | each replica's high watermark, log end offset and epochs, event by event |
 //! | `faults.rs` | which faults were in effect, and on which machines |
 //! | `window.rs` | where the explanation starts, and its key events |
@@ -26,5 +26,5 @@ mod window;
 
 pub use describe::record_name;
 pub use explanation::{Explanation, evidence, explain};
-pub use kind::Kind;
+pub use kind::EvidenceKind;
 pub use query::ExplainQuery;

@@ -2,11 +2,11 @@
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, Offset, PartitionEpoch, TopicPartition};
-use broker::trace::{MetadataFact, Observation, PartitionFact};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
 use engine::plan::HostId;
-use engine::trace::{Committed, Fact, TraceEvent};
+use engine::trace::{CommittedMetadata, EventData, TraceEvent};
 
-use crate::StepFacts;
+use crate::StepState;
 
 /// The state of one replica, as reported by its node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -21,21 +21,21 @@ pub(super) struct ReplicaState {
 #[derive(Debug, Clone, Default)]
 pub(super) struct PartitionState {
     pub replicas: VecMap<HostId, ReplicaState>,
-    pub registration: Option<PartitionFact>,
-    committed: Committed,
+    pub registration: Option<PartitionSnapshot>,
+    committed: CommittedMetadata,
 }
 
 impl PartitionState {
     /// Updates the state with one event. Returns whether it is the first report of a committed change to the
     /// partition.
     pub fn observe(&mut self, partition: &TopicPartition, event: &TraceEvent) -> bool {
-        let (Fact::Node(observation), Some(host)) = (&event.fact, event.host) else { return false };
-        if let Observation::MetadataCommitted { offset, fact } = observation {
-            if !self.committed.is_news(*offset) {
+        let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return false };
+        if let Observation::MetadataCommitted { offset, record: data } = observation {
+            if !self.committed.is_first_report(*offset) {
                 return false;
             }
-            return match fact {
-                MetadataFact::PartitionChanged { log, state, .. } if log.partition == *partition => {
+            return match data {
+                MetadataEvent::PartitionChanged { log, state, .. } if log.partition == *partition => {
                     self.registration = Some(state.clone());
                     true
                 }
@@ -82,8 +82,8 @@ impl PartitionState {
     }
 
     /// Returns the epochs and offsets of the replica on `host`, to attach to a step.
-    pub fn facts(&self, host: HostId) -> StepFacts {
-        self.replicas.get(&host).map_or_else(StepFacts::default, |replica| StepFacts {
+    pub fn step_state(&self, host: HostId) -> StepState {
+        self.replicas.get(&host).map_or_else(StepState::default, |replica| StepState {
             leader_epoch: replica.leader_epoch,
             partition_epoch: replica.partition_epoch,
             high_watermark: Some(replica.high_watermark),

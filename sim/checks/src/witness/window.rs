@@ -4,9 +4,9 @@ use broker::ids::{Offset, TopicPartition};
 use broker::trace::{AppendRole, Observation};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
-use engine::trace::{Fact, TraceEvent};
+use engine::trace::{EventData, TraceEvent};
 
-use super::kind::Kind;
+use super::kind::EvidenceKind;
 use super::query::ExplainQuery;
 use super::state::PartitionState;
 
@@ -33,22 +33,26 @@ const QUORUM_EVENTS: usize = 8;
 const READS: usize = 3;
 
 /// Finds the start and key events of a finding's explanation.
-pub(super) fn of(query: &ExplainQuery<'_>, evidence_kinds: &[Kind], trace: &[TraceEvent]) -> Window {
+pub(super) fn find(
+    query: &ExplainQuery<'_>,
+    evidence_kinds: &[EvidenceKind],
+    trace: &[TraceEvent],
+) -> Window {
     let mut window = Window::default();
     let Some(partition) = query.partition else {
-        if evidence_kinds.contains(&Kind::Quorum) {
+        if evidence_kinds.contains(&EvidenceKind::Quorum) {
             window.others = last(trace, QUORUM_EVENTS, is_quorum);
             window.start = window.others.first().copied().unwrap_or(trace.len());
         }
         return window;
     };
     if let Some((first, _)) = query.offsets {
-        record(&mut window, partition, first, evidence_kinds, trace);
+        find_record_events(&mut window, partition, first, evidence_kinds, trace);
     }
-    if evidence_kinds.contains(&Kind::Read) {
+    if evidence_kinds.contains(&EvidenceKind::Read) {
         window.others = reads(query, partition, trace);
     }
-    if evidence_kinds.contains(&Kind::Quorum) {
+    if evidence_kinds.contains(&EvidenceKind::Quorum) {
         window.others = last(trace, QUORUM_EVENTS, is_quorum);
     }
     let begins = [window.append, window.ack, window.others.first().copied()];
@@ -58,23 +62,25 @@ pub(super) fn of(query: &ExplainQuery<'_>, evidence_kinds: &[Kind], trace: &[Tra
 }
 
 /// Finds the append, acknowledgement, commit and overwrite of the record at `offset`.
-fn record(
+fn find_record_events(
     window: &mut Window,
     partition: &TopicPartition,
     offset: Offset,
-    evidence_kinds: &[Kind],
+    evidence_kinds: &[EvidenceKind],
     trace: &[TraceEvent],
 ) {
-    if evidence_kinds.contains(&Kind::Ack) {
+    if evidence_kinds.contains(&EvidenceKind::Ack) {
         window.ack = trace.iter().position(|event| acks(event, partition, offset));
     }
-    if evidence_kinds.contains(&Kind::Commit) {
+    if evidence_kinds.contains(&EvidenceKind::Commit) {
         window.commit = trace.iter().position(|event| commits(event, partition, offset));
     }
-    let told = window.ack.or(window.commit).unwrap_or(trace.len());
+    let confirmed_at = window.ack.or(window.commit).unwrap_or(trace.len());
     let is_append = |event: &TraceEvent| appends(event, partition, offset).is_some();
-    window.append = trace[..told].iter().rposition(is_append);
-    let Some(append) = window.append.filter(|_| evidence_kinds.contains(&Kind::Overwrite)) else { return };
+    window.append = trace[..confirmed_at].iter().rposition(is_append);
+    let Some(append) = window.append.filter(|_| evidence_kinds.contains(&EvidenceKind::Overwrite)) else {
+        return;
+    };
     let epoch = appends(&trace[append], partition, offset);
     let is_other =
         |event: &TraceEvent| appends(event, partition, offset).is_some_and(|own| Some(own) != epoch);
@@ -83,8 +89,8 @@ fn record(
 
 /// Returns the leader epoch if the event is a leader's append of the record at `offset`.
 fn appends(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> Option<i32> {
-    match &event.fact {
-        Fact::Node(Observation::Appended { log, role: AppendRole::Leader(epoch), batch })
+    match &event.data {
+        EventData::Node(Observation::Appended { log, role: AppendRole::Leader(epoch), batch })
             if log.partition == *partition && (batch.base_offset..=batch.last_offset).contains(&offset) =>
         {
             Some(*epoch)
@@ -95,8 +101,8 @@ fn appends(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> Op
 
 /// Returns whether the event acknowledges the record at `offset`.
 pub(super) fn acks(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> bool {
-    match &event.fact {
-        Fact::Client(HistoryEvent::Acked { partition: of, base_offset: Some(base), values, .. }) => {
+    match &event.data {
+        EventData::Client(HistoryEvent::Acked { partition: of, base_offset: Some(base), values, .. }) => {
             of == partition && (*base..base + values.len() as Offset).contains(&offset)
         }
         _ => false,
@@ -105,8 +111,8 @@ pub(super) fn acks(event: &TraceEvent, partition: &TopicPartition, offset: Offse
 
 /// Returns whether the event advances a leader's high watermark past the record at `offset`.
 fn commits(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> bool {
-    match &event.fact {
-        Fact::Node(Observation::HighWatermark { log, from, to, leader: Some(_), .. }) => {
+    match &event.data {
+        EventData::Node(Observation::HighWatermark { log, from, to, leader: Some(_), .. }) => {
             log.partition == *partition && (*from..*to).contains(&offset)
         }
         _ => false,
@@ -115,11 +121,11 @@ fn commits(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> bo
 
 fn is_quorum(event: &TraceEvent) -> bool {
     use broker::trace::QuorumRole::{Candidate, Leader, Resigned};
-    match &event.fact {
-        Fact::Node(Observation::QuorumRoleChanged { role, .. }) => {
+    match &event.data {
+        EventData::Node(Observation::QuorumRoleChanged { role, .. }) => {
             matches!(role, Leader | Candidate | Resigned)
         }
-        Fact::Node(Observation::VoteGranted { .. }) => true,
+        EventData::Node(Observation::VoteGranted { .. }) => true,
         _ => false,
     }
 }
@@ -129,23 +135,23 @@ fn is_quorum(event: &TraceEvent) -> bool {
 fn reads(query: &ExplainQuery<'_>, partition: &TopicPartition, trace: &[TraceEvent]) -> Vec<usize> {
     let host: Option<HostId> = query.host.filter(|_| query.check == "reads-monotonic");
     let (low, high) = query.offsets.unwrap_or((Offset::MIN, Offset::MAX));
-    last(trace, READS, |event| match &event.fact {
-        Fact::Client(HistoryEvent::Polled { partition: of, records }) if of == partition => match host {
+    last(trace, READS, |event| match &event.data {
+        EventData::Client(HistoryEvent::Polled { partition: of, records }) if of == partition => match host {
             Some(host) => event.host == Some(host),
             None => records.iter().any(|(offset, _)| (low..=high).contains(offset)),
         },
-        Fact::Client(HistoryEvent::Positioned { partition: of, .. }) => {
+        EventData::Client(HistoryEvent::Positioned { partition: of, .. }) => {
             of == partition && host.is_some() && event.host == host
         }
         _ => false,
     })
 }
 
-fn last(trace: &[TraceEvent], count: usize, is_one: impl Fn(&TraceEvent) -> bool) -> Vec<usize> {
-    let all = trace.iter().enumerate().rev().filter(|(_, event)| is_one(event));
-    let mut places: Vec<usize> = all.map(|(at, _)| at).take(count).collect();
-    places.reverse();
-    places
+fn last(trace: &[TraceEvent], count: usize, predicate: impl Fn(&TraceEvent) -> bool) -> Vec<usize> {
+    let all = trace.iter().enumerate().rev().filter(|(_, event)| predicate(event));
+    let mut indexes: Vec<usize> = all.map(|(at, _)| at).take(count).collect();
+    indexes.reverse();
+    indexes
 }
 
 /// Returns the trace index since which the partition has been under-replicated at `begin`, or `begin` if its

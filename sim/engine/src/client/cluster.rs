@@ -11,8 +11,8 @@ use broker::time::{Duration, Instant, earliest};
 use broker::wire::messages::MetadataResponse;
 use broker::wire::{Request, Response};
 
-use super::metadata::{LeaderHint, Metadata, TopicNews};
-use super::network::{Lost, Network, NetworkEvent, NetworkSettings};
+use super::metadata::{LeaderHint, Metadata, TopicIdChange};
+use super::network::{Network, NetworkEvent, NetworkSettings, RequestFailure};
 use crate::config::Backoff;
 use crate::history::HistoryEvent;
 use crate::host::Outputs;
@@ -37,25 +37,25 @@ enum Tag<T> {
 
 /// The outcome of a request that the owning client sent.
 #[derive(Debug)]
-pub struct Answer<T> {
+pub struct ClientResponse<T> {
     /// The node that the request was sent to.
     pub node: NodeId,
     /// The tag that the client attached to the request.
     pub tag: T,
     /// The response, or the reason why there is none.
-    pub result: Result<Response, Lost>,
+    pub result: Result<Response, RequestFailure>,
 }
 
 /// Which component sends Metadata requests. The components of one consumer have separate connections, but, as
 /// in the Java client, one of them fetches metadata for all.
 #[derive(Debug)]
-enum Asking {
+enum MetadataMode {
     /// This component fetches metadata for itself.
-    Alone,
+    Standalone,
     /// This part of the consumer fetches metadata, and keeps the last response for the other parts.
-    ForAll(Option<Box<MetadataResponse>>),
+    Provider(Option<Box<MetadataResponse>>),
     /// Another part of the consumer fetches metadata and passes the responses on.
-    Never,
+    External,
 }
 
 /// Connections and metadata of one client.
@@ -63,7 +63,7 @@ enum Asking {
 pub struct Cluster<T> {
     network: Network<Tag<T>>,
     metadata: Metadata,
-    asking: Asking,
+    metadata_mode: MetadataMode,
     /// `metadata.recovery.strategy=rebootstrap`.
     rebootstraps: bool,
     rng: ChaCha8Rng,
@@ -82,7 +82,14 @@ impl<T> Cluster<T> {
         }
         let metadata = Metadata::new(settings.metadata_max_age, settings.retry, ids);
         let rng = Seed(seed).stream("client/metadata");
-        Cluster { network, metadata, asking: Asking::Alone, rebootstraps: false, rng, now: Instant::ZERO }
+        Cluster {
+            network,
+            metadata,
+            metadata_mode: MetadataMode::Standalone,
+            rebootstraps: false,
+            rng,
+            now: Instant::ZERO,
+        }
     }
 
     /// Enables rebootstrapping: cached metadata is discarded when a refresh is needed and no broker is
@@ -90,37 +97,37 @@ impl<T> Cluster<T> {
     ///
     /// Differs from Kafka: only producers rebootstrap, because their callers notice it. Other clients cannot
     /// make progress without a broker either way.
-    pub fn rebootstrap(&mut self) {
+    pub fn enable_rebootstrap(&mut self) {
         self.rebootstraps = true;
     }
 
-    /// Makes [`Cluster::take_news`] return each Metadata response, to be [passed on](Cluster::tell_metadata)
+    /// Makes [`Cluster::take_metadata_response`] return each Metadata response, to be [passed on](Cluster::update_metadata)
     /// to other components.
-    pub fn ask_for_all(&mut self) {
-        self.asking = Asking::ForAll(None);
+    pub fn provide_metadata(&mut self) {
+        self.metadata_mode = MetadataMode::Provider(None);
     }
 
     /// Stops sending Metadata requests; another component supplies the responses.
-    pub fn share_metadata(&mut self) {
-        self.asking = Asking::Never;
+    pub fn use_external_metadata(&mut self) {
+        self.metadata_mode = MetadataMode::External;
     }
 
     /// Takes the latest Metadata response, if it has not been taken yet.
-    pub fn take_news(&mut self) -> Option<Box<MetadataResponse>> {
-        match &mut self.asking {
-            Asking::ForAll(news) => news.take(),
-            Asking::Alone | Asking::Never => None,
+    pub fn take_metadata_response(&mut self) -> Option<Box<MetadataResponse>> {
+        match &mut self.metadata_mode {
+            MetadataMode::Provider(response) => response.take(),
+            MetadataMode::Standalone | MetadataMode::External => None,
         }
     }
 
     /// Applies a Metadata response, which another component may have received.
-    pub fn tell_metadata(&mut self, news: &MetadataResponse, now: Instant, out: &mut Outputs) {
-        for (node, address) in self.metadata.on_response(news, now, &mut self.rng) {
+    pub fn update_metadata(&mut self, response: &MetadataResponse, now: Instant, out: &mut Outputs) {
+        for (node, address) in self.metadata.on_response(response, now, &mut self.rng) {
             self.network.set_address(node, address);
         }
-        for TopicNews { name, id: topic_id, is_other } in self.metadata.take_topic_news() {
+        for TopicIdChange { name, id: topic_id, is_recreated } in self.metadata.take_topic_id_changes() {
             let topic = name.to_string();
-            out.history.push(match is_other {
+            out.history.push(match is_recreated {
                 true => HistoryEvent::TopicReplaced { topic, topic_id },
                 false => HistoryEvent::TopicFound { topic, topic_id },
             });
@@ -128,29 +135,29 @@ impl<T> Cluster<T> {
     }
 
     /// Returns whether a metadata refresh is needed, and clears that flag.
-    pub fn take_need(&mut self) -> bool {
-        self.metadata.take_need()
+    pub fn take_update_request(&mut self) -> bool {
+        self.metadata.take_update_request()
     }
 
     /// Sets the cluster's `transaction.version`, which selects the versions of transactional requests.
-    pub fn speak_transactions(&mut self, version: i16) {
-        self.network.speak_transactions(version);
+    pub fn set_transaction_version(&mut self, version: i16) {
+        self.network.set_transaction_version(version);
     }
 
     /// Sets the first connection id, so that several clients in one process use distinct ids.
-    pub fn number_connections_from(&mut self, first: u64) {
-        self.network.number_connections_from(first);
+    pub fn set_first_connection_id(&mut self, first: u64) {
+        self.network.set_first_connection_id(first);
     }
 
     /// Enables the given injected bugs.
-    pub fn plant(&mut self, defects: &DefectSet) {
-        self.metadata.plant(defects);
+    pub fn enable_defects(&mut self, defects: &DefectSet) {
+        self.metadata.enable_defects(defects);
     }
 
     /// Records a leader epoch seen outside a Metadata response. If it is newer than the cached one, the
     /// partition's leader is unknown until metadata is refreshed.
-    pub fn saw_epoch(&mut self, partition: &TopicPartition, leader_epoch: LeaderEpoch) {
-        self.metadata.saw_epoch(partition, leader_epoch);
+    pub fn update_last_seen_epoch(&mut self, partition: &TopicPartition, leader_epoch: LeaderEpoch) {
+        self.metadata.update_last_seen_epoch(partition, leader_epoch);
     }
 
     /// Returns the cached metadata.
@@ -159,8 +166,8 @@ impl<T> Cluster<T> {
     }
 
     /// Includes this topic in all future Metadata requests.
-    pub fn want(&mut self, topic: &Arc<str>) {
-        self.metadata.want(topic);
+    pub fn add_topic(&mut self, topic: &Arc<str>) {
+        self.metadata.add_topic(topic);
     }
 
     /// Marks the cached metadata as stale.
@@ -169,21 +176,21 @@ impl<T> Cluster<T> {
     }
 
     /// Applies the leader hint of an error response (KIP-951). Returns whether it changed the known leader.
-    pub fn take_leader_hint(
+    pub fn apply_leader_hint(
         &mut self,
         partition: &TopicPartition,
         topic_id: TopicId,
         hint: &LeaderHint,
     ) -> bool {
-        let is_news = self.metadata.on_leader_hint(partition, topic_id, hint);
-        if let Some(address) = hint.address.clone().filter(|_| is_news) {
+        let is_applied = self.metadata.on_leader_hint(partition, topic_id, hint);
+        if let Some(address) = hint.address.clone().filter(|_| is_applied) {
             self.network.set_address(hint.leader, address);
         }
-        is_news
+        is_applied
     }
 
     /// Sets a node's address from a response other than Metadata; the cached metadata may not list the node.
-    pub fn take_address(&mut self, node: NodeId, address: Address) {
+    pub fn set_address(&mut self, node: NodeId, address: Address) {
         self.network.set_address(node, address);
     }
 
@@ -199,7 +206,7 @@ impl<T> Cluster<T> {
     }
 
     /// Like [`Cluster::any_ready`], but skips the `avoided` node if there are others.
-    pub fn any_ready_but(
+    pub fn any_ready_except(
         &mut self,
         avoided: Option<NodeId>,
         now: Instant,
@@ -214,7 +221,7 @@ impl<T> Cluster<T> {
     }
 
     /// Sends a request to a node that is ready.
-    pub fn ask(
+    pub fn send(
         &mut self,
         node: NodeId,
         request: impl Into<Request>,
@@ -222,11 +229,11 @@ impl<T> Cluster<T> {
         now: Instant,
         out: &mut Outputs,
     ) {
-        self.network.ask(node, &request.into(), Tag::Own(tag), now, out);
+        self.network.send(node, &request.into(), Tag::Own(tag), now, out);
     }
 
-    /// Like [`Cluster::ask`], with an explicit timeout.
-    pub fn ask_within(
+    /// Like [`Cluster::call`], with an explicit timeout.
+    pub fn send_with_timeout(
         &mut self,
         timeout: Duration,
         node: NodeId,
@@ -235,7 +242,7 @@ impl<T> Cluster<T> {
         now: Instant,
         out: &mut Outputs,
     ) {
-        self.network.ask_within(timeout, node, &request.into(), Tag::Own(tag), now, out);
+        self.network.send_with_timeout(timeout, node, &request.into(), Tag::Own(tag), now, out);
     }
 
     /// Returns whether this node is in reconnect backoff after a closed or failed connection.
@@ -244,17 +251,17 @@ impl<T> Cluster<T> {
     }
 
     /// Sends a request that gets no response (acks=0) to a node that is ready.
-    pub fn tell(&mut self, node: NodeId, request: impl Into<Request>, out: &mut Outputs) {
-        self.network.tell(node, &request.into(), out);
+    pub fn send_without_response(&mut self, node: NodeId, request: impl Into<Request>, out: &mut Outputs) {
+        self.network.send_without_response(node, &request.into(), out);
     }
 
     /// Handles one input and returns the requests that it completed.
-    pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) -> Vec<Answer<T>> {
-        let mut answers = Vec::new();
+    pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) -> Vec<ClientResponse<T>> {
+        let mut responses = Vec::new();
         for event in self.network.step(now, input, out) {
             match event {
                 NetworkEvent::Finished { node, tag: Tag::Own(tag), result } => {
-                    answers.push(Answer { node, tag, result });
+                    responses.push(ClientResponse { node, tag, result });
                 }
                 NetworkEvent::Finished { tag: Tag::Metadata, result, .. } => {
                     self.on_metadata(result, now, out);
@@ -263,25 +270,25 @@ impl<T> Cluster<T> {
             }
         }
         self.refresh(now, out);
-        answers
+        responses
     }
 
-    fn on_metadata(&mut self, result: Result<Response, Lost>, now: Instant, out: &mut Outputs) {
+    fn on_metadata(&mut self, result: Result<Response, RequestFailure>, now: Instant, out: &mut Outputs) {
         match result {
             Ok(Response::Metadata(response)) => {
-                self.tell_metadata(&response, now, out);
-                if let Asking::ForAll(news) = &mut self.asking {
-                    *news = Some(response);
+                self.update_metadata(&response, now, out);
+                if let MetadataMode::Provider(latest) = &mut self.metadata_mode {
+                    *latest = Some(response);
                 }
             }
-            Ok(_) | Err(_) => self.metadata.on_lost(now, &mut self.rng),
+            Ok(_) | Err(_) => self.metadata.on_failure(now, &mut self.rng),
         }
     }
 
     /// Sends a Metadata request if a refresh is due.
     pub fn refresh(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
-        if self.next_question().is_none_or(|at| at > now) {
+        if self.next_refresh().is_none_or(|at| at > now) {
             return;
         }
         let is_unavailable = |node: &NodeId| self.network.is_unavailable(*node, now);
@@ -289,18 +296,18 @@ impl<T> Cluster<T> {
             self.metadata.rebootstrap();
         }
         if let Some(node) = self.any_ready(now, out) {
-            let request = self.metadata.ask(now).into();
-            self.network.ask(node, &request, Tag::Metadata, now, out);
+            let request = self.metadata.build_request(now).into();
+            self.network.send(node, &request, Tag::Metadata, now, out);
         }
     }
 
     /// Returns the time at which the connections or the metadata next need `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
         // A refresh that is due already waits for a connection, which has its own deadline.
-        earliest(self.network.next_deadline(), self.next_question().filter(|at| *at > self.now))
+        earliest(self.network.next_deadline(), self.next_refresh().filter(|at| *at > self.now))
     }
 
-    fn next_question(&self) -> Option<Instant> {
-        self.metadata.due_at().filter(|_| !matches!(self.asking, Asking::Never))
+    fn next_refresh(&self) -> Option<Instant> {
+        self.metadata.due_at().filter(|_| !matches!(self.metadata_mode, MetadataMode::External))
     }
 }

@@ -26,7 +26,7 @@ pub fn means_stale_metadata(error: ErrorCode) -> bool {
 /// (`InvalidConfigurationException`, KIP-1050).
 ///
 /// For `MESSAGE_TOO_LARGE` this applies once the batch cannot be split further.
-pub fn asks_for_other_settings(error: ErrorCode) -> bool {
+pub fn is_config_error(error: ErrorCode) -> bool {
     matches!(error, ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge | ErrorCode::InvalidRecord)
 }
 
@@ -34,7 +34,7 @@ pub fn asks_for_other_settings(error: ErrorCode) -> bool {
 ///
 /// NOT_LEADER_OR_FOLLOWER does not qualify: a leader that loses leadership while acks=all is waiting returns
 /// it after the append (KAFKA-13574). Source: REP-10, IDM-2; ours for the list.
-pub fn refused_before_append(error: ErrorCode) -> bool {
+pub fn is_rejected_before_append(error: ErrorCode) -> bool {
     use ErrorCode::*;
     matches!(
         error,

@@ -50,7 +50,11 @@ pub struct LeaderHint {
 impl LeaderHint {
     /// Builds a hint from `current_leader` and the leader's entry in `node_endpoints`. Returns `None` if no
     /// leader is named.
-    pub fn told(leader: i32, leader_epoch: LeaderEpoch, endpoint: Option<(&str, i32)>) -> Option<LeaderHint> {
+    pub fn from_response(
+        leader: i32,
+        leader_epoch: LeaderEpoch,
+        endpoint: Option<(&str, i32)>,
+    ) -> Option<LeaderHint> {
         let address = endpoint.map(|(host, port)| Address::new(host, u16::try_from(port).unwrap_or(0)));
         let hint = LeaderHint { leader: NodeId(leader), leader_epoch, address };
         (leader >= 0 && leader_epoch >= 0).then_some(hint)
@@ -68,30 +72,30 @@ pub struct TopicMetadata {
 
 /// One topic as it was last seen.
 #[derive(Debug)]
-struct Seen {
+struct CachedTopic {
     /// Whether the last Metadata response included the topic.
-    is_told: bool,
+    is_listed: bool,
     topic: TopicMetadata,
     /// Partitions missing from the last response, because it came from a lagging broker.
-    left_out: VecMap<i32, PartitionMetadata>,
+    omitted: VecMap<i32, PartitionMetadata>,
 }
 
-impl Seen {
-    fn new(topic_id: TopicId) -> Seen {
+impl CachedTopic {
+    fn new(topic_id: TopicId) -> CachedTopic {
         let topic = TopicMetadata { topic_id, partitions: VecMap::new() };
-        Seen { is_told: false, topic, left_out: VecMap::new() }
+        CachedTopic { is_listed: false, topic, omitted: VecMap::new() }
     }
 }
 
 /// A notification that a topic name now resolves to a new topic id.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TopicNews {
+pub struct TopicIdChange {
     /// The topic's name.
     pub name: Arc<str>,
     /// The new topic id.
     pub id: TopicId,
     /// Whether the name previously had a different id, i.e. the topic was re-created (KIP-516).
-    pub is_other: bool,
+    pub is_recreated: bool,
 }
 
 /// One client's view of the cluster.
@@ -103,11 +107,11 @@ pub struct Metadata {
     brokers: VecMap<NodeId, Address>,
     wanted: VecSet<Arc<str>>,
     /// Every topic ever seen, including those that currently do not exist.
-    topics: VecMap<Arc<str>, Seen>,
+    topics: VecMap<Arc<str>, CachedTopic>,
     /// Topic id changes that have not been taken yet.
-    news: Vec<TopicNews>,
-    is_needed: bool,
-    is_asked: bool,
+    topic_id_changes: Vec<TopicIdChange>,
+    needs_update: bool,
+    is_in_flight: bool,
     attempts: u32,
     not_before: Instant,
     refreshed_at: Option<Instant>,
@@ -126,9 +130,9 @@ impl Metadata {
             brokers: VecMap::new(),
             wanted: VecSet::new(),
             topics: VecMap::new(),
-            news: Vec::new(),
-            is_needed: true,
-            is_asked: false,
+            topic_id_changes: Vec::new(),
+            needs_update: true,
+            is_in_flight: false,
             attempts: 0,
             not_before: Instant::ZERO,
             refreshed_at: None,
@@ -139,28 +143,28 @@ impl Metadata {
     }
 
     /// Enables the given injected bugs.
-    pub fn plant(&mut self, defects: &DefectSet) {
+    pub fn enable_defects(&mut self, defects: &DefectSet) {
         self.defects = defects.clone();
     }
 
     /// Includes this topic in all future Metadata requests.
-    pub fn want(&mut self, topic: &Arc<str>) {
+    pub fn add_topic(&mut self, topic: &Arc<str>) {
         if !self.wanted.contains(topic) {
             self.wanted.insert(topic.clone());
-            self.is_needed = true;
+            self.needs_update = true;
             self.not_before = Instant::ZERO;
         }
     }
 
     /// Marks the cache as stale or incomplete, so that it is refreshed as soon as the backoff allows.
     pub fn request_update(&mut self) {
-        self.is_needed = true;
+        self.needs_update = true;
     }
 
     /// Returns whether a refresh is needed and clears that flag; the caller becomes responsible for the
     /// refresh.
-    pub fn take_need(&mut self) -> bool {
-        std::mem::take(&mut self.is_needed)
+    pub fn take_update_request(&mut self) -> bool {
+        std::mem::take(&mut self.needs_update)
     }
 
     /// Returns the number of Metadata responses applied so far.
@@ -170,11 +174,11 @@ impl Metadata {
 
     /// Returns a topic's metadata, if it is known.
     pub fn topic(&self, name: &str) -> Option<&TopicMetadata> {
-        self.topics.get(name).filter(|seen| seen.is_told).map(|seen| &seen.topic)
+        self.topics.get(name).filter(|seen| seen.is_listed).map(|seen| &seen.topic)
     }
 
     fn partition_mut(&mut self, partition: &TopicPartition) -> Option<(TopicId, &mut PartitionMetadata)> {
-        let seen = self.topics.get_mut(&partition.topic).filter(|seen| seen.is_told)?;
+        let seen = self.topics.get_mut(&partition.topic).filter(|seen| seen.is_listed)?;
         Some((seen.topic.topic_id, seen.topic.partitions.get_mut(&partition.partition)?))
     }
 
@@ -184,13 +188,13 @@ impl Metadata {
     }
 
     /// Takes the topics that were seen for the first time or were re-created (KIP-516) since the last call.
-    pub fn take_topic_news(&mut self) -> Vec<TopicNews> {
-        std::mem::take(&mut self.news)
+    pub fn take_topic_id_changes(&mut self) -> Vec<TopicIdChange> {
+        std::mem::take(&mut self.topic_id_changes)
     }
 
     /// Returns the name of the topic with this id.
     pub fn name_of(&self, id: TopicId) -> Option<&Arc<str>> {
-        self.topics.iter().find(|(_, seen)| seen.is_told && seen.topic.topic_id == id).map(|(name, _)| name)
+        self.topics.iter().find(|(_, seen)| seen.is_listed && seen.topic.topic_id == id).map(|(name, _)| name)
     }
 
     /// Returns a partition's metadata, if it is known.
@@ -218,17 +222,17 @@ impl Metadata {
 
     /// Returns when the next Metadata request is due, or `None` while one is in flight.
     pub fn due_at(&self) -> Option<Instant> {
-        if self.is_asked {
+        if self.is_in_flight {
             return None;
         }
         let aged = self.refreshed_at.map_or(Instant::ZERO, |at| at + self.max_age);
-        Some(if self.is_needed { self.not_before } else { aged.max(self.not_before) })
+        Some(if self.needs_update { self.not_before } else { aged.max(self.not_before) })
     }
 
     /// Builds the next Metadata request and marks it as in flight.
-    pub fn ask(&mut self, now: Instant) -> MetadataRequest {
-        self.is_asked = true;
-        self.is_needed = false;
+    pub fn build_request(&mut self, now: Instant) -> MetadataRequest {
+        self.is_in_flight = true;
+        self.needs_update = false;
         self.failing_since.get_or_insert(now);
         let topics = self.wanted.iter().map(|name| {
             let name = TopicName::from(StrBytes::from_string(name.to_string()));
@@ -239,9 +243,9 @@ impl Metadata {
 
     /// Handles a failed Metadata request. After five minutes without a response, falls back to the bootstrap
     /// list (KIP-1102).
-    pub fn on_lost(&mut self, now: Instant, rng: &mut ChaCha8Rng) {
-        self.is_asked = false;
-        self.is_needed = true;
+    pub fn on_failure(&mut self, now: Instant, rng: &mut ChaCha8Rng) {
+        self.is_in_flight = false;
+        self.needs_update = true;
         if self.failing_since.is_some_and(|since| now - since >= REBOOTSTRAP_AFTER) {
             self.brokers.clear();
             self.failing_since = None;
@@ -252,8 +256,8 @@ impl Metadata {
     /// Discards all metadata and falls back to `bootstrap.servers` (KIP-899).
     pub fn rebootstrap(&mut self) {
         self.brokers.clear();
-        self.topics.values_mut().for_each(|seen| seen.is_told = false);
-        self.is_needed = true;
+        self.topics.values_mut().for_each(|seen| seen.is_listed = false);
+        self.needs_update = true;
     }
 
     /// Applies a Metadata response and returns the brokers' addresses.
@@ -263,9 +267,9 @@ impl Metadata {
         now: Instant,
         rng: &mut ChaCha8Rng,
     ) -> Vec<(NodeId, Address)> {
-        self.is_asked = false;
+        self.is_in_flight = false;
         if response.error_code != NO_ERROR || response.brokers.is_empty() {
-            self.on_lost(now, rng);
+            self.on_failure(now, rng);
             return Vec::new();
         }
         self.failing_since = None;
@@ -276,7 +280,7 @@ impl Metadata {
             .iter()
             .map(|b| (NodeId(b.node_id.0), Address::new(b.host.as_str(), u16::try_from(b.port).unwrap_or(0))))
             .collect();
-        self.take_topics(response);
+        self.update_topics(response);
         self.back_off(now, rng);
         self.brokers.iter().map(|(id, address)| (*id, address.clone())).collect()
     }
@@ -303,51 +307,60 @@ impl Metadata {
 
     /// Records that this leader epoch of the partition was observed (`updateLastSeenEpochIfNewer`). If it is
     /// newer than the cached one, the leader is unknown until metadata is refreshed.
-    pub fn saw_epoch(&mut self, partition: &TopicPartition, leader_epoch: LeaderEpoch) {
+    pub fn update_last_seen_epoch(&mut self, partition: &TopicPartition, leader_epoch: LeaderEpoch) {
         let Some((_, known)) = self.partition_mut(partition) else { return };
         if known.leader_epoch < leader_epoch {
             *known = PartitionMetadata { leader: None, leader_epoch };
-            self.is_needed = true;
+            self.needs_update = true;
         }
     }
 
-    fn take_topics(&mut self, response: &MetadataResponse) {
-        self.topics.values_mut().for_each(|seen| seen.is_told = false);
+    fn update_topics(&mut self, response: &MetadataResponse) {
+        self.topics.values_mut().for_each(|seen| seen.is_listed = false);
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
             // A component that shares another's Metadata responses may need fewer topics.
             let Some(name) = self.wanted.get(name.as_str()).cloned() else { continue };
             if let Some(error) = ErrorCode::try_from_code(topic.error_code) {
-                self.is_needed |= means_stale_metadata(error) || error.is_retriable();
+                self.needs_update |= means_stale_metadata(error) || error.is_retriable();
                 continue;
             }
             let id = topic.topic_id;
             let before = self.topics.remove(&name);
             let is_known = before.as_ref().is_some_and(|seen| seen.topic.topic_id == id);
             if !is_known {
-                self.news.push(TopicNews { name: name.clone(), id, is_other: before.is_some() });
+                self.topic_id_changes.push(TopicIdChange {
+                    name: name.clone(),
+                    id,
+                    is_recreated: before.is_some(),
+                });
             }
             // A re-created topic starts with no cached state.
-            let mut seen = before.filter(|_| is_known).unwrap_or_else(|| Seen::new(id));
-            let mut before = std::mem::take(&mut seen.left_out);
+            let mut seen = before.filter(|_| is_known).unwrap_or_else(|| CachedTopic::new(id));
+            let mut before = std::mem::take(&mut seen.omitted);
             before.append(&mut seen.topic.partitions);
-            let told = topic.partitions.iter();
-            let told = told
-                .map(|told| (told.partition_index, self.newer(before.remove(&told.partition_index), told)));
-            seen.topic.partitions = told.collect();
-            (seen.left_out, seen.is_told) = (before, true);
-            self.is_needed |= seen.topic.partitions.values().any(|known| known.leader.is_none());
+            let reported = topic.partitions.iter();
+            let reported = reported.map(|reported| {
+                (reported.partition_index, self.newer(before.remove(&reported.partition_index), reported))
+            });
+            seen.topic.partitions = reported.collect();
+            (seen.omitted, seen.is_listed) = (before, true);
+            self.needs_update |= seen.topic.partitions.values().any(|known| known.leader.is_none());
             self.topics.insert(name, seen);
         }
-        self.is_needed |= self.wanted.iter().any(|name| self.topic(name).is_none());
+        self.needs_update |= self.wanted.iter().any(|name| self.topic(name).is_none());
     }
 
     /// Returns the partition state with the newer leader epoch: the response's or the cached one.
-    fn newer(&self, seen: Option<PartitionMetadata>, told: &MetadataResponsePartition) -> PartitionMetadata {
-        let has_leader = told.leader_id.0 >= 0;
+    fn newer(
+        &self,
+        seen: Option<PartitionMetadata>,
+        reported: &MetadataResponsePartition,
+    ) -> PartitionMetadata {
+        let has_leader = reported.leader_id.0 >= 0;
         let fresh = PartitionMetadata {
-            leader: has_leader.then_some(NodeId(told.leader_id.0)),
-            leader_epoch: told.leader_epoch,
+            leader: has_leader.then_some(NodeId(reported.leader_id.0)),
+            leader_epoch: reported.leader_epoch,
         };
         let is_older = |seen: &PartitionMetadata| {
             seen.leader_epoch > fresh.leader_epoch && !self.defects.has(Defect::OlderMetadataAccepted)
@@ -356,7 +369,7 @@ impl Metadata {
     }
 
     fn back_off(&mut self, now: Instant, rng: &mut ChaCha8Rng) {
-        self.attempts = if self.is_needed { self.attempts.saturating_add(1) } else { 1 };
+        self.attempts = if self.needs_update { self.attempts.saturating_add(1) } else { 1 };
         self.not_before = now + self.backoff.after(self.attempts, rng);
     }
 }

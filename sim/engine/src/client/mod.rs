@@ -30,12 +30,12 @@ mod streams;
 pub(crate) mod testing;
 
 pub use crate::config::{AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
-pub use admin::{Admin, AdminStep, AdminTask, ConfigOwner, NewTopic, Operator};
-pub use cluster::{Answer, Cluster, ClusterSettings};
+pub use admin::{Admin, AdminStep, AdminTask, ConfigTarget, NewTopic, Operator};
+pub use cluster::{ClientResponse, Cluster, ClusterSettings};
 pub use consumer::{Consumer, Polled};
-pub use errors::{means_stale_metadata, refused_before_append};
+pub use errors::{is_rejected_before_append, means_stale_metadata};
 pub use group::{Assignor, GroupConsumer, GroupMember, GroupMetadata};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
-pub use network::{Lost, Network, NetworkEvent, NetworkSettings};
+pub use network::{Network, NetworkEvent, NetworkSettings, RequestFailure};
 pub use producer::{NewRecord, Producer, SendError, TransactionStage, murmur2};
 pub use streams::{Application, StreamThread, StreamsConfig};

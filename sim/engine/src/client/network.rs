@@ -44,7 +44,7 @@ pub struct NetworkSettings {
 
 /// The reason why a request got no response. The broker may or may not have executed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Lost {
+pub enum RequestFailure {
     /// The connection ended.
     #[error("disconnected before a response was received")]
     Disconnected,
@@ -53,7 +53,7 @@ pub enum Lost {
     TimedOut,
     /// The response could not be decoded or did not match the request.
     #[error("malformed response")]
-    Unreadable,
+    Malformed,
 }
 
 /// The completion of a request, or the loss of a connection.
@@ -66,7 +66,7 @@ pub enum NetworkEvent<T> {
         /// The tag that the caller attached to the request.
         tag: T,
         /// The response, or the reason why there is none.
-        result: Result<Response, Lost>,
+        result: Result<Response, RequestFailure>,
     },
     /// A connection closed or could not be opened. Its in-flight requests were already reported as failed.
     Disconnected {
@@ -105,11 +105,11 @@ struct Peer<T> {
 impl<T> Peer<T> {
     /// Returns the earliest timeout among the in-flight requests.
     fn deadline(&self) -> Option<Instant> {
-        self.in_flight.iter().map(|asked| asked.deadline).min()
+        self.in_flight.iter().map(|request| request.deadline).min()
     }
 
     /// Returns whether the open connection can take another request now.
-    fn is_free(&self, max_in_flight: usize, now: Instant) -> bool {
+    fn can_send_more(&self, max_in_flight: usize, now: Instant) -> bool {
         self.in_flight.len() < max_in_flight && self.throttled_until.is_none_or(|until| until <= now)
     }
 
@@ -117,7 +117,7 @@ impl<T> Peer<T> {
     /// (`InFlightRequests`).
     fn throttle(&mut self, time: Duration, now: Instant) {
         self.throttled_until = self.throttled_until.max(Some(now + time));
-        self.in_flight.iter_mut().for_each(|asked| asked.deadline += time);
+        self.in_flight.iter_mut().for_each(|request| request.deadline += time);
     }
 }
 
@@ -125,8 +125,8 @@ impl<T> Peer<T> {
 /// quotas.
 fn throttle_time(response: &Response) -> Duration {
     let ms = match response {
-        Response::Produce(answer) => answer.throttle_time_ms,
-        Response::Fetch(answer) => answer.throttle_time_ms,
+        Response::Produce(body) => body.throttle_time_ms,
+        Response::Fetch(body) => body.throttle_time_ms,
         _ => 0,
     };
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
@@ -179,13 +179,13 @@ impl<T> Network<T> {
     }
 
     /// Sets the `transaction.version` to use. Call it before the first request.
-    pub fn speak_transactions(&mut self, version: i16) {
+    pub fn set_transaction_version(&mut self, version: i16) {
         self.transaction_version = version;
     }
 
     /// Sets the first connection id, so that several clients in one program use distinct ids. Call it before
     /// connecting.
-    pub fn number_connections_from(&mut self, first: u64) {
+    pub fn set_first_connection_id(&mut self, first: u64) {
         self.next_connection = first;
     }
 
@@ -206,7 +206,7 @@ impl<T> Network<T> {
     pub fn ready(&mut self, node: NodeId, now: Instant, out: &mut Outputs) -> bool {
         let Some(peer) = self.peers.get_mut(&node) else { return false };
         match peer.state {
-            State::Up { .. } => peer.is_free(self.settings.max_in_flight, now),
+            State::Up { .. } => peer.can_send_more(self.settings.max_in_flight, now),
             State::Connecting { .. } => false,
             State::Down { retry_at } if retry_at > now => {
                 peer.is_wanted = true;
@@ -244,12 +244,12 @@ impl<T> Network<T> {
 
     /// Sends a request to a node that is [`Network::ready`]. The outcome is reported as
     /// [`NetworkEvent::Finished`].
-    pub fn ask(&mut self, node: NodeId, request: &Request, tag: T, now: Instant, out: &mut Outputs) {
-        self.ask_within(self.settings.request_timeout, node, request, tag, now, out);
+    pub fn send(&mut self, node: NodeId, request: &Request, tag: T, now: Instant, out: &mut Outputs) {
+        self.send_with_timeout(self.settings.request_timeout, node, request, tag, now, out);
     }
 
-    /// Like [`Network::ask`], with an explicit timeout.
-    pub fn ask_within(
+    /// Like [`Network::send`], with an explicit timeout.
+    pub fn send_with_timeout(
         &mut self,
         timeout: Duration,
         node: NodeId,
@@ -262,7 +262,7 @@ impl<T> Network<T> {
     }
 
     /// Sends a request that gets no response (acks=0).
-    pub fn tell(&mut self, node: NodeId, request: &Request, out: &mut Outputs) {
+    pub fn send_without_response(&mut self, node: NodeId, request: &Request, out: &mut Outputs) {
         self.write(node, request, None, out);
     }
 
@@ -293,12 +293,12 @@ impl<T> Network<T> {
             }
             Input::ConnectionClosed { connection } => {
                 if let Some(&node) = self.by_connection.get(&connection) {
-                    self.end(node, Lost::Disconnected, now, &mut events);
+                    self.on_disconnected(node, RequestFailure::Disconnected, now, &mut events);
                 }
             }
             Input::FrameReceived { connection, frame } => {
                 if let Some(&node) = self.by_connection.get(&connection) {
-                    self.answer(node, frame, now, out, &mut events);
+                    self.on_frame(node, frame, now, out, &mut events);
                 }
             }
             Input::TimerDue => self.time_out(now, out, &mut events),
@@ -312,7 +312,7 @@ impl<T> Network<T> {
         self.peers.get_mut(node)
     }
 
-    fn answer(
+    fn on_frame(
         &mut self,
         node: NodeId,
         frame: Bytes,
@@ -321,21 +321,25 @@ impl<T> Network<T> {
         events: &mut Vec<NetworkEvent<T>>,
     ) {
         let Some(peer) = self.peers.get_mut(&node) else { return };
-        let Some(asked) = peer.in_flight.pop_front() else {
-            return self.hang_up(node, Lost::Unreadable, now, out, events);
+        let Some(request) = peer.in_flight.pop_front() else {
+            return self.disconnect(node, RequestFailure::Malformed, now, out, events);
         };
-        match decode_response(asked.api_key, asked.version, frame) {
-            Ok((correlation_id, response)) if correlation_id == asked.correlation_id => {
+        match decode_response(request.api_key, request.version, frame) {
+            Ok((correlation_id, response)) if correlation_id == request.correlation_id => {
                 let throttled = throttle_time(&response);
                 if !throttled.is_zero() {
                     peer.throttle(throttled, now);
                     out.history.push(HistoryEvent::Throttled { until: now + throttled });
                 }
-                events.push(NetworkEvent::Finished { node, tag: asked.tag, result: Ok(response) });
+                events.push(NetworkEvent::Finished { node, tag: request.tag, result: Ok(response) });
             }
             _ => {
-                events.push(NetworkEvent::Finished { node, tag: asked.tag, result: Err(Lost::Unreadable) });
-                self.hang_up(node, Lost::Disconnected, now, out, events);
+                events.push(NetworkEvent::Finished {
+                    node,
+                    tag: request.tag,
+                    result: Err(RequestFailure::Malformed),
+                });
+                self.disconnect(node, RequestFailure::Disconnected, now, out, events);
             }
         }
     }
@@ -348,20 +352,20 @@ impl<T> Network<T> {
             match peer.state {
                 State::Down { retry_at } if retry_at <= now => peer.is_wanted = false,
                 State::Connecting { deadline, .. } if deadline <= now => {
-                    self.hang_up(node, Lost::Disconnected, now, out, events);
+                    self.disconnect(node, RequestFailure::Disconnected, now, out, events);
                 }
                 State::Up { .. } if peer.deadline().is_some_and(|at| at <= now) => {
-                    self.hang_up(node, Lost::TimedOut, now, out, events);
+                    self.disconnect(node, RequestFailure::TimedOut, now, out, events);
                 }
                 _ => {}
             }
         }
     }
 
-    fn hang_up(
+    fn disconnect(
         &mut self,
         node: NodeId,
-        why: Lost,
+        reason: RequestFailure,
         now: Instant,
         out: &mut Outputs,
         events: &mut Vec<NetworkEvent<T>>,
@@ -371,18 +375,24 @@ impl<T> Network<T> {
         {
             out.effects.push(Effect::Close { connection });
         }
-        self.end(node, why, now, events);
+        self.on_disconnected(node, reason, now, events);
     }
 
-    fn end(&mut self, node: NodeId, why: Lost, now: Instant, events: &mut Vec<NetworkEvent<T>>) {
+    fn on_disconnected(
+        &mut self,
+        node: NodeId,
+        reason: RequestFailure,
+        now: Instant,
+        events: &mut Vec<NetworkEvent<T>>,
+    ) {
         let Some(peer) = self.peers.get_mut(&node) else { return };
         let (State::Up { connection } | State::Connecting { connection, .. }) = peer.state else { return };
         self.by_connection.remove(&connection);
         peer.failures = peer.failures.saturating_add(1);
         peer.state =
             State::Down { retry_at: now + self.settings.reconnect.after(peer.failures, &mut self.rng) };
-        for asked in peer.in_flight.drain(..) {
-            events.push(NetworkEvent::Finished { node, tag: asked.tag, result: Err(why) });
+        for request in peer.in_flight.drain(..) {
+            events.push(NetworkEvent::Finished { node, tag: request.tag, result: Err(reason) });
         }
         events.push(NetworkEvent::Disconnected { node });
     }
@@ -410,7 +420,7 @@ impl<T> Network<T> {
             let node = nodes[(start + i) % nodes.len()];
             let Some(peer) = self.peers.get(&node) else { continue };
             let rank = match peer.state {
-                State::Up { .. } if peer.is_free(self.settings.max_in_flight, now) => {
+                State::Up { .. } if peer.can_send_more(self.settings.max_in_flight, now) => {
                     (0, peer.in_flight.len())
                 }
                 State::Up { .. } => continue,

@@ -75,7 +75,7 @@ impl Client for super::Operator {
 
 /// A request that is waiting for the test to respond.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(crate) struct ReceivedRequest {
     pub(crate) connection: ConnectionId,
     pub(crate) broker: i32,
     pub(crate) head: RequestHead,
@@ -85,7 +85,7 @@ pub(crate) struct Asked {
 pub(crate) struct FakeCluster<C> {
     pub(crate) client: C,
     pub(crate) now: Instant,
-    pub(crate) asked: VecDeque<Asked>,
+    pub(crate) received: VecDeque<ReceivedRequest>,
     pub(crate) history: Vec<HistoryEvent>,
     /// Partition to (leader, leader epoch).
     pub(crate) leaders: VecMap<i32, (i32, i32)>,
@@ -98,9 +98,9 @@ pub(crate) struct FakeCluster<C> {
     next_producer_id: i64,
     connections: VecMap<ConnectionId, i32>,
     /// Correlation ids of the requests that the test has not responded to yet, in request order.
-    owed: VecMap<ConnectionId, Vec<i32>>,
+    awaiting_response: VecMap<ConnectionId, Vec<i32>>,
     /// Automatically handled requests that are queued behind unanswered requests on the same connection.
-    behind: Vec<Asked>,
+    queued: Vec<ReceivedRequest>,
 }
 
 pub(crate) fn topic() -> Arc<str> {
@@ -119,17 +119,17 @@ pub(crate) fn values(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
 impl<C: Client> FakeCluster<C> {
     /// Creates a cluster in which broker 1 leads partition 0 in epoch 1, and steps the client once.
     pub(crate) fn new(client: C) -> Self {
-        let mut cluster = Self::resting(client);
+        let mut cluster = Self::unstarted(client);
         cluster.input(Input::TimerDue);
         cluster
     }
 
     /// Like [`FakeCluster::new`], without stepping the client.
-    pub(crate) fn resting(client: C) -> Self {
+    pub(crate) fn unstarted(client: C) -> Self {
         FakeCluster {
             client,
             now: Instant(1_000_000),
-            asked: VecDeque::new(),
+            received: VecDeque::new(),
             history: Vec::new(),
             leaders: VecMap::from_iter([(0, (1, 1))]),
             replicas: Vec::new(),
@@ -138,8 +138,8 @@ impl<C: Client> FakeCluster<C> {
             metadata_requests: 0,
             next_producer_id: 4_000,
             connections: VecMap::new(),
-            owed: VecMap::new(),
-            behind: Vec::new(),
+            awaiting_response: VecMap::new(),
+            queued: Vec::new(),
         }
     }
 
@@ -147,19 +147,19 @@ impl<C: Client> FakeCluster<C> {
     pub(crate) fn input(&mut self, input: Input) {
         let mut out = Outputs::default();
         self.client.step(self.now, input, &mut out);
-        self.take(out);
+        self.apply_outputs(out);
     }
 
     /// Calls a method of the client outside a step and executes the resulting effects.
     pub(crate) fn act<R>(&mut self, act: impl FnOnce(&mut C, Instant, &mut Outputs) -> R) -> R {
         let mut out = Outputs::default();
         let result = act(&mut self.client, self.now, &mut out);
-        self.take(out);
+        self.apply_outputs(out);
         result
     }
 
     /// Executes the client's effects.
-    pub(crate) fn take(&mut self, out: Outputs) {
+    pub(crate) fn apply_outputs(&mut self, out: Outputs) {
         self.history.extend(out.history);
         for effect in out.effects.list {
             match effect {
@@ -176,7 +176,7 @@ impl<C: Client> FakeCluster<C> {
                 Effect::Send { connection, frame } => {
                     let (head, request) = decode_request(frame).unwrap();
                     let broker = self.connections[&connection];
-                    self.receive(Asked { connection, broker, head, request });
+                    self.receive(ReceivedRequest { connection, broker, head, request });
                 }
                 Effect::Observe(_) => {}
                 Effect::Halt { reason } => panic!("client halted: {reason}"),
@@ -186,40 +186,43 @@ impl<C: Client> FakeCluster<C> {
 
     fn forget(&mut self, connection: ConnectionId) {
         self.connections.remove(&connection);
-        self.owed.remove(&connection);
-        self.asked.retain(|asked| asked.connection != connection);
-        self.behind.retain(|asked| asked.connection != connection);
+        self.awaiting_response.remove(&connection);
+        self.received.retain(|received| received.connection != connection);
+        self.queued.retain(|received| received.connection != connection);
     }
 
-    fn receive(&mut self, asked: Asked) {
-        match &asked.request {
-            Request::Metadata(_) | Request::InitProducerId(_) if !self.is_next(&asked) => {
-                self.behind.push(asked);
+    fn receive(&mut self, received: ReceivedRequest) {
+        match &received.request {
+            Request::Metadata(_) | Request::InitProducerId(_) if !self.is_next(&received) => {
+                self.queued.push(received);
             }
             Request::Metadata(_) => {
                 self.metadata_requests += 1;
                 let response = self.metadata();
-                self.reply(&asked, response);
+                self.reply(&received, response);
             }
             Request::InitProducerId(request) if request.transactional_id.is_none() => {
                 self.next_producer_id += 1;
                 let response = InitProducerIdResponse::default()
                     .with_producer_id(ProducerId(self.next_producer_id))
                     .with_producer_epoch(0);
-                self.reply(&asked, response);
+                self.reply(&received, response);
             }
-            Request::Produce(request) if request.acks == 0 => self.asked.push_back(asked),
+            Request::Produce(request) if request.acks == 0 => self.received.push_back(received),
             _ => {
-                self.owed.entry(asked.connection).or_default().push(asked.head.correlation_id);
-                self.asked.push_back(asked);
+                self.awaiting_response
+                    .entry(received.connection)
+                    .or_default()
+                    .push(received.head.correlation_id);
+                self.received.push_back(received);
             }
         }
     }
 
     /// Returns whether every earlier request on the same connection has a response.
-    fn is_next(&self, asked: &Asked) -> bool {
-        let first = self.owed.get(&asked.connection).and_then(|ids| ids.first());
-        first.is_none_or(|id| *id > asked.head.correlation_id)
+    fn is_next(&self, received: &ReceivedRequest) -> bool {
+        let first = self.awaiting_response.get(&received.connection).and_then(|ids| ids.first());
+        first.is_none_or(|id| *id > received.head.correlation_id)
     }
 
     fn metadata(&self) -> MetadataResponse {
@@ -247,27 +250,28 @@ impl<C: Client> FakeCluster<C> {
     }
 
     /// Responds to a request. Responses on one connection must be given in request order.
-    pub(crate) fn answer(&mut self, asked: &Asked, response: impl Into<Response>) {
-        if let Some(owed) = self.owed.get_mut(&asked.connection) {
-            owed.retain(|id| *id != asked.head.correlation_id);
+    pub(crate) fn respond(&mut self, received: &ReceivedRequest, response: impl Into<Response>) {
+        if let Some(awaiting_response) = self.awaiting_response.get_mut(&received.connection) {
+            awaiting_response.retain(|id| *id != received.head.correlation_id);
         }
-        self.reply(asked, response);
-        while let Some(i) = self.behind.iter().position(|asked| self.is_next(asked)) {
-            let next = self.behind.remove(i);
+        self.reply(received, response);
+        while let Some(i) = self.queued.iter().position(|received| self.is_next(received)) {
+            let next = self.queued.remove(i);
             self.receive(next);
         }
     }
 
-    fn reply(&mut self, asked: &Asked, response: impl Into<Response>) {
+    fn reply(&mut self, received: &ReceivedRequest, response: impl Into<Response>) {
         let frame =
-            encode_response(&response.into(), asked.head.api_version, asked.head.correlation_id).unwrap();
-        self.input(Input::FrameReceived { connection: asked.connection, frame });
+            encode_response(&response.into(), received.head.api_version, received.head.correlation_id)
+                .unwrap();
+        self.input(Input::FrameReceived { connection: received.connection, frame });
     }
 
     /// Closes the connection on which this request arrived.
-    pub(crate) fn hang_up(&mut self, asked: &Asked) {
-        self.forget(asked.connection);
-        self.input(Input::ConnectionClosed { connection: asked.connection });
+    pub(crate) fn disconnect(&mut self, received: &ReceivedRequest) {
+        self.forget(received.connection);
+        self.input(Input::ConnectionClosed { connection: received.connection });
     }
 
     /// Makes all brokers unreachable.
@@ -280,12 +284,12 @@ impl<C: Client> FakeCluster<C> {
     }
 
     /// Takes the oldest request that is waiting for a response.
-    pub(crate) fn next(&mut self) -> Asked {
-        self.asked.pop_front().expect("the client has sent a request")
+    pub(crate) fn next(&mut self) -> ReceivedRequest {
+        self.received.pop_front().expect("the client has sent a request")
     }
 
     /// Advances time, firing the client's timers as they become due.
-    pub(crate) fn pass(&mut self, time: Duration) {
+    pub(crate) fn advance(&mut self, time: Duration) {
         let end = self.now + time;
         for _ in 0..100_000 {
             match self.client.next_deadline().filter(|at| *at <= end) {
@@ -302,8 +306,8 @@ impl<C: Client> FakeCluster<C> {
         panic!("the client's timers make no progress at {}", self.now);
     }
 
-    /// As [`FakeCluster::pass`], in milliseconds.
-    pub(crate) fn pass_ms(&mut self, ms: u64) {
-        self.pass(Duration::from_millis(ms));
+    /// As [`FakeCluster::advance`], in milliseconds.
+    pub(crate) fn advance_ms(&mut self, ms: u64) {
+        self.advance(Duration::from_millis(ms));
     }
 }

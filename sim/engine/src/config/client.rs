@@ -162,7 +162,7 @@ impl ProducerConfig {
     /// 5 requests in flight.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         let mut config = Self::over_defaults(values)?;
-        let is_asked_for = values.contains_key("enable.idempotence");
+        let is_explicit = values.contains_key("enable.idempotence");
         let in_flight = config.max_in_flight_requests_per_connection;
         let excluded = [
             (
@@ -171,22 +171,22 @@ impl ProducerConfig {
                 "max.in.flight.requests.per.connection",
                 "at most 5, because enable.idempotence is true",
             ),
-            (config.acks != Acks::All, is_asked_for, "acks", "all, because enable.idempotence is true"),
-            (config.retries == 0, is_asked_for, "retries", "more than 0, because enable.idempotence is true"),
+            (config.acks != Acks::All, is_explicit, "acks", "all, because enable.idempotence is true"),
+            (config.retries == 0, is_explicit, "retries", "more than 0, because enable.idempotence is true"),
         ];
         for (is_excluded, is_error, name, expected) in excluded {
             if !config.enable_idempotence || !is_excluded {
                 continue;
             }
             if is_error {
-                return Err(refuse(name, values.get(name).map_or("", String::as_str), expected));
+                return Err(invalid(name, values.get(name).map_or("", String::as_str), expected));
             }
             config.enable_idempotence = false;
         }
         let one_attempt = config.linger + config.request_timeout;
         if config.delivery_timeout < one_attempt {
             if let Some(given) = values.get("delivery.timeout.ms") {
-                return Err(refuse("delivery.timeout.ms", given, "at least linger.ms + request.timeout.ms"));
+                return Err(invalid("delivery.timeout.ms", given, "at least linger.ms + request.timeout.ms"));
             }
             config.delivery_timeout = one_attempt;
         }
@@ -202,10 +202,12 @@ impl ProducerConfig {
 impl ConsumerConfig {
     /// Returns `auto.offset.reset=<value>` if that setting skips existing records when there is no committed
     /// offset.
-    pub fn skips(&self) -> Option<String> {
+    pub fn skipping_reset_policy(&self) -> Option<String> {
         let name = "auto.offset.reset";
-        let skips = matches!(self.auto_offset_reset, OffsetReset::Latest | OffsetReset::ByDuration(_));
-        skips.then(|| format!("{name}={}", self.given.get(name).map_or("latest", String::as_str)))
+        let skipping_reset_policy =
+            matches!(self.auto_offset_reset, OffsetReset::Latest | OffsetReset::ByDuration(_));
+        skipping_reset_policy
+            .then(|| format!("{name}={}", self.given.get(name).map_or("latest", String::as_str)))
     }
 
     /// Builds the config from the defaults overridden by `values`.
@@ -239,14 +241,14 @@ impl AdminConfig {
     }
 }
 
-fn refuse(name: &str, value: &str, expected: &'static str) -> ConfigError {
+fn invalid(name: &str, value: &str, expected: &'static str) -> ConfigError {
     ConfigError { name: name.into(), value: value.into(), expected }
 }
 
 fn number(name: &str, value: &str, min: u64, max: u64, expected: &'static str) -> Result<u64, ConfigError> {
     match value.trim().parse::<u64>() {
         Ok(n) if (min..=max).contains(&n) => Ok(n),
-        _ => Err(refuse(name, value, expected)),
+        _ => Err(invalid(name, value, expected)),
     }
 }
 
@@ -269,7 +271,7 @@ fn acks(name: &str, value: &str) -> Result<Acks, ConfigError> {
         "all" | "-1" => Ok(Acks::All),
         "1" => Ok(Acks::Leader),
         "0" => Ok(Acks::None),
-        _ => Err(refuse(name, value, "all, -1, 0 or 1")),
+        _ => Err(invalid(name, value, "all, -1, 0 or 1")),
     }
 }
 
@@ -280,14 +282,14 @@ fn offset_reset(name: &str, value: &str) -> Result<OffsetReset, ConfigError> {
         "none" => Ok(OffsetReset::None),
         other => by_duration(other)
             .map(OffsetReset::ByDuration)
-            .ok_or_else(|| refuse(name, value, "earliest, latest, none or by_duration:PT1H")),
+            .ok_or_else(|| invalid(name, value, "earliest, latest, none or by_duration:PT1H")),
     }
 }
 
 fn assignors(name: &str, value: &str) -> Result<Vec<Assignor>, ConfigError> {
     let found: Option<Vec<Assignor>> = value.split(',').map(|word| Assignor::find(word.trim())).collect();
     found.ok_or_else(|| {
-        refuse(name, value, "range, roundrobin, sticky or cooperative-sticky, or several with commas")
+        invalid(name, value, "range, roundrobin, sticky or cooperative-sticky, or several with commas")
     })
 }
 
@@ -325,7 +327,7 @@ pub(super) fn group_protocol(name: &str, value: &str) -> Result<GroupProtocol, C
         "classic" => Ok(GroupProtocol::Classic),
         "consumer" => Ok(GroupProtocol::Consumer),
         "streams" => Ok(GroupProtocol::Streams),
-        _ => Err(refuse(name, value, "classic, consumer or streams")),
+        _ => Err(invalid(name, value, "classic, consumer or streams")),
     }
 }
 
@@ -333,7 +335,7 @@ fn remote_assignor(name: &str, value: &str) -> Result<Option<String>, ConfigErro
     match value.trim() {
         "null" | "" => Ok(None),
         known @ ("uniform" | "range") => Ok(Some(known.to_owned())),
-        _ => Err(refuse(name, value, "uniform, range or null")),
+        _ => Err(invalid(name, value, "uniform, range or null")),
     }
 }
 
@@ -342,7 +344,7 @@ fn recovery(name: &str, value: &str) -> Result<bool, ConfigError> {
     match value.trim() {
         "rebootstrap" => Ok(true),
         "none" => Ok(false),
-        _ => Err(refuse(name, value, "rebootstrap or none")),
+        _ => Err(invalid(name, value, "rebootstrap or none")),
     }
 }
 
@@ -354,7 +356,7 @@ fn isolation(name: &str, value: &str) -> Result<bool, ConfigError> {
     match value.trim() {
         "read_committed" => Ok(true),
         "read_uncommitted" => Ok(false),
-        _ => Err(refuse(name, value, "read_committed or read_uncommitted")),
+        _ => Err(invalid(name, value, "read_committed or read_uncommitted")),
     }
 }
 

@@ -27,11 +27,11 @@
 //! | [`HistoryEvent::TransactionBegun`], [`HistoryEvent::TransactionEnded`] | the records sent in between are committed atomically |
 //! | [`HistoryEvent::Stream`] | task events of a streams application |
 //!
-//! [`InFlightRecords`] tracks the records whose outcome is still pending. [`Standing`] tracks the partitions
+//! [`InFlightRecords`] tracks the records whose outcome is still pending. [`StaleAssignments`] tracks the partitions
 //! that a group's assignment may lack.
 
 mod in_flight;
-mod standing;
+mod stale_assignments;
 mod stream;
 
 use std::sync::Arc;
@@ -43,7 +43,7 @@ use broker::wire::ErrorCode;
 
 pub use crate::config::Acks;
 pub use in_flight::InFlightRecords;
-pub use standing::{STANDING, Standing};
+pub use stale_assignments::{STALE_ASSIGNMENT, StaleAssignments};
 pub use stream::{StreamEvent, raw, task_name};
 
 /// The (cause, remedy) text reported when a partition stays paused after a rebalance.
@@ -115,16 +115,16 @@ pub enum PositionReason {
 }
 
 /// How long after its throttling ends a client still counts as limited by its quota. Source: ours.
-pub const SLOWED_FOR: Duration = Duration::from_secs(20);
+pub const THROTTLE_GRACE_PERIOD: Duration = Duration::from_secs(20);
 
 /// One event of the client history. The event's host identifies the client.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum HistoryEvent {
     /// A record was handed to the producer, which chose its partition.
     Sent { partition: TopicPartition, value: Value },
-    /// The application resent the failed record `given_up` as `value`. [`HistoryEvent::Sent`] is recorded for
+    /// The application resent the failed record `original` as `value`. [`HistoryEvent::Sent`] is recorded for
     /// it too.
-    SentAgain { value: Value, given_up: Value },
+    SentAgain { value: Value, original: Value },
     /// A batch was acknowledged; `base_offset` is unknown (`None`) for acks=0. Record i has offset base + i.
     Acked {
         partition: TopicPartition,
@@ -187,17 +187,17 @@ pub enum HistoryEvent {
     LeftPaused { partition: TopicPartition },
     /// The client received confirmation that these offsets are committed for the group.
     OffsetsCommitted { group: Arc<str>, offsets: Vec<(TopicPartition, Offset)> },
-    /// The coordinator `by` returned these committed offsets for an OffsetFetch sent at `asked_at`; `None`:
+    /// The coordinator `by` returned these committed offsets for an OffsetFetch sent at `sent_at`; `None`:
     /// no committed offset.
     OffsetsFetched {
         group: Arc<str>,
         by: NodeId,
-        asked_at: Instant,
+        sent_at: Instant,
         offsets: Vec<(TopicPartition, Option<Offset>)>,
     },
     /// The operator's task for the `n`-th firing of this fault succeeded, or was rejected with this Kafka
     /// error name and message.
-    Operated { fault: String, n: u32, refused: Option<String>, words: Option<String> },
+    Operated { fault: String, n: u32, refused: Option<String>, message: Option<String> },
     /// The application derived the record `value`, which it is sending, from the one that it read at this
     /// offset.
     Derived { value: Value, from: TopicPartition, offset: Offset },

@@ -5,7 +5,7 @@ use std::fmt;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::log::Record;
 use streams::assignor::TaskId;
-use streams::format::Raw;
+use streams::format::RawRecord;
 
 /// One event of a streams application instance.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -60,6 +60,10 @@ impl fmt::Display for StreamEvent {
 }
 
 /// Returns the key, value and timestamp of a record in a batch.
-pub fn raw(record: &Record<'_>) -> Raw {
-    Raw { key: record.key.map(Vec::from), value: record.value.map(Vec::from), timestamp: record.timestamp }
+pub fn raw(record: &Record<'_>) -> RawRecord {
+    RawRecord {
+        key: record.key.map(Vec::from),
+        value: record.value.map(Vec::from),
+        timestamp: record.timestamp,
+    }
 }

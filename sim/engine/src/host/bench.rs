@@ -14,7 +14,7 @@ use rand::Rng;
 use super::run;
 use crate::plan::HostId;
 use crate::seed::Seed;
-use crate::trace::Fact;
+use crate::trace::EventData;
 use crate::world::{
     Boot, ClockSpec, Control, DiskSpec, HostSpec, LatencyDist, Machine, NetSpec, Observer, Outputs, Program,
     StartError, WorldSpec,
@@ -140,7 +140,7 @@ struct NullObserver;
 
 impl Observer for NullObserver {
     fn input(&mut self, _: Instant, _: HostId, _: &Input) {}
-    fn fact(&mut self, _: Instant, _: Option<HostId>, _: Fact) {}
+    fn event(&mut self, _: Instant, _: Option<HostId>, _: EventData) {}
     fn after_step(&mut self, _: &mut dyn Control) {}
     fn alarm(&mut self, _: &mut dyn Control) {}
 }
@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_ring_delivers_what_was_asked_for() {
+    fn the_ring_delivers_the_requested_number_of_frames() {
         let result = messages(2_000);
         assert!((1_900..=2_000).contains(&result.messages), "{result:?}");
         assert_eq!(bare_loop(1_000).messages, 1_000);

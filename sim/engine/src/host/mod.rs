@@ -3,7 +3,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `run.rs` | [`run`], [`run_here`]: run a world from first boot to end |
+//! | `run.rs` | [`run`], [`run_on_current_thread`]: run a world from first boot to end |
 //! | `live.rs` | [`live`]: a world in real time, with external clients |
 //! | `scheduler.rs` | the madsim tasks: one for the event queue and one per machine |
 //! | `step.rs` | one step of a machine: its input, effects and events |
@@ -16,5 +16,5 @@ mod scheduler;
 mod step;
 
 pub use crate::world::{Boot, EndReason, Machine, Outputs, Program};
-pub use live::{Answers, Arrival, KeptDisk, live};
-pub use run::{RunEnd, run, run_here};
+pub use live::{ExternalInput, PersistentDisk, ResponseCallback, live};
+pub use run::{RunEnd, run, run_on_current_thread};

@@ -88,7 +88,7 @@ pub fn run(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
 
 /// Like [`run`], but on the current thread, which must not have run a world before, and without a watchdog.
 /// An observer may then fork the process during the run, since a fork keeps only the calling thread.
-pub fn run_here(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
+pub fn run_on_current_thread(spec: WorldSpec, observer: Box<dyn Observer>) -> RunEnd {
     match World::new(spec, observer) {
         Ok(world) => finish(&world.shared, world.drive()),
         Err(end) => *end,
@@ -149,7 +149,7 @@ fn finish(shared: &Shared, result: Result<(), String>) -> RunEnd {
         Ok(()) => core.end.take().unwrap_or(EndReason::Quiet),
     };
     let (at, inputs, frames) = (Instant(core.now), core.inputs, core.frames);
-    let observer = sim.observer.take().unwrap_or_else(|| Box::new(Gone));
+    let observer = sim.observer.take().unwrap_or_else(|| Box::new(NullObserver));
     RunEnd { observer, reason, at, inputs, frames, traffic: sim.core.net.traffic(), disks }
 }
 
@@ -160,11 +160,11 @@ fn message_of(payload: &(dyn Any + Send)) -> String {
 }
 
 /// A placeholder for an observer that was lost in a panic.
-struct Gone;
+struct NullObserver;
 
-impl Observer for Gone {
+impl Observer for NullObserver {
     fn input(&mut self, _: Instant, _: crate::plan::HostId, _: &broker::io::Input) {}
-    fn fact(&mut self, _: Instant, _: Option<crate::plan::HostId>, _: crate::trace::Fact) {}
+    fn event(&mut self, _: Instant, _: Option<crate::plan::HostId>, _: crate::trace::EventData) {}
     fn after_step(&mut self, _: &mut dyn crate::world::Control) {}
     fn alarm(&mut self, _: &mut dyn crate::world::Control) {}
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use madsim::runtime::Handle;
 use madsim::time::{Sleep, TimeHandle, sleep};
 
-use super::step::{observe, tell_facts, turn};
+use super::step::{flush_events, observe, step_machine};
 use crate::trace::StopKind;
 use crate::world::HostState;
 use crate::world::core::{EndReason, Lifecycle};
@@ -46,7 +46,7 @@ impl Scheduler {
         let this = Arc::new(self);
         let mut pump = Pump { sleep: Box::pin(sleep(Duration::ZERO)), timers: BinaryHeap::new() };
         poll_fn(|context| this.poll_pump(&mut pump, context)).await;
-        this.take_down();
+        this.tear_down();
         sleep(Duration::from_millis(1)).await;
     }
 
@@ -59,12 +59,12 @@ impl Scheduler {
     fn poll_pump(self: &Arc<Self>, pump: &mut Pump, context: &mut Context<'_>) -> Poll<()> {
         loop {
             let mut sim = self.lock();
-            tell_facts(&mut sim);
-            let is_over = self.carry_out_due(&mut sim);
+            flush_events(&mut sim);
+            let is_over = self.process_due_events(&mut sim);
             if !sim.core.lifecycle.is_empty() {
-                let orders = std::mem::take(&mut sim.core.lifecycle);
+                let changes = std::mem::take(&mut sim.core.lifecycle);
                 drop(sim);
-                self.obey(&orders);
+                self.apply_lifecycle(&changes);
                 continue;
             }
             if is_over {
@@ -92,7 +92,7 @@ impl Scheduler {
 
     /// Processes all due events, stopping early when a machine must be started or stopped. Returns whether
     /// the run is over.
-    fn carry_out_due(&self, sim: &mut Sim) -> bool {
+    fn process_due_events(&self, sim: &mut Sim) -> bool {
         loop {
             if self.shared.stop.load(Ordering::Relaxed) {
                 sim.core.end(EndReason::WallWatchdog);
@@ -105,10 +105,10 @@ impl Scheduler {
             }
             match sim.core.event_queue.pop_due(sim.core.now) {
                 Some(event) => {
-                    if sim.core.happen(event) {
+                    if sim.core.process_event(event) {
                         observe(sim, |observer, control| observer.alarm(control));
-                    } else if !sim.core.facts.is_empty() {
-                        tell_facts(sim);
+                    } else if !sim.core.events.is_empty() {
+                        flush_events(sim);
                         observe(sim, |observer, control| observer.after_step(control));
                     }
                 }
@@ -129,7 +129,7 @@ impl Scheduler {
         if self.shared.stop.load(Ordering::Relaxed) {
             sim.core.end(EndReason::WallWatchdog);
         }
-        let worked = turn(&mut sim, host);
+        let worked = step_machine(&mut sim, host);
         let core = &mut sim.core;
         if core.event_queue.next_at().is_none_or(|at| at < core.pump_until) {
             core.wake_pump();
@@ -141,18 +141,18 @@ impl Scheduler {
             slot.waker = Some(context.waker().clone());
         }
         if !core.lifecycle.is_empty() {
-            let orders = std::mem::take(&mut core.lifecycle);
+            let changes = std::mem::take(&mut core.lifecycle);
             drop(sim);
-            self.obey(&orders);
+            self.apply_lifecycle(&changes);
         }
         Poll::Pending
     }
 
     /// Applies machine lifecycle changes to madsim. Must not be called with the world locked, because madsim
     /// calls the plugin's hooks.
-    fn obey(self: &Arc<Self>, orders: &[Lifecycle]) {
-        for order in orders {
-            match *order {
+    fn apply_lifecycle(self: &Arc<Self>, changes: &[Lifecycle]) {
+        for change in changes {
+            match *change {
                 Lifecycle::Start(host) => self.start(host),
                 Lifecycle::Kill(host) => self.with_node(host, |handle, node| handle.kill(node)),
                 Lifecycle::Pause(host) => self.with_node(host, |handle, node| handle.pause(node)),
@@ -182,24 +182,24 @@ impl Scheduler {
         self.handle.create_node().name(name).init(task).build();
     }
 
-    fn with_node(&self, host: u32, order: impl FnOnce(&Handle, madsim::task::NodeId)) {
+    fn with_node(&self, host: u32, change: impl FnOnce(&Handle, madsim::task::NodeId)) {
         if let Some(node) = self.plugin.node(host) {
-            order(&self.handle, node);
+            change(&self.handle, node);
         }
     }
 
-    fn take_down(self: &Arc<Self>) {
+    fn tear_down(self: &Arc<Self>) {
         let mut sim = self.lock();
         for host in 0..sim.core.hosts.len() {
             if sim.core.hosts[host].state != HostState::Down {
                 sim.core.stop(host as u32, StopKind::End);
             }
         }
-        tell_facts(&mut sim);
+        flush_events(&mut sim);
         sim.core.event_queue.clear();
         sim.core.pump = None;
-        let orders = std::mem::take(&mut sim.core.lifecycle);
+        let changes = std::mem::take(&mut sim.core.lifecycle);
         drop(sim);
-        self.obey(&orders);
+        self.apply_lifecycle(&changes);
     }
 }

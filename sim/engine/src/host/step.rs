@@ -8,14 +8,14 @@ use broker::time::Instant;
 
 use crate::history::HistoryEvent;
 use crate::plan::HostId;
-use crate::trace::{Fact, StopKind};
+use crate::trace::{EventData, StopKind};
 use crate::world::core::EndReason;
-use crate::world::panics::caught;
+use crate::world::panics::catch_panic;
 use crate::world::plugin::Sim;
 use crate::world::{Boot, Control, HostState, Outputs};
 
 /// Runs a machine's next turn: its boot, or one input. Returns `false` if there was nothing to do.
-pub(super) fn turn(sim: &mut Sim, host: u32) -> bool {
+pub(super) fn step_machine(sim: &mut Sim, host: u32) -> bool {
     let core = &mut sim.core;
     let slot = &mut core.hosts[host as usize];
     if core.end.is_some() || slot.state != HostState::Up {
@@ -36,13 +36,13 @@ pub(super) fn turn(sim: &mut Sim, host: u32) -> bool {
         }
         step(sim, host, input, &mut outputs)
     };
-    let halted = carry_out(sim, host, &mut outputs);
+    let halted = apply_outputs(sim, host, &mut outputs);
     sim.outputs = outputs;
     match failure.or(halted) {
         Some(kind) => sim.core.stop(host, kind),
-        None => sim.core.after_machine(host),
+        None => sim.core.schedule_syncs_and_timer(host),
     }
-    tell_facts(sim);
+    flush_events(sim);
     observe(sim, |observer, control| observer.after_step(control));
     true
 }
@@ -53,9 +53,9 @@ fn boot(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
     let incarnation = slot.incarnation;
     let seed = core.seed.derive(&format!("node/{host}/{incarnation}"));
     let (program, disk, now) = (&slot.program, &mut slot.disk, slot.clock.read(core.now));
-    match caught(|| program.boot(Boot { now, disk, seed, incarnation, out })) {
+    match catch_panic(|| program.boot(Boot { now, disk, seed, incarnation, out })) {
         Ok(Ok(mut machine)) => {
-            machine.set_date_behind(slot.clock.date_behind);
+            machine.set_wall_clock_lag(slot.clock.wall_clock_lag);
             slot.machine = Some(machine);
             None
         }
@@ -74,12 +74,12 @@ fn step(sim: &mut Sim, host: u32, input: Input, out: &mut Outputs) -> Option<Sto
     let slot = &mut core.hosts[host as usize];
     let now = slot.clock.read(core.now);
     let (machine, disk) = (slot.machine.as_mut()?, &mut slot.disk);
-    caught(|| machine.step(now, input, disk, out)).err().map(|message| StopKind::Panic { message })
+    catch_panic(|| machine.step(now, input, disk, out)).err().map(|message| StopKind::Panic { message })
 }
 
 /// Executes the effects in order, then reports the history events. After a halt only observations are
 /// processed. Returns why the machine stops, if it does.
-fn carry_out(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
+fn apply_outputs(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
     let mut stop = None;
     let at = Instant(sim.core.now);
     for effect in out.effects.list.drain(..) {
@@ -87,7 +87,7 @@ fn carry_out(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
         match effect {
             Effect::Observe(observation) => {
                 if let Some(observer) = &mut sim.observer {
-                    observer.fact(at, Some(HostId(host)), Fact::Node(observation));
+                    observer.event(at, Some(HostId(host)), EventData::Node(observation));
                 }
             }
             _ if stop.is_some() => {}
@@ -102,13 +102,13 @@ fn carry_out(sim: &mut Sim, host: u32, out: &mut Outputs) -> Option<StopKind> {
     }
     for mut event in out.history.drain(..) {
         // Convert times from the client's clock to world time.
-        if let HistoryEvent::Throttled { until: moment }
-        | HistoryEvent::OffsetsFetched { asked_at: moment, .. } = &mut event
+        if let HistoryEvent::Throttled { until: time } | HistoryEvent::OffsetsFetched { sent_at: time, .. } =
+            &mut event
         {
-            *moment = sim.core.hosts[host as usize].clock.world_of(*moment).map_or(at, Instant);
+            *time = sim.core.hosts[host as usize].clock.to_world_time(*time).map_or(at, Instant);
         }
         if let Some(observer) = &mut sim.observer {
-            observer.fact(at, Some(HostId(host)), Fact::Client(event));
+            observer.event(at, Some(HostId(host)), EventData::Client(event));
         }
     }
     stop
@@ -123,18 +123,18 @@ pub(super) fn observe(sim: &mut Sim, call: impl FnOnce(&mut dyn crate::world::Ob
             resume_unwind(payload); // a bug in the observer: the run ends, but its state is kept
         }
     }
-    tell_facts(sim);
+    flush_events(sim);
 }
 
 /// Reports the pending world events to the observer.
-pub(super) fn tell_facts(sim: &mut Sim) {
-    if sim.core.facts.is_empty() {
+pub(super) fn flush_events(sim: &mut Sim) {
+    if sim.core.events.is_empty() {
         return;
     }
     let at = Instant(sim.core.now);
-    for (host, fact) in sim.core.facts.drain(..) {
+    for (host, data) in sim.core.events.drain(..) {
         if let Some(observer) = &mut sim.observer {
-            observer.fact(at, host, fact);
+            observer.event(at, host, data);
         }
     }
 }

@@ -22,12 +22,12 @@ impl Change {
     pub const ALL: Change = Change(31);
 
     /// Returns the union of two sets.
-    pub const fn and(self, other: Change) -> Change {
+    pub const fn union(self, other: Change) -> Change {
         Change(self.0 | other.0)
     }
 
     /// Returns whether two sets intersect.
-    pub fn touches(self, other: Change) -> bool {
+    pub fn intersects(self, other: Change) -> bool {
         self.0 & other.0 != 0
     }
 }

@@ -4,15 +4,15 @@
 use broker::collections::sort;
 use broker::ids::TopicPartition;
 use broker::io::Listener;
-use scenarios::model::{Configured, ElectionKind, Operation, PartitionRef, Replicas, Target};
+use scenarios::model::{AlterTarget, ElectionKind, Operation, PartitionRef, Replicas, Target};
 
 use super::injection::{Injection, InjectionOutcome};
 use super::target::partitions;
-use crate::client::{AdminStep, AdminTask, ConfigOwner};
+use crate::client::{AdminStep, AdminTask, ConfigTarget};
 use crate::plan::{HostId, HostKind};
 
 /// An operator task: its description, its steps and the affected hosts.
-struct Order {
+struct TaskSpec {
     what: String,
     steps: Vec<AdminStep>,
     targets: Vec<HostId>,
@@ -21,28 +21,28 @@ struct Order {
 /// Submits the task for an operation to the operator.
 pub(super) fn operate(injection: &mut Injection<'_>, operation: &Operation) -> InjectionOutcome {
     let Some(operator) = injection.plan.operator else { return InjectionOutcome::NoEffect };
-    let Some(Order { what, steps, targets }) = order(injection, operation) else {
+    let Some(TaskSpec { what, steps, targets }) = build_task(injection, operation) else {
         return InjectionOutcome::NoTarget;
     };
     let task = AdminTask { fault: injection.fault.to_owned(), n: injection.n, steps };
-    injection.control.tell(operator, task.to_input());
+    injection.control.deliver(operator, task.to_input());
     InjectionOutcome::Applied { targets, what, undo: Vec::new(), isolated: Vec::new() }
 }
 
 /// Builds the task for an operation. Returns `None` if its target does not exist.
-fn order(injection: &mut Injection<'_>, operation: &Operation) -> Option<Order> {
+fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<TaskSpec> {
     let of_topic = |topic: &String, what: &str, steps: Vec<AdminStep>| {
-        Some(Order { what: format!("{what} topic {topic}"), steps, targets: Vec::new() })
+        Some(TaskSpec { what: format!("{what} topic {topic}"), steps, targets: Vec::new() })
     };
     match operation {
         Operation::Elect { partition, kind } => {
-            let about = existing(injection, partition);
-            let (topic, partitions) = of_one_topic(&about);
+            let selected = existing(injection, partition);
+            let (topic, partitions) = of_one_topic(&selected);
             let is_unclean = *kind == ElectionKind::Unclean;
             let kind = if is_unclean { "unclean" } else { "preferred" };
             let steps = vec![AdminStep::Elect { topic, partitions, is_unclean, is_needed: true }];
-            let targets = leaders(injection, &about);
-            (!about.is_empty()).then(|| Order {
+            let targets = leaders(injection, &selected);
+            (!selected.is_empty()).then(|| TaskSpec {
                 what: format!("{kind} election of {partition}"),
                 steps,
                 targets,
@@ -50,25 +50,25 @@ fn order(injection: &mut Injection<'_>, operation: &Operation) -> Option<Order> 
         }
         Operation::MoveLeader { partition, to } => {
             let to = *brokers(injection, to).first()?;
-            let about = existing(injection, partition);
+            let selected = existing(injection, partition);
             let steps: Vec<AdminStep> =
-                about.iter().flat_map(|one| move_leader(injection, one, to)).collect();
+                selected.iter().flat_map(|one| move_leader(injection, one, to)).collect();
             let (what, targets) =
-                (format!("move leadership of {partition} to broker {to}"), leaders(injection, &about));
-            (!steps.is_empty()).then_some(Order { what, steps, targets })
+                (format!("move leadership of {partition} to broker {to}"), leaders(injection, &selected));
+            (!steps.is_empty()).then_some(TaskSpec { what, steps, targets })
         }
         Operation::Reassign { partition, replicas } => {
             let replicas: Vec<i32> = match replicas {
                 Replicas::Listed(ids) => ids.iter().map(|id| *id as i32).collect(),
                 Replicas::Target(target) => brokers(injection, target),
             };
-            let about = existing(injection, partition);
-            if replicas.is_empty() || about.is_empty() {
+            let selected = existing(injection, partition);
+            if replicas.is_empty() || selected.is_empty() {
                 return None;
             }
             let what = format!("reassign {partition} to replicas {replicas:?}");
-            let steps = reassign(&about, &replicas);
-            Some(Order { what, steps, targets: leaders(injection, &about) })
+            let steps = reassign(&selected, &replicas);
+            Some(TaskSpec { what, steps, targets: leaders(injection, &selected) })
         }
         Operation::DeleteTopic { topic } => {
             of_topic(topic, "delete", vec![AdminStep::DeleteTopic { topic: topic.clone() }])
@@ -82,18 +82,18 @@ fn order(injection: &mut Injection<'_>, operation: &Operation) -> Option<Order> 
         }
         Operation::Alter { whose, config } => {
             let (whose, of) = match whose {
-                Configured::Topic(topic) => (ConfigOwner::Topic(topic.clone()), format!("topic {topic}")),
-                Configured::Broker(id) => (ConfigOwner::Broker(Some(*id as i32)), format!("broker {id}")),
-                Configured::Brokers => (ConfigOwner::Broker(None), "all brokers".to_owned()),
+                AlterTarget::Topic(topic) => (ConfigTarget::Topic(topic.clone()), format!("topic {topic}")),
+                AlterTarget::Broker(id) => (ConfigTarget::Broker(Some(*id as i32)), format!("broker {id}")),
+                AlterTarget::Brokers => (ConfigTarget::Broker(None), "all brokers".to_owned()),
             };
             let set: Vec<String> = config.iter().map(|(name, value)| format!("{name}={value}")).collect();
             let steps = vec![AdminStep::Alter { whose, configs: config.clone() }];
-            Some(Order { what: format!("{of}: {}", set.join(", ")), steps, targets: Vec::new() })
+            Some(TaskSpec { what: format!("{of}: {}", set.join(", ")), steps, targets: Vec::new() })
         }
         Operation::UpdateFeature { name, level } => {
             let is_upgrade = *level > injection.view.feature_level(name);
             let steps = vec![AdminStep::UpdateFeature { name: name.clone(), level: *level, is_upgrade }];
-            Some(Order { what: format!("feature {name} to level {level}"), steps, targets: Vec::new() })
+            Some(TaskSpec { what: format!("feature {name} to level {level}"), steps, targets: Vec::new() })
         }
         Operation::Quota { client, rates } => {
             let what: Vec<String> = rates
@@ -105,26 +105,26 @@ fn order(injection: &mut Injection<'_>, operation: &Operation) -> Option<Order> 
                 .collect();
             let of = client.as_ref().map_or("each client".to_owned(), |client| format!("client {client}"));
             let steps = vec![AdminStep::Limit { client: client.clone(), rates: rates.clone() }];
-            Some(Order { what: format!("{of}: {}", what.join(", ")), steps, targets: Vec::new() })
+            Some(TaskSpec { what: format!("{of}: {}", what.join(", ")), steps, targets: Vec::new() })
         }
         Operation::AddPartitions { topic, count } => {
             let step = AdminStep::AddPartitions { topic: topic.clone(), count: *count as i32 };
             let what = format!("increase topic {topic} to {count} partitions");
-            Some(Order { what, steps: vec![step], targets: Vec::new() })
+            Some(TaskSpec { what, steps: vec![step], targets: Vec::new() })
         }
         Operation::DeleteRecords { partition, before } => {
-            let about = existing(injection, partition);
+            let selected = existing(injection, partition);
             let below = |one: &TopicPartition| AdminStep::DeleteRecords {
                 topic: one.topic.to_string(),
                 partition: one.partition,
                 before: *before,
             };
-            let steps: Vec<AdminStep> = about.iter().map(below).collect();
+            let steps: Vec<AdminStep> = selected.iter().map(below).collect();
             let what = match before {
                 ..0 => format!("delete records of {partition} below the high watermark"),
                 _ => format!("delete records of {partition} below offset {before}"),
             };
-            (!steps.is_empty()).then(|| Order { what, steps, targets: leaders(injection, &about) })
+            (!steps.is_empty()).then(|| TaskSpec { what, steps, targets: leaders(injection, &selected) })
         }
         Operation::MoveLog { partition, target, dir } => move_log(injection, partition, target, dir),
         Operation::Unregister { target } => {
@@ -151,7 +151,7 @@ fn move_log(
     reference: &PartitionRef,
     target: &Target,
     dir: &str,
-) -> Option<Order> {
+) -> Option<TaskSpec> {
     let (mut steps, mut hosts) = (Vec::new(), Vec::new());
     for (host, broker) in nodes(injection, target, is_broker) {
         for one in existing(injection, reference) {
@@ -168,7 +168,7 @@ fn move_log(
     }
     hosts.dedup();
     let what = format!("{reference} moves to {dir} of {}", injection.names(&hosts));
-    (!steps.is_empty()).then_some(Order { what, steps, targets: Vec::new() })
+    (!steps.is_empty()).then_some(TaskSpec { what, steps, targets: Vec::new() })
 }
 
 /// Builds one step for each node of one kind among the target's hosts.
@@ -176,14 +176,14 @@ fn for_each(
     injection: &mut Injection<'_>,
     target: &Target,
     what: &str,
-    is_one: fn(&HostKind) -> bool,
+    has_role: fn(&HostKind) -> bool,
     step: impl Fn(i32, &Injection<'_>, HostId) -> AdminStep,
-) -> Option<Order> {
-    let members = nodes(injection, target, is_one);
+) -> Option<TaskSpec> {
+    let members = nodes(injection, target, has_role);
     let steps: Vec<AdminStep> = members.iter().map(|(host, id)| step(*id, injection, *host)).collect();
     let ids: Vec<String> = members.iter().map(|(_, id)| id.to_string()).collect();
     let targets = members.iter().map(|(host, _)| *host).collect();
-    (!steps.is_empty()).then(|| Order { what: format!("{what} {}", ids.join(", ")), steps, targets })
+    (!steps.is_empty()).then(|| TaskSpec { what: format!("{what} {}", ids.join(", ")), steps, targets })
 }
 
 /// Builds the steps that make a broker the preferred replica and elect it. A broker without a replica
@@ -196,16 +196,16 @@ fn move_leader(injection: &Injection<'_>, partition: &TopicPartition, to: i32) -
         false => replicas.iter().copied().skip(1).collect(),
     };
     let wanted: Vec<i32> = std::iter::once(to).chain(others).collect();
-    let about = std::slice::from_ref(partition);
-    let mut steps = if replicas == wanted { Vec::new() } else { reassign(about, &wanted) };
-    let (topic, partitions) = of_one_topic(about);
+    let selected = std::slice::from_ref(partition);
+    let mut steps = if replicas == wanted { Vec::new() } else { reassign(selected, &wanted) };
+    let (topic, partitions) = of_one_topic(selected);
     steps.push(AdminStep::Elect { topic, partitions, is_unclean: false, is_needed: false });
     steps
 }
 
 /// Builds the steps that reassign these partitions of one topic and wait for completion.
-fn reassign(about: &[TopicPartition], replicas: &[i32]) -> Vec<AdminStep> {
-    let (topic, partitions) = of_one_topic(about);
+fn reassign(selected: &[TopicPartition], replicas: &[i32]) -> Vec<AdminStep> {
+    let (topic, partitions) = of_one_topic(selected);
     let replicas = replicas.to_vec();
     vec![
         AdminStep::Reassign {
@@ -218,22 +218,22 @@ fn reassign(about: &[TopicPartition], replicas: &[i32]) -> Vec<AdminStep> {
 }
 
 /// Splits partitions, which must all be of one topic, into the topic name and partition numbers.
-fn of_one_topic(about: &[TopicPartition]) -> (String, Vec<i32>) {
-    let topic = about.first().map_or_else(String::new, |partition| partition.topic.to_string());
-    (topic, about.iter().map(|partition| partition.partition).collect())
+fn of_one_topic(selected: &[TopicPartition]) -> (String, Vec<i32>) {
+    let topic = selected.first().map_or_else(String::new, |partition| partition.topic.to_string());
+    (topic, selected.iter().map(|partition| partition.partition).collect())
 }
 
 /// Returns the referenced partitions that exist.
 fn existing(injection: &Injection<'_>, reference: &PartitionRef) -> Vec<TopicPartition> {
-    let mut about = partitions(reference, injection.view);
-    about.retain(|partition| injection.view.partition(partition).is_some());
-    about
+    let mut selected = partitions(reference, injection.view);
+    selected.retain(|partition| injection.view.partition(partition).is_some());
+    selected
 }
 
 /// Returns the hosts that lead these partitions, so that leadership changes there are attributed to the
 /// operator.
-fn leaders(injection: &Injection<'_>, about: &[TopicPartition]) -> Vec<HostId> {
-    let states = about.iter().filter_map(|partition| injection.view.partition(partition));
+fn leaders(injection: &Injection<'_>, selected: &[TopicPartition]) -> Vec<HostId> {
+    let states = selected.iter().filter_map(|partition| injection.view.partition(partition));
     let mut hosts: Vec<HostId> = states.filter_map(|state| injection.view.host_of(state.leader?)).collect();
     sort(&mut hosts);
     hosts.dedup();
@@ -257,11 +257,11 @@ fn is_controller(kind: &HostKind) -> bool {
 fn nodes(
     injection: &mut Injection<'_>,
     target: &Target,
-    is_one: fn(&HostKind) -> bool,
+    has_role: fn(&HostKind) -> bool,
 ) -> Vec<(HostId, i32)> {
     let members = injection.resolve(target);
     let id = |host: HostId| match &injection.plan.hosts.get(host.0 as usize)?.kind {
-        kind @ HostKind::Node { node_id, .. } if is_one(kind) => Some((host, node_id.0)),
+        kind @ HostKind::Node { node_id, .. } if has_role(kind) => Some((host, node_id.0)),
         _ => None,
     };
     members.into_iter().filter_map(id).collect()

@@ -11,7 +11,7 @@ use crate::plan::{HostId, Plan, PlannedPoint};
 /// The value of one operand of a scenario condition, such as `isr_size(orders/0)`. The parser ensures that
 /// only values of the same kind are compared.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Reading {
+enum OperandValue {
     Int(i64),
     Set(Vec<u32>),
     Leader(Option<u32>),
@@ -32,15 +32,15 @@ pub struct ConditionContext<'a> {
 /// Returns the kinds of change that can affect a condition's value.
 pub(super) fn depends_on(condition: &Condition) -> Change {
     match condition {
-        Condition::Drained => Change::CLIENTS.and(Change::OFFSETS).and(Change::METADATA),
+        Condition::Drained => Change::CLIENTS.union(Change::OFFSETS).union(Change::METADATA),
         Condition::AllIsrFull => Change::METADATA,
         // The director re-evaluates conditions whenever such an event occurs.
         Condition::Event(_) => Change::NONE,
         Condition::And(parts) | Condition::Or(parts) => {
-            parts.iter().map(depends_on).fold(Change::NONE, Change::and)
+            parts.iter().map(depends_on).fold(Change::NONE, Change::union)
         }
         Condition::Not(inner) => depends_on(inner),
-        Condition::Compare { left, right, .. } => of_operand(left).and(of_operand(right)),
+        Condition::Compare { left, right, .. } => of_operand(left).union(of_operand(right)),
     }
 }
 
@@ -54,9 +54,9 @@ fn of_operand(operand: &Operand) -> Change {
             | Measure::LeaderEpoch(_)
             | Measure::Voters => Change::METADATA,
             Measure::HighWatermark(..) | Measure::LogEndOffset(..) | Measure::LastStableOffset(..) => {
-                Change::OFFSETS.and(Change::METADATA)
+                Change::OFFSETS.union(Change::METADATA)
             }
-            Measure::State(_) => Change::HOSTS.and(Change::METADATA),
+            Measure::State(_) => Change::HOSTS.union(Change::METADATA),
             Measure::Caught(_) => Change::HOSTS,
             Measure::Acked(_) | Measure::AckedSince(_) => Change::CLIENTS,
             Measure::Time => Change::ALL,
@@ -82,10 +82,10 @@ pub(super) fn time_marks(condition: &Condition, marks: &mut Vec<u64>) {
     }
 }
 
-fn set(ids: impl Iterator<Item = u32>) -> Reading {
+fn set(ids: impl Iterator<Item = u32>) -> OperandValue {
     let mut ids: Vec<u32> = ids.collect();
     ids.sort_unstable();
-    Reading::Set(ids)
+    OperandValue::Set(ids)
 }
 
 impl ConditionContext<'_> {
@@ -110,27 +110,29 @@ impl ConditionContext<'_> {
             return false;
         }
         // Two wildcards are compared pairwise; a single value is compared with each value of the other side.
-        let at = |side: &[Reading], i: usize| {
+        let at = |side: &[OperandValue], i: usize| {
             side[if side.len() == 1 { 0 } else { i.min(side.len() - 1) }].clone()
         };
         (0..longest).all(|i| op.holds(&at(&left, i), &at(&right, i)))
     }
 
     /// Returns all values of an operand; `None` if one of them cannot be read.
-    fn read(&self, operand: &Operand) -> Option<Vec<Reading>> {
+    fn read(&self, operand: &Operand) -> Option<Vec<OperandValue>> {
         Some(match operand {
-            Operand::Int(n) => vec![Reading::Int(*n)],
-            Operand::Set(ids) => vec![Reading::Set(ids.clone())],
-            Operand::None => vec![Reading::Leader(None)],
-            Operand::Duration(time) => vec![Reading::Micros(time.0)],
-            Operand::State(state) => vec![Reading::State(state.word())],
+            Operand::Int(n) => vec![OperandValue::Int(*n)],
+            Operand::Set(ids) => vec![OperandValue::Set(ids.clone())],
+            Operand::None => vec![OperandValue::Leader(None)],
+            Operand::Duration(time) => vec![OperandValue::Micros(time.0)],
+            Operand::State(state) => vec![OperandValue::State(state.name())],
             Operand::Measure(measure) => return self.measure(measure),
         })
     }
 
-    fn measure(&self, measure: &Measure) -> Option<Vec<Reading>> {
+    fn measure(&self, measure: &Measure) -> Option<Vec<OperandValue>> {
         match measure {
-            Measure::IsrSize(p) => self.each(p, |v, p| Some(Reading::Int(v.partition(p)?.isr.len() as i64))),
+            Measure::IsrSize(p) => {
+                self.each(p, |v, p| Some(OperandValue::Int(v.partition(p)?.isr.len() as i64)))
+            }
             Measure::Isr(p) => {
                 self.each(p, |v, p| Some(set(v.partition(p)?.isr.iter().map(|id| id.0 as u32))))
             }
@@ -145,10 +147,10 @@ impl ConditionContext<'_> {
             }
             Measure::Leader(p) => self.each(p, |v, p| {
                 let leader = v.partition(p)?.leader;
-                Some(Reading::Leader(leader.map(|id| id.0 as u32)))
+                Some(OperandValue::Leader(leader.map(|id| id.0 as u32)))
             }),
             Measure::LeaderEpoch(p) => {
-                self.each(p, |v, p| Some(Reading::Int(i64::from(v.partition(p)?.leader_epoch))))
+                self.each(p, |v, p| Some(OperandValue::Int(i64::from(v.partition(p)?.leader_epoch))))
             }
             Measure::HighWatermark(p, node) => self.offsets(p, node.as_ref(), ClusterView::high_watermark),
             Measure::LastStableOffset(p, node) => {
@@ -157,20 +159,20 @@ impl ConditionContext<'_> {
             Measure::LogEndOffset(p, node) => self.offsets(p, node.as_ref(), ClusterView::log_end),
             Measure::State(target) => {
                 let states = self.hosts(target).into_iter().map(|host| self.view.state(host));
-                Some(states.map(|state: NodeState| Reading::State(state.word())).collect())
+                Some(states.map(|state: NodeState| OperandValue::State(state.name())).collect())
             }
-            Measure::Acked(topic) => Some(vec![Reading::Int(self.view.acked(topic) as i64)]),
-            Measure::AckedSince(fault) => Some(vec![Reading::Int(self.view.acked_since(fault) as i64)]),
-            Measure::Caught(fault) => Some(vec![Reading::Int(self.view.caught(fault) as i64)]),
-            Measure::Time => Some(vec![Reading::Micros(self.now.as_micros())]),
+            Measure::Acked(topic) => Some(vec![OperandValue::Int(self.view.acked(topic) as i64)]),
+            Measure::AckedSince(fault) => Some(vec![OperandValue::Int(self.view.acked_since(fault) as i64)]),
+            Measure::Caught(fault) => Some(vec![OperandValue::Int(self.view.intercepted(fault) as i64)]),
+            Measure::Time => Some(vec![OperandValue::Micros(self.now.as_micros())]),
         }
     }
 
     fn each(
         &self,
         reference: &PartitionRef,
-        read: impl Fn(&ClusterView, &TopicPartition) -> Option<Reading>,
-    ) -> Option<Vec<Reading>> {
+        read: impl Fn(&ClusterView, &TopicPartition) -> Option<OperandValue>,
+    ) -> Option<Vec<OperandValue>> {
         partitions(reference, self.view).iter().map(|partition| read(self.view, partition)).collect()
     }
 
@@ -179,14 +181,14 @@ impl ConditionContext<'_> {
         reference: &PartitionRef,
         node: Option<&Target>,
         read: impl Fn(&ClusterView, &TopicPartition, Option<HostId>) -> Option<i64>,
-    ) -> Option<Vec<Reading>> {
+    ) -> Option<Vec<OperandValue>> {
         let hosts = match node {
             None => vec![None],
             Some(target) => self.hosts(target).into_iter().map(Some).collect(),
         };
         let partitions = partitions(reference, self.view);
         let pairs = partitions.iter().flat_map(|partition| hosts.iter().map(move |host| (partition, *host)));
-        pairs.map(|(partition, host)| read(self.view, partition, host).map(Reading::Int)).collect()
+        pairs.map(|(partition, host)| read(self.view, partition, host).map(OperandValue::Int)).collect()
     }
 
     /// Resolves a target. In a condition, `random(...)` selects the same hosts every time.

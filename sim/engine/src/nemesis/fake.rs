@@ -8,24 +8,26 @@ use scenarios::model::{DiskMode, Milli};
 use crate::client::AdminTask;
 use crate::plan::HostId;
 use crate::trace::CrashMode;
-use crate::world::{Control, Cut, CutId, DiskImpairment, HostState, InFlightMessage, Intercept, LinkEffect};
+use crate::world::{
+    Control, DiskImpairment, EffectId, HostState, InFlightMessage, Intercept, LinkEffect, NetworkPartition,
+};
 
 /// A [`Control`] for tests that only tracks host states and records the calls made to it.
 #[derive(Debug, Default)]
 pub struct FakeControl {
     pub now: Instant,
     pub states: Vec<HostState>,
-    pub cuts: Vec<(u64, Cut)>,
+    pub cuts: Vec<(u64, NetworkPartition)>,
     pub effects: Vec<(u64, LinkEffect)>,
     pub intercepts: Vec<(u64, Intercept)>,
     pub resets: Vec<(Vec<HostId>, Vec<HostId>, bool)>,
     pub wakes: Vec<Instant>,
-    pub told: Vec<HostId>,
+    pub notified: Vec<HostId>,
     pub crashed: Vec<HostId>,
     /// The tasks submitted to the operator.
     pub tasks: Vec<AdminTask>,
     pub is_ended: bool,
-    next_cut: u64,
+    next_id: u64,
 }
 
 impl FakeControl {
@@ -43,8 +45,8 @@ impl FakeControl {
     }
 
     fn id(&mut self) -> u64 {
-        self.next_cut += 1;
-        self.next_cut
+        self.next_id += 1;
+        self.next_id
     }
 }
 
@@ -55,7 +57,7 @@ impl Control for FakeControl {
     fn state(&self, host: HostId) -> HostState {
         self.states[host.0 as usize]
     }
-    fn passing(&self) -> Vec<InFlightMessage> {
+    fn in_flight_messages(&self) -> Vec<InFlightMessage> {
         Vec::new()
     }
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool {
@@ -72,45 +74,45 @@ impl Control for FakeControl {
     fn resume(&mut self, host: HostId) -> bool {
         self.shift(host, &[HostState::Paused], HostState::Up)
     }
-    fn cut(&mut self, cut: Cut) -> CutId {
+    fn partition(&mut self, cut: NetworkPartition) -> EffectId {
         let id = self.id();
         self.cuts.push((id, cut));
-        CutId(id)
+        EffectId(id)
     }
-    fn degrade(&mut self, effect: LinkEffect) -> CutId {
+    fn degrade(&mut self, effect: LinkEffect) -> EffectId {
         let id = self.id();
         self.effects.push((id, effect));
-        CutId(id)
+        EffectId(id)
     }
-    fn intercept(&mut self, what: Intercept) -> CutId {
+    fn intercept(&mut self, what: Intercept) -> EffectId {
         let id = self.id();
         self.intercepts.push((id, what));
-        CutId(id)
+        EffectId(id)
     }
-    fn impair_disk(&mut self, _: HostId, _: Option<LogDir>, _: DiskImpairment) -> CutId {
-        CutId(self.id())
+    fn impair_disk(&mut self, _: HostId, _: Option<LogDir>, _: DiskImpairment) -> EffectId {
+        EffectId(self.id())
     }
     fn damage_disk(&mut self, host: HostId, _: Option<LogDir>, _: DiskMode) -> bool {
         self.crash(host, CrashMode::Power)
     }
-    fn set_date_back(&mut self, _: HostId, _: u64) {}
-    fn skew_clock(&mut self, _: HostId, _: u64, _: Option<Milli>) -> CutId {
-        CutId(self.id())
+    fn set_wall_clock_back(&mut self, _: HostId, _: u64) {}
+    fn skew_clock(&mut self, _: HostId, _: u64, _: Option<Milli>) -> EffectId {
+        EffectId(self.id())
     }
-    fn heal(&mut self, id: CutId) -> bool {
+    fn heal(&mut self, id: EffectId) -> bool {
         let before = self.cuts.len() + self.effects.len() + self.intercepts.len();
         self.cuts.retain(|(cut, _)| *cut != id.0);
         self.effects.retain(|(effect, _)| *effect != id.0);
         self.intercepts.retain(|(rule, _)| *rule != id.0);
         self.cuts.len() + self.effects.len() + self.intercepts.len() < before
     }
-    fn reset(&mut self, from: &[HostId], to: &[HostId], is_told: bool) -> usize {
-        self.resets.push((from.to_vec(), to.to_vec(), is_told));
+    fn reset(&mut self, from: &[HostId], to: &[HostId], notifies_peer: bool) -> usize {
+        self.resets.push((from.to_vec(), to.to_vec(), notifies_peer));
         1
     }
-    fn tell(&mut self, host: HostId, input: Input) {
+    fn deliver(&mut self, host: HostId, input: Input) {
         self.tasks.extend(AdminTask::from_input(&input));
-        self.told.push(host);
+        self.notified.push(host);
     }
     fn wake_at(&mut self, at: Instant) {
         self.wakes.push(at);

@@ -3,7 +3,7 @@
 use broker::log::LogDir;
 use scenarios::model::{ClockFault, DiskFault, DiskMode, Micros};
 
-use super::held::Undo;
+use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
 use crate::plan::{HostId, Plan};
 use crate::world::DiskImpairment;
@@ -28,7 +28,7 @@ pub(super) fn disk(injection: &mut Injection<'_>, fault: &DiskFault) -> Injectio
     {
         return InjectionOutcome::Skipped;
     }
-    let (impairment, words) = impairment(fault);
+    let (impairment, description) = impairment(fault);
     let mut undo = Vec::new();
     match impairment {
         Some(impairment) => {
@@ -37,7 +37,7 @@ pub(super) fn disk(injection: &mut Injection<'_>, fault: &DiskFault) -> Injectio
                     .iter()
                     .map(|host| Undo::Heal(injection.control.impair_disk(*host, dir(host), impairment))),
             );
-            undo.extend(targets.iter().filter(|_| ends_node).map(|host| Undo::Revive(*host)));
+            undo.extend(targets.iter().filter(|_| ends_node).map(|host| Undo::StartIfHalted(*host)));
         }
         None => {
             targets.retain(|host| injection.control.damage_disk(*host, dir(host), fault.mode));
@@ -50,7 +50,7 @@ pub(super) fn disk(injection: &mut Injection<'_>, fault: &DiskFault) -> Injectio
     let isolated = if ends_node || fault.mode == DiskMode::Stall { targets.clone() } else { Vec::new() };
     let part = fault.dir.as_ref().map_or(String::new(), |path| format!("{path} of "));
     InjectionOutcome::Applied {
-        what: format!("{words} {part}{}", injection.names(&targets)),
+        what: format!("{description} {part}{}", injection.names(&targets)),
         targets,
         undo,
         isolated,
@@ -69,7 +69,7 @@ fn impairment(fault: &DiskFault) -> (Option<DiskImpairment>, &'static str) {
         }
         DiskMode::Full => (Some(DiskImpairment::Full { bytes: None }), "full disk of"),
         DiskMode::Error => (Some(DiskImpairment::Failing), "failing disk of"),
-        DiskMode::Lost => (Some(DiskImpairment::Lying), "fsync is ignored on"),
+        DiskMode::Lost => (Some(DiskImpairment::IgnoresSyncs), "fsync is ignored on"),
         DiskMode::Torn => (None, "power loss and a torn write on"),
         DiskMode::Misdirected => (None, "power loss and a misdirected write on"),
         DiskMode::BitRot => (None, "power loss and bit rot on"),
@@ -91,7 +91,7 @@ pub(super) fn clock(injection: &mut Injection<'_>, fault: &ClockFault) -> Inject
     }
     let (mut undo, speed) = (Vec::new(), fault.speed());
     for host in &targets {
-        injection.control.set_date_back(*host, fault.back.unwrap_or_default().0);
+        injection.control.set_wall_clock_back(*host, fault.back.unwrap_or_default().0);
         let id = injection.control.skew_clock(*host, fault.jump.unwrap_or_default().0, speed);
         undo.extend(speed.map(|_| Undo::Heal(id)));
     }

@@ -3,7 +3,7 @@
 use scenarios::model::Heal;
 
 use super::ClusterView;
-use super::held::Held;
+use super::active_faults::ActiveFaults;
 use super::injection::{Injection, InjectionOutcome};
 use crate::plan::Plan;
 use crate::trace::CrashMode;
@@ -11,12 +11,12 @@ use crate::world::{Control, HostState};
 
 /// Executes the `heal` action.
 pub(super) fn heal(injection: &mut Injection<'_>, heal: &Heal) -> InjectionOutcome {
-    let did = undo(heal, injection.plan, injection.view, injection.held, injection.control);
+    let has_changed = undo(heal, injection.plan, injection.view, injection.active_faults, injection.control);
     let what = match heal {
         Heal::All => "everything healed".to_owned(),
         Heal::Faults(ids) => format!("healed {}", ids.join(", ")),
     };
-    match did {
+    match has_changed {
         true => {
             InjectionOutcome::Applied { targets: Vec::new(), what, undo: Vec::new(), isolated: Vec::new() }
         }
@@ -30,37 +30,42 @@ pub(super) fn undo(
     heal: &Heal,
     plan: &Plan,
     view: &ClusterView,
-    held: &mut Held,
+    active_faults: &mut ActiveFaults,
     control: &mut dyn Control,
 ) -> bool {
     match heal {
-        Heal::Faults(ids) => held.release_faults(ids, control),
+        Heal::Faults(ids) => active_faults.release_faults(ids, control),
         Heal::All => {
-            let mut did = held.release_all(control) | restart_unregistered(view, held, control);
-            for (host, _) in plan.hosts().filter(|(host, _)| !held.is_idle(*host)) {
-                did |= match control.state(host) {
+            let mut has_changed =
+                active_faults.release_all(control) | restart_unregistered(view, active_faults, control);
+            for (host, _) in plan.hosts().filter(|(host, _)| !active_faults.is_standby(*host)) {
+                has_changed |= match control.state(host) {
                     HostState::Down => control.start(host),
                     HostState::Paused => control.resume(host),
                     HostState::Up | HostState::Starting => false,
                 };
             }
-            did
+            has_changed
         }
     }
 }
 
 /// Restarts running brokers that lost their registration or a log directory, which only a restart recovers.
 /// Returns whether there were any.
-pub(super) fn restart_unregistered(view: &ClusterView, held: &mut Held, control: &mut dyn Control) -> bool {
-    let (mut did, now) = (false, control.now());
-    if held.brings_back(now) {
+pub(super) fn restart_unregistered(
+    view: &ClusterView,
+    active_faults: &mut ActiveFaults,
+    control: &mut dyn Control,
+) -> bool {
+    let (mut has_changed, now) = (false, control.now());
+    if active_faults.has_restarted_at(now) {
         return false;
     }
     for host in view.brokers_to_restart() {
         if control.crash(host, CrashMode::Process) && control.start(host) {
-            held.bring_back(host, now);
-            did = true;
+            active_faults.record_restart(host, now);
+            has_changed = true;
         }
     }
-    did
+    has_changed
 }

@@ -1,9 +1,9 @@
 //! One firing of a fault: dispatch by fault type, and the limits of random faults.
 
 use broker::ids::NodeId;
-use scenarios::model::Verb;
+use scenarios::model::FaultAction;
 
-use super::held::{Held, Undo};
+use super::active_faults::{ActiveFaults, Undo};
 use super::rolling::RollingParams;
 use super::target::{Bindings, resolve};
 use super::{ClusterView, cluster, hardware, heal, message, network, process};
@@ -17,11 +17,11 @@ pub(super) struct Injection<'a> {
     pub fault: &'a str,
     /// Which injection of the fault this is, starting at 1. Attempts without an effect are not counted.
     pub n: u32,
-    pub verb: &'a Verb,
+    pub action: &'a FaultAction,
     pub plan: &'a Plan,
     pub view: &'a ClusterView,
     pub bindings: &'a Bindings,
-    pub held: &'a mut Held,
+    pub active_faults: &'a mut ActiveFaults,
     pub control: &'a mut dyn Control,
     pub rng: &'a mut ChaCha8Rng,
     /// Whether this is a random fault, which must respect the plan's limits.
@@ -30,21 +30,23 @@ pub(super) struct Injection<'a> {
 
 /// Selects the faults to suppress: they do nothing when they are due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LeftOut {
+pub enum SuppressedFaults {
     /// No fault is suppressed.
     Nothing,
     /// The fault at this index of the plan is suppressed.
     Fault(usize),
     /// All faults except heals and restarts are suppressed.
-    AllHarm,
+    AllHarmful,
 }
 
-impl LeftOut {
-    pub(super) fn covers(self, index: usize, verb: &Verb) -> bool {
+impl SuppressedFaults {
+    pub(super) fn covers(self, index: usize, action: &FaultAction) -> bool {
         match self {
-            LeftOut::Nothing => false,
-            LeftOut::Fault(one) => one == index,
-            LeftOut::AllHarm => !matches!(verb, Verb::Heal { .. } | Verb::Restart { .. }),
+            SuppressedFaults::Nothing => false,
+            SuppressedFaults::Fault(one) => one == index,
+            SuppressedFaults::AllHarmful => {
+                !matches!(action, FaultAction::Heal { .. } | FaultAction::Restart { .. })
+            }
         }
     }
 }
@@ -61,7 +63,7 @@ pub(super) enum InjectionOutcome {
     /// The fault fired.
     Applied { targets: Vec<HostId>, what: String, undo: Vec<Undo>, isolated: Vec<HostId> },
     /// The fault started a rolling restart.
-    Began { targets: Vec<HostId>, what: String, params: RollingParams },
+    RollingRestartStarted { targets: Vec<HostId>, what: String, params: RollingParams },
 }
 
 impl Injection<'_> {
@@ -87,7 +89,8 @@ impl Injection<'_> {
         if !self.is_chaos {
             return true;
         }
-        let out = |host: &HostId| victims.contains(host) || self.held.is_impaired(*host, self.control);
+        let out =
+            |host: &HostId| victims.contains(host) || self.active_faults.is_impaired(*host, self.control);
         let brokers_out = self.plan.brokers().iter().filter(|host| out(host)).count();
         let hits_broker = self.plan.brokers().iter().any(|host| victims.contains(host));
         let voters = self.voters();
@@ -114,10 +117,10 @@ impl Injection<'_> {
         let nodes: Vec<NodeId> = victims.iter().filter_map(|host| self.view.node_of(*host)).collect();
         self.view.partitions().filter(|state| state.replicas.iter().any(|id| nodes.contains(id))).all(
             |state| {
-                let is_whole = |id: &&NodeId| state.isr.contains(id) && !nodes.contains(id);
-                let whole = state.replicas.iter().filter(is_whole).count();
-                let lacking = state.replicas.len() - whole;
-                whole > 0 && (lacking as i64) < i64::from(state.min_isr)
+                let is_intact = |id: &&NodeId| state.isr.contains(id) && !nodes.contains(id);
+                let intact = state.replicas.iter().filter(is_intact).count();
+                let lacking = state.replicas.len() - intact;
+                intact > 0 && (lacking as i64) < i64::from(state.min_isr)
             },
         )
     }
@@ -135,41 +138,45 @@ impl Injection<'_> {
         let nodes: Vec<NodeId> = victims.iter().filter_map(|host| self.view.node_of(*host)).collect();
         self.view.partitions().filter(|state| state.replicas.iter().any(|id| nodes.contains(id))).all(
             |state| {
-                let is_away = |id: &&NodeId| nodes.contains(id) || recovering.contains_key(id);
+                let is_affected = |id: &&NodeId| nodes.contains(id) || recovering.contains_key(id);
                 if self.view.has_eligible_replicas() {
-                    return state.isr.iter().chain(&state.elr).any(|id| !is_away(&id));
+                    return state.isr.iter().chain(&state.elr).any(|id| !is_affected(&id));
                 }
-                let away = state.replicas.iter().filter(is_away).count();
-                (away as i64) < i64::from(state.min_isr)
+                let affected = state.replicas.iter().filter(is_affected).count();
+                (affected as i64) < i64::from(state.min_isr)
             },
         )
     }
 
     /// Injects the fault.
-    pub fn carry_out(&mut self) -> InjectionOutcome {
-        let verb = self.verb;
-        match verb {
-            Verb::Crash { target, mode, .. } => process::crash(self, target, *mode),
-            Verb::Restart { target } => process::restart(self, target),
-            Verb::Shutdown { target, .. } => process::shutdown(self, target),
-            Verb::RollingRestart { target, mode, gap, down } => {
+    pub fn inject(&mut self) -> InjectionOutcome {
+        let action = self.action;
+        match action {
+            FaultAction::Crash { target, mode, .. } => process::crash(self, target, *mode),
+            FaultAction::Restart { target } => process::restart(self, target),
+            FaultAction::Shutdown { target, .. } => process::shutdown(self, target),
+            FaultAction::RollingRestart { target, mode, gap, down } => {
                 process::rolling_restart(self, target, *mode, *gap, *down)
             }
-            Verb::Pause { target, .. } => process::pause(self, target),
-            Verb::Partition { shape, one_way, links, .. } => network::cut(self, shape, *one_way, *links),
-            Verb::Link { scope, delay, loss, bandwidth } => {
+            FaultAction::Pause { target, .. } => process::pause(self, target),
+            FaultAction::Partition { shape, one_way, links, .. } => {
+                network::partition(self, shape, *one_way, *links)
+            }
+            FaultAction::Link { scope, delay, loss, bandwidth } => {
                 network::degrade(self, scope, delay.as_ref(), *loss, *bandwidth)
             }
-            Verb::Reset { scope } => network::reset(self, scope, true),
-            Verb::HalfOpen { scope } => network::reset(self, scope, false),
-            Verb::Hold { what, .. } => message::catch(self, what, InterceptAction::Held, "held"),
-            Verb::Drop { what, .. } => message::catch(self, what, InterceptAction::Reset, "dropped"),
-            Verb::MetadataLag { target, .. } => message::metadata_lag(self, target),
-            Verb::Fence { target, .. } => message::fence(self, target),
-            Verb::Disk(fault) => hardware::disk(self, fault),
-            Verb::Clock(fault) => hardware::clock(self, fault),
-            Verb::Heal { heal } => heal::heal(self, heal),
-            Verb::Operate { operation, .. } => cluster::operate(self, operation),
+            FaultAction::Reset { scope } => network::reset(self, scope, true),
+            FaultAction::HalfOpen { scope } => network::reset(self, scope, false),
+            FaultAction::Hold { what, .. } => message::intercept(self, what, InterceptAction::Hold, "held"),
+            FaultAction::Drop { what, .. } => {
+                message::intercept(self, what, InterceptAction::Reset, "dropped")
+            }
+            FaultAction::MetadataLag { target, .. } => message::metadata_lag(self, target),
+            FaultAction::Fence { target, .. } => message::fence(self, target),
+            FaultAction::Disk(fault) => hardware::disk(self, fault),
+            FaultAction::Clock(fault) => hardware::clock(self, fault),
+            FaultAction::Heal { heal } => heal::heal(self, heal),
+            FaultAction::Operate { operation, .. } => cluster::operate(self, operation),
         }
     }
 }

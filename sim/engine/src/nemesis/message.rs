@@ -3,17 +3,17 @@
 use broker::wire::ApiKey;
 use scenarios::model::{MessageFilter, Target};
 
-use super::held::Undo;
+use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
 use crate::plan::HostId;
 use crate::world::{Intercept, InterceptAction, TrafficClass};
 
 /// Delays or drops the messages that match a filter.
-pub(super) fn catch(
+pub(super) fn intercept(
     injection: &mut Injection<'_>,
     what: &MessageFilter,
-    fate: InterceptAction,
-    word: &str,
+    action: InterceptAction,
+    label: &str,
 ) -> InjectionOutcome {
     let mut resolve = |target: &Option<Target>| target.as_ref().map(|target| injection.resolve(target));
     let (from, to) = (resolve(&what.from), resolve(&what.to));
@@ -23,7 +23,7 @@ pub(super) fn catch(
     let names =
         |hosts: &Option<Vec<HostId>>| hosts.as_ref().map_or("any host".to_owned(), |h| injection.names(h));
     let which = what.nth.map_or(String::new(), |nth| format!(" no. {nth}"));
-    let words = format!("{}{which} {word}: {} -> {}", what.message, names(&from), names(&to));
+    let description = format!("{}{which} {label}: {} -> {}", what.message, names(&from), names(&to));
     let targets = from.clone().or_else(|| to.clone()).unwrap_or_default();
     let rule = Intercept {
         fault: injection.fault.to_owned(),
@@ -34,10 +34,10 @@ pub(super) fn catch(
         to,
         class: None,
         nth: what.nth,
-        fate,
+        action,
     };
     let undo = vec![Undo::Heal(injection.control.intercept(rule))];
-    InjectionOutcome::Applied { targets, what: words, undo, isolated: Vec::new() }
+    InjectionOutcome::Applied { targets, what: description, undo, isolated: Vec::new() }
 }
 
 /// Holds back the controllers' responses to these brokers' metadata fetches. For the limits of random faults
@@ -53,9 +53,9 @@ pub(super) fn metadata_lag(injection: &mut Injection<'_>, target: &Target) -> In
         to: Some(to),
         class: Some(TrafficClass::Controller),
         nth: None,
-        fate: InterceptAction::Held,
+        action: InterceptAction::Hold,
     };
-    catch_of_brokers(injection, target, "metadata withheld from", rule)
+    intercept_for_brokers(injection, target, "metadata withheld from", rule)
 }
 
 /// Drops these brokers' heartbeats. Their connections stay open, and other traffic is not delayed.
@@ -69,15 +69,15 @@ pub(super) fn fence(injection: &mut Injection<'_>, target: &Target) -> Injection
         to: None,
         class: None,
         nth: None,
-        fate: InterceptAction::Swallowed,
+        action: InterceptAction::Drop,
     };
-    catch_of_brokers(injection, target, "heartbeats dropped from", rule)
+    intercept_for_brokers(injection, target, "heartbeats dropped from", rule)
 }
 
-fn catch_of_brokers(
+fn intercept_for_brokers(
     injection: &mut Injection<'_>,
     target: &Target,
-    word: &str,
+    label: &str,
     rule: impl FnOnce(Vec<HostId>) -> Intercept,
 ) -> InjectionOutcome {
     let brokers = injection.plan.brokers();
@@ -90,6 +90,6 @@ fn catch_of_brokers(
         return InjectionOutcome::Skipped;
     }
     let undo = vec![Undo::Heal(injection.control.intercept(rule(victims.clone())))];
-    let what = format!("{word} {}", injection.names(&victims));
+    let what = format!("{label} {}", injection.names(&victims));
     InjectionOutcome::Applied { targets: victims.clone(), what, undo, isolated: victims }
 }

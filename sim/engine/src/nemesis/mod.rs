@@ -14,21 +14,21 @@
 //! | `record.rs` | [`PhaseRecord`]: the record of a phase |
 //! | `points.rs` | the node events at which `on` can trigger a fault |
 //! | `trigger.rs` | decides when one fault is due |
-//! | `held.rs` | [`Held`]: active fault effects, and how to undo them |
+//! | `active_faults.rs` | [`ActiveFaults`]: active fault effects, and how to undo them |
 //! | `injection.rs` | dispatch by fault type; limits of random faults |
 //! | `rolling.rs` | `Rolling`: a rolling restart |
 //! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `heal.rs` | the fault families |
 //!
-//! To add a fault type, add a variant of [`scenarios::model::Verb`] with its row, a function in this module,
+//! To add a fault type, add a variant of [`scenarios::model::FaultAction`] with its row, a function in this module,
 //! and a match arm in `injection.rs`; the compiler points out each place.
 
+mod active_faults;
 mod change;
 mod cluster;
 mod condition;
 mod director;
 mod hardware;
 mod heal;
-mod held;
 mod injection;
 mod message;
 mod network;
@@ -45,13 +45,13 @@ mod fake;
 #[cfg(test)]
 mod tests;
 
+pub use active_faults::ActiveFaults;
 pub use change::Change;
 pub use condition::ConditionContext;
 pub use director::Director;
-pub use held::Held;
-pub use injection::LeftOut;
-pub use network::sides_drawn;
-pub use points::{POINTS, TURNING_POINTS, point_of, target_of};
+pub use injection::SuppressedFaults;
+pub use network::random_sides;
+pub use points::{POINTS, TRANSITION_POINTS, point_of, target_of};
 pub use record::PhaseRecord;
 pub use target::{Bindings, resolve};
 pub use view::ClusterView;

@@ -1,13 +1,13 @@
 //! Network faults: partitions, degraded links and connection resets.
 
-use scenarios::model::{Direction, Distribution, Halves, LinkScope, Links, PartitionShape, Ppm, Verb};
+use scenarios::model::{Direction, Distribution, FaultAction, Halves, LinkScope, Links, PartitionShape, Ppm};
 
 use super::ClusterView;
-use super::held::Undo;
+use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
 use super::target::{Bindings, resolve, split};
 use crate::plan::{HostId, Plan, PlannedFault};
-use crate::world::{Cut, LatencyDist, LinkEffect, TrafficClass};
+use crate::world::{LatencyDist, LinkEffect, NetworkPartition, TrafficClass};
 
 fn classes(links: Links) -> (Vec<TrafficClass>, &'static str) {
     match links {
@@ -55,32 +55,32 @@ fn sides(injection: &mut Injection<'_>, shape: &PartitionShape) -> Option<(Vec<H
 
 /// Returns the two sides of this fault's first network partition, if they are chosen at random. The target
 /// must not depend on roles.
-pub fn sides_drawn(plan: &Plan, fault: &PlannedFault) -> Option<(Vec<HostId>, Vec<HostId>)> {
-    let Verb::Partition { shape, .. } = &fault.verb else { return None };
+pub fn random_sides(plan: &Plan, fault: &PlannedFault) -> Option<(Vec<HostId>, Vec<HostId>)> {
+    let FaultAction::Partition { shape, .. } = &fault.action else { return None };
     let mut rng = fault.rng(plan.seed, 1);
-    let mut meant = |target| resolve(target, plan, &ClusterView::new(plan), &Bindings::new(), &mut rng);
+    let mut hosts_of = |target| resolve(target, plan, &ClusterView::new(plan), &Bindings::new(), &mut rng);
     let members = match shape {
-        PartitionShape::Halves(Halves::Drawn { of }) => meant(of),
-        PartitionShape::Bridge { bridge } => nodes_but(plan, &meant(bridge)),
+        PartitionShape::Halves(Halves::Drawn { of }) => hosts_of(of),
+        PartitionShape::Bridge { bridge } => nodes_except(plan, &hosts_of(bridge)),
         _ => return None,
     };
     Some(split(members, &mut rng))
 }
 
-fn nodes_but(plan: &Plan, hosts: &[HostId]) -> Vec<HostId> {
+fn nodes_except(plan: &Plan, hosts: &[HostId]) -> Vec<HostId> {
     plan.hosts().map(|(id, _)| id).filter(|id| plan.node_id(*id).is_some() && !hosts.contains(id)).collect()
 }
 
 /// A network partition with more than two sides: the disconnected pairs, the hosts that count as isolated,
 /// and a description.
-struct Web {
+struct MultiwayPartition {
     members: Vec<HostId>,
     pairs: Vec<(Vec<HostId>, Vec<HostId>)>,
-    cut_off: Vec<HostId>,
-    words: String,
+    isolated_hosts: Vec<HostId>,
+    description: String,
 }
 
-fn web(injection: &mut Injection<'_>, shape: &PartitionShape) -> Option<Web> {
+fn multiway_partition(injection: &mut Injection<'_>, shape: &PartitionShape) -> Option<MultiwayPartition> {
     match shape {
         PartitionShape::Groups(targets) => {
             let groups: Vec<Vec<HostId>> = targets.iter().map(|target| injection.resolve(target)).collect();
@@ -90,22 +90,22 @@ fn web(injection: &mut Injection<'_>, shape: &PartitionShape) -> Option<Web> {
             }
             let largest = groups.iter().max_by_key(|group| group.len())?.clone();
             let members: Vec<HostId> = groups.iter().flatten().copied().collect();
-            let cut_off = members.iter().copied().filter(|host| !largest.contains(host)).collect();
+            let isolated_hosts = members.iter().copied().filter(|host| !largest.contains(host)).collect();
             let names: Vec<String> = groups.iter().map(|group| injection.names(group)).collect();
-            Some(Web { members, pairs, cut_off, words: names.join(" | ") })
+            Some(MultiwayPartition { members, pairs, isolated_hosts, description: names.join(" | ") })
         }
         PartitionShape::Bridge { bridge } => {
             let bridge = injection.resolve(bridge);
-            let (one, other) = split(nodes_but(injection.plan, &bridge), injection.rng);
-            let words = format!(
+            let (one, other) = split(nodes_except(injection.plan, &bridge), injection.rng);
+            let description = format!(
                 "{} | {} over {}",
                 injection.names(&one),
                 injection.names(&other),
                 injection.names(&bridge)
             );
-            let is_there = !bridge.is_empty() && !one.is_empty();
-            let pairs = if is_there { vec![(one.clone(), other)] } else { Vec::new() };
-            Some(Web { members: bridge, pairs, cut_off: one, words })
+            let has_sides = !bridge.is_empty() && !one.is_empty();
+            let pairs = if has_sides { vec![(one.clone(), other)] } else { Vec::new() };
+            Some(MultiwayPartition { members: bridge, pairs, isolated_hosts: one, description })
         }
         PartitionShape::Ring { ring } => {
             let members = injection.resolve(ring);
@@ -115,25 +115,27 @@ fn web(injection: &mut Injection<'_>, shape: &PartitionShape) -> Option<Web> {
                 let others = (one + 2..members.len()).filter(|other| (one, *other) != (0, last));
                 pairs.extend(others.map(|other| (vec![members[one]], vec![members[other]])));
             }
-            let words = format!("ring of {}", injection.names(&members));
-            Some(Web { members, pairs, cut_off: Vec::new(), words })
+            let description = format!("ring of {}", injection.names(&members));
+            Some(MultiwayPartition { members, pairs, isolated_hosts: Vec::new(), description })
         }
         PartitionShape::Isolate { .. } | PartitionShape::Halves(_) => None,
     }
 }
 
 /// Injects a network partition of the given shape, for the selected traffic and direction.
-pub(super) fn cut(
+pub(super) fn partition(
     injection: &mut Injection<'_>,
     shape: &PartitionShape,
     one_way: Option<Direction>,
     links: Links,
 ) -> InjectionOutcome {
-    let (classes, word) = classes(links);
+    let (classes, label) = classes(links);
     if let Some((one, other)) = sides(injection, shape) {
-        return cut_sides(injection, (one, other), one_way, &classes, word);
+        return partition_sides(injection, (one, other), one_way, &classes, label);
     }
-    let Some(Web { members, pairs, cut_off, words }) = web(injection, shape) else {
+    let Some(MultiwayPartition { members, pairs, isolated_hosts, description }) =
+        multiway_partition(injection, shape)
+    else {
         return InjectionOutcome::NoTarget;
     };
     if members.is_empty() || pairs.iter().any(|(one, other)| one.is_empty() || other.is_empty()) {
@@ -142,46 +144,46 @@ pub(super) fn cut(
     if pairs.is_empty() {
         return InjectionOutcome::NoEffect;
     }
-    let cut_off = if classes.is_empty() { cut_off } else { Vec::new() };
-    if !injection.is_allowed(&cut_off) {
+    let isolated_hosts = if classes.is_empty() { isolated_hosts } else { Vec::new() };
+    if !injection.is_allowed(&isolated_hosts) {
         return InjectionOutcome::Skipped;
     }
     let mut undo = Vec::new();
     for (one, other) in &pairs {
         for (from, to) in [(one, other), (other, one)] {
-            let cut = Cut { from: from.clone(), to: to.clone(), classes: classes.clone() };
-            undo.push(Undo::Heal(injection.control.cut(cut)));
+            let partition = NetworkPartition { from: from.clone(), to: to.clone(), classes: classes.clone() };
+            undo.push(Undo::Heal(injection.control.partition(partition)));
         }
     }
-    let what = format!("{word} links cut: {words}");
-    InjectionOutcome::Applied { targets: members, what, undo, isolated: cut_off }
+    let what = format!("{label} links cut: {description}");
+    InjectionOutcome::Applied { targets: members, what, undo, isolated: isolated_hosts }
 }
 
-fn cut_sides(
+fn partition_sides(
     injection: &mut Injection<'_>,
     (one, other): (Vec<HostId>, Vec<HostId>),
     one_way: Option<Direction>,
     classes: &[TrafficClass],
-    word: &str,
+    label: &str,
 ) -> InjectionOutcome {
     if one.is_empty() || other.is_empty() || (one.len() == 1 && one == other) {
         return InjectionOutcome::NoTarget;
     }
     // `split` puts the smaller half first, so that half counts as isolated.
-    let cut_off = if classes.is_empty() { one.clone() } else { Vec::new() };
-    if !injection.is_allowed(&cut_off) {
+    let isolated_hosts = if classes.is_empty() { one.clone() } else { Vec::new() };
+    if !injection.is_allowed(&isolated_hosts) {
         return InjectionOutcome::Skipped;
     }
     let mut undo = Vec::new();
-    let mut cut = |from: &[HostId], to: &[HostId]| {
-        let cut = Cut { from: from.to_vec(), to: to.to_vec(), classes: classes.to_vec() };
-        undo.push(Undo::Heal(injection.control.cut(cut)));
+    let mut partition = |from: &[HostId], to: &[HostId]| {
+        let partition = NetworkPartition { from: from.to_vec(), to: to.to_vec(), classes: classes.to_vec() };
+        undo.push(Undo::Heal(injection.control.partition(partition)));
     };
     if one_way != Some(Direction::Inbound) || one == other {
-        cut(&one, &other);
+        partition(&one, &other);
     }
     if one_way != Some(Direction::Outbound) && one != other {
-        cut(&other, &one);
+        partition(&other, &one);
     }
     let arrow = match one_way {
         Some(Direction::Outbound) => "->",
@@ -192,8 +194,8 @@ fn cut_sides(
     let has_clients = other.iter().any(|host| injection.plan.node_id(*host).is_none());
     let other =
         if is_the_rest && has_clients { "all other hosts".to_owned() } else { injection.names(&other) };
-    let what = format!("{word} links cut: {} {arrow} {other}", injection.names(&one));
-    InjectionOutcome::Applied { targets: one, what, undo, isolated: cut_off }
+    let what = format!("{label} links cut: {} {arrow} {other}", injection.names(&one));
+    InjectionOutcome::Applied { targets: one, what, undo, isolated: isolated_hosts }
 }
 
 /// Returns the two sets of hosts between which a link fault applies.
@@ -224,16 +226,18 @@ pub(super) fn degrade(
     if delay.is_none() && loss.0 == 0 && bandwidth.is_none() {
         return InjectionOutcome::NoEffect;
     }
-    let mut words = Vec::new();
+    let mut description = Vec::new();
     match &delay {
-        Some(LatencyDist::Constant(us)) => words.push(format!("{} slower", scenarios::model::Micros(*us))),
-        Some(_) => words.push("slower by a random delay".to_owned()),
+        Some(LatencyDist::Constant(us)) => {
+            description.push(format!("{} slower", scenarios::model::Micros(*us)))
+        }
+        Some(_) => description.push("slower by a random delay".to_owned()),
         None => {}
     }
     if loss.0 > 0 {
-        words.push(format!("{} ppm packet loss", loss.0));
+        description.push(format!("{} ppm packet loss", loss.0));
     }
-    words.extend(bandwidth.map(|bps| format!("{bps} bit/s")));
+    description.extend(bandwidth.map(|bps| format!("{bps} bit/s")));
     let mut effect = |from: &[HostId], to: &[HostId]| {
         let (from, to) = (from.to_vec(), to.to_vec());
         let effect =
@@ -242,23 +246,27 @@ pub(super) fn degrade(
     };
     let undo = vec![effect(&one, &other), effect(&other, &one)];
     let (names, rest) = (injection.names(&one), injection.names(&other));
-    let what = format!("links {names} <-> {rest}: {}", words.join(", "));
+    let what = format!("links {names} <-> {rest}: {}", description.join(", "));
     InjectionOutcome::Applied { targets: one, what, undo, isolated: Vec::new() }
 }
 
-/// Resets connections. With `is_told` both ends notice at once; otherwise the second end notices when it next
+/// Resets connections. With `notifies_peer` both ends notice at once; otherwise the second end notices when it next
 /// sends.
-pub(super) fn reset(injection: &mut Injection<'_>, scope: &LinkScope, is_told: bool) -> InjectionOutcome {
+pub(super) fn reset(
+    injection: &mut Injection<'_>,
+    scope: &LinkScope,
+    notifies_peer: bool,
+) -> InjectionOutcome {
     let (one, other) = ends(injection, scope);
     if one.is_empty() || other.is_empty() {
         return InjectionOutcome::NoTarget;
     }
-    let count = injection.control.reset(&one, &other, is_told);
+    let count = injection.control.reset(&one, &other, notifies_peer);
     if count == 0 {
         return InjectionOutcome::NoEffect;
     }
-    let word = if is_told { "reset" } else { "half-open (dropped by the first host)" };
+    let label = if notifies_peer { "reset" } else { "half-open (dropped by the first host)" };
     let what =
-        format!("{count} connections {word}: {} <-> {}", injection.names(&one), injection.names(&other));
+        format!("{count} connections {label}: {} <-> {}", injection.names(&one), injection.names(&other));
     InjectionOutcome::Applied { targets: one, what, undo: Vec::new(), isolated: Vec::new() }
 }

@@ -1,7 +1,7 @@
 //! Injection points: the node events at which `on` can trigger a fault.
 
 use broker::ids::{LogId, NodeId};
-use broker::trace::{AppendRole, CleaningStep, Election, MetadataFact, Observation, QuorumRole};
+use broker::trace::{AppendRole, CleaningStep, Election, MetadataEvent, Observation, QuorumRole};
 use scenarios::model::{PartitionIndex, PartitionRef, Target};
 
 use super::ClusterView;
@@ -11,20 +11,20 @@ use crate::plan::{HostId, Plan, PlannedPoint};
 /// Matches a committed metadata record. Every controller reports each record; without `node` only the first
 /// report counts.
 macro_rules! committed {
-    ($($fact:tt)+) => { Observation::MetadataCommitted { fact: MetadataFact::$($fact)+, .. } };
+    ($($event:tt)+) => { Observation::MetadataCommitted { record: MetadataEvent::$($event)+, .. } };
 }
 
 /// Defines the injection points, one per row: the matching events, the name in scenario files, and a
 /// description.
 macro_rules! points {
-    ($($fact:pat $(if $guard:expr)? => $name:literal, $about:literal;)+) => {
+    ($($event:pat $(if $guard:expr)? => $name:literal, $about:literal;)+) => {
         /// The name and description of every injection point.
         pub const POINTS: &[(&str, &str)] = &[$(($name, $about)),+];
 
         /// Returns whether an event matches the named injection point.
-        fn is_point(name: &str, fact: &Observation) -> bool {
+        fn is_point(name: &str, data: &Observation) -> bool {
             match name {
-                $($name => matches!(fact, $fact $(if $guard)?),)+
+                $($name => matches!(data, $event $(if $guard)?),)+
                 _ => false,
             }
         }
@@ -55,8 +55,8 @@ points! {
     Observation::BecameFollower { .. } => "replica.became_follower", "a broker learned that it is a follower of a partition";
     Observation::FetcherChanged { .. } => "replica.fetcher_changed", "a follower's fetcher changed its leader or epoch, or stopped";
     Observation::IsrProposed { .. } => "isr.proposed", "a leader proposed an ISR change to the controller";
-    Observation::IsrProposed { from, to, .. } if is_smaller(from, to) => "isr.shrink_proposed", "a leader proposed to shrink the ISR";
-    Observation::IsrProposed { from, to, .. } if !is_smaller(from, to) => "isr.expand_proposed", "a leader proposed to expand the ISR";
+    Observation::IsrProposed { from, to, .. } if is_shrink(from, to) => "isr.shrink_proposed", "a leader proposed to shrink the ISR";
+    Observation::IsrProposed { from, to, .. } if !is_shrink(from, to) => "isr.expand_proposed", "a leader proposed to expand the ISR";
     Observation::IsrCommitted { .. } => "isr.committed", "a leader learned that an ISR is committed";
     Observation::QuorumRoleChanged { role: QuorumRole::Prospective, .. } => "quorum.became_prospective", "a voter became prospective and requests pre-votes";
     Observation::QuorumRoleChanged { role: QuorumRole::Candidate, .. } => "quorum.became_candidate", "a voter became a candidate and requests votes";
@@ -89,13 +89,13 @@ points! {
     committed!(ProducerIdsAllocated { .. }) => "producer_ids.allocated", "a block of producer ids is committed";
 }
 
-fn is_smaller(from: &[NodeId], to: &[NodeId]) -> bool {
+fn is_shrink(from: &[NodeId], to: &[NodeId]) -> bool {
     from.iter().any(|member| !to.contains(member))
 }
 
 /// The names of the node events at which a role changes, such as a new leader or ISR. A fault triggered by
 /// one is injected while nodes still disagree about the new state.
-pub const TURNING_POINTS: &[&str] = &[
+pub const TRANSITION_POINTS: &[&str] = &[
     "isr.proposed",
     "isr.committed",
     "partition.changed",
@@ -109,8 +109,8 @@ pub const TURNING_POINTS: &[&str] = &[
 ];
 
 /// Returns the log that an event refers to.
-fn log_of(fact: &Observation) -> Option<&LogId> {
-    match fact {
+fn log_of(data: &Observation) -> Option<&LogId> {
+    match data {
         Observation::LogCreated { log }
         | Observation::LogOpened { log, .. }
         | Observation::LogDeleted { log }
@@ -130,7 +130,7 @@ fn log_of(fact: &Observation) -> Option<&LogId> {
         | Observation::FetcherChanged { log, .. }
         | Observation::IsrProposed { log, .. }
         | Observation::IsrCommitted { log, .. }
-        | Observation::MetadataCommitted { fact: MetadataFact::PartitionChanged { log, .. }, .. } => {
+        | Observation::MetadataCommitted { record: MetadataEvent::PartitionChanged { log, .. }, .. } => {
             Some(log)
         }
         _ => None,
@@ -142,17 +142,17 @@ fn log_of(fact: &Observation) -> Option<&LogId> {
 pub fn point_of(
     points: &[&str],
     host: HostId,
-    fact: &Observation,
+    data: &Observation,
     plan: &Plan,
     view: &ClusterView,
 ) -> Option<PlannedPoint> {
-    let point = points.iter().find(|name| is_point(name, fact))?;
-    let node = match fact {
-        Observation::MetadataCommitted { .. } if view.is_news() => None,
+    let point = points.iter().find(|name| is_point(name, data))?;
+    let node = match data {
+        Observation::MetadataCommitted { .. } if view.is_new_metadata() => None,
         Observation::MetadataCommitted { .. } => return None,
         _ => Some(target_of(host, plan)?),
     };
-    let partition = log_of(fact).filter(|log| !log.is_metadata()).map(|log| PartitionRef {
+    let partition = log_of(data).filter(|log| !log.is_metadata()).map(|log| PartitionRef {
         topic: log.partition.topic.to_string(),
         partition: PartitionIndex::One(log.partition.partition as u32),
     });
@@ -171,7 +171,7 @@ pub fn target_of(host: HostId, plan: &Plan) -> Option<Target> {
 /// A node event together with the state at the time it occurred.
 pub(super) struct ObservedEvent<'a> {
     pub host: HostId,
-    pub fact: &'a Observation,
+    pub event: &'a Observation,
     pub plan: &'a Plan,
     pub view: &'a ClusterView,
     pub bindings: &'a Bindings,
@@ -181,11 +181,11 @@ impl ObservedEvent<'_> {
     /// Returns whether this is the node event that a fault's `on` trigger waits for. Every controller reports
     /// each committed record; if the trigger names no node, only the first report counts.
     pub fn is_at(&self, point: &PlannedPoint) -> bool {
-        if !is_point(&point.point, self.fact) {
+        if !is_point(&point.point, self.event) {
             return false;
         }
         if let Some(wanted) = &point.partition {
-            let is_it = log_of(self.fact).is_some_and(|log| {
+            let is_it = log_of(self.event).is_some_and(|log| {
                 let index = match wanted.partition {
                     PartitionIndex::One(index) => log.partition.partition == index as i32,
                     PartitionIndex::All => true,
@@ -202,8 +202,8 @@ impl ObservedEvent<'_> {
                 let mut rng = self.plan.seed.stream("point");
                 resolve(target, self.plan, self.view, self.bindings, &mut rng).contains(&self.host)
             }
-            None => match self.fact {
-                Observation::MetadataCommitted { .. } => self.view.is_news(),
+            None => match self.event {
+                Observation::MetadataCommitted { .. } => self.view.is_new_metadata(),
                 _ => true,
             },
         }

@@ -4,7 +4,7 @@ use broker::io::Input;
 use broker::time::Duration;
 use scenarios::model::{CrashMode, Micros, RollingMode, Target};
 
-use super::held::Undo;
+use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
 use super::rolling::RollingParams;
 
@@ -22,7 +22,7 @@ pub(super) fn crash(injection: &mut Injection<'_>, target: &Target, mode: CrashM
     {
         return InjectionOutcome::Skipped;
     }
-    let word = match mode {
+    let label = match mode {
         CrashMode::Process => "process crash of",
         CrashMode::Power => "power loss of",
         CrashMode::Wipe => "new, empty disk for",
@@ -31,7 +31,7 @@ pub(super) fn crash(injection: &mut Injection<'_>, target: &Target, mode: CrashM
     if down.is_empty() {
         return InjectionOutcome::NoEffect;
     }
-    let what = format!("{word} {}", injection.names(&down));
+    let what = format!("{label} {}", injection.names(&down));
     let undo = down.iter().map(|host| Undo::Start(*host)).collect();
     InjectionOutcome::Applied { targets: down, what, undo, isolated: Vec::new() }
 }
@@ -46,7 +46,7 @@ pub(super) fn restart(injection: &mut Injection<'_>, target: &Target) -> Injecti
     if up.is_empty() {
         return InjectionOutcome::NoEffect;
     }
-    up.iter().for_each(|host| injection.held.started(*host));
+    up.iter().for_each(|host| injection.active_faults.started(*host));
     let what = format!("restart of {}", injection.names(&up));
     InjectionOutcome::Applied { targets: up, what, undo: Vec::new(), isolated: Vec::new() }
 }
@@ -60,15 +60,15 @@ pub(super) fn shutdown(injection: &mut Injection<'_>, target: &Target) -> Inject
     if !injection.is_allowed(&victims) {
         return InjectionOutcome::Skipped;
     }
-    let is_up = |host: &_| injection.control.state(*host).is_awake();
-    let told: Vec<_> = victims.into_iter().filter(is_up).collect();
-    if told.is_empty() {
+    let is_up = |host: &_| injection.control.state(*host).is_running();
+    let stopping: Vec<_> = victims.into_iter().filter(is_up).collect();
+    if stopping.is_empty() {
         return InjectionOutcome::NoEffect;
     }
-    told.iter().for_each(|host| injection.control.tell(*host, Input::ShutdownRequested));
-    let what = format!("controlled shutdown of {}", injection.names(&told));
-    let undo = told.iter().map(|host| Undo::StartWhenDown(*host)).collect();
-    InjectionOutcome::Applied { targets: told.clone(), what, undo, isolated: told }
+    stopping.iter().for_each(|host| injection.control.deliver(*host, Input::ShutdownRequested));
+    let what = format!("controlled shutdown of {}", injection.names(&stopping));
+    let undo = stopping.iter().map(|host| Undo::StartWhenDown(*host)).collect();
+    InjectionOutcome::Applied { targets: stopping.clone(), what, undo, isolated: stopping }
 }
 
 /// Restarts the targets that run, one after another.
@@ -83,18 +83,18 @@ pub(super) fn rolling_restart(
     if targets.is_empty() {
         return InjectionOutcome::NoTarget;
     }
-    targets.retain(|host| injection.control.state(*host).is_awake());
+    targets.retain(|host| injection.control.state(*host).is_running());
     if targets.is_empty() {
         return InjectionOutcome::NoEffect;
     }
-    let word = match mode {
+    let label = match mode {
         RollingMode::Shutdown => "controlled",
         RollingMode::Process => "process crashes",
         RollingMode::Power => "power losses",
     };
-    let what = format!("rolling restart of {} ({word})", injection.names(&targets));
+    let what = format!("rolling restart of {} ({label})", injection.names(&targets));
     let (gap, down) = (Duration::from_micros(gap.0), Duration::from_micros(down.0));
-    InjectionOutcome::Began { targets, what, params: RollingParams { mode, gap, down } }
+    InjectionOutcome::RollingRestartStarted { targets, what, params: RollingParams { mode, gap, down } }
 }
 
 /// Pauses the running targets.
@@ -106,7 +106,7 @@ pub(super) fn pause(injection: &mut Injection<'_>, target: &Target) -> Injection
     if !injection.is_allowed(&victims) {
         return InjectionOutcome::Skipped;
     }
-    let is_up = |host: &_| injection.control.state(*host).is_awake();
+    let is_up = |host: &_| injection.control.state(*host).is_running();
     let up: Vec<_> = victims.into_iter().filter(is_up).collect();
     let paused: Vec<_> = up.into_iter().filter(|host| injection.control.pause(*host)).collect();
     if paused.is_empty() {

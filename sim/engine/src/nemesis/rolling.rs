@@ -7,7 +7,7 @@ use broker::time::{Duration, Instant};
 use scenarios::model::RollingMode;
 
 use super::ClusterView;
-use super::held::Held;
+use super::active_faults::ActiveFaults;
 use crate::plan::HostId;
 use crate::trace::CrashMode;
 use crate::world::{Control, HostState};
@@ -20,14 +20,14 @@ enum Stage {
     /// Down until this time.
     Down(Instant),
     /// Started at this time; back in service once it is registered and unfenced.
-    Returning(Instant),
+    Starting(Instant),
     /// Back in service; the next machine is restarted at this time.
-    Back(Instant),
+    InService(Instant),
 }
 
 /// A rolling restart in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Rolling {
+pub(super) struct RollingRestart {
     /// Index of the fault in the plan.
     pub fault: usize,
     /// Which injection of the fault started this rolling restart: 1 for the first.
@@ -35,8 +35,8 @@ pub(super) struct Rolling {
     mode: RollingMode,
     gap: Duration,
     down: Duration,
-    rest: VecDeque<HostId>,
-    turn: Option<(HostId, Stage)>,
+    remaining: VecDeque<HostId>,
+    current: Option<(HostId, Stage)>,
 }
 
 /// The parameters of a rolling restart.
@@ -47,45 +47,53 @@ pub(super) struct RollingParams {
     pub down: Duration,
 }
 
-impl Rolling {
+impl RollingRestart {
     /// Creates a rolling restart that has not stopped any machine yet.
-    pub fn new(fault: usize, n: u32, params: &RollingParams, hosts: &[HostId]) -> Rolling {
+    pub fn new(fault: usize, n: u32, params: &RollingParams, hosts: &[HostId]) -> RollingRestart {
         let RollingParams { mode, gap, down } = *params;
-        Rolling { fault, n, mode, gap, down, rest: hosts.iter().copied().collect(), turn: None }
+        RollingRestart {
+            fault,
+            n,
+            mode,
+            gap,
+            down,
+            remaining: hosts.iter().copied().collect(),
+            current: None,
+        }
     }
 
     /// Performs the actions that are due. Returns whether all machines have been restarted.
     pub fn step(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) -> bool {
         loop {
-            let Some((host, stage)) = self.turn else {
-                let Some(host) = self.rest.pop_front() else { return true };
+            let Some((host, stage)) = self.current else {
+                let Some(host) = self.remaining.pop_front() else { return true };
                 self.stop(host, control);
-                self.turn = Some((host, Stage::Stopping));
+                self.current = Some((host, Stage::Stopping));
                 continue;
             };
             let next = match stage {
                 Stage::Stopping if control.state(host) == HostState::Down => Stage::Down(now + self.down),
                 Stage::Down(until) if now >= until => {
                     control.start(host);
-                    Stage::Returning(now)
+                    Stage::Starting(now)
                 }
                 // The view learns of the start only after this instant.
-                Stage::Returning(since) if now > since && view.is_at_work(host) => {
-                    Stage::Back(now + self.gap)
+                Stage::Starting(since) if now > since && view.is_in_service(host) => {
+                    Stage::InService(now + self.gap)
                 }
-                Stage::Back(until) if now >= until => {
-                    self.turn = None;
+                Stage::InService(until) if now >= until => {
+                    self.current = None;
                     continue;
                 }
                 _ => return false,
             };
-            self.turn = Some((host, next));
+            self.current = Some((host, next));
         }
     }
 
     fn stop(&self, host: HostId, control: &mut dyn Control) {
         match self.mode {
-            RollingMode::Shutdown => control.tell(host, Input::ShutdownRequested),
+            RollingMode::Shutdown => control.deliver(host, Input::ShutdownRequested),
             RollingMode::Process => {
                 control.crash(host, CrashMode::Process);
             }
@@ -97,18 +105,18 @@ impl Rolling {
 
     /// Returns the next time at which an action is due.
     pub fn wake(&self) -> Option<Instant> {
-        match self.turn?.1 {
+        match self.current?.1 {
             Stage::Stopping => None,
-            Stage::Down(at) | Stage::Back(at) => Some(at),
-            Stage::Returning(since) => Some(since + Duration::from_micros(1)),
+            Stage::Down(at) | Stage::InService(at) => Some(at),
+            Stage::Starting(since) => Some(since + Duration::from_micros(1)),
         }
     }
 
     /// Cancels the restart: a machine that is down or stopping is started again, and the rest are left
     /// running.
-    pub fn break_off(self, held: &mut Held, control: &mut dyn Control) {
-        if let Some((host, Stage::Stopping | Stage::Down(_))) = self.turn {
-            held.start_when_down(host, control);
+    pub fn cancel(self, active_faults: &mut ActiveFaults, control: &mut dyn Control) {
+        if let Some((host, Stage::Stopping | Stage::Down(_))) = self.current {
+            active_faults.start_when_down(host, control);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use broker::collections::{VecMap, sort};
 use broker::ids::{NodeId, TopicPartition};
-use broker::trace::PartitionFact;
+use broker::trace::PartitionSnapshot;
 use scenarios::model::{PartitionIndex, PartitionRef, Target};
 
 use super::ClusterView;
@@ -103,7 +103,7 @@ pub(super) fn partitions(reference: &PartitionRef, view: &ClusterView) -> Vec<To
 fn nodes_of(
     reference: &PartitionRef,
     view: &ClusterView,
-    pick: impl Fn(&PartitionFact) -> Vec<NodeId>,
+    pick: impl Fn(&PartitionSnapshot) -> Vec<NodeId>,
 ) -> Vec<HostId> {
     let partitions = partitions(reference, view);
     let states = partitions.iter().filter_map(|partition| view.partition(partition));

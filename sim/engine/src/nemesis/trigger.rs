@@ -11,11 +11,11 @@ use crate::seed::ChaCha8Rng;
 
 /// The trigger state of one fault.
 #[derive(Debug, Clone)]
-pub(super) struct Watch {
+pub(super) struct TriggerState {
     /// The number of firings that had an effect.
     pub fired: u32,
     /// The number of injection attempts, whatever their outcome.
-    pub tried: u32,
+    pub attempts: u32,
     /// The reason why the last ineffective attempt had no effect.
     pub missed: Option<UnfiredReason>,
     /// A description of the unexpected result of an operator task.
@@ -50,11 +50,11 @@ fn later(from: Instant, micros: u64) -> Instant {
     from + Duration::from_micros(micros)
 }
 
-impl Watch {
-    pub fn new(plan: &Plan, fault: &PlannedFault) -> Watch {
-        Watch {
+impl TriggerState {
+    pub fn new(plan: &Plan, fault: &PlannedFault) -> TriggerState {
+        TriggerState {
             fired: 0,
-            tried: 0,
+            attempts: 0,
             missed: None,
             refusal: None,
             completed: None,
@@ -107,7 +107,7 @@ impl Watch {
         self.deadline = None;
     }
 
-    fn is_watching(&self) -> bool {
+    fn is_armed(&self) -> bool {
         self.anchor.is_some() && !self.is_over
     }
 
@@ -132,14 +132,14 @@ impl Watch {
                     return false;
                 }
                 self.next_period(anchor, *every_us, *jitter_us);
-                self.is_over = count.is_some_and(|count| self.tried + 1 >= count);
+                self.is_over = count.is_some_and(|count| self.attempts + 1 >= count);
                 true
             }
             PlannedTrigger::When { condition, once, .. } => {
                 let is_true = trigger_input.context.holds(condition);
                 let is_due = is_true && !self.was_true;
                 self.was_true = is_true;
-                self.is_over = (is_due && *once) || (!is_due && self.tried == 0 && is_past(self.deadline));
+                self.is_over = (is_due && *once) || (!is_due && self.attempts == 0 && is_past(self.deadline));
                 is_due
             }
             PlannedTrigger::On { after, within_us, .. } => {
@@ -165,10 +165,10 @@ impl Watch {
 
     /// Handles a node event and returns whether the fault's injection point has been reached. `after`: the
     /// fault that this one waits for, if any, has completed.
-    pub fn sees(&mut self, fault: &PlannedFault, observed: &ObservedEvent<'_>, after: bool) -> bool {
+    pub fn observe(&mut self, fault: &PlannedFault, observed: &ObservedEvent<'_>, after: bool) -> bool {
         let PlannedTrigger::On { point, .. } = &fault.trigger else { return false };
         let is_early = self.next.is_some();
-        if !self.is_watching() || is_early || !after || !observed.is_at(point) {
+        if !self.is_armed() || is_early || !after || !observed.is_at(point) {
             return false;
         }
         self.seen += 1;
@@ -178,15 +178,15 @@ impl Watch {
 
     /// Makes the fault due now, because its injection point occurred just before the fault was added to the
     /// plan.
-    pub fn is_there(&mut self) {
+    pub fn mark_due(&mut self) {
         self.is_hit = true;
     }
 
     /// Handles the end of a node event: a condition that held only because of it can trigger again.
-    pub fn event_is_over(&mut self, fault: &PlannedFault, context: &ConditionContext<'_>) {
+    pub fn on_event_end(&mut self, fault: &PlannedFault, context: &ConditionContext<'_>) {
         if let PlannedTrigger::When { condition, .. } = &fault.trigger {
             let mut has_event = false;
-            condition.events(&mut |_| has_event = true);
+            condition.visit_events(&mut |_| has_event = true);
             self.was_true &= !has_event || context.holds(condition);
         }
     }
@@ -196,7 +196,7 @@ impl Watch {
         match &fault.trigger {
             PlannedTrigger::When { condition, .. }
             | PlannedTrigger::After { condition: Some(condition), .. }
-                if self.is_watching() =>
+                if self.is_armed() =>
             {
                 depends_on(condition)
             }
@@ -206,7 +206,7 @@ impl Watch {
 
     /// Returns the next time at which the fault may become due through time alone.
     pub fn wake(&self, fault: &PlannedFault, now: Instant) -> Option<Instant> {
-        if !self.is_watching() {
+        if !self.is_armed() {
             return None;
         }
         let mut marks = Vec::new();

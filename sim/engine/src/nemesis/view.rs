@@ -3,15 +3,15 @@
 //! | file | contents |
 //! |---|---|
 //! | `distance.rs` | how close the cluster is to losing committed records |
-//! | `questions.rs` | queries |
+//! | `queries.rs` | queries |
 //! | `settled.rs` | whether the cluster is healthy and all records are read |
-//! | `shape.rs` | a hash of the state that ignores absolute offsets, epochs and times |
+//! | `state_hash.rs` | a hash of the state that ignores absolute offsets, epochs and times |
 //! | `writers.rs` | the read-process-write applications |
 
 mod distance;
-mod questions;
+mod queries;
 mod settled;
-mod shape;
+mod state_hash;
 mod writers;
 
 use std::sync::Arc;
@@ -22,17 +22,17 @@ use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicId, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::node::SHUTTING_DOWN;
 
-use broker::trace::{MetadataFact, Observation, PartitionFact, QuorumRole, TransactionState};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 
-use self::settled::Late;
+use self::settled::LastUnsettled;
 use self::writers::Writer;
 use super::Change;
 use crate::trace::Blocked;
 
 use crate::history::{HistoryEvent, StreamEvent};
 use crate::plan::{HostId, Plan};
-use crate::trace::{Cluster, CrashMode, Fact, HostState, StopKind, WorldFact};
+use crate::trace::{Cluster, CrashMode, EventData, HostState, StopKind, WorldEvent};
 
 use crate::world::Control;
 
@@ -40,7 +40,7 @@ use crate::world::Control;
 #[derive(Debug, Clone)]
 struct Partition {
     log: LogId,
-    state: PartitionFact,
+    state: PartitionSnapshot,
 }
 
 /// One replica's log.
@@ -53,25 +53,25 @@ struct Replica {
     /// The highest high watermark that the replica ever had.
     committed: Offset,
     /// The first offset of an open transaction.
-    undecided: Option<Offset>,
+    first_unstable_offset: Option<Offset>,
     /// The epoch in which the replica believes that it is the leader.
     leads: Option<LeaderEpoch>,
 }
 
 /// The result of one operator task.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Report {
+pub struct OperatorResult {
     /// Id of the fault.
     pub fault: String,
     /// Kafka's error name, if the task was rejected.
     pub refused: Option<String>,
     /// Kafka's error message, if any.
-    pub words: Option<String>,
+    pub message: Option<String>,
 }
 
 /// The partitions that a consumer of the plan reads.
 #[derive(Debug, Clone)]
-struct Reads {
+struct ConsumerReads {
     host: HostId,
     topic: String,
     partitions: Option<Vec<u32>>,
@@ -92,39 +92,39 @@ pub struct ClusterView {
     names: Vec<String>,
     cluster: Cluster,
     /// Whether the last event was the first report of a committed metadata record.
-    is_news: bool,
+    is_new_metadata: bool,
     /// The expected partitions and their replica counts: those of the plan, as changed by the operator since.
-    wanted: VecMap<TopicPartition, usize>,
+    expected: VecMap<TopicPartition, usize>,
     topics: VecSet<String>,
-    reads: Vec<Reads>,
+    reads: Vec<ConsumerReads>,
     readers: Vec<(HostId, TopicPartition)>,
     groups: Vec<GroupReads>,
     writers: Vec<Writer>,
     /// Partitions without an eligible leader.
     no_eligible_leader: VecSet<TopicPartition>,
-    operated: Vec<Report>,
+    operator_results: Vec<OperatorResult>,
     /// Machines that are not in service from the start.
     standby: VecSet<HostId>,
     partitions: VecMap<TopicPartition, Partition>,
     /// Brokers that are requesting controlled shutdown.
-    leaving: VecSet<HostId>,
+    shutting_down: VecSet<HostId>,
     /// The newest epoch of the metadata quorum that any node is in.
     quorum_epoch: LeaderEpoch,
     /// Whether a quorum leader lacks committed metadata, in which case there is nothing left to wait for.
-    is_lost: bool,
+    is_metadata_lost: bool,
     /// Brokers that crashed and are not yet back in the ISR of all their partitions; `true` if they may have
     /// lost data.
     recovering: VecMap<NodeId, bool>,
     /// The committed voters of the metadata quorum, and the offset of their record.
     voters: (Offset, Vec<NodeId>),
     /// The voter set that each node knows, which may not be committed yet.
-    named_voters: VecMap<HostId, (Offset, Vec<NodeId>)>,
+    known_voters: VecMap<HostId, (Offset, Vec<NodeId>)>,
     replicas: VecMap<TopicPartition, Vec<Replica>>,
     acked: VecMap<String, u64>,
     acked_total: u64,
-    marks: VecMap<String, u64>,
+    acked_at_fault: VecMap<String, u64>,
     /// The number of messages that each fault has intercepted.
-    caught: VecMap<String, u64>,
+    intercepted: VecMap<String, u64>,
     in_flight: VecMap<HostId, u64>,
     /// The clients, groups and partitions that cannot make progress for a known cause: permanently (index 0),
     /// and at present (index 1).
@@ -136,20 +136,20 @@ pub struct ClusterView {
     /// The topic id that each client associates with each topic name.
     known: VecMap<HostId, VecMap<String, TopicId>>,
     /// The current assignment of each group member.
-    shares: VecMap<HostId, VecSet<TopicPartition>>,
+    assignments: VecMap<HostId, VecSet<TopicPartition>>,
     /// The group members whose applications take simulated time to process records.
     workers: VecSet<HostId>,
     /// For each partition, the highest offset that each consumer has ever reached.
     farthest: VecMap<TopicPartition, VecMap<HostId, Offset>>,
     /// A progress counter: increases when records are newly processed, written, read or replicated.
-    steps: u64,
+    progress_count: u64,
     /// The partitions and consumers that last kept the cluster from being healthy and fully read. They are
     /// checked first, because among thousands of partitions the same one usually fails again.
-    late: Late,
+    last_unsettled: LastUnsettled,
     change: Change,
 }
 
-impl Reads {
+impl ConsumerReads {
     fn covers(&self, partition: &TopicPartition) -> bool {
         let listed = |list: &Vec<u32>| list.contains(&(partition.partition as u32));
         *partition.topic == *self.topic && self.partitions.as_ref().is_none_or(listed)
@@ -186,18 +186,18 @@ fn groups_of(plan: &Plan) -> Vec<GroupReads> {
 impl ClusterView {
     /// Creates the view of a world in which nothing has happened yet.
     pub fn new(plan: &Plan) -> ClusterView {
-        let mut wanted = VecMap::new();
+        let mut expected = VecMap::new();
         for topic in &plan.topics {
             for partition in 0..topic.partitions {
                 let assigned = topic.assignment.as_ref().and_then(|lists| lists.get(partition as usize));
                 let replicas = assigned.map_or(topic.replication_factor as usize, Vec::len);
-                wanted.insert(TopicPartition::new(topic.name.as_str(), partition as i32), replicas);
+                expected.insert(TopicPartition::new(topic.name.as_str(), partition as i32), replicas);
             }
         }
-        let reads: Vec<Reads> = plan
+        let reads: Vec<ConsumerReads> = plan
             .consumers
             .iter()
-            .map(|consumer| Reads {
+            .map(|consumer| ConsumerReads {
                 host: consumer.host,
                 topic: consumer.topic.clone(),
                 partitions: consumer.partitions.clone(),
@@ -205,38 +205,38 @@ impl ClusterView {
             .collect();
         let mut readers = Vec::new();
         for own in &reads {
-            let of_it = wanted.keys().filter(|partition| own.covers(partition));
+            let of_it = expected.keys().filter(|partition| own.covers(partition));
             readers.extend(of_it.map(|partition| (own.host, partition.clone())));
         }
         let groups = groups_of(plan);
         ClusterView {
             names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
             cluster: Cluster::new(plan.hosts().map(|(host, _)| plan.node_id(host)).collect()),
-            is_news: false,
-            wanted,
+            is_new_metadata: false,
+            expected,
             topics: topics_of(plan),
             reads,
             readers,
-            late: Late::new(groups.len()),
+            last_unsettled: LastUnsettled::new(groups.len()),
             groups,
             writers: Writer::all(plan),
             no_eligible_leader: VecSet::new(),
 
-            operated: Vec::new(),
+            operator_results: Vec::new(),
             standby: plan.standby.iter().copied().collect(),
             partitions: VecMap::new(),
-            leaving: VecSet::new(),
+            shutting_down: VecSet::new(),
             quorum_epoch: 0,
-            is_lost: false,
+            is_metadata_lost: false,
             recovering: VecMap::new(),
 
             voters: (-1, plan.voters().into_iter().filter_map(|host| plan.node_id(host)).collect()),
-            named_voters: VecMap::new(),
+            known_voters: VecMap::new(),
             replicas: VecMap::new(),
             acked: VecMap::new(),
             acked_total: 0,
-            marks: VecMap::new(),
-            caught: VecMap::new(),
+            acked_at_fault: VecMap::new(),
+            intercepted: VecMap::new(),
             in_flight: VecMap::new(),
             blocked: Default::default(),
 
@@ -244,10 +244,10 @@ impl ClusterView {
             caught_up: VecMap::new(),
             known: VecMap::new(),
 
-            shares: VecMap::new(),
+            assignments: VecMap::new(),
             workers: plan.members.iter().filter(|one| one.processing.is_some()).map(|one| one.host).collect(),
             farthest: VecMap::new(),
-            steps: 0,
+            progress_count: 0,
             change: Change::ALL,
         }
     }
@@ -258,15 +258,15 @@ impl ClusterView {
     }
 
     /// Updates the cluster state from one trace event of a node, a client or the simulator.
-    pub fn observe(&mut self, host: Option<HostId>, fact: &Fact) {
-        self.is_news = self.cluster.observe(host, fact);
-        let change = match (fact, host) {
-            (Fact::Node(observation), Some(host)) => self.node(host, observation),
-            (Fact::Client(event), Some(host)) => self.client(host, event),
-            (Fact::World(fact), _) => self.world(host, fact),
+    pub fn observe(&mut self, host: Option<HostId>, data: &EventData) {
+        self.is_new_metadata = self.cluster.observe(host, data);
+        let change = match (data, host) {
+            (EventData::Node(observation), Some(host)) => self.node(host, observation),
+            (EventData::Client(event), Some(host)) => self.client(host, event),
+            (EventData::World(data), _) => self.world(host, data),
             _ => Change::NONE,
         };
-        self.change = self.change.and(change);
+        self.change = self.change.union(change);
     }
 
     fn replica(&mut self, host: HostId, log: &LogId) -> &mut Replica {
@@ -288,14 +288,19 @@ impl ClusterView {
             }
             Observation::LogOpened { log, log_end, high_watermark, .. } => {
                 let (replica, high_watermark) = (self.replica(host, log), *high_watermark);
-                *replica =
-                    Replica { high_watermark, log_end: *log_end, undecided: None, leads: None, ..*replica };
+                *replica = Replica {
+                    high_watermark,
+                    log_end: *log_end,
+                    first_unstable_offset: None,
+                    leads: None,
+                    ..*replica
+                };
             }
             Observation::LogCreated { log } | Observation::LogDeleted { log } => {
                 let replica = self.replica(host, log);
                 *replica = Replica { committed: replica.committed, ..Replica::default() };
             }
-            Observation::BrokerState { state: SHUTTING_DOWN } => _ = self.leaving.insert(host),
+            Observation::BrokerState { state: SHUTTING_DOWN } => _ = self.shutting_down.insert(host),
             Observation::QuorumRoleChanged { epoch, role, .. } => {
                 // A node that learns of its election after a newer epoch has begun is a stale leader.
                 let is_late = *epoch < self.quorum_epoch && !self.cluster.may_elect_again(*epoch);
@@ -303,7 +308,7 @@ impl ClusterView {
                 if *role != QuorumRole::Leader || is_late {
                     return Change::NONE;
                 }
-                self.is_lost |= self.lacks_committed(host, &LogId::metadata());
+                self.is_metadata_lost |= self.lacks_committed(host, &LogId::metadata());
             }
             Observation::BecameLeader { log, leader_epoch, .. } => {
                 self.replica(host, log).leads = Some(*leader_epoch);
@@ -321,18 +326,20 @@ impl ClusterView {
                 (replica.high_watermark, replica.log_end) = (*to, *log_end);
                 let is_further = replica.committed < *to;
                 replica.committed = replica.committed.max(*to);
-                self.steps += u64::from(is_further && leader.is_none() && self.has_an_end(log));
+                self.progress_count += u64::from(is_further && leader.is_none() && self.is_finite(log));
                 if log.is_metadata() {
-                    return Change::OFFSETS.and(self.commit_voters(host, *to));
+                    return Change::OFFSETS.union(self.commit_voters(host, *to));
                 }
             }
             Observation::Flushed { log, up_to } => {
                 self.replica(host, log).flushed = *up_to;
                 return Change::NONE;
             }
-            Observation::FirstUndecided { log, offset } => self.replica(host, log).undecided = *offset,
+            Observation::FirstUndecided { log, offset } => {
+                self.replica(host, log).first_unstable_offset = *offset
+            }
             Observation::VotersChanged { offset, voters } => {
-                self.named_voters.insert(host, (*offset, voters.clone()));
+                self.known_voters.insert(host, (*offset, voters.clone()));
                 let committed = self.replica(host, &LogId::metadata()).high_watermark;
                 return self.commit_voters(host, committed);
             }
@@ -354,7 +361,9 @@ impl ClusterView {
                 return Change::METADATA;
             }
             Observation::ControllerActive { .. } | Observation::BrokerReplaced => return Change::METADATA,
-            Observation::MetadataCommitted { fact, .. } if self.is_news => return self.metadata(fact),
+            Observation::MetadataCommitted { record: data, .. } if self.is_new_metadata => {
+                return self.metadata(data);
+            }
             _ => return Change::NONE,
         }
         Change::OFFSETS
@@ -370,7 +379,7 @@ impl ClusterView {
     /// Commits the voter set that this node knows, if its record is below the node's high watermark
     /// `committed`.
     fn commit_voters(&mut self, host: HostId, committed: Offset) -> Change {
-        match self.named_voters.get(&host) {
+        match self.known_voters.get(&host) {
             Some(named) if named.0 < committed && named.0 > self.voters.0 => {
                 self.voters = named.clone();
                 Change::METADATA
@@ -379,47 +388,47 @@ impl ClusterView {
         }
     }
 
-    fn metadata(&mut self, fact: &MetadataFact) -> Change {
-        match fact {
-            MetadataFact::TopicDeleted { topic, topic_id } => {
+    fn metadata(&mut self, data: &MetadataEvent) -> Change {
+        match data {
+            MetadataEvent::TopicDeleted { topic, topic_id } => {
                 self.partitions.retain(|_, partition| partition.log.topic_id != *topic_id);
                 self.no_eligible_leader.retain(|partition| *partition.topic != **topic);
 
-                self.wanted.retain(|partition, _| *partition.topic != **topic);
+                self.expected.retain(|partition, _| *partition.topic != **topic);
                 self.readers.retain(|(_, partition)| *partition.topic != **topic);
                 self.caught_up.retain(|partition, _| *partition.topic != **topic);
             }
-            MetadataFact::PartitionChanged { log, state, .. } => {
+            MetadataEvent::PartitionChanged { log, state, .. } => {
                 let partition = Partition { log: log.clone(), state: state.clone() };
                 self.partitions.insert(log.partition.clone(), partition);
                 match state.has_no_eligible_leader(self.has_eligible_replicas()) {
                     true => self.mark_no_eligible_leader(&log.partition),
-                    false => self.want(&log.partition, state.replicas.len()),
+                    false => self.expect_partition(&log.partition, state.replicas.len()),
                 }
                 self.forget_recovered();
             }
-            MetadataFact::FeatureChanged { name, .. } if name == ELIGIBLE_LEADER_REPLICAS => {
+            MetadataEvent::FeatureChanged { name, .. } if name == ELIGIBLE_LEADER_REPLICAS => {
                 let is_on = self.has_eligible_replicas();
                 let lost = self.partitions.iter().filter(|(_, one)| one.state.has_no_eligible_leader(is_on));
                 let lost: Vec<TopicPartition> = lost.map(|(partition, _)| partition.clone()).collect();
                 lost.iter().for_each(|partition| self.mark_no_eligible_leader(partition));
             }
-            MetadataFact::FeatureChanged { .. }
-            | MetadataFact::BrokerRegistered { .. }
-            | MetadataFact::BrokerUnregistered { .. }
-            | MetadataFact::BrokerFenced { .. }
-            | MetadataFact::BrokerUnfenced { .. }
-            | MetadataFact::TopicCreated { .. }
-            | MetadataFact::ProducerIdsAllocated { .. }
-            | MetadataFact::BrokerShuttingDown { .. }
-            | MetadataFact::ConfigChanged { .. } => {}
+            MetadataEvent::FeatureChanged { .. }
+            | MetadataEvent::BrokerRegistered { .. }
+            | MetadataEvent::BrokerUnregistered { .. }
+            | MetadataEvent::BrokerFenced { .. }
+            | MetadataEvent::BrokerUnfenced { .. }
+            | MetadataEvent::TopicCreated { .. }
+            | MetadataEvent::ProducerIdsAllocated { .. }
+            | MetadataEvent::BrokerShuttingDown { .. }
+            | MetadataEvent::ConfigChanged { .. } => {}
         }
         Change::METADATA
     }
 
     /// Returns whether the last event was the first report of a committed metadata record.
-    pub fn is_news(&self) -> bool {
-        self.is_news
+    pub fn is_new_metadata(&self) -> bool {
+        self.is_new_metadata
     }
 
     fn client(&mut self, host: HostId, event: &HistoryEvent) -> Change {
@@ -429,7 +438,7 @@ impl ClusterView {
             }
             HistoryEvent::Acked { partition, values, .. } => {
                 self.resolved(host, values.len() as u64);
-                self.steps += u64::from(!self.is_transforming(host));
+                self.progress_count += u64::from(!self.is_transforming(host));
                 self.acked_total += values.len() as u64;
                 match self.acked.get_mut(&*partition.topic) {
                     Some(count) => *count += values.len() as u64,
@@ -439,20 +448,20 @@ impl ClusterView {
                 }
             }
             HistoryEvent::Failed { values, .. } => self.resolved(host, values.len() as u64),
-            HistoryEvent::CaughtUp { partition, .. } if self.is_of_old(host, partition) => {
+            HistoryEvent::CaughtUp { partition, .. } if self.has_stale_topic_id(host, partition) => {
                 return Change::NONE;
             }
             HistoryEvent::CaughtUp { partition, offset } => {
                 self.caught_up.entry(partition.clone()).or_default().insert(host, *offset);
             }
-            HistoryEvent::TopicFound { topic, topic_id } => self.learns(host, topic, *topic_id),
+            HistoryEvent::TopicFound { topic, topic_id } => self.record_topic_id(host, topic, *topic_id),
             HistoryEvent::TopicReplaced { topic, topic_id } => {
-                self.learns(host, topic, *topic_id);
+                self.record_topic_id(host, topic, *topic_id);
                 self.forget_reads(host, Some(topic));
             }
-            HistoryEvent::Operated { fault, refused, words, .. } => {
-                let (fault, refused, words) = (fault.clone(), refused.clone(), words.clone());
-                self.operated.push(Report { fault, refused, words });
+            HistoryEvent::Operated { fault, refused, message, .. } => {
+                let (fault, refused, message) = (fault.clone(), refused.clone(), message.clone());
+                self.operator_results.push(OperatorResult { fault, refused, message });
             }
             HistoryEvent::Stream(StreamEvent::Busy(false)) => self.resolved(host, 1),
             HistoryEvent::TransactionBegun | HistoryEvent::Stream(StreamEvent::Busy(true)) => {
@@ -472,12 +481,12 @@ impl ClusterView {
                 self.count_progress(host)
             }
             HistoryEvent::GroupAssigned { partitions, .. } => {
-                self.has_share(host, partitions.iter().cloned().collect());
+                self.set_assignment(host, partitions.iter().cloned().collect());
             }
 
-            HistoryEvent::GroupRevoked { .. } => self.has_share(host, VecSet::new()),
+            HistoryEvent::GroupRevoked { .. } => self.set_assignment(host, VecSet::new()),
             HistoryEvent::Polled { partition, records } => {
-                self.reads_to(host, partition, records.last().map_or(0, |(offset, _)| offset + 1));
+                self.record_position(host, partition, records.last().map_or(0, |(offset, _)| offset + 1));
                 return Change::NONE;
             }
             HistoryEvent::FromOtherTopic { .. }
@@ -503,54 +512,56 @@ impl ClusterView {
 
     /// Counts an application's commit as progress, if it has a processing time.
     fn count_progress(&mut self, host: HostId) {
-        self.steps += u64::from(self.workers.contains(&host));
+        self.progress_count += u64::from(self.workers.contains(&host));
     }
 
     /// Records a consumer's position. Rereading the same records does not count as progress.
-    fn reads_to(&mut self, host: HostId, partition: &TopicPartition, offset: Offset) {
+    fn record_position(&mut self, host: HostId, partition: &TopicPartition, offset: Offset) {
         if !self.farthest.contains_key(partition) {
             self.farthest.insert(partition.clone(), VecMap::new());
         }
         let readers = self.farthest.get_mut(partition).expect("inserted above");
         let farthest = readers.entry(host).or_default();
-        self.steps += u64::from(*farthest < offset);
+        self.progress_count += u64::from(*farthest < offset);
         *farthest = offset.max(*farthest);
     }
 
     /// Returns whether this log stops growing once the producers are done. Logs written by groups and
     /// transactions do not.
-    fn has_an_end(&self, log: &LogId) -> bool {
-        !log.partition.topic.starts_with("__") && !self.is_written_in_transactions(&log.partition.topic)
+    fn is_finite(&self, log: &LogId) -> bool {
+        !log.partition.topic.starts_with("__") && !self.is_application_output(&log.partition.topic)
     }
 
     /// Forgets the crashes of brokers that have fully recovered.
     fn forget_recovered(&mut self) {
-        let is_whole = |view: &ClusterView, node: NodeId| {
-            let is_in = |state: &PartitionFact| !state.replicas.contains(&node) || state.isr.contains(&node);
-            view.host_of(node).is_some_and(|host| view.is_at_work(host) && !view.cluster.needs_restart(host))
+        let is_recovered = |view: &ClusterView, node: NodeId| {
+            let is_in =
+                |state: &PartitionSnapshot| !state.replicas.contains(&node) || state.isr.contains(&node);
+            view.host_of(node)
+                .is_some_and(|host| view.is_in_service(host) && !view.cluster.needs_restart(host))
                 && view.partitions().all(is_in)
         };
-        let whole: Vec<NodeId> =
-            self.recovering.keys().copied().filter(|node| is_whole(self, *node)).collect();
-        whole.iter().for_each(|node| {
+        let recovered: Vec<NodeId> =
+            self.recovering.keys().copied().filter(|node| is_recovered(self, *node)).collect();
+        recovered.iter().for_each(|node| {
             self.recovering.remove(node);
         });
     }
 
     /// Marks a partition as having no eligible leader; only an unclean election can recover it.
     fn mark_no_eligible_leader(&mut self, partition: &TopicPartition) {
-        self.wanted.remove(partition);
+        self.expected.remove(partition);
         self.readers.retain(|(_, read)| read != partition);
         self.no_eligible_leader.insert(partition.clone());
     }
 
     /// Expects this partition with this many replicas. Consumers of its topic must also read a new partition.
-    fn want(&mut self, partition: &TopicPartition, replicas: usize) {
+    fn expect_partition(&mut self, partition: &TopicPartition, replicas: usize) {
         self.no_eligible_leader.remove(partition);
-        if let Some(wanted) = self.wanted.get_mut(partition) {
-            *wanted = replicas;
+        if let Some(expected) = self.expected.get_mut(partition) {
+            *expected = replicas;
         } else if self.topics.contains(&*partition.topic) {
-            self.wanted.insert(partition.clone(), replicas);
+            self.expected.insert(partition.clone(), replicas);
             let readers = self.reads.iter().filter(|reads| reads.covers(partition));
             self.readers.extend(readers.map(|reads| (reads.host, partition.clone())));
         }
@@ -564,28 +575,28 @@ impl ClusterView {
         }
     }
 
-    fn learns(&mut self, host: HostId, topic: &str, topic_id: TopicId) {
+    fn record_topic_id(&mut self, host: HostId, topic: &str, topic_id: TopicId) {
         self.known.entry(host).or_default().insert(topic.to_owned(), topic_id);
     }
 
     /// Returns whether the client still refers to a deleted topic of this name.
-    fn is_of_old(&self, host: HostId, partition: &TopicPartition) -> bool {
+    fn has_stale_topic_id(&self, host: HostId, partition: &TopicPartition) -> bool {
         let known = self.known.get(&host).and_then(|topics| topics.get(&*partition.topic));
         let newest = self.partitions.get(partition).map(|partition| partition.log.topic_id);
         known.is_some_and(|id| Some(*id) != newest)
     }
 
     /// Sets a member's assignment. The next owner of a revoked partition must read it to its end.
-    fn has_share(&mut self, host: HostId, share: VecSet<TopicPartition>) {
-        let before = self.shares.remove(&host).unwrap_or_default();
-        for partition in before.difference(&share) {
+    fn set_assignment(&mut self, host: HostId, assignment: VecSet<TopicPartition>) {
+        let before = self.assignments.remove(&host).unwrap_or_default();
+        for partition in before.difference(&assignment) {
             self.caught_up.get_mut(partition).into_iter().for_each(|readers| _ = readers.remove(&host));
         }
-        self.shares.insert(host, share);
+        self.assignments.insert(host, assignment);
     }
 
     /// Returns the offset at which a consumer last caught up with a partition.
-    fn read_by(&self, host: HostId, partition: &TopicPartition) -> Offset {
+    fn caught_up_offset(&self, host: HostId, partition: &TopicPartition) -> Offset {
         self.caught_up.get(partition).and_then(|readers| readers.get(&host)).copied().unwrap_or(0)
     }
 
@@ -595,8 +606,8 @@ impl ClusterView {
     }
 
     /// Returns the results of the operator's tasks, in order.
-    pub fn operated(&self) -> &[Report] {
-        &self.operated
+    pub fn operator_results(&self) -> &[OperatorResult] {
+        &self.operator_results
     }
 
     fn resolved(&mut self, host: HostId, records: u64) {
@@ -604,52 +615,54 @@ impl ClusterView {
         *waiting = waiting.saturating_sub(records);
     }
 
-    fn world(&mut self, host: Option<HostId>, fact: &WorldFact) -> Change {
-        if let (WorldFact::Stopped { kind: StopKind::Crash(mode) }, Some(host)) = (fact, host)
+    fn world(&mut self, host: Option<HostId>, data: &WorldEvent) -> Change {
+        if let (WorldEvent::Stopped { kind: StopKind::Crash(mode) }, Some(host)) = (data, host)
             && let Some(node) = self.node_of(host)
         {
             *self.recovering.entry(node).or_default() |= *mode != CrashMode::Process;
         }
-        match (fact, host) {
-            (WorldFact::LogDirWiped { .. }, Some(host)) => {
+        match (data, host) {
+            (WorldEvent::LogDirWiped { .. }, Some(host)) => {
                 self.recovering.extend(self.node_of(host).map(|node| (node, true)))
             }
-            (WorldFact::Stopped { kind: kind @ StopKind::Halt { .. } }, Some(host)) if !kind.is_orderly() => {
+            (WorldEvent::Stopped { kind: kind @ StopKind::Halt { .. } }, Some(host))
+                if !kind.is_controlled_shutdown() =>
+            {
                 if let Some(node) = self.node_of(host) {
                     self.recovering.entry(node).or_default();
                 }
             }
             _ => {}
         }
-        match fact {
-            WorldFact::Stopped { kind: StopKind::End } => return Change::NONE,
-            WorldFact::Stopped { .. } => host.into_iter().for_each(|host| self.is_down(host)),
-            WorldFact::FaultFired { id, n: 1, .. } => {
-                self.marks.insert(id.clone(), self.acked_total);
-                return Change::CLIENTS.and(Change::HOSTS);
+        match data {
+            WorldEvent::Stopped { kind: StopKind::End } => return Change::NONE,
+            WorldEvent::Stopped { .. } => host.into_iter().for_each(|host| self.on_host_down(host)),
+            WorldEvent::FaultFired { id, n: 1, .. } => {
+                self.acked_at_fault.insert(id.clone(), self.acked_total);
+                return Change::CLIENTS.union(Change::HOSTS);
             }
-            WorldFact::MessageHeld { fault, .. } | WorldFact::MessageDropped { fault, .. } => {
-                *self.caught.entry(fault.clone()).or_default() += 1;
+            WorldEvent::MessageHeld { fault, .. } | WorldEvent::MessageDropped { fault, .. } => {
+                *self.intercepted.entry(fault.clone()).or_default() += 1;
                 return Change::HOSTS;
             }
-            WorldFact::FaultFired { .. }
-            | WorldFact::FaultHealed { .. }
-            | WorldFact::PhaseStarted { .. }
-            | WorldFact::DiskLost { .. }
-            | WorldFact::SyncsLost
-            | WorldFact::SyncsLostOf { .. }
-            | WorldFact::LogDirWiped { .. }
-            | WorldFact::BatchDamaged { .. } => return Change::HOSTS,
-            WorldFact::Started { .. } | WorldFact::Resumed | WorldFact::Paused => {}
+            WorldEvent::FaultFired { .. }
+            | WorldEvent::FaultHealed { .. }
+            | WorldEvent::PhaseStarted { .. }
+            | WorldEvent::DiskLost { .. }
+            | WorldEvent::SyncsLost
+            | WorldEvent::SyncsLostOf { .. }
+            | WorldEvent::LogDirWiped { .. }
+            | WorldEvent::BatchDamaged { .. } => return Change::HOSTS,
+            WorldEvent::Started { .. } | WorldEvent::Resumed | WorldEvent::Paused => {}
         }
-        if host.is_some() { Self::OF_A_HOST } else { Change::NONE }
+        if host.is_some() { Self::HOST_CHANGE } else { Change::NONE }
     }
 
     /// The kinds of change caused by a change of a machine's state.
-    const OF_A_HOST: Change = Change::HOSTS.and(Change::METADATA).and(Change::CLIENTS);
+    const HOST_CHANGE: Change = Change::HOSTS.union(Change::METADATA).union(Change::CLIENTS);
 
-    fn is_down(&mut self, host: HostId) {
-        self.leaving.remove(&host);
+    fn on_host_down(&mut self, host: HostId) {
+        self.shutting_down.remove(&host);
         // Stop waiting for the records that a dead client had in flight.
         self.in_flight.remove(&host);
         self.forget_reads(host, None);
@@ -657,7 +670,7 @@ impl ClusterView {
 
     /// Reads the machine states directly. Faults take effect before their events arrive, and a fault that
     /// fires in the same event must not treat a crashed leader as running.
-    pub fn look_at_hosts(&mut self, control: &dyn Control) {
+    pub fn refresh_host_states(&mut self, control: &dyn Control) {
         for host in (0..self.names.len()).map(|index| HostId(index as u32)) {
             let state = control.state(host);
             if state == self.cluster.state(host) {
@@ -665,9 +678,9 @@ impl ClusterView {
             }
             self.cluster.set_state(host, state);
             if state == HostState::Down {
-                self.is_down(host);
+                self.on_host_down(host);
             }
-            self.change = self.change.and(Self::OF_A_HOST);
+            self.change = self.change.union(Self::HOST_CHANGE);
         }
     }
 }

@@ -2,12 +2,12 @@
 
 use scenarios::faults::{self, HostFault};
 use scenarios::model::{
-    ChaosClock, ChaosNodes, ChaosPartition, ChaosShape, ClockFault, ClockMode, Distribution, Halves,
-    LinkScope, Links, MaxDown, MessageFilter, Micros, PartitionShape, Scenario, Swarm, Target, Verb,
+    ChaosClock, ChaosNodes, ChaosPartition, ChaosShape, ClockFault, ClockMode, Distribution, FaultAction,
+    Halves, LinkScope, Links, MaxDown, MessageFilter, Micros, PartitionShape, Scenario, Swarm, Target,
 };
 
-use super::draw::place;
-use super::sample::{below, draw, sample, weighted};
+use super::build::random_index;
+use super::sample::{below, sample, sample_value, weighted};
 use super::{ChaosLimits, FaultScope, Plan, PlannedFault, PlannedPoint, PlannedTrigger};
 use crate::seed::{ChaCha8Rng, Seed};
 
@@ -18,7 +18,7 @@ const MAX_FAULTS_PER_TYPE: usize = 5_000;
 /// factor.
 pub(super) fn limits(scenario: &Scenario, plan_topics: &[super::PlannedTopic], seed: Seed) -> ChaosLimits {
     let max_down = match &scenario.swarm.max_down {
-        MaxDown::Count(count) => draw(count, &mut seed.stream("plan/swarm/max_down")),
+        MaxDown::Count(count) => sample_value(count, &mut seed.stream("plan/swarm/max_down")),
         MaxDown::ReplicaMinority => {
             let smallest = plan_topics.iter().map(|topic| topic.replication_factor).min().unwrap_or(1);
             smallest.saturating_sub(1) / 2
@@ -32,13 +32,13 @@ pub(super) fn limits(scenario: &Scenario, plan_topics: &[super::PlannedTopic], s
 pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -> Vec<PlannedFault> {
     let chaos = &scenario.chaos;
     let seed = plan.seed;
-    let scale = draw(&scenario.swarm.rate_scale, &mut seed.stream("chaos/rate_scale")).0.max(1);
+    let scale = sample_value(&scenario.swarm.rate_scale, &mut seed.stream("chaos/rate_scale")).0.max(1);
     let random_faults = FaultGenerator { seed, horizon_us, scale, swarm: &scenario.swarm };
     let mut all = Vec::new();
     if let Some(crash) = &chaos.crash {
         random_faults.kind("crash", crash.mean_every, &crash.down, &mut all, |rng| {
             let target = weighted(&crash.targets, rng)?.clone();
-            Some(Verb::Crash { target, mode: *weighted(&crash.mode, rng)?, bind: None })
+            Some(FaultAction::Crash { target, mode: *weighted(&crash.mode, rng)?, bind: None })
         });
     }
     if let Some(pause) = &chaos.pause {
@@ -56,7 +56,7 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
         random_faults.kind("link", link.mean_every, &link.hold, &mut all, |rng| {
             let (one, other) = two_of(&nodes, rng)?;
             let scope = LinkScope::Between { one, other };
-            Some(Verb::Link {
+            Some(FaultAction::Link {
                 scope,
                 delay: link.effect.delay.clone(),
                 loss: link.effect.loss,
@@ -71,11 +71,11 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
         });
     }
     if let Some(disk) = &chaos.disk {
-        let dirs = plan.first_broker().effective_log_dirs().to_vec();
+        let dirs = plan.first_broker_config().effective_log_dirs().to_vec();
         random_faults.kind("disk", disk.mean_every, &disk.hold, &mut all, |rng| {
             let (target, mode) = (weighted(&disk.targets, rng)?.clone(), *weighted(&disk.mode, rng)?);
             // The first directory stands for all of them.
-            let drawn = if dirs.len() > 1 { place(dirs.len(), rng)? } else { 0 };
+            let drawn = if dirs.len() > 1 { random_index(dirs.len(), rng)? } else { 0 };
             let dir = (drawn > 0).then(|| dirs[drawn].clone());
             Some(faults::disk_failure(target, mode, dir))
         });
@@ -89,10 +89,10 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
         ("shutdown", &chaos.shutdown, faults::shutdown),
         ("wipe", &chaos.wipe, faults::disk_loss),
     ];
-    for (kind, table, verb) in nodes {
+    for (kind, table, action) in nodes {
         let Some(table) = table else { continue };
         random_faults.kind(kind, table.mean_every, &table.hold, &mut all, |rng| {
-            Some(verb(weighted(&table.targets, rng)?.clone()))
+            Some(action(weighted(&table.targets, rng)?.clone()))
         });
     }
     all
@@ -115,7 +115,7 @@ impl FaultGenerator<'_> {
         mean: Micros,
         hold: &Distribution,
         all: &mut Vec<PlannedFault>,
-        verb: impl Fn(&mut ChaCha8Rng) -> Option<Verb>,
+        action: impl Fn(&mut ChaCha8Rng) -> Option<FaultAction>,
     ) {
         let enabled = below(1_000_000, &mut self.seed.stream(&format!("chaos/{kind}/enable")));
         if enabled >= u64::from(self.swarm.enable_each.0) {
@@ -132,15 +132,15 @@ impl FaultGenerator<'_> {
             }
             let stream = format!("chaos/{kind}/{n}");
             let mut rng = self.seed.stream(&stream);
-            let Some(verb) = verb(&mut rng) else { return };
-            let lasts = verb.lasts();
+            let Some(action) = action(&mut rng) else { return };
+            let lasts = action.lasts();
             all.push(PlannedFault {
                 id: format!("chaos-{kind}-{n}"),
                 trigger: self.trigger(at_us, &stream),
                 stream: format!("{stream}/strike"),
                 is_chaos: true,
                 scope: FaultScope::AfterStart,
-                verb,
+                action,
                 hold_us: lasts.then(|| sample(hold, &mut rng).max(1)),
             });
         }
@@ -160,20 +160,20 @@ impl FaultGenerator<'_> {
     }
 }
 
-fn skew(table: &ChaosClock, rng: &mut ChaCha8Rng) -> Option<Verb> {
+fn skew(table: &ChaosClock, rng: &mut ChaCha8Rng) -> Option<FaultAction> {
     let (target, mode) = (weighted(&table.targets, rng)?.clone(), *weighted(&table.mode, rng)?);
     let by = Micros(sample(&table.by, rng));
-    Some(Verb::Clock(ClockFault {
+    Some(FaultAction::Clock(ClockFault {
         target,
         jump: (mode == ClockMode::Jump).then_some(by),
         back: (mode == ClockMode::Back).then_some(by),
-        drift: (mode == ClockMode::Drift).then(|| draw(&table.drift, rng)),
+        drift: (mode == ClockMode::Drift).then(|| sample_value(&table.drift, rng)),
         freeze: mode == ClockMode::Freeze,
         bind: None,
     }))
 }
 
-fn network_partition(shape: ChaosShape, table: &ChaosPartition, rng: &mut ChaCha8Rng) -> Verb {
+fn network_partition(shape: ChaosShape, table: &ChaosPartition, rng: &mut ChaCha8Rng) -> FaultAction {
     use scenarios::model::Direction::{Inbound, Outbound};
     let any = || Target::nodes().random(1);
     // Sample only the keys that the scenario has, so that an absent key does not shift other samples.
@@ -187,7 +187,7 @@ fn network_partition(shape: ChaosShape, table: &ChaosPartition, rng: &mut ChaCha
         ChaosShape::Ring => (PartitionShape::Ring { ring: Target::nodes() }, None),
         ChaosShape::OneWay => (isolate(), Some(if below(2, rng) == 0 { Inbound } else { Outbound })),
     };
-    Verb::Partition { shape, one_way, links: links.unwrap_or(Links::All), bind: None }
+    FaultAction::Partition { shape, one_way, links: links.unwrap_or(Links::All), bind: None }
 }
 
 fn node_targets(plan: &Plan) -> Vec<Target> {
@@ -199,9 +199,9 @@ fn node_targets(plan: &Plan) -> Vec<Target> {
 }
 
 fn two_of(nodes: &[Target], rng: &mut ChaCha8Rng) -> Option<(Target, Target)> {
-    let one = place(nodes.len(), rng)?;
+    let one = random_index(nodes.len(), rng)?;
     let mut rest: Vec<&Target> = nodes.iter().collect();
     let one = rest.remove(one);
-    let other = *rest.get(place(rest.len(), rng)?)?;
+    let other = *rest.get(random_index(rest.len(), rng)?)?;
     Some((one.clone(), other.clone()))
 }

@@ -1,7 +1,7 @@
 //! Bounds on the clock and timestamp errors of a plan.
 
 use broker::time::Duration;
-use scenarios::model::Verb;
+use scenarios::model::FaultAction;
 
 use super::{Plan, PlannedFault, PlannedProducer, PlannedTrigger};
 
@@ -9,7 +9,7 @@ use super::{Plan, PlannedFault, PlannedProducer, PlannedTrigger};
 pub struct ClockErrors {
     pub gain: Duration,
     pub loss: Duration,
-    pub apart: Duration,
+    pub max_skew: Duration,
 }
 
 /// Returns how much a clock can gain and lose through all faults together, and how far two wall clocks can
@@ -22,7 +22,7 @@ pub fn clock_errors(plan: &Plan) -> ClockErrors {
 pub fn clock_errors_of(plan: &Plan, faults: &[PlannedFault]) -> ClockErrors {
     let (mut gain_us, mut loss_us, mut back_us) = (0_u64, 0_u64, 0_u64);
     for fault in faults {
-        let Verb::Clock(clock) = &fault.verb else { continue };
+        let FaultAction::Clock(clock) = &fault.action else { continue };
         let firings = match fault.trigger {
             PlannedTrigger::Every { every_us, count, .. } => {
                 count.map_or(plan.time_limit_us / every_us, u64::from)
@@ -41,11 +41,11 @@ pub fn clock_errors_of(plan: &Plan, faults: &[PlannedFault]) -> ClockErrors {
         loss_us += lasts_ms * 1_000_u64.saturating_sub(us_per_ms);
     }
     let [gain, loss, back] = [gain_us, loss_us, back_us].map(Duration::from_micros);
-    ClockErrors { gain, loss, apart: gain + loss + back }
+    ClockErrors { gain, loss, max_skew: gain + loss + back }
 }
 
 /// Returns how far in the past a producer's record timestamps can be at the time of writing.
-pub fn apparent_age(producer: &PlannedProducer) -> Duration {
+pub fn max_timestamp_age(producer: &PlannedProducer) -> Duration {
     Duration::from_micros(
         producer.timestamps.as_ref().map_or(0, |shift| shift.behind.0.saturating_add(shift.jitter.0)),
     )

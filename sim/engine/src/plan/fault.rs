@@ -2,7 +2,7 @@
 
 /// An injection point: a node event that triggers a fault.
 pub use scenarios::model::Point as PlannedPoint;
-use scenarios::model::{Condition, Verb};
+use scenarios::model::{Condition, FaultAction};
 use serde::{Deserialize, Serialize};
 
 use crate::seed::{ChaCha8Rng, Seed};
@@ -23,7 +23,7 @@ pub struct PlannedFault {
     pub trigger: PlannedTrigger,
     /// The fault type and its parameters.
     #[serde(rename = "verb")] // Part of the plan digest in reports.
-    pub verb: Verb,
+    pub action: FaultAction,
     /// The duration in microseconds after which the fault is undone automatically.
     pub hold_us: Option<u64>,
 }

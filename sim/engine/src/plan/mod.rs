@@ -11,38 +11,38 @@
 //! | `hosts.rs` | host ids and kinds: brokers, controllers, clients |
 //! | `model.rs` | [`Plan`] and its parts, lookups, digest |
 //! | `fault.rs` | [`PlannedFault`]: one scripted or random fault |
-//! | `draw.rs` | [`Plan::draw`]: cluster, topics, clients, phases, faults |
-//! | `kept_by.rs` | [`KeptBy`]: the names of the configs that determine a topic's replication |
+//! | `build.rs` | [`Plan::build`]: cluster, topics, clients, phases, faults |
+//! | `replication_keys.rs` | [`ReplicationKeys`]: the names of the configs that determine a topic's replication |
 //! | `stream.rs` | streams applications and their topics |
 //! | `transform.rs` | transactional read-process-write applications |
 //! | `clocks.rs` | bounds on clock and timestamp errors |
 //! | `chaos.rs` | random faults: swarm subset, rates, times |
-//! | `open.rs` | [`Plan::opened`]: a plan for external clients |
+//! | `external_clients.rs` | [`Plan::with_external_clients`]: a plan for external clients |
 //! | `sample.rs` | integer sampling of ranges and distributions |
 
+mod build;
 mod chaos;
 mod clocks;
-mod draw;
+mod external_clients;
 mod fault;
 mod hosts;
-mod kept_by;
 mod model;
-mod open;
+mod replication_keys;
 mod sample;
 mod stream;
 mod transform;
 
-pub use clocks::{ClockErrors, apparent_age, clock_errors, clock_errors_of};
-pub use draw::PlanError;
+pub use build::PlanError;
+pub use clocks::{ClockErrors, clock_errors, clock_errors_of, max_timestamp_age};
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};
 pub use hosts::{HostId, HostKind};
-pub use kept_by::KeptBy;
 pub use model::{
     ChaosLimits, Plan, PlannedConsumer, PlannedDisk, PlannedHost, PlannedLink, PlannedMember, PlannedNetwork,
     PlannedPhase, PlannedProducer, PlannedTopic, PlannedTransform,
 };
+pub use replication_keys::ReplicationKeys;
 pub use sample::{below, pareto_quantiles, sample, usual_range};
-pub use stream::{PlannedStream, deploy, draw_value, topic_configs};
+pub use stream::{PlannedStream, deploy, random_json_value, topic_configs};
 
 #[cfg(test)]
 pub(crate) mod tests;

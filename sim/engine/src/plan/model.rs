@@ -317,7 +317,7 @@ impl Plan {
     }
 
     /// Returns the number of brokers that the cluster starts with.
-    pub fn first_broker_count(&self) -> usize {
+    pub fn initial_broker_count(&self) -> usize {
         self.brokers().iter().filter(|broker| !self.standby.contains(broker)).count()
     }
 
@@ -329,12 +329,12 @@ impl Plan {
     }
 
     /// Returns the configuration of the first broker.
-    pub fn first_broker(&self) -> &BrokerConfig {
+    pub fn first_broker_config(&self) -> &BrokerConfig {
         self.config_of_first(|kind| matches!(kind, HostKind::Node { is_broker: true, .. }))
     }
 
     /// Returns the configuration of the first controller, which provides the topic defaults.
-    pub fn first_controller(&self) -> &BrokerConfig {
+    pub fn first_controller_config(&self) -> &BrokerConfig {
         self.config_of_first(|kind| matches!(kind, HostKind::Node { is_controller: true, .. }))
     }
 
@@ -400,7 +400,7 @@ impl Plan {
         }
     }
 
-    /// Returns the injected defects. Unknown names are skipped; [`Plan::draw`] rejects them.
+    /// Returns the injected defects. Unknown names are skipped; [`Plan::build`] rejects them.
     pub fn defect_set(&self) -> DefectSet {
         DefectSet::of(self.defects.iter().filter_map(|name| Defect::find(name)))
     }

@@ -76,7 +76,7 @@ fn scaled_power(factor: u64, exponent: i128) -> u64 {
 }
 
 /// -log2 of a uniform number in (0, 1), times 2^32.
-fn surprise(stream: &mut ChaCha8Rng) -> i128 {
+fn neg_log2_uniform(stream: &mut ChaCha8Rng) -> i128 {
     (64 << BITS) - log2(stream.next_u64().max(1))
 }
 
@@ -93,7 +93,7 @@ pub fn sample(distribution: &Distribution, stream: &mut ChaCha8Rng) -> u64 {
         Distribution::Constant { value } => value.0,
         Distribution::Uniform { min, max } => between(min.0, max.0, stream),
         Distribution::Exponential { mean } => {
-            let nats = (surprise(stream) as u128 * LN_2) >> BITS;
+            let nats = (neg_log2_uniform(stream) as u128 * LN_2) >> BITS;
             let value = (u128::from(mean.0) * nats) >> BITS;
             value.min(u128::from(LONGEST_US)) as u64
         }
@@ -106,7 +106,7 @@ pub fn sample(distribution: &Distribution, stream: &mut ChaCha8Rng) -> u64 {
             scaled_power(median.0, spread * normal(stream) / Z99)
         }
         Distribution::Pareto { min, alpha } => {
-            scaled_power(min.0, surprise(stream) * 1_000 / i128::from(alpha.0.max(1)))
+            scaled_power(min.0, neg_log2_uniform(stream) * 1_000 / i128::from(alpha.0.max(1)))
         }
     }
 }
@@ -197,7 +197,7 @@ pub(super) fn weighted<'a, T>(entries: &'a [(T, u32)], stream: &mut ChaCha8Rng) 
 }
 
 /// Samples a scenario value. An empty list, which the parser rejects, gives zero.
-pub(super) fn draw<T: Scalar>(value: &Value<T>, stream: &mut ChaCha8Rng) -> T {
+pub(super) fn sample_value<T: Scalar>(value: &Value<T>, stream: &mut ChaCha8Rng) -> T {
     match value {
         Value::Fixed(value) => *value,
         Value::Uniform { min, max } => T::of(between(min.number(), max.number(), stream)),
@@ -282,7 +282,7 @@ mod tests {
     fn log_uniform_values_stay_inside_and_spread_over_magnitudes() {
         let value = Value::LogUniform { min: Micros(10), max: Micros(100_000) };
         let mut stream = Seed(1).stream("test");
-        let drawn: Vec<u64> = (0..2_000).map(|_| draw(&value, &mut stream).0).collect();
+        let drawn: Vec<u64> = (0..2_000).map(|_| sample_value(&value, &mut stream).0).collect();
         assert!(drawn.iter().all(|d| (10..=100_000).contains(d)));
         near(drawn.iter().filter(|d| **d < 1_000).count() as u64, 1_000, 10);
     }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use broker::collections::{VecMap, tree};
+use broker::collections::{VecMap, btree_map};
 use scenarios::model::{ConfigMap, Field, Scenario, Stream};
 use serde::{Deserialize, Serialize};
 use streams::format::Codec;
 use streams::topology::{Topic, Topology};
 
-use super::draw::{PlanError, parse_configs, place, push_client};
-use super::sample::draw;
+use super::build::{PlanError, parse_configs, push_client, random_index};
+use super::sample::sample_value;
 use super::{Plan, PlannedHost, PlannedMember, PlannedTopic};
 use crate::seed::{ChaCha8Rng, Seed};
 
@@ -61,17 +61,16 @@ impl Plan {
 ///
 /// Fails if the script does not compile or does not fit the topics.
 pub fn deploy(name: &str, sql: &str, topics: &[PlannedTopic]) -> Result<(Topology, Vec<u32>), PlanError> {
-    let refuse = |why: String| PlanError::Stream { name: name.to_owned(), why };
-    let script =
-        streams::sql::compile(sql, &[]).map_err(|mut mistakes| refuse(mistakes.remove(0).message))?;
+    let refuse = |reason: String| PlanError::Stream { name: name.to_owned(), reason };
+    let script = streams::sql::compile(sql, &[]).map_err(|mut errors| refuse(errors.remove(0).message))?;
     let topology = Topology::new(name, script);
     let existing = |name: &str| topics.iter().find(|topic| topic.name == name).map(|topic| topic.partitions);
-    let partitions = topology.partitions(existing).map_err(|(_, why)| refuse(why))?;
+    let partitions = topology.partitions(existing).map_err(|(_, reason)| refuse(reason))?;
     Ok((topology, partitions))
 }
 
 /// The parts of a plan under construction that streams applications are added to.
-pub(super) struct Site<'a> {
+pub(super) struct StreamPlanner<'a> {
     pub hosts: &'a mut Vec<PlannedHost>,
     pub topics: &'a mut Vec<PlannedTopic>,
     pub members: &'a mut Vec<PlannedMember>,
@@ -79,16 +78,18 @@ pub(super) struct Site<'a> {
     pub brokers: u32,
 }
 
-impl Site<'_> {
+impl StreamPlanner<'_> {
     /// Adds the instances and topics of every application.
     pub fn add(mut self, scenario: &Scenario, seed: Seed) -> Result<(), PlanError> {
         for table in &scenario.streams {
             let (topology, partitions) = deploy(&table.name, &table.sql, self.topics)?;
             self.add_topics(&topology, &partitions, replication_factor(scenario, table))?;
-            let sources = topology.parts.iter().flat_map(|part| &part.sources);
+            let sources = topology.subtopologies.iter().flat_map(|part| &part.sources);
             let written = topology.topics.iter().filter(|topic| topic.is_written);
-            for n in 0..draw(&table.instances, &mut seed.stream(&format!("plan/client/{}/count", table.name)))
-            {
+            for n in 0..sample_value(
+                &table.instances,
+                &mut seed.stream(&format!("plan/client/{}/count", table.name)),
+            ) {
                 let name = format!("{}-{n}", table.name);
                 let stream = PlannedStream {
                     number: self
@@ -214,16 +215,16 @@ pub(super) fn commits_us(members: &[PlannedMember]) -> u64 {
 }
 
 fn owned(pairs: &[(&str, &str)]) -> ConfigMap {
-    tree(pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())))
+    btree_map(pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())))
 }
 
 /// Generates a record value for a producer with `values`: a JSON object.
-pub fn draw_value(fields: &BTreeMap<String, Field>, rng: &mut ChaCha8Rng) -> Vec<u8> {
+pub fn random_json_value(fields: &BTreeMap<String, Field>, rng: &mut ChaCha8Rng) -> Vec<u8> {
     let mut one = |field: &Field| match field {
-        Field::OneOf(all) => place(all.len(), rng).map(|n| all[n].clone()).unwrap_or_default(),
-        Field::Number(range) => draw(range, rng).into(),
+        Field::OneOf(all) => random_index(all.len(), rng).map(|n| all[n].clone()).unwrap_or_default(),
+        Field::Number(range) => sample_value(range, rng).into(),
     };
     let object: BTreeMap<&String, serde_json::Value> =
-        tree(fields.iter().map(|(name, field)| (name, one(field))));
+        btree_map(fields.iter().map(|(name, field)| (name, one(field))));
     serde_json::to_vec(&object).unwrap_or_default()
 }

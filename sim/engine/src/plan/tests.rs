@@ -81,7 +81,7 @@ pub(crate) fn scenario() -> Scenario {
             ),
         ],
         faults: vec![fault("kill", Value::Uniform { min: Micros(1), max: Micros(1 << 40) })],
-        swarm: Swarm::waiting_for(&["isr.proposed"]),
+        swarm: Swarm::with_points(&["isr.proposed"]),
         chaos: Chaos {
             crash: Some(ChaosCrash {
                 targets: target(),
@@ -112,16 +112,16 @@ fn fault(id: &str, at: Value<Micros>) -> Fault {
         id: id.into(),
         phase: None,
         trigger: Trigger::At { at },
-        verb: Verb::Crash { target: Target::Broker(0), mode: CrashMode::Process, bind: None },
+        action: FaultAction::Crash { target: Target::Broker(0), mode: CrashMode::Process, bind: None },
         duration: None,
         span,
         trigger_span: span,
-        verb_span: span,
+        action_span: span,
     }
 }
 
 fn plan(scenario: &Scenario, seed: u64) -> Plan {
-    Plan::draw_scenario(scenario, "blake3:0", Seed(seed)).unwrap()
+    Plan::from_scenario(scenario, "blake3:0", Seed(seed)).unwrap()
 }
 
 #[test]
@@ -158,8 +158,8 @@ fn a_changed_random_fault_keeps_its_time() {
 
 #[test]
 fn random_faults_fall_within_the_run_at_the_requested_rate() {
-    let strikes: usize = (0..50).map(|seed| plan(&scenario(), seed).faults.len() - 1).sum();
-    assert!((500..700).contains(&strikes), "{strikes} faults in 50 x 120 s at one in 10 s");
+    let fault_count: usize = (0..50).map(|seed| plan(&scenario(), seed).faults.len() - 1).sum();
+    assert!((500..700).contains(&fault_count), "{fault_count} faults in 50 x 120 s at one in 10 s");
     for fault in plan(&scenario(), 1).faults.iter().filter(|fault| fault.is_chaos) {
         assert!(matches!(fault.trigger, PlannedTrigger::At { at_us } if at_us < 120_000_000), "{fault:?}");
     }
@@ -167,9 +167,9 @@ fn random_faults_fall_within_the_run_at_the_requested_rate() {
 
 #[test]
 fn a_swarm_that_enables_nothing_has_no_random_faults() {
-    let mut calm = scenario();
-    calm.swarm.enable_each = Ppm(0);
-    assert!(plan(&calm, 1).faults.iter().all(|fault| !fault.is_chaos));
+    let mut fault_free = scenario();
+    fault_free.swarm.enable_each = Ppm(0);
+    assert!(plan(&fault_free, 1).faults.iter().all(|fault| !fault.is_chaos));
 }
 
 #[test]
@@ -179,7 +179,7 @@ fn random_faults_at_injection_points_keep_their_time_and_details() {
     let (timed, mixed) = (plan(&scenario(), 3), plan(&waiting, 3));
     let mut waits = 0;
     for (one, other) in timed.faults.iter().zip(&mixed.faults).filter(|(one, _)| one.is_chaos) {
-        assert_eq!((&one.id, &one.verb, one.hold_us), (&other.id, &other.verb, other.hold_us));
+        assert_eq!((&one.id, &one.action, one.hold_us), (&other.id, &other.action, other.hold_us));
         let PlannedTrigger::At { at_us } = one.trigger else { panic!("{one:?}") };
         match &other.trigger {
             PlannedTrigger::On { from_us, .. } => {
@@ -224,12 +224,12 @@ fn the_settle_timeout_covers_clients_noticing_admin_changes() {
         let plan = plan(scenario, 1);
         (plan.settle_within_us, plan.time_limit_us)
     };
-    let calm = scenario();
-    assert_eq!(limits(&calm), (minutes(1), minutes(10)));
+    let fault_free = scenario();
+    assert_eq!(limits(&fault_free), (minutes(1), minutes(10)));
 
     let operated = |operation| {
         let mut scenario = scenario();
-        scenario.faults[0].verb = Verb::Operate { operation, refused: None };
+        scenario.faults[0].action = FaultAction::Operate { operation, refused: None };
         scenario
     };
     let deleted = operated(Operation::RecreateTopic { topic: "orders".into() });
@@ -255,10 +255,10 @@ fn the_settle_timeout_covers_clients_noticing_admin_changes() {
 
 /// A member with a JoinGroup in flight does not notice that the broker has lost power.
 #[test]
-fn the_settle_timeout_covers_unanswered_join_group_requests() {
+fn the_settle_timeout_covers_lost_join_group_responses() {
     let settle = |mode, config: &[(&str, &str)]| {
         let mut scenario = scenario();
-        scenario.faults[0].verb = Verb::Crash { target: Target::Brokers, mode, bind: None };
+        scenario.faults[0].action = FaultAction::Crash { target: Target::Brokers, mode, bind: None };
         scenario.groups.push(Group {
             client: Default::default(),
             id: "billing".into(),
@@ -310,7 +310,7 @@ fn an_impossible_plan_is_rejected_with_a_specific_error() {
     let refuse = |change: fn(&mut Scenario)| {
         let mut scenario = scenario();
         change(&mut scenario);
-        Plan::draw_scenario(&scenario, "", Seed(1)).unwrap_err().to_string()
+        Plan::from_scenario(&scenario, "", Seed(1)).unwrap_err().to_string()
     };
     let error = refuse(|s| s.topics[0].replication_factor = Value::Fixed(4));
     assert_eq!(error, "topic orders has replication factor 4, but there are 3 brokers");
@@ -327,7 +327,7 @@ fn observers_are_controllers_after_the_others_and_do_not_vote() {
     for (mode, own_nodes) in [(Mode::Combined, 1), (Mode::Isolated, 4)] {
         let mut scenario = scenario();
         (scenario.cluster.mode, scenario.cluster.observers) = (Value::Fixed(mode), Value::Fixed(1));
-        let plan = Plan::draw_scenario(&scenario, "", Seed(1)).unwrap();
+        let plan = Plan::from_scenario(&scenario, "", Seed(1)).unwrap();
         let (controllers, voters) = (plan.controllers(), plan.voters());
         assert_eq!(
             (controllers.len(), &controllers[..3], &controllers[3..]),
@@ -358,7 +358,7 @@ fn members_that_transform_are_numbered_after_the_producers() {
         config: ConfigMap::new(),
         span: Span::default(),
     });
-    let plan = Plan::draw_scenario(&scenario, "", Seed(1)).unwrap();
+    let plan = Plan::from_scenario(&scenario, "", Seed(1)).unwrap();
     let transforms: Vec<_> = plan.members.iter().filter_map(|member| member.transform.as_ref()).collect();
     let ids: Vec<(u32, &str)> = transforms.iter().map(|one| (one.number, &*one.transactional_id)).collect();
     assert_eq!(ids, [(3, "copy-0"), (4, "copy-1")], "after two producers");

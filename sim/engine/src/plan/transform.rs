@@ -2,8 +2,8 @@
 
 use scenarios::model::{Distribution, Ppm, Processing, Scenario};
 
-use super::draw::{PlanError, known_topic, parse_configs, push_client};
-use super::sample::draw;
+use super::build::{PlanError, known_topic, parse_configs, push_client};
+use super::sample::sample_value;
 use super::{PlannedHost, PlannedMember, PlannedTransform};
 use crate::seed::Seed;
 
@@ -18,7 +18,8 @@ pub(super) fn transforms(
     for table in &scenario.transforms {
         known_topic(scenario, &table.name, &table.from)?;
         known_topic(scenario, &table.name, &table.to)?;
-        let count = draw(&table.members, &mut seed.stream(&format!("plan/client/{}/count", table.name)));
+        let count =
+            sample_value(&table.members, &mut seed.stream(&format!("plan/client/{}/count", table.name)));
         for n in 0..count {
             let name = format!("{}-{n}", table.name);
             let transactional_id = table.transactional_id(&name);

@@ -5,9 +5,9 @@
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
-use broker::trace::{MetadataFact, Observation};
+use broker::trace::{MetadataEvent, Observation};
 
-use super::{CrashMode, Fact, StopKind, WorldFact};
+use super::{CrashMode, EventData, StopKind, WorldEvent};
 use crate::plan::HostId;
 
 /// The run state of a machine.
@@ -26,7 +26,7 @@ pub enum HostState {
 
 impl HostState {
     /// Returns whether the process is running or starting, so that a signal would reach it.
-    pub fn is_awake(self) -> bool {
+    pub fn is_running(self) -> bool {
         matches!(self, HostState::Up | HostState::Starting)
     }
 }
@@ -34,16 +34,16 @@ impl HostState {
 /// Deduplicates committed metadata records, which every controller reports, and reports again after a
 /// restart.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Committed {
+pub struct CommittedMetadata {
     last: Option<Offset>,
 }
 
-impl Committed {
+impl CommittedMetadata {
     /// Records an offset and returns whether this is its first report.
-    pub fn is_news(&mut self, offset: Offset) -> bool {
-        let is_news = self.last.is_none_or(|last| offset > last);
+    pub fn is_first_report(&mut self, offset: Offset) -> bool {
+        let is_first_report = self.last.is_none_or(|last| offset > last);
         self.last = self.last.max(Some(offset));
-        is_news
+        is_first_report
     }
 }
 
@@ -81,7 +81,7 @@ pub struct Cluster {
     nodes: Vec<Option<NodeId>>,
     host_of: VecMap<NodeId, HostId>,
     hosts: Vec<Host>,
-    committed: Committed,
+    committed: CommittedMetadata,
     brokers: VecMap<NodeId, Broker>,
     features: VecMap<String, i16>,
     controller: Option<(LeaderEpoch, HostId)>,
@@ -97,7 +97,7 @@ impl Cluster {
             host_of: hosts.filter_map(|(host, node)| Some(((*node)?, HostId(host as u32)))).collect(),
             hosts: vec![Host::NEW; nodes.len()],
             nodes,
-            committed: Committed::default(),
+            committed: CommittedMetadata::default(),
             brokers: VecMap::new(),
             features: VecMap::new(),
             controller: None,
@@ -106,42 +106,45 @@ impl Cluster {
     }
 
     /// Applies one event. Returns whether it is the first report of a committed metadata record.
-    pub fn observe(&mut self, host: Option<HostId>, fact: &Fact) -> bool {
-        match (fact, host) {
-            (Fact::World(fact), Some(host)) => self.world(host, fact),
-            (Fact::Node(Observation::ControllerActive { epoch, active }), Some(host)) => {
-                self.leads(host, *epoch, *active);
+    pub fn observe(&mut self, host: Option<HostId>, data: &EventData) -> bool {
+        match (data, host) {
+            (EventData::World(data), Some(host)) => self.world(host, data),
+            (EventData::Node(Observation::ControllerActive { epoch, active }), Some(host)) => {
+                self.update_controller(host, *epoch, *active);
             }
-            (Fact::Node(Observation::QuorumStatePersisted { epoch, voted_for: Some(_), .. }), Some(host)) => {
+            (
+                EventData::Node(Observation::QuorumStatePersisted { epoch, voted_for: Some(_), .. }),
+                Some(host),
+            ) => {
                 self.hosts[host.0 as usize].voted = Some(*epoch);
             }
-            (Fact::Node(Observation::BrokerReplaced | Observation::LogDirFailed { .. }), Some(host)) => {
+            (EventData::Node(Observation::BrokerReplaced | Observation::LogDirFailed { .. }), Some(host)) => {
                 self.hosts[host.0 as usize].needs_restart = true;
             }
-            (Fact::Node(Observation::MetadataCommitted { offset, fact }), _) => {
-                let is_news = self.committed.is_news(*offset);
-                if is_news {
-                    self.metadata(fact);
+            (EventData::Node(Observation::MetadataCommitted { offset, record: data }), _) => {
+                let is_first_report = self.committed.is_first_report(*offset);
+                if is_first_report {
+                    self.metadata(data);
                 }
-                return is_news;
+                return is_first_report;
             }
             _ => {}
         }
         false
     }
 
-    fn world(&mut self, host: HostId, fact: &WorldFact) {
-        let state = match fact {
-            WorldFact::Started { incarnation } => {
+    fn world(&mut self, host: HostId, data: &WorldEvent) {
+        let state = match data {
+            WorldEvent::Started { incarnation } => {
                 let host = &mut self.hosts[host.0 as usize];
                 (host.incarnation, host.needs_restart) = (Some(*incarnation), false);
                 HostState::Up
             }
-            WorldFact::Resumed => HostState::Up,
-            WorldFact::Paused => HostState::Paused,
+            WorldEvent::Resumed => HostState::Up,
+            WorldEvent::Paused => HostState::Paused,
             // Every machine stops at the end of the run; that is no change of the cluster.
-            WorldFact::Stopped { kind: StopKind::End } => return,
-            WorldFact::Stopped { kind } => {
+            WorldEvent::Stopped { kind: StopKind::End } => return,
+            WorldEvent::Stopped { kind } => {
                 if *kind == StopKind::Crash(CrashMode::Wipe) {
                     self.forgotten_vote = self.forgotten_vote.max(self.hosts[host.0 as usize].voted.take());
                 }
@@ -160,7 +163,7 @@ impl Cluster {
         }
     }
 
-    fn leads(&mut self, host: HostId, epoch: LeaderEpoch, is_active: bool) {
+    fn update_controller(&mut self, host: HostId, epoch: LeaderEpoch, is_active: bool) {
         let newest = self.controller.map_or(LeaderEpoch::MIN, |(epoch, _)| epoch);
         if is_active && epoch >= newest {
             self.controller = Some((epoch, host));
@@ -169,27 +172,27 @@ impl Cluster {
         }
     }
 
-    fn metadata(&mut self, fact: &MetadataFact) {
-        match fact {
-            MetadataFact::BrokerRegistered { broker, .. } => {
+    fn metadata(&mut self, data: &MetadataEvent) {
+        match data {
+            MetadataEvent::BrokerRegistered { broker, .. } => {
                 let incarnation = self.host_of(*broker).map_or(0, |host| self.incarnation(host));
                 let new = Broker { is_fenced: true, incarnation, ..Broker::default() };
                 self.brokers.insert(*broker, new);
             }
-            MetadataFact::BrokerUnregistered { broker } => {
+            MetadataEvent::BrokerUnregistered { broker } => {
                 self.change(*broker, |one| (one.is_fenced, one.is_unregistered) = (true, true));
             }
-            MetadataFact::BrokerFenced { broker } => self.change(*broker, |one| one.is_fenced = true),
-            MetadataFact::BrokerUnfenced { broker } => self.change(*broker, |one| one.is_fenced = false),
-            MetadataFact::BrokerShuttingDown { broker } => {
+            MetadataEvent::BrokerFenced { broker } => self.change(*broker, |one| one.is_fenced = true),
+            MetadataEvent::BrokerUnfenced { broker } => self.change(*broker, |one| one.is_fenced = false),
+            MetadataEvent::BrokerShuttingDown { broker } => {
                 self.change(*broker, |one| one.is_shutting_down = true);
             }
-            MetadataFact::FeatureChanged { name, level } => _ = self.features.insert(name.clone(), *level),
-            MetadataFact::TopicCreated { .. }
-            | MetadataFact::TopicDeleted { .. }
-            | MetadataFact::PartitionChanged { .. }
-            | MetadataFact::ConfigChanged { .. }
-            | MetadataFact::ProducerIdsAllocated { .. } => {}
+            MetadataEvent::FeatureChanged { name, level } => _ = self.features.insert(name.clone(), *level),
+            MetadataEvent::TopicCreated { .. }
+            | MetadataEvent::TopicDeleted { .. }
+            | MetadataEvent::PartitionChanged { .. }
+            | MetadataEvent::ConfigChanged { .. }
+            | MetadataEvent::ProducerIdsAllocated { .. } => {}
         }
     }
 
@@ -240,7 +243,7 @@ impl Cluster {
 
     /// Returns whether the broker has rebooted since it registered, so that the metadata describes its
     /// previous incarnation.
-    pub fn is_returning(&self, node: NodeId) -> bool {
+    pub fn has_stale_registration(&self, node: NodeId) -> bool {
         let boot = self.host_of(node).map(|host| self.incarnation(host));
         self.brokers.get(&node).is_some_and(|broker| Some(broker.incarnation) != boot)
     }
@@ -263,7 +266,7 @@ impl Cluster {
     }
 
     /// Returns whether a feature that is enabled by default is enabled; true until a level is committed.
-    pub fn is_on(&self, feature: &str) -> bool {
+    pub fn is_feature_enabled(&self, feature: &str) -> bool {
         self.feature(feature) != Some(0)
     }
 

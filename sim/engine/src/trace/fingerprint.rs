@@ -32,7 +32,7 @@ pub struct Fingerprint {
 struct Sink {
     hasher: blake3::Hasher,
     /// The buffered bytes; always shorter than [`Sink::BLOCK`].
-    waiting: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
 impl Sink {
@@ -40,26 +40,26 @@ impl Sink {
     const BLOCK: usize = 16 * blake3::CHUNK_LEN;
 
     fn write_blocks(&mut self, mut bytes: &[u8]) {
-        while self.waiting.len() + bytes.len() >= Self::BLOCK {
-            let (now, later) = bytes.split_at(Self::BLOCK - self.waiting.len());
-            self.waiting.extend_from_slice(now);
-            self.hasher.update(&self.waiting);
-            self.waiting.clear();
+        while self.buffer.len() + bytes.len() >= Self::BLOCK {
+            let (now, later) = bytes.split_at(Self::BLOCK - self.buffer.len());
+            self.buffer.extend_from_slice(now);
+            self.hasher.update(&self.buffer);
+            self.buffer.clear();
             bytes = later;
         }
-        self.waiting.extend_from_slice(bytes);
+        self.buffer.extend_from_slice(bytes);
     }
 
     fn digest(&self) -> blake3::Hash {
-        self.hasher.clone().update(&self.waiting).finalize()
+        self.hasher.clone().update(&self.buffer).finalize()
     }
 }
 
 impl Hasher for Sink {
     #[inline]
     fn write(&mut self, bytes: &[u8]) {
-        if self.waiting.len() + bytes.len() < Self::BLOCK {
-            self.waiting.extend_from_slice(bytes);
+        if self.buffer.len() + bytes.len() < Self::BLOCK {
+            self.buffer.extend_from_slice(bytes);
         } else {
             self.write_blocks(bytes);
         }
@@ -86,7 +86,7 @@ impl Fingerprint {
     }
 
     /// Hashes one event and returns its number, counting from 1.
-    pub(super) fn event(&mut self, at: Instant, what: &impl Hash) -> u64 {
+    pub(super) fn update(&mut self, at: Instant, what: &impl Hash) -> u64 {
         self.events += 1;
         self.last_at = at;
         let Some(sink) = &mut self.sink else { return self.events };
@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn how_bytes_are_cut_does_not_matter() {
+    fn the_digest_does_not_depend_on_how_bytes_are_split() {
         let bytes: Vec<u8> = (0..3 * Sink::BLOCK + 5).map(|i| (i % 251) as u8).collect();
         for cut in [1, 8, 1_000, Sink::BLOCK - 1, Sink::BLOCK, Sink::BLOCK + 1, bytes.len()] {
             let mut sink = Sink::default();
@@ -149,7 +149,7 @@ mod tests {
         let digest = |events: &[(u64, u32)]| {
             let mut fingerprint = Fingerprint::default();
             for (at, what) in events {
-                fingerprint.event(Instant(*at), what);
+                fingerprint.update(Instant(*at), what);
             }
             fingerprint.digest()
         };

@@ -6,18 +6,18 @@ use std::hash::{Hash, Hasher};
 use broker::io::Input;
 use broker::time::Instant;
 
-use super::{Fact, Fingerprint};
+use super::{EventData, Fingerprint};
 use crate::plan::HostId;
 
 impl Fingerprint {
     /// Hashes an input delivered to a host and returns the event number.
     pub fn input(&mut self, at: Instant, host: HostId, input: &Input) -> u64 {
-        self.event(at, &HashedInput(host, input))
+        self.update(at, &HashedInput(host, input))
     }
 
     /// Hashes an event and returns its number.
-    pub fn fact(&mut self, at: Instant, host: Option<HostId>, fact: &Fact) -> u64 {
-        self.event(at, &HashedFact(host, fact))
+    pub fn event(&mut self, at: Instant, host: Option<HostId>, data: &EventData) -> u64 {
+        self.update(at, &HashedEvent(host, data))
     }
 }
 
@@ -25,7 +25,7 @@ impl Fingerprint {
 struct HashedInput<'a>(HostId, &'a Input);
 
 /// The hashed form of a host's event.
-struct HashedFact<'a>(Option<HostId>, &'a Fact);
+struct HashedEvent<'a>(Option<HostId>, &'a EventData);
 
 impl Hash for HashedInput<'_> {
     fn hash<H: Hasher>(&self, state: &mut H) {
@@ -43,7 +43,7 @@ impl Hash for HashedInput<'_> {
     }
 }
 
-impl Hash for HashedFact<'_> {
+impl Hash for HashedEvent<'_> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         2_u8.hash(state);
         self.0.hash(state);

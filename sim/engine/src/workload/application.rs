@@ -31,7 +31,7 @@ pub(super) struct Application {
     commits: bool,
     rng: ChaCha8Rng,
     /// The records being processed, in order of completion.
-    at_work: VecDeque<Work>,
+    in_progress: VecDeque<Work>,
     /// Partitions that are paused until their backlog shrinks.
     paused: Vec<TopicPartition>,
     is_stopping: bool,
@@ -44,7 +44,7 @@ impl Application {
             processing,
             commits,
             rng,
-            at_work: VecDeque::new(),
+            in_progress: VecDeque::new(),
             paused: Vec::new(),
             is_stopping: false,
         }
@@ -59,7 +59,7 @@ impl Application {
     pub fn run(&mut self, consumer: &mut GroupConsumer, now: Instant, out: &mut Outputs) {
         self.finish_work(consumer, now, out);
         while self.may_poll(consumer) {
-            self.hold_back(consumer);
+            self.apply_backpressure(consumer);
             let polled = consumer.poll(now, out);
             if polled.is_empty() {
                 break;
@@ -67,7 +67,7 @@ impl Application {
             self.begin_work(polled, now);
             self.finish_work(consumer, now, out);
         }
-        if self.is_stopping && self.at_work.is_empty() && !consumer.is_committing() {
+        if self.is_stopping && self.in_progress.is_empty() && !consumer.is_committing() {
             consumer.close(now, out);
         }
     }
@@ -75,7 +75,7 @@ impl Application {
     /// Returns whether to poll. A foreground application polls only when all records are processed and
     /// committed.
     fn may_poll(&self, consumer: &GroupConsumer) -> bool {
-        let is_free = self.at_work.is_empty() && !(self.commits && consumer.is_committing());
+        let is_free = self.in_progress.is_empty() && !(self.commits && consumer.is_committing());
         let polls_on = self.processing.as_ref().is_some_and(|processing| processing.in_background);
         !self.is_stopping && (is_free || polls_on)
     }
@@ -85,10 +85,10 @@ impl Application {
             Some(processing) => Duration::from_micros(sample(&processing.time, &mut self.rng)),
             None => Duration::ZERO,
         };
-        let before = self.at_work.back().map_or(now, |work| work.done_at);
+        let before = self.in_progress.back().map_or(now, |work| work.done_at);
         for records in polled {
             let fails_at = self.failure(&records);
-            self.at_work.push_back(Work { done_at: before.max(now + time), records, fails_at });
+            self.in_progress.push_back(Work { done_at: before.max(now + time), records, fails_at });
         }
     }
 
@@ -104,10 +104,10 @@ impl Application {
     }
 
     /// Pauses the partitions whose backlog has reached the limit and resumes the others.
-    fn hold_back(&mut self, consumer: &mut GroupConsumer) {
+    fn apply_backpressure(&mut self, consumer: &mut GroupConsumer) {
         let Some(limit) = self.processing.as_ref().and_then(|processing| processing.backlog) else { return };
         let mut waiting: VecMap<&TopicPartition, usize> = VecMap::new();
-        for work in &self.at_work {
+        for work in &self.in_progress {
             *waiting.entry(&work.records.partition).or_default() += work.records.count;
         }
         let is_too_much = |(_, count): &(&TopicPartition, usize)| *count >= limit as usize;
@@ -119,19 +119,20 @@ impl Application {
 
     fn finish_work(&mut self, consumer: &mut GroupConsumer, now: Instant, out: &mut Outputs) {
         let mut done = Vec::new();
-        while let Some(Work { records, fails_at, .. }) = self.at_work.pop_front_if(|work| work.done_at <= now)
+        while let Some(Work { records, fails_at, .. }) =
+            self.in_progress.pop_front_if(|work| work.done_at <= now)
         {
             let partition = records.partition;
-            let place = (fails_at.unwrap_or(records.next), records.leader_epoch);
-            if self.processing.is_some() && place.0 > records.first {
-                let (partition, offsets) = (partition.clone(), (records.first, place.0));
+            let position = (fails_at.unwrap_or(records.next), records.leader_epoch);
+            if self.processing.is_some() && position.0 > records.first {
+                let (partition, offsets) = (partition.clone(), (records.first, position.0));
                 out.history.push(HistoryEvent::Processed { partition, offsets });
             }
             if fails_at.is_some() {
-                consumer.seek(&partition, place, out);
-                self.at_work.retain(|work| work.records.partition != partition);
+                consumer.seek(&partition, position, out);
+                self.in_progress.retain(|work| work.records.partition != partition);
             }
-            done.push((partition, place));
+            done.push((partition, position));
         }
         if self.commits && !done.is_empty() {
             consumer.commit(done, now, out);
@@ -140,6 +141,6 @@ impl Application {
 
     /// Returns when the next records finish processing.
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.at_work.front().map(|work| work.done_at)
+        self.in_progress.front().map(|work| work.done_at)
     }
 }

@@ -132,7 +132,7 @@ impl Cluster {
     fn connect(&mut self, i: usize, connection: ConnectionId, to: &Address) {
         let target =
             (1..=NODES).position(|id| host(id) == to.host).filter(|t| self.slots[*t].machine.is_some());
-        let (Some(target), Some(listener)) = (target, Listener::of_port(to.port)) else {
+        let (Some(target), Some(listener)) = (target, Listener::from_port(to.port)) else {
             return self.push(i, Input::ConnectionClosed { connection });
         };
         self.sequence += 1;

@@ -18,27 +18,27 @@ pub enum Keys {
 
 /// Samples keys for one workload. Weights are integers, so that results are the same on every machine.
 #[derive(Debug)]
-pub(super) struct KeyDraw {
+pub(super) struct KeySampler {
     n: u32,
     /// Running sums of the weights; empty unless skewed.
     sums: Vec<u64>,
 }
 
-const HEAVIEST: u64 = 1_000_000_000;
+const MAX_WEIGHT: u64 = 1_000_000_000;
 
-impl KeyDraw {
+impl KeySampler {
     pub(super) fn new(keys: &Keys) -> Self {
         match keys {
-            Keys::None => KeyDraw { n: 0, sums: Vec::new() },
-            Keys::Uniform { n } => KeyDraw { n: (*n).max(1), sums: Vec::new() },
+            Keys::None => KeySampler { n: 0, sums: Vec::new() },
+            Keys::Uniform { n } => KeySampler { n: (*n).max(1), sums: Vec::new() },
             Keys::Zipf { n, s } => {
                 let n = (*n).max(1);
-                let weight = |k: u32| (HEAVIEST / u64::from(k).saturating_pow(*s)).max(1);
+                let weight = |k: u32| (MAX_WEIGHT / u64::from(k).saturating_pow(*s)).max(1);
                 let sums = (1..=n).scan(0, |sum, k| {
                     *sum += weight(k);
                     Some(*sum)
                 });
-                KeyDraw { n, sums: sums.collect() }
+                KeySampler { n, sums: sums.collect() }
             }
         }
     }
@@ -71,8 +71,8 @@ mod tests {
     use super::*;
     use crate::seed::Seed;
 
-    fn draws(keys: &Keys, times: usize) -> VecMap<Bytes, usize> {
-        let draw = KeyDraw::new(keys);
+    fn samples(keys: &Keys, times: usize) -> VecMap<Bytes, usize> {
+        let draw = KeySampler::new(keys);
         let mut rng = Seed(5).stream("test");
         let mut counts = VecMap::new();
         for _ in 0..times {
@@ -85,17 +85,17 @@ mod tests {
 
     #[test]
     fn even_keys_are_even_and_skewed_keys_are_not() {
-        let even = draws(&Keys::Uniform { n: 10 }, 10_000);
+        let even = samples(&Keys::Uniform { n: 10 }, 10_000);
         assert_eq!(even.len(), 10);
         assert!(even.values().all(|count| (800..1_200).contains(count)), "{even:?}");
-        let skewed = draws(&Keys::Zipf { n: 10, s: 1 }, 10_000);
+        let skewed = samples(&Keys::Zipf { n: 10, s: 1 }, 10_000);
         // 1/1 against the tenth harmonic number, 2.93.
         assert!((3_200..3_650).contains(&skewed[&Bytes::from("k0")]), "{skewed:?}");
         assert!(skewed[&Bytes::from("k0")] > 5 * skewed[&Bytes::from("k9")]);
     }
 
     #[test]
-    fn no_keys_are_drawn_without_keys() {
-        assert_eq!(KeyDraw::new(&Keys::None).next(&mut Seed(1).stream("test")), None);
+    fn keyless_records_get_no_key() {
+        assert_eq!(KeySampler::new(&Keys::None).next(&mut Seed(1).stream("test")), None);
     }
 }

@@ -10,8 +10,8 @@
 //! | `transform.rs` | [`TransformLoad`]: transforms records exactly once |
 //! | `stream.rs` | [`StreamLoad`]: runs a streams application |
 //! | `application.rs` | processes and commits polled records |
-//! | `obstacle.rs` | [`obstacle`]: configs with which a group can never process a record |
-//! | `reach.rs` | [`reader_obstacle`], [`quorum_obstacle`]: timeouts that expire before any response can arrive |
+//! | `misconfiguration.rs` | [`misconfiguration`]: configs with which a group can never process a record |
+//! | `timeouts.rs` | [`consumer_misconfiguration`], [`quorum_misconfiguration`]: timeouts that expire before any response can arrive |
 //! | `keys.rs` | [`Keys`]: no, uniform or skewed keys |
 //! | `gauge.rs` | [`Gauge`]: the progress of a workload, as the run observes it |
 //! | `end_to_end.rs` | a test of workloads against real nodes that crash and restart |
@@ -27,23 +27,23 @@ mod consume;
 mod end_to_end;
 mod gauge;
 mod keys;
-mod obstacle;
+mod misconfiguration;
 mod operator;
 mod produce;
-mod reach;
 mod setup;
 mod stream;
 mod subscribe;
+mod timeouts;
 mod transform;
 
 pub use consume::ConsumeLoad;
 pub use gauge::Gauge;
 pub use keys::{Keys, key_number};
-pub use obstacle::obstacle;
+pub use misconfiguration::group_misconfiguration;
 pub use operator::OperatorProgram;
 pub use produce::ProduceLoad;
-pub use reach::{quorum_obstacle, reader_obstacle};
 pub use setup::Setup;
 pub use stream::StreamLoad;
 pub use subscribe::SubscribeLoad;
+pub use timeouts::{consumer_misconfiguration, quorum_misconfiguration};
 pub use transform::TransformLoad;

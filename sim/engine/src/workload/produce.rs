@@ -11,11 +11,11 @@ use rand::Rng;
 use scenarios::model::{Field, Ppm, Timestamps};
 
 use super::gauge::Gauge;
-use super::keys::{KeyDraw, Keys};
+use super::keys::{KeySampler, Keys};
 use crate::client::{NewRecord, Producer, ProducerConfig, SendError};
 use crate::history::{HistoryEvent, Value};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::plan::draw_value;
+use crate::plan::random_json_value;
 use crate::seed::{ChaCha8Rng, Seed};
 use crate::world::StartError;
 
@@ -78,25 +78,25 @@ impl Program for ProduceLoad {
         })?;
         let mut producer =
             Producer::new(self.config.clone(), &self.name, &self.bootstrap, boot.seed, boot.now);
-        producer.plant(&self.defects);
-        producer.want(&self.topic);
+        producer.enable_defects(&self.defects);
+        producer.add_topic(&self.topic);
         self.gauge.set_done(false);
         let mut machine = ProduceMachine {
             producer,
             number,
-            keys: KeyDraw::new(&self.keys),
+            keys: KeySampler::new(&self.keys),
             rng: Seed(boot.seed).stream("workload/produce"),
             count: 0,
             next_at: self.start_at.max(boot.now),
             pending: None,
             keys_of: BTreeMap::new(),
-            given_up: VecDeque::new(),
+            to_resend: VecDeque::new(),
             value: Vec::new(),
             is_stopped: false,
-            date_behind: Duration::ZERO,
+            wall_clock_lag: Duration::ZERO,
             load: self.clone(),
         };
-        machine.go_on(boot.now, boot.out);
+        machine.advance(boot.now, boot.out);
         Ok(Box::new(machine))
     }
 }
@@ -105,7 +105,7 @@ impl Program for ProduceLoad {
 struct Pending {
     id: Value,
     /// The failed record that this one replaces.
-    given_up: Option<Value>,
+    original: Option<Value>,
     key: Option<Bytes>,
     value_bytes: usize,
     is_tombstone: bool,
@@ -116,7 +116,7 @@ struct ProduceMachine {
     load: ProduceLoad,
     producer: Producer,
     number: u32,
-    keys: KeyDraw,
+    keys: KeySampler,
     rng: ChaCha8Rng,
     count: u64,
     next_at: Instant,
@@ -125,18 +125,20 @@ struct ProduceMachine {
     /// The key and tombstone flag of each record in flight, kept if failed records are resent.
     keys_of: BTreeMap<Value, (Option<Bytes>, bool)>,
     /// The failed records that must be resent.
-    given_up: VecDeque<Value>,
+    to_resend: VecDeque<Value>,
     /// The buffer for record values, reused for every record.
     value: Vec<u8>,
     is_stopped: bool,
-    date_behind: Duration,
+    wall_clock_lag: Duration,
 }
 
 impl ProduceMachine {
     /// Passes the records that are due to the producer and lets it send them.
-    fn go_on(&mut self, now: Instant, out: &mut Outputs) {
-        while let Some(record) = self.pending.take().or_else(|| self.again(now)).or_else(|| self.draw(now)) {
-            if !self.hand_over(record, now, out) {
+    fn advance(&mut self, now: Instant, out: &mut Outputs) {
+        while let Some(record) =
+            self.pending.take().or_else(|| self.next_resend(now)).or_else(|| self.next_record(now))
+        {
+            if !self.try_send(record, now, out) {
                 break;
             }
         }
@@ -155,19 +157,19 @@ impl ProduceMachine {
     }
 
     /// Takes the next failed record and returns its replacement.
-    fn again(&mut self, now: Instant) -> Option<Pending> {
-        let given_up = self.given_up.pop_front()?;
-        let (key, is_tombstone) = self.keys_of.remove(&given_up).unwrap_or_default();
+    fn next_resend(&mut self, now: Instant) -> Option<Pending> {
+        let original = self.to_resend.pop_front()?;
+        let (key, is_tombstone) = self.keys_of.remove(&original).unwrap_or_default();
         let id = Value::new(self.number, self.count);
         self.count += 1;
-        Some(Pending { id, given_up: Some(given_up), key, value_bytes: 8, is_tombstone, since: now })
+        Some(Pending { id, original: Some(original), key, value_bytes: 8, is_tombstone, since: now })
     }
 
     /// Handles the producer's acknowledgements and failures.
-    fn look_at_answers(&mut self, told: &[HistoryEvent]) {
-        for event in told {
+    fn handle_outcomes(&mut self, events: &[HistoryEvent]) {
+        for event in events {
             match event {
-                HistoryEvent::Failed { values, .. } => self.given_up.extend(values),
+                HistoryEvent::Failed { values, .. } => self.to_resend.extend(values),
                 HistoryEvent::Acked { values, .. } => {
                     values.iter().for_each(|value| _ = self.keys_of.remove(value))
                 }
@@ -177,7 +179,7 @@ impl ProduceMachine {
     }
 
     /// Generates the next record, if one is due.
-    fn draw(&mut self, now: Instant) -> Option<Pending> {
+    fn next_record(&mut self, now: Instant) -> Option<Pending> {
         if self.is_at_end() || self.next_at > now {
             return None;
         }
@@ -195,44 +197,44 @@ impl ProduceMachine {
         let value_bytes = self.rng.gen_range(min..=max.max(min)) as usize;
         let (key, since) = (self.keys.next(&mut self.rng), now);
         let is_tombstone =
-            self.load.tombstones.is_some_and(|share| self.rng.gen_range(0..Ppm::ONE.0) < share.0);
-        Some(Pending { id, given_up: None, key, value_bytes, is_tombstone, since })
+            self.load.tombstones.is_some_and(|fraction| self.rng.gen_range(0..Ppm::ONE.0) < fraction.0);
+        Some(Pending { id, original: None, key, value_bytes, is_tombstone, since })
     }
 
     /// Returns a record timestamp in milliseconds since 1970; never negative, because producers reject that.
     fn timestamp_ms(&mut self, now: Instant) -> i64 {
         let Some(Timestamps { behind, ahead, jitter }) = self.load.timestamps else {
-            return now.date_ms(self.date_behind);
+            return now.wall_clock_ms(self.wall_clock_lag);
         };
         let earlier = behind.0 / 1_000 + self.rng.gen_range(0..=jitter.0 / 1_000);
-        (now.date_ms(self.date_behind) + (ahead.0 / 1_000) as i64 - earlier as i64).max(0)
+        (now.wall_clock_ms(self.wall_clock_lag) + (ahead.0 / 1_000) as i64 - earlier as i64).max(0)
     }
 
     /// Passes a record to the producer. Returns `false` if the application is now blocked.
-    fn hand_over(&mut self, record: Pending, now: Instant, out: &mut Outputs) -> bool {
+    fn try_send(&mut self, record: Pending, now: Instant, out: &mut Outputs) -> bool {
         let timestamp_ms = self.timestamp_ms(now);
         // After the id the buffer only ever contains zeros.
         self.value.resize(record.value_bytes, 0);
         self.value[..8].copy_from_slice(&record.id.0.to_be_bytes());
         let (topic, key) = (&self.load.topic, record.key.as_deref());
-        let told = out.history.len();
-        let drawn = self.load.values.as_ref().map(|fields| draw_value(fields, &mut self.rng));
-        let value = (!record.is_tombstone).then_some(drawn.as_deref().unwrap_or(&self.value));
+        let history_len = out.history.len();
+        let json = self.load.values.as_ref().map(|fields| random_json_value(fields, &mut self.rng));
+        let value = (!record.is_tombstone).then_some(json.as_deref().unwrap_or(&self.value));
         let sent =
             self.producer.send_record(now, topic, NewRecord { id: record.id, timestamp_ms, key, value }, out);
-        let is_blocked = sent.as_ref().is_err_and(|refusal| refusal.is_worth_waiting());
+        let is_blocked = sent.as_ref().is_err_and(|refusal| refusal.would_block());
         if is_blocked && !self.is_stopped && now - record.since < self.load.config.max_block {
             self.pending = Some(record);
             return false;
         }
         if record.since < now {
-            out.history.insert(told, HistoryEvent::Blocked { time: now - record.since });
+            out.history.insert(history_len, HistoryEvent::Blocked { time: now - record.since });
         }
         match sent {
             Ok(_) => {
                 self.load.gauge.count_accepted();
-                if let Some(given_up) = record.given_up {
-                    out.history.push(HistoryEvent::SentAgain { value: record.id, given_up });
+                if let Some(original) = record.original {
+                    out.history.push(HistoryEvent::SentAgain { value: record.id, original });
                 }
                 if self.load.resends {
                     self.keys_of.insert(record.id, (record.key, record.is_tombstone));
@@ -283,20 +285,20 @@ impl ProduceMachine {
 }
 
 impl Machine for ProduceMachine {
-    fn set_date_behind(&mut self, behind: Duration) {
-        self.date_behind = behind;
+    fn set_wall_clock_lag(&mut self, behind: Duration) {
+        self.wall_clock_lag = behind;
     }
 
     fn step(&mut self, now: Instant, input: Input, _disk: &mut dyn Disk, out: &mut Outputs) {
-        let told = out.history.len();
+        let history_len = out.history.len();
         match input {
             Input::ShutdownRequested => self.is_stopped = true,
             other => self.producer.step(now, other, out),
         }
         if self.load.resends && !self.is_stopped {
-            self.look_at_answers(&out.history[told..]);
+            self.handle_outcomes(&out.history[history_len..]);
         }
-        self.go_on(now, out);
+        self.advance(now, out);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
@@ -319,7 +321,7 @@ mod tests {
     use broker::wire::{ErrorCode, Request};
 
     use super::*;
-    use crate::client::testing::{Asked, Client, FakeCluster, TOPIC_ID, bootstrap, topic};
+    use crate::client::testing::{Client, FakeCluster, ReceivedRequest, TOPIC_ID, bootstrap, topic};
 
     /// A machine on a disk that it does not use.
     struct OnHost(Box<dyn Machine>);
@@ -360,9 +362,9 @@ mod tests {
         let now = Instant(1_000_000);
         let machine =
             load.boot(Boot { now, disk: &mut disk, seed: 9, incarnation: 1, out: &mut out }).unwrap();
-        let mut cluster = FakeCluster::resting(OnHost(machine));
+        let mut cluster = FakeCluster::unstarted(OnHost(machine));
         cluster.is_topic_known = is_topic_known;
-        cluster.take(out);
+        cluster.apply_outputs(out);
         cluster
     }
 
@@ -370,12 +372,12 @@ mod tests {
         boot_at(load, true)
     }
 
-    fn accept(cluster: &mut FakeCluster<OnHost>, asked: &Asked, error: i16) {
-        assert!(matches!(asked.request, Request::Produce(_)));
+    fn accept(cluster: &mut FakeCluster<OnHost>, received: &ReceivedRequest, error: i16) {
+        assert!(matches!(received.request, Request::Produce(_)));
         let partition = PartitionProduceResponse::default().with_error_code(error).with_base_offset(0);
         let topic =
             TopicProduceResponse::default().with_topic_id(TOPIC_ID).with_partition_responses(vec![partition]);
-        cluster.answer(asked, ProduceResponse::default().with_responses(vec![topic]));
+        cluster.respond(received, ProduceResponse::default().with_responses(vec![topic]));
     }
 
     fn sent(cluster: &FakeCluster<OnHost>) -> Vec<Value> {
@@ -390,9 +392,9 @@ mod tests {
     fn records_come_at_their_rate_from_the_start_on() {
         let load = load(&[], 10);
         let mut cluster = boot(&load);
-        cluster.pass_ms(999);
+        cluster.advance_ms(999);
         assert!(sent(&cluster).is_empty());
-        cluster.pass_ms(100);
+        cluster.advance_ms(100);
         let values = sent(&cluster);
         assert_eq!(values.len(), 10);
         let number = load.producer_number(1).unwrap();
@@ -403,13 +405,13 @@ mod tests {
     fn a_shutdown_drains() {
         let load = load(&[], 10);
         let mut cluster = boot(&load);
-        cluster.pass_ms(1_004);
+        cluster.advance_ms(1_004);
         cluster.input(Input::ShutdownRequested);
         assert!(!load.gauge.is_done());
-        let asked = cluster.next();
-        accept(&mut cluster, &asked, 0);
+        let received = cluster.next();
+        accept(&mut cluster, &received, 0);
         assert!(load.gauge.is_done());
-        cluster.pass_ms(1_000);
+        cluster.advance_ms(1_000);
         assert_eq!((sent(&cluster).len(), load.gauge.accepted()), (1, 1));
     }
 
@@ -417,12 +419,12 @@ mod tests {
     fn full_speed_is_bounded_by_the_window() {
         let load = load(&[("batch.size", "1000")], 0);
         let mut cluster = boot(&load);
-        cluster.pass_ms(1_010);
+        cluster.advance_ms(1_010);
         let first = sent(&cluster).len();
         assert!((50..500).contains(&first), "{first}");
-        assert_eq!(cluster.asked.len(), 5);
-        let asked = cluster.next();
-        accept(&mut cluster, &asked, 0);
+        assert_eq!(cluster.received.len(), 5);
+        let received = cluster.next();
+        accept(&mut cluster, &received, 0);
         assert!(sent(&cluster).len() > first);
     }
 
@@ -430,9 +432,9 @@ mod tests {
     fn a_total_ends_the_load() {
         let load = ProduceLoad { total: Some(3), ..load(&[], 0) };
         let mut cluster = boot(&load);
-        cluster.pass_ms(1_010);
-        let asked = cluster.next();
-        accept(&mut cluster, &asked, ErrorCode::InvalidRecord.code());
+        cluster.advance_ms(1_010);
+        let received = cluster.next();
+        accept(&mut cluster, &received, ErrorCode::InvalidRecord.code());
         assert_eq!(sent(&cluster).len(), 3);
         assert!(load.gauge.is_done());
     }
@@ -441,21 +443,21 @@ mod tests {
     fn a_blocked_send_fails_after_max_block() {
         let load = load(&[("max.block.ms", "500")], 10);
         let mut cluster = boot_at(&load, false);
-        cluster.pass_ms(3_100);
+        cluster.advance_ms(3_100);
         assert!(sent(&cluster).is_empty());
         assert!((3..=5).contains(&load.gauge.refused()), "{}", load.gauge.refused());
-        let told = |event: &HistoryEvent| match event {
+        let history_len = |event: &HistoryEvent| match event {
             HistoryEvent::Refused { error, setting, .. } => Some((error.clone(), setting.clone())),
             _ => None,
         };
-        let told: Vec<_> = cluster.history.iter().filter_map(told).collect();
-        assert_eq!(told.len() as u64, load.gauge.refused());
-        assert_eq!(told[0], ("TimeoutException".to_owned(), "max.block.ms=500".to_owned()));
+        let history_len: Vec<_> = cluster.history.iter().filter_map(history_len).collect();
+        assert_eq!(history_len.len() as u64, load.gauge.refused());
+        assert_eq!(history_len[0], ("TimeoutException".to_owned(), "max.block.ms=500".to_owned()));
         let half = Duration::from_millis(500);
         let stood = |event: &&HistoryEvent| matches!(event, HistoryEvent::Blocked { time } if *time >= half);
         assert_eq!(
             cluster.history.iter().filter(stood).count(),
-            told.len(),
+            history_len.len(),
             "without metadata it waits, too"
         );
     }
@@ -464,9 +466,9 @@ mod tests {
     fn a_full_buffer_keeps_the_application_waiting() {
         let small = [("buffer.memory", "1000"), ("batch.size", "1000"), ("linger.ms", "0")];
         let mut cluster = boot(&load(&small, 10));
-        cluster.pass_ms(1_105);
-        let asked = cluster.next();
-        accept(&mut cluster, &asked, 0);
+        cluster.advance_ms(1_105);
+        let received = cluster.next();
+        accept(&mut cluster, &received, 0);
         let is_blocked =
             |event: &&HistoryEvent| matches!(event, HistoryEvent::Blocked { time } if !time.is_zero());
         assert_eq!(cluster.history.iter().filter(is_blocked).count(), 1);
@@ -476,7 +478,7 @@ mod tests {
     fn a_record_that_fits_into_no_request_is_refused_at_once() {
         let load = ProduceLoad { value_bytes: (3_000, 3_000), ..load(&[("max.request.size", "2000")], 10) };
         let mut cluster = boot(&load);
-        cluster.pass_ms(1_005);
+        cluster.advance_ms(1_005);
         let is_it = |event: &&HistoryEvent| {
             matches!(event, HistoryEvent::Refused { error, setting, .. }
             if error == "RecordTooLargeException" && setting == "max.request.size=2000")

@@ -8,7 +8,7 @@ use broker::io::{Address, Disk, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
 use scenarios::model::Distribution;
 
-use super::keys::{KeyDraw, Keys};
+use super::keys::{KeySampler, Keys};
 use crate::client::{
     ConsumerConfig, GroupConsumer, GroupMember, Polled, Producer, ProducerConfig, TransactionStage,
 };
@@ -65,9 +65,9 @@ impl Program for TransformLoad {
             StartError::TooManyRestarts { client: name.clone(), incarnation: boot.incarnation }
         })?;
         let producer = Producer::new(self.producer.clone(), name, &self.bootstrap, boot.seed, boot.now);
-        let mut producer = producer.in_transactions(&self.transactional_id, self.transaction_version);
-        producer.number_connections_from(PRODUCER_CONNECTIONS);
-        producer.want(&self.to);
+        let mut producer = producer.transactional(&self.transactional_id, self.transaction_version);
+        producer.set_first_connection_id(PRODUCER_CONNECTIONS);
+        producer.add_topic(&self.to);
         producer.pump(boot.now, boot.out);
         let (member, consumer) = (self.member.clone(), self.consumer.clone());
         Ok(Box::new(TransformMachine {
@@ -75,10 +75,10 @@ impl Program for TransformLoad {
             producer,
             number,
             count: 0,
-            keys: KeyDraw::new(&self.keys),
+            keys: KeySampler::new(&self.keys),
             rng: Seed(boot.seed).stream("workload/transform"),
             work: None,
-            is_undone: false,
+            must_rewind: false,
             is_stopping: false,
             config_error: None,
             now: boot.now,
@@ -93,7 +93,7 @@ struct Work {
     /// The unprocessed records, each with the time at which its processing finishes.
     inputs: VecDeque<(Instant, TopicPartition, Offset)>,
     /// The offsets to commit with the transaction.
-    places: Vec<(TopicPartition, (Offset, LeaderEpoch))>,
+    positions: Vec<(TopicPartition, (Offset, LeaderEpoch))>,
 }
 
 struct TransformMachine {
@@ -102,11 +102,11 @@ struct TransformMachine {
     producer: Producer,
     number: u32,
     count: u64,
-    keys: KeyDraw,
+    keys: KeySampler,
     rng: ChaCha8Rng,
     work: Option<Work>,
     /// Whether a transaction was aborted, so that its input must be read again.
-    is_undone: bool,
+    must_rewind: bool,
     is_stopping: bool,
     /// The configuration error that makes the application halt.
     config_error: Option<String>,
@@ -116,14 +116,14 @@ struct TransformMachine {
 impl TransformMachine {
     /// Advances as far as possible now. As in Kafka's examples the application polls only between
     /// transactions, so a rebalance waits for the transaction to end.
-    fn go_on(&mut self, now: Instant, out: &mut Outputs) {
+    fn advance(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         loop {
-            let may_go_on = match self.producer.transaction() {
+            let may_continue = match self.producer.transaction() {
                 Some(TransactionStage::Ready) => self.begin(now, out),
                 Some(TransactionStage::Open) => self.finish(now, out),
                 Some(TransactionStage::Failed) => {
-                    self.undo();
+                    self.discard_work();
                     self.config_error = self.producer.config_error();
                     self.is_stopping |= self.config_error.is_some();
                     self.producer.abort(now, out);
@@ -135,47 +135,47 @@ impl TransformMachine {
                 }
                 Some(TransactionStage::Fenced) => {
                     // Model a supervisor that restarts the application.
-                    self.undo();
-                    self.producer.start_over(now, out);
+                    self.discard_work();
+                    self.producer.restart(now, out);
                     true
                 }
                 _ => false,
             };
-            if !may_go_on {
+            if !may_continue {
                 return;
             }
         }
     }
 
-    fn undo(&mut self) {
-        (self.work, self.is_undone) = (None, true);
+    fn discard_work(&mut self) {
+        (self.work, self.must_rewind) = (None, true);
     }
 
     /// Polls, and begins a transaction if there is something to do.
     fn begin(&mut self, now: Instant, out: &mut Outputs) -> bool {
-        if std::mem::take(&mut self.is_undone) {
-            self.consumer.go_back_to_committed(now, out);
+        if std::mem::take(&mut self.must_rewind) {
+            self.consumer.seek_to_committed(now, out);
         }
         if self.is_stopping {
             self.consumer.close(now, out);
             return false;
         }
-        let told = out.history.len();
+        let history_len = out.history.len();
         let polled = self.consumer.poll(now, out);
         if polled.is_empty() {
             return false;
         }
-        let inputs: Vec<_> = out.history[told..].iter().flat_map(offsets_of).collect();
-        let place = |one: Polled| (one.partition, (one.next, one.leader_epoch));
+        let inputs: Vec<_> = out.history[history_len..].iter().flat_map(offsets_of).collect();
+        let position = |one: Polled| (one.partition, (one.next, one.leader_epoch));
         let time_us = self.load.processing.as_ref().map_or(0, |time| sample(time, &mut self.rng));
-        let places = polled.into_iter().map(place).collect();
+        let positions = polled.into_iter().map(position).collect();
         let inputs_count = inputs.len() as u64;
         let inputs = (1..).zip(inputs).map(|(done, (partition, offset))| {
-            let share = time_us * done / inputs_count;
-            (now + Duration::from_micros(share), partition, offset)
+            let elapsed_us = time_us * done / inputs_count;
+            (now + Duration::from_micros(elapsed_us), partition, offset)
         });
         self.work =
-            Some(Work { done_at: now + Duration::from_micros(time_us), inputs: inputs.collect(), places });
+            Some(Work { done_at: now + Duration::from_micros(time_us), inputs: inputs.collect(), positions });
         self.producer.begin(out);
         true
     }
@@ -200,9 +200,9 @@ impl TransformMachine {
         if work.done_at > now {
             return false;
         }
-        let places = std::mem::take(&mut work.places);
+        let positions = std::mem::take(&mut work.positions);
         self.work = None;
-        self.producer.send_offsets(now, places, self.consumer.metadata());
+        self.producer.send_offsets(now, positions, self.consumer.metadata());
         self.producer.commit(now, out);
         true
     }
@@ -230,7 +230,7 @@ impl Machine for TransformMachine {
         }
         self.consumer.step(now, input.clone(), out);
         self.producer.step(now, input, out);
-        self.go_on(now, out);
+        self.advance(now, out);
         if self.consumer.is_closed() {
             let reason = self.config_error.take().unwrap_or_else(|| "controlled shutdown".to_owned());
             out.effects.push(Effect::Halt { reason });

@@ -4,7 +4,7 @@ use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use scenarios::model::Milli;
 
-use super::control::CutId;
+use super::control::EffectId;
 use super::spec::ClockSpec;
 
 const MILLION: i128 = 1_000_000;
@@ -32,7 +32,7 @@ impl NodeClock {
     }
 
     /// Returns the first simulated time at which this clock reads at least `deadline`.
-    pub(crate) fn world_of(&self, deadline: Instant) -> u64 {
+    pub(crate) fn to_world_time(&self, deadline: Instant) -> u64 {
         if deadline == Instant::ZERO {
             return 0;
         }
@@ -54,15 +54,15 @@ impl NodeClock {
 pub(crate) struct SkewedClock {
     own: NodeClock,
     /// The periods of constant speed, oldest first.
-    stretches: Vec<Stretch>,
+    periods: Vec<Period>,
     /// The speeds set by active faults; the newest applies.
-    speeds: VecMap<CutId, Milli>,
+    speeds: VecMap<EffectId, Milli>,
     /// How far faults have set the wall clock back. The monotonic reading and timers are not affected.
-    pub(crate) date_behind: Duration,
+    pub(crate) wall_clock_lag: Duration,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Stretch {
+struct Period {
     /// The undisturbed clock's reading at the start of the period; `reading` is the skewed clock's.
     own: u64,
     reading: u64,
@@ -73,16 +73,16 @@ impl SkewedClock {
     pub(crate) fn new(spec: ClockSpec) -> SkewedClock {
         SkewedClock {
             own: NodeClock::new(spec),
-            stretches: Vec::new(),
+            periods: Vec::new(),
             speeds: VecMap::new(),
-            date_behind: Duration::ZERO,
+            wall_clock_lag: Duration::ZERO,
         }
     }
 
     /// Returns the current reading.
     pub(crate) fn read(&self, now: u64) -> Instant {
         let own = self.own.read(now);
-        self.stretches.last().map_or(own, |last| {
+        self.periods.last().map_or(own, |last| {
             Instant(
                 last.reading.saturating_add((own.0 - last.own).saturating_mul(last.speed.0) / Milli::ONE.0),
             )
@@ -91,25 +91,25 @@ impl SkewedClock {
 
     /// Returns the first simulated time at which the clock reads at least this; `None` if it is frozen before
     /// that.
-    pub(crate) fn world_of(&self, reading: Instant) -> Option<u64> {
+    pub(crate) fn to_world_time(&self, reading: Instant) -> Option<u64> {
         let (before, after) =
-            self.stretches.split_at(self.stretches.partition_point(|stretch| stretch.reading < reading.0));
+            self.periods.split_at(self.periods.partition_point(|period| period.reading < reading.0));
         let reached = match before.last() {
             None => Some(reading.0),
-            Some(Stretch { speed: Milli(0), .. }) => None,
+            Some(Period { speed: Milli(0), .. }) => None,
             Some(last) => Some(last.own.saturating_add(
                 (reading.0 - last.reading).saturating_mul(Milli::ONE.0).div_ceil(last.speed.0),
             )),
         };
         let own = reached.into_iter().chain(after.first().map(|next| next.own)).min()?;
-        Some(self.own.world_of(Instant(own)))
+        Some(self.own.to_world_time(Instant(own)))
     }
 
     /// Applies a clock fault: a forward jump and, optionally, a new speed.
-    pub(crate) fn skew(&mut self, id: CutId, now: u64, jump_us: u64, speed: Option<Milli>) {
+    pub(crate) fn skew(&mut self, id: EffectId, now: u64, jump_us: u64, speed: Option<Milli>) {
         self.speeds.extend(speed.map(|speed| (id, speed)));
         let speed = self.speeds.last_key_value().map_or(Milli::ONE, |(_, speed)| *speed);
-        self.stretches.push(Stretch {
+        self.periods.push(Period {
             own: self.own.read(now).0,
             reading: self.read(now).0.saturating_add(jump_us),
             speed,
@@ -117,7 +117,7 @@ impl SkewedClock {
     }
 
     /// Removes the speed set by this fault. Returns `false` if the fault does not apply to this clock.
-    pub(crate) fn heal_fault(&mut self, id: CutId, now: u64) -> bool {
+    pub(crate) fn heal_fault(&mut self, id: EffectId, now: u64) -> bool {
         let is_own = self.speeds.remove(&id).is_some();
         if is_own {
             self.skew(id, now, 0, None);
@@ -136,7 +136,7 @@ mod tests {
             for drift_ppm in [-999_999, -500_000, -37, 0, 1, 250, 2_000_000] {
                 let clock = NodeClock::new(ClockSpec { offset_us, drift_ppm });
                 for deadline in [0, 1, 2, 999, 700_001, 12_345_678] {
-                    let world = clock.world_of(Instant(deadline));
+                    let world = clock.to_world_time(Instant(deadline));
                     assert!(clock.read(world).0 >= deadline, "early: {clock:?} {deadline}");
                     assert!(world == 0 || clock.read(world - 1).0 < deadline, "late: {clock:?} {deadline}");
                 }
@@ -147,23 +147,23 @@ mod tests {
     #[test]
     fn a_clock_keeps_what_it_has_gained_and_lost() {
         let mut clock = SkewedClock::new(ClockSpec::default());
-        clock.skew(CutId(1), 10, 100, Some(Milli(2_000)));
-        clock.skew(CutId(2), 20, 0, Some(Milli(0)));
-        assert_eq!((clock.read(25), clock.world_of(Instant(131))), (Instant(130), None));
+        clock.skew(EffectId(1), 10, 100, Some(Milli(2_000)));
+        clock.skew(EffectId(2), 20, 0, Some(Milli(0)));
+        assert_eq!((clock.read(25), clock.to_world_time(Instant(131))), (Instant(130), None));
         assert!(
-            clock.heal_fault(CutId(2), 30)
-                && clock.heal_fault(CutId(1), 40)
-                && !clock.heal_fault(CutId(1), 40)
+            clock.heal_fault(EffectId(2), 30)
+                && clock.heal_fault(EffectId(1), 40)
+                && !clock.heal_fault(EffectId(1), 40)
         );
         assert_eq!(clock.read(50), Instant(160));
         assert_eq!(
-            [5, 60, 130, 131, 160].map(|reading| clock.world_of(Instant(reading))),
+            [5, 60, 130, 131, 160].map(|reading| clock.to_world_time(Instant(reading))),
             [5, 10, 20, 31, 50].map(Some)
         );
     }
 
     #[test]
-    fn offset_and_drift_do_what_they_say() {
+    fn offset_and_drift_change_the_reading() {
         let clock = NodeClock::new(ClockSpec { offset_us: 10, drift_ppm: 100 });
         assert_eq!(clock.read(2_000_000), Instant(2_000_210));
         assert_eq!(NodeClock::new(ClockSpec { offset_us: -10, drift_ppm: 0 }).read(3), Instant(0));

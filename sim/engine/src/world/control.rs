@@ -10,7 +10,7 @@ use scenarios::model::{DiskMode, Milli};
 use super::latency::LatencyDist;
 use crate::plan::HostId;
 use crate::seed::Seed;
-use crate::trace::{CrashMode, Fact, HostState};
+use crate::trace::{CrashMode, EventData, HostState};
 
 /// Classes of traffic that a fault can pick. A connection belongs to the class of the listener that it
 /// reaches.
@@ -27,7 +27,7 @@ pub enum TrafficClass {
 /// A one-way network partition: frames of these classes from any host of `from` to any of `to` are not
 /// delivered.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Cut {
+pub struct NetworkPartition {
     /// The sending hosts.
     pub from: Vec<HostId>,
     /// The receiving hosts.
@@ -57,11 +57,11 @@ pub struct LinkEffect {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum InterceptAction {
     /// The message, and everything after it on the same connection, is held until the rule is removed.
-    Held,
+    Hold,
     /// The message's connection is reset instead of delivering it.
     Reset,
     /// The message is dropped silently; the connection stays open.
-    Swallowed,
+    Drop,
 }
 
 /// A rule that intercepts messages of one kind.
@@ -84,7 +84,7 @@ pub struct Intercept {
     /// If set, only the n-th matching message is intercepted, counting from 1.
     pub nth: Option<u32>,
     /// The action taken on a matching message.
-    pub fate: InterceptAction,
+    pub action: InterceptAction,
 }
 
 /// A message in flight.
@@ -114,13 +114,13 @@ pub enum DiskImpairment {
     /// All writes fail.
     Failing,
     /// Syncs of partition segments are acknowledged but not performed.
-    Lying,
+    IgnoresSyncs,
 }
 
 /// Identifies an active network partition, link effect, interception, or disk or clock fault, so that it can
 /// be healed individually.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct CutId(pub u64);
+pub struct EffectId(pub u64);
 
 /// The operations for controlling the world. Each call takes effect immediately and records its own events
 /// (`Started`, `Stopped`, `Paused`, ...); calls that change nothing return `false`.
@@ -130,7 +130,7 @@ pub trait Control {
     /// Returns the run state of a machine.
     fn state(&self, host: HostId) -> HostState;
     /// Returns all messages in flight, sorted.
-    fn passing(&self) -> Vec<InFlightMessage>;
+    fn in_flight_messages(&self) -> Vec<InFlightMessage>;
     /// Crashes a machine. Returns `false` if it is already down, except that a wipe also applies to a machine
     /// that is down.
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool;
@@ -141,28 +141,28 @@ pub trait Control {
     /// Resumes a machine. Returns `false` unless it was paused.
     fn resume(&mut self, host: HostId) -> bool;
     /// Partitions the network; frames already in flight are affected too.
-    fn cut(&mut self, cut: Cut) -> CutId;
+    fn partition(&mut self, partition: NetworkPartition) -> EffectId;
     /// Adds latency, loss or a bandwidth limit to links.
-    fn degrade(&mut self, effect: LinkEffect) -> CutId;
+    fn degrade(&mut self, effect: LinkEffect) -> EffectId;
     /// Installs a rule that holds or drops messages of one kind.
-    fn intercept(&mut self, what: Intercept) -> CutId;
+    fn intercept(&mut self, what: Intercept) -> EffectId;
     /// Injects a lasting fault into a machine's disks, or into one log directory. It persists across reboots.
-    fn impair_disk(&mut self, host: HostId, dir: Option<LogDir>, impairment: DiskImpairment) -> CutId;
+    fn impair_disk(&mut self, host: HostId, dir: Option<LogDir>, impairment: DiskImpairment) -> EffectId;
     /// Cuts a machine's power and corrupts a batch on its disk, or replaces the disk. Returns `false` as for
     /// [`Control::crash`].
     fn damage_disk(&mut self, host: HostId, dir: Option<LogDir>, mode: DiskMode) -> bool;
     /// Moves a machine's clock forward permanently, and changes its speed until the fault is healed.
-    fn skew_clock(&mut self, host: HostId, jump_us: u64, speed: Option<Milli>) -> CutId;
+    fn skew_clock(&mut self, host: HostId, jump_us: u64, speed: Option<Milli>) -> EffectId;
     /// Sets a machine's wall clock back permanently.
-    fn set_date_back(&mut self, host: HostId, back_us: u64);
+    fn set_wall_clock_back(&mut self, host: HostId, back_us: u64);
     /// Heals the fault with this id and delivers any messages that it held. Returns `false` if it is already
     /// healed.
-    fn heal(&mut self, id: CutId) -> bool;
+    fn heal(&mut self, id: EffectId) -> bool;
     /// Resets the open connections between the hosts of `from` and `to`, and returns their number. The ends
-    /// on `from` notice immediately; the others after one trip or, unless `is_told`, when they next send.
-    fn reset(&mut self, from: &[HostId], to: &[HostId], is_told: bool) -> usize;
+    /// on `from` notice immediately; the others after one trip or, unless `notifies_peer`, when they next send.
+    fn reset(&mut self, from: &[HostId], to: &[HostId], notifies_peer: bool) -> usize;
     /// Delivers an input, such as `ShutdownRequested`, to a machine.
-    fn tell(&mut self, host: HostId, input: Input);
+    fn deliver(&mut self, host: HostId, input: Input);
     /// Schedules [`Observer::alarm`] for this simulated time, replacing the previous alarm.
     fn wake_at(&mut self, at: Instant);
     /// Switches the network, the disks, and programs that boot from now on to the random streams of this
@@ -180,7 +180,7 @@ pub trait Observer: Any + Send {
     /// Called before a machine is given an input. `host` and the input are part of the fingerprint.
     fn input(&mut self, at: Instant, host: HostId, input: &Input);
     /// Called for each trace event of a node, a client or the simulator.
-    fn fact(&mut self, at: Instant, host: Option<HostId>, fact: Fact);
+    fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData);
     /// Called after a host has handled one input and its effects are applied. Nothing else runs in between,
     /// so a fault can be injected directly after a specific event.
     fn after_step(&mut self, control: &mut dyn Control);

@@ -11,17 +11,19 @@ use broker::time::{Duration, Instant};
 use scenarios::model::{DiskMode, Milli};
 
 use super::clock::SkewedClock;
-use super::control::{Control, Cut, CutId, DiskImpairment, InFlightMessage, Intercept, LinkEffect};
+use super::control::{
+    Control, DiskImpairment, EffectId, InFlightMessage, Intercept, LinkEffect, NetworkPartition,
+};
 use super::disk::SimDisk;
 use super::event_queue::{ConnectionHandle, Event, EventQueue, NetEvent};
 use super::host_slot::HostSlot;
 use super::latency::Sampler;
-use super::net::{Leaving, Links, NetContext, SimNet};
-use super::panics::caught;
+use super::net::{Links, NetContext, SimNet, Termination};
+use super::panics::catch_panic;
 use super::spec::WorldSpec;
 use crate::plan::HostId;
 use crate::seed::Seed;
-use crate::trace::{CrashMode, Fact, HostState, StopKind, WorldFact};
+use crate::trace::{CrashMode, EventData, HostState, StopKind, WorldEvent};
 
 /// The reason why a run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +60,7 @@ pub(crate) struct Core {
     pub(crate) net: SimNet,
     pub(crate) event_queue: EventQueue,
     /// Events not yet reported to the observer.
-    pub(crate) facts: Vec<(Option<HostId>, Fact)>,
+    pub(crate) events: Vec<(Option<HostId>, EventData)>,
     /// Lifecycle changes not yet applied by the scheduler.
     pub(crate) lifecycle: Vec<Lifecycle>,
     pub(crate) end: Option<EndReason>,
@@ -96,7 +98,7 @@ impl Core {
             boot: spec.timing.boot,
             net: SimNet::new(links, spec.timing, names, count),
             event_queue: EventQueue::default(),
-            facts: Vec::new(),
+            events: Vec::new(),
             lifecycle: Vec::new(),
             end: None,
             inputs: 0,
@@ -106,7 +108,7 @@ impl Core {
             pump_until: 0,
         };
         for host in starting {
-            core.run(host.0);
+            core.start_incarnation(host.0);
         }
         core
     }
@@ -117,13 +119,13 @@ impl Core {
             now: self.now,
             event_queue: &mut self.event_queue,
             hosts: &mut self.hosts,
-            facts: &mut self.facts,
+            events: &mut self.events,
         };
         (&mut self.net, ctx)
     }
 
     /// Processes an event from the queue. Returns whether it is the observer's alarm.
-    pub(crate) fn happen(&mut self, event: Event) -> bool {
+    pub(crate) fn process_event(&mut self, event: Event) -> bool {
         match event {
             Event::Net(handle, event) => self.net_event(handle, event),
             Event::Disk { host, incarnation, token } => {
@@ -132,18 +134,18 @@ impl Core {
                 if slot.incarnation == incarnation
                     && let Some(result) = slot.disk.complete(token)
                 {
-                    slot.give(Input::DiskSynced { token, result });
+                    slot.enqueue(Input::DiskSynced { token, result });
                 }
             }
             Event::Deadline { host, incarnation } => {
                 let slot = &mut self.hosts[host as usize];
                 if slot.incarnation == incarnation && slot.state != HostState::Down {
-                    slot.deadline_came(host, self.now, &mut self.event_queue);
+                    slot.on_timer(host, self.now, &mut self.event_queue);
                 }
             }
             Event::Booted { host } => {
                 if self.hosts[host as usize].runs_at.is_some_and(|at| at <= self.now) {
-                    self.run(host);
+                    self.start_incarnation(host);
                 }
             }
             Event::Alarm => return true,
@@ -157,60 +159,61 @@ impl Core {
     }
 
     /// Schedules the syncs that a machine asked for in its step, and its next deadline.
-    pub(crate) fn after_machine(&mut self, host: u32) {
+    pub(crate) fn schedule_syncs_and_timer(&mut self, host: u32) {
         let slot = &mut self.hosts[host as usize];
         while let Some((token, latency)) = slot.disk.take_requested() {
             let event = Event::Disk { host, incarnation: slot.incarnation, token: token.0 };
             self.event_queue.schedule(self.now.saturating_add(latency), event);
         }
-        slot.ask_deadline(host, self.now, &mut self.event_queue);
+        slot.update_deadline(host, self.now, &mut self.event_queue);
     }
 
     /// Starts the next incarnation of a machine.
-    fn run(&mut self, host: u32) {
+    fn start_incarnation(&mut self, host: u32) {
         let slot = &mut self.hosts[host as usize];
         (slot.state, slot.runs_at) = (HostState::Up, None);
         slot.incarnation = slot.boots;
         slot.boots += 1;
         let incarnation = slot.incarnation;
-        self.record(host, WorldFact::Started { incarnation });
+        self.record(host, WorldEvent::Started { incarnation });
         self.lifecycle.push(Lifecycle::Start(host));
     }
 
     /// Completes a pending boot at once, because the machine is about to be paused or given an input.
-    fn hurry(&mut self, host: HostId) {
+    fn finish_boot(&mut self, host: HostId) {
         if self.state(host) == HostState::Starting {
-            self.run(host.0);
+            self.start_incarnation(host.0);
         }
     }
 
     /// Stops a machine for the given reason.
     pub(crate) fn stop(&mut self, host: u32, kind: StopKind) {
-        let leaving = match &kind {
-            StopKind::Crash(CrashMode::Power | CrashMode::Wipe) => Leaving::PowerLoss,
-            StopKind::Halt { .. } | StopKind::End => Leaving::Exit,
-            StopKind::Crash(CrashMode::Process) | StopKind::Panic { .. } => Leaving::Death,
+        let termination = match &kind {
+            StopKind::Crash(CrashMode::Power | CrashMode::Wipe) => Termination::PowerLoss,
+            StopKind::Halt { .. } | StopKind::End => Termination::Exit,
+            StopKind::Crash(CrashMode::Process) | StopKind::Panic { .. } => Termination::Crash,
         };
         let slot = &mut self.hosts[host as usize];
         if let StopKind::Halt { reason } | StopKind::Panic { message: reason } = &kind
-            && !kind.is_orderly()
+            && !kind.is_controlled_shutdown()
         {
             tracing::error!("{} ends: {reason}", slot.name);
         }
         (slot.state, slot.runs_at) = (HostState::Down, None);
-        slot.is_powered = leaving != Leaving::PowerLoss;
+        slot.is_powered = termination != Termination::PowerLoss;
         slot.mailbox.clear();
         slot.timer = Default::default();
         let machine = slot.machine.take();
         // A machine may panic again while it is dropped; ignore that.
-        let _ = caught(move || drop(machine));
-        let lies = if leaving == Leaving::PowerLoss { slot.disk.lies() } else { Vec::new() };
-        let lost = match leaving {
-            Leaving::PowerLoss if kind == StopKind::Crash(CrashMode::Wipe) => {
+        let _ = catch_panic(move || drop(machine));
+        let lost_syncs =
+            if termination == Termination::PowerLoss { slot.disk.lost_sync_events() } else { Vec::new() };
+        let lost = match termination {
+            Termination::PowerLoss if kind == StopKind::Crash(CrashMode::Wipe) => {
                 slot.disk.replaced();
                 Default::default()
             }
-            Leaving::PowerLoss => slot.disk.power_lost(),
+            Termination::PowerLoss => slot.disk.power_lost(),
             _ => {
                 slot.disk.process_stopped();
                 Default::default()
@@ -218,18 +221,18 @@ impl Core {
         };
         if kind != StopKind::End {
             let (net, mut ctx) = self.net();
-            net.host_stopped(&mut ctx, host, leaving);
+            net.host_stopped(&mut ctx, host, termination);
         }
-        self.record(host, WorldFact::Stopped { kind });
+        self.record(host, WorldEvent::Stopped { kind });
         if lost != Default::default() {
-            self.record(host, WorldFact::DiskLost { bytes: lost.bytes, entries: lost.entries });
+            self.record(host, WorldEvent::DiskLost { bytes: lost.bytes, entries: lost.entries });
         }
-        lies.into_iter().for_each(|fact| self.record(host, fact));
+        lost_syncs.into_iter().for_each(|data| self.record(host, data));
         self.lifecycle.push(Lifecycle::Kill(host));
     }
 
-    fn record(&mut self, host: u32, fact: WorldFact) {
-        self.facts.push((Some(HostId(host)), Fact::World(fact)));
+    fn record(&mut self, host: u32, data: WorldEvent) {
+        self.events.push((Some(HostId(host)), EventData::World(data)));
     }
 
     fn slot(&mut self, host: HostId) -> Option<&mut HostSlot> {
@@ -261,8 +264,8 @@ impl Control for Core {
             .map_or(HostState::Down, |slot| slot.runs_at.map_or(slot.state, |_| HostState::Starting))
     }
 
-    fn passing(&self) -> Vec<InFlightMessage> {
-        self.net.passing()
+    fn in_flight_messages(&self) -> Vec<InFlightMessage> {
+        self.net.in_flight_messages()
     }
 
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool {
@@ -280,21 +283,21 @@ impl Control for Core {
         let Some(slot) = self.hosts.get_mut(host.0 as usize).filter(|_| is_down) else { return false };
         slot.is_powered = true;
         if slot.is_node && self.boot != Delay::NONE {
-            let time = self.boot.draw(&mut self.seed.stream(&format!("boot/{}/{}", host.0, slot.boots)));
+            let time = self.boot.sample(&mut self.seed.stream(&format!("boot/{}/{}", host.0, slot.boots)));
             let Instant(at) = Instant(self.now) + time;
             slot.runs_at = Some(at);
             self.event_queue.schedule(at, Event::Booted { host: host.0 });
         } else {
-            self.run(host.0);
+            self.start_incarnation(host.0);
         }
         true
     }
 
     fn pause(&mut self, host: HostId) -> bool {
-        self.hurry(host);
+        self.finish_boot(host);
         let Some(slot) = self.slot(host).filter(|slot| slot.state == HostState::Up) else { return false };
         slot.state = HostState::Paused;
-        self.record(host.0, WorldFact::Paused);
+        self.record(host.0, WorldEvent::Paused);
         self.lifecycle.push(Lifecycle::Pause(host.0));
         true
     }
@@ -303,24 +306,24 @@ impl Control for Core {
         let Some(slot) = self.slot(host).filter(|slot| slot.state == HostState::Paused) else { return false };
         slot.state = HostState::Up;
         slot.wake();
-        self.record(host.0, WorldFact::Resumed);
+        self.record(host.0, WorldEvent::Resumed);
         self.lifecycle.push(Lifecycle::Resume(host.0));
         true
     }
 
-    fn cut(&mut self, cut: Cut) -> CutId {
-        self.net.links.cut(cut)
+    fn partition(&mut self, cut: NetworkPartition) -> EffectId {
+        self.net.links.partition(cut)
     }
 
-    fn degrade(&mut self, effect: LinkEffect) -> CutId {
+    fn degrade(&mut self, effect: LinkEffect) -> EffectId {
         self.net.links.degrade(effect)
     }
 
-    fn intercept(&mut self, what: Intercept) -> CutId {
+    fn intercept(&mut self, what: Intercept) -> EffectId {
         self.net.intercept(what)
     }
 
-    fn impair_disk(&mut self, host: HostId, dir: Option<LogDir>, impairment: DiskImpairment) -> CutId {
+    fn impair_disk(&mut self, host: HostId, dir: Option<LogDir>, impairment: DiskImpairment) -> EffectId {
         let id = self.net.links.next_id();
         self.hosts[host.0 as usize].disk.impairment(id, dir, impairment);
         id
@@ -332,49 +335,49 @@ impl Control for Core {
         }
         let is_crashed = self.crash(host, CrashMode::Power)
             || mode == DiskMode::Wipe && self.hosts[host.0 as usize].boots > 0;
-        if is_crashed && let Some(fact) = self.hosts[host.0 as usize].disk.damage(dir, mode) {
-            self.record(host.0, fact);
+        if is_crashed && let Some(data) = self.hosts[host.0 as usize].disk.damage(dir, mode) {
+            self.record(host.0, data);
         }
         is_crashed
     }
 
-    fn skew_clock(&mut self, host: HostId, jump_us: u64, speed: Option<Milli>) -> CutId {
+    fn skew_clock(&mut self, host: HostId, jump_us: u64, speed: Option<Milli>) -> EffectId {
         let id = self.net.links.next_id();
         self.hosts[host.0 as usize].clock.skew(id, self.now, jump_us, speed);
-        self.after_machine(host.0);
+        self.schedule_syncs_and_timer(host.0);
         id
     }
 
-    fn set_date_back(&mut self, host: HostId, back_us: u64) {
+    fn set_wall_clock_back(&mut self, host: HostId, back_us: u64) {
         let slot = &mut self.hosts[host.0 as usize];
-        slot.clock.date_behind += Duration::from_micros(back_us);
+        slot.clock.wall_clock_lag += Duration::from_micros(back_us);
         if let Some(machine) = &mut slot.machine {
-            machine.set_date_behind(slot.clock.date_behind);
+            machine.set_wall_clock_lag(slot.clock.wall_clock_lag);
         }
     }
 
-    fn heal(&mut self, id: CutId) -> bool {
+    fn heal(&mut self, id: EffectId) -> bool {
         if let Some(host) = self
             .hosts
             .iter_mut()
             .position(|slot| slot.disk.heal_fault(id) || slot.clock.heal_fault(id, self.now))
         {
-            self.after_machine(host as u32);
+            self.schedule_syncs_and_timer(host as u32);
             return true;
         }
         let (net, mut ctx) = self.net();
         net.heal_intercept(&mut ctx, id) || net.links.heal(id)
     }
 
-    fn reset(&mut self, from: &[HostId], to: &[HostId], is_told: bool) -> usize {
+    fn reset(&mut self, from: &[HostId], to: &[HostId], notifies_peer: bool) -> usize {
         let (net, mut ctx) = self.net();
-        net.reset_between(&mut ctx, from, to, is_told)
+        net.reset_between(&mut ctx, from, to, notifies_peer)
     }
 
-    fn tell(&mut self, host: HostId, input: Input) {
-        self.hurry(host);
+    fn deliver(&mut self, host: HostId, input: Input) {
+        self.finish_boot(host);
         if let Some(slot) = self.slot(host).filter(|slot| slot.state != HostState::Down) {
-            slot.give(input);
+            slot.enqueue(input);
         }
     }
 

@@ -71,7 +71,7 @@ impl HostSlot {
     }
 
     /// Puts an input into the mailbox.
-    pub(crate) fn give(&mut self, input: Input) {
+    pub(crate) fn enqueue(&mut self, input: Input) {
         self.mailbox.push_back(input);
         self.wake();
     }
@@ -103,14 +103,14 @@ impl HostSlot {
     }
 
     /// Reads the machine's next deadline and arms its timer.
-    pub(crate) fn ask_deadline(&mut self, host: u32, now: u64, event_queue: &mut EventQueue) {
+    pub(crate) fn update_deadline(&mut self, host: u32, now: u64, event_queue: &mut EventQueue) {
         let deadline = self.machine.as_ref().and_then(|machine| machine.next_deadline());
-        self.timer.deadline = deadline.and_then(|at| self.clock.world_of(at)).map(|at| at.max(now));
+        self.timer.deadline = deadline.and_then(|at| self.clock.to_world_time(at)).map(|at| at.max(now));
         self.arm(host, event_queue);
     }
 
     /// Handles a timer event from the queue.
-    pub(crate) fn deadline_came(&mut self, host: u32, now: u64, event_queue: &mut EventQueue) {
+    pub(crate) fn on_timer(&mut self, host: u32, now: u64, event_queue: &mut EventQueue) {
         if self.timer.armed.is_some_and(|armed| armed <= now) {
             self.timer.armed = None;
         }
@@ -119,7 +119,7 @@ impl HostSlot {
         }
         if self.timer.deadline.is_some_and(|deadline| deadline <= now) {
             self.timer.is_queued = true;
-            self.give(Input::TimerDue);
+            self.enqueue(Input::TimerDue);
         } else {
             self.arm(host, event_queue);
         }

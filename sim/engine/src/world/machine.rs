@@ -22,7 +22,7 @@ pub trait Machine: Send {
     /// Returns when the machine next needs `Input::TimerDue`, by its own clock. Called after every step.
     fn next_deadline(&self) -> Option<Instant>;
     /// Sets how far the wall clock lags the monotonic clock. Needed only by machines that write timestamps.
-    fn set_date_behind(&mut self, _behind: Duration) {}
+    fn set_wall_clock_lag(&mut self, _behind: Duration) {}
 }
 
 /// The environment of a booting machine.

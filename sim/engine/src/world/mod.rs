@@ -30,11 +30,11 @@ pub(crate) mod plugin;
 mod spec;
 
 pub use self::control::{
-    Control, Cut, CutId, DiskImpairment, InFlightMessage, Intercept, InterceptAction, LinkEffect, Observer,
-    TrafficClass,
+    Control, DiskImpairment, EffectId, InFlightMessage, Intercept, InterceptAction, LinkEffect,
+    NetworkPartition, Observer, TrafficClass,
 };
 pub use self::core::EndReason;
-pub use self::disk::{DiskBackend, Kept};
+pub use self::disk::{DiskBackend, StoredFiles};
 pub use self::latency::LatencyDist;
 pub use self::machine::{Boot, Machine, Outputs, Program, StartError};
 pub use self::spec::{ClockSpec, DiskSpec, HostSpec, LinkSpec, NetSpec, Timing, WorldSpec};

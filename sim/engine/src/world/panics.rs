@@ -25,7 +25,7 @@ pub(crate) fn install_hook() {
 }
 
 /// Runs `work` and converts a panic to its message and source location.
-pub(crate) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+pub(crate) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     let outer = CATCHING.replace(true);
     let result = catch_unwind(AssertUnwindSafe(work));
     CATCHING.set(outer);
@@ -55,9 +55,9 @@ mod tests {
     #[test]
     fn a_panic_comes_back_with_message_and_place() {
         install_hook();
-        let message = caught(|| panic!("no leader {}", 7)).unwrap_err();
+        let message = catch_panic(|| panic!("no leader {}", 7)).unwrap_err();
         assert!(message.starts_with("no leader 7 (") && message.contains("panics.rs:"), "{message}");
-        assert_eq!(caught(|| 5), Ok(5));
+        assert_eq!(catch_panic(|| 5), Ok(5));
     }
 
     #[test]

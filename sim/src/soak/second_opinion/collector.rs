@@ -11,12 +11,12 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicId, TopicPartition};
-use broker::trace::{MetadataFact, Observation};
+use broker::trace::{MetadataEvent, Observation};
 
 use super::keys::{KeyId, Keys};
 use crate::history::{HistoryEvent, Value};
 use crate::plan::{HostId, Plan};
-use crate::trace::{Fact, TraceEvent, WorldFact};
+use crate::trace::{EventData, TraceEvent, WorldEvent};
 
 /// One incarnation of a client.
 #[derive(Clone, Default)]
@@ -94,16 +94,18 @@ impl Collector {
         for (host, config, is_standalone) in consumers.chain(members) {
             let process = &mut processes[host.0 as usize];
             process.is_read_committed = config.is_read_committed;
-            process.reads_everything = is_standalone && config.skips().is_none();
+            process.reads_everything = is_standalone && config.skipping_reset_policy().is_none();
         }
         Collector { current: (0..processes.len()).collect(), processes, ..Collector::default() }
     }
 
     pub fn observe(&mut self, event: &TraceEvent) {
-        match (&event.fact, event.host) {
-            (Fact::Client(told), Some(host)) => self.client(host, told),
-            (Fact::Node(observation), _) => self.broker(observation),
-            (Fact::World(WorldFact::Started { incarnation }), Some(host)) => self.start(host, *incarnation),
+        match (&event.data, event.host) {
+            (EventData::Client(history), Some(host)) => self.client(host, history),
+            (EventData::Node(observation), _) => self.broker(observation),
+            (EventData::World(WorldEvent::Started { incarnation }), Some(host)) => {
+                self.start(host, *incarnation)
+            }
             _ => {}
         }
     }
@@ -114,17 +116,20 @@ impl Collector {
         let process = Process { name, ..first.clone() };
         self.current[host.0 as usize] = self.processes.len();
         self.processes.push(Process { group: None, transaction: None, polled_topic: None, ..process });
-        self.keys.restarted(host);
+        self.keys.on_client_restart(host);
     }
 
     fn broker(&mut self, observation: &Observation) {
         match observation {
             Observation::MetadataCommitted {
-                fact: MetadataFact::TopicCreated { topic, topic_id }, ..
+                record: MetadataEvent::TopicCreated { topic, topic_id },
+                ..
             } => {
-                self.keys.created(topic, *topic_id);
+                self.keys.on_topic_created(topic, *topic_id);
             }
-            Observation::MetadataCommitted { fact: MetadataFact::TopicDeleted { topic_id, .. }, .. } => {
+            Observation::MetadataCommitted {
+                record: MetadataEvent::TopicDeleted { topic_id, .. }, ..
+            } => {
                 self.keys.deleted.insert(*topic_id);
             }
             Observation::CleaningBegan { log, .. } => {
@@ -146,7 +151,7 @@ impl Collector {
         match event {
             HistoryEvent::TopicFound { topic, topic_id }
             | HistoryEvent::TopicReplaced { topic, topic_id } => {
-                keys.learned(host, topic, *topic_id);
+                keys.on_client_metadata(host, topic, *topic_id);
             }
             HistoryEvent::FromOtherTopic { topic_id, .. } => process.polled_topic = Some(*topic_id),
             HistoryEvent::GroupAssigned { group, generation, .. } => {

@@ -37,7 +37,7 @@ pub struct Keys {
 
 impl Keys {
     /// Notes a topic in the metadata log. Every controller replays that log, so an old record can come again.
-    pub fn created(&mut self, topic: &str, id: TopicId) {
+    pub fn on_topic_created(&mut self, topic: &str, id: TopicId) {
         if !self.deleted.contains(&id) {
             self.newest.insert(topic.to_owned(), id);
         }
@@ -49,12 +49,12 @@ impl Keys {
     }
 
     /// Notes the id that a client uses for a topic name from now on.
-    pub fn learned(&mut self, host: HostId, topic: &str, id: TopicId) {
+    pub fn on_client_metadata(&mut self, host: HostId, topic: &str, id: TopicId) {
         self.known.entry(host).or_default().insert(topic.to_owned(), id);
     }
 
     /// Forgets what a client knew before its restart.
-    pub fn restarted(&mut self, host: HostId) {
+    pub fn on_client_restart(&mut self, host: HostId) {
         self.known.remove(&host);
     }
 

@@ -11,10 +11,10 @@ use serde_json::{Map, json};
 use super::collector::{Collector, Entry, Read, Send};
 use super::keys::KeyId;
 use crate::history::Value;
-use crate::run::Ending;
+use crate::run::FinalState;
 
 /// Returns the history of a run.
-pub fn write(run: &Collector, ending: &Ending) -> String {
+pub fn write(run: &Collector, ending: &FinalState) -> String {
     let mut lines = Lines { run, is_visible: visible_writes(run), text: String::new() };
     lines.all(ending).expect("writing to a string cannot fail");
     lines.text
@@ -51,7 +51,7 @@ struct Lines<'a> {
 }
 
 impl Lines<'_> {
-    fn all(&mut self, ending: &Ending) -> fmt::Result {
+    fn all(&mut self, ending: &FinalState) -> fmt::Result {
         let run = self.run;
         let (mut keys, mut ends) = (Map::new(), Map::new());
         for key in &run.keys.all {

@@ -12,7 +12,7 @@ use crate::soak::{Kind, file};
 const LOSES_RECORDS: &str = include_str!("../../../../scenarios/museum/R01-truncate-to-high-watermark.toml");
 
 fn plan(text: &str) -> Plan {
-    Plan::draw(&LANGUAGE.parse("plan.toml", text).unwrap(), Seed(1)).unwrap()
+    Plan::build(&LANGUAGE.parse("plan.toml", text).unwrap(), Seed(1)).unwrap()
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn every_expected_check_exists() {
 }
 
 fn soak_plan(kind: Kind, seed: u64) -> Plan {
-    Plan::draw(&LANGUAGE.parse("plan.toml", &file(kind, seed)).unwrap(), Seed(seed)).unwrap()
+    Plan::build(&LANGUAGE.parse("plan.toml", &file(kind, seed)).unwrap(), Seed(seed)).unwrap()
 }
 
 /// Asserts that the two checkers agree on a soak plan, and that a check has this result.

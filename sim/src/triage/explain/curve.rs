@@ -5,8 +5,8 @@ use broker::collections::VecMap;
 use reports::model::{CriticalEvent, CurvePoint, Effect};
 
 use super::ExplainContext;
-use crate::nemesis::LeftOut;
-use crate::trace::{Fact, TraceEvent, WorldFact};
+use crate::nemesis::SuppressedFaults;
+use crate::trace::{EventData, TraceEvent, WorldEvent};
 
 /// The number of intervals into which the time up to the symptom is divided before the steepest one is
 /// bisected.
@@ -40,12 +40,13 @@ pub(super) fn measure(context: &ExplainContext<'_>) -> Option<(Vec<CurvePoint>, 
 
 /// Returns the first of these events or, if that only ends a fault or a phase, the fault that fires in the
 /// same step as a result.
-fn decisive_event(facts: &[TraceEvent]) -> &TraceEvent {
-    let is_cue = |one: &&TraceEvent| {
-        matches!(one.fact, Fact::World(WorldFact::FaultHealed { .. } | WorldFact::PhaseStarted { .. }))
+fn decisive_event(events: &[TraceEvent]) -> &TraceEvent {
+    let is_boundary = |one: &&TraceEvent| {
+        matches!(one.data, EventData::World(WorldEvent::FaultHealed { .. } | WorldEvent::PhaseStarted { .. }))
     };
-    let next = facts.iter().take_while(|one| one.at == facts[0].at).find(|one| !is_cue(one));
-    next.filter(|one| matches!(one.fact, Fact::World(WorldFact::FaultFired { .. }))).unwrap_or(&facts[0])
+    let next = events.iter().take_while(|one| one.at == events[0].at).find(|one| !is_boundary(one));
+    next.filter(|one| matches!(one.data, EventData::World(WorldEvent::FaultFired { .. })))
+        .unwrap_or(&events[0])
 }
 
 struct Curve<'a> {
@@ -56,10 +57,11 @@ struct Curve<'a> {
 
 impl Curve<'_> {
     fn at(&mut self, place: usize) -> Option<()> {
-        let (context, moment) = (self.context, &self.context.trace()[place]);
-        (context.effort.progress)(&format!("continuing from {}", reports::time::seconds(moment.at.0)));
-        let tally = context.continued(&context.outcome.plan, moment.event, LeftOut::AllHarm)?;
-        self.failed.insert(place, tally.failed);
+        let (context, start) = (self.context, &self.context.trace()[place]);
+        (context.effort.progress)(&format!("continuing from {}", reports::time::seconds(start.at.0)));
+        let results =
+            context.run_continuations(&context.outcome.plan, start.event, SuppressedFaults::AllHarmful)?;
+        self.failed.insert(place, results.failed);
         Some(())
     }
 
@@ -77,7 +79,7 @@ impl Curve<'_> {
     /// Chooses the next trace index to measure: just before or after a fault if one is in the range, since
     /// the curve usually jumps there.
     fn between(&self, from: usize, to: usize) -> usize {
-        let place = |event| self.context.trace().partition_point(|fact| fact.event < event);
+        let place = |event| self.context.trace().partition_point(|data| data.event < event);
         let firings = self.context.firings().iter().map(|firing| place(firing.event));
         let edges = firings.flat_map(|place| [place.saturating_sub(1), place]);
         let edges: Vec<usize> = edges.filter(|edge| (from + 1..to).contains(edge)).collect();

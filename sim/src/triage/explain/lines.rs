@@ -6,24 +6,24 @@ use broker::trace::Observation;
 use reports::Report;
 use reports::model::{Anomaly, Effect, Experiment, Fault, Step};
 
-use super::{ExplainContext, fired};
-use crate::check::{self, Kind};
+use super::{ExplainContext, fault_step};
+use crate::check::{self, EvidenceKind};
 use crate::history::HistoryEvent;
 use crate::plan::Plan;
 use crate::report::{node, step};
-use crate::trace::{Fact, TraceEvent};
-use crate::triage::{Symptom, booted};
+use crate::trace::{EventData, TraceEvent};
+use crate::triage::{Symptom, clients_start_event};
 
 const LINES: usize = 6;
 
 /// Selects the events of the explanation, in time order. The last one is the symptom.
 pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[Experiment]) -> Vec<Step> {
     let plan = &context.outcome.plan;
-    let rule = first_broken_rule(context);
+    let rule = first_violation(context);
     let cause = rule.as_ref().unwrap_or(context.symptom);
     let (evidence_steps, of_cause) =
         (evidence_steps(context, context.symptom, report), evidence_steps(context, cause, report));
-    let of = |evidence_steps: &[(Kind, Step)], kinds: &[Kind]| -> Vec<Step> {
+    let of = |evidence_steps: &[(EvidenceKind, Step)], kinds: &[EvidenceKind]| -> Vec<Step> {
         evidence_steps
             .iter()
             .rev()
@@ -33,14 +33,14 @@ pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[Ex
     };
     // The first of each kind, then the second of each, and so on.
     let kinds = [
-        vec![seen(plan, context.symptom)],
-        rule.iter().map(|rule| seen(plan, rule)).collect(),
-        of(&evidence_steps, &[Kind::Ack]),
-        of(&evidence_steps, &[Kind::Election]).into_iter().take(1).collect(),
+        vec![symptom_step(plan, context.symptom)],
+        rule.iter().map(|rule| symptom_step(plan, rule)).collect(),
+        of(&evidence_steps, &[EvidenceKind::Ack]),
+        of(&evidence_steps, &[EvidenceKind::Election]).into_iter().take(1).collect(),
         needed(context, faults, cause),
-        of(&evidence_steps, &[Kind::Cut, Kind::Lost]),
-        of_clients(context),
-        of(&of_cause, &[Kind::Change, Kind::Proposal, Kind::Quorum]),
+        of(&evidence_steps, &[EvidenceKind::Truncation, EvidenceKind::Lost]),
+        client_steps(context),
+        of(&of_cause, &[EvidenceKind::Change, EvidenceKind::Proposal, EvidenceKind::Quorum]),
     ];
     let mut lines: Vec<Step> = Vec::new();
     for step in (0..LINES).flat_map(|nth| kinds.iter().filter_map(move |steps| steps.get(nth))) {
@@ -56,15 +56,15 @@ pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[Ex
 fn needed(context: &ExplainContext<'_>, faults: &[Experiment], cause: &Symptom) -> Vec<Step> {
     let is_idle = |event| faults.iter().any(|row| row.event == Some(event) && row.effect == Effect::None);
     let mut needed: Vec<&Fault> = context.firings().iter().rev().filter(|one| !is_idle(one.event)).collect();
-    let is_telling =
+    let is_informative =
         |one: &Fault| one.kind == "hold" || one.mode.as_ref().is_some_and(|mode| mode != "process");
-    sort_by_key(&mut needed, |one| (one.event > cause.event(), !is_telling(one)));
-    needed.into_iter().map(fired).collect()
+    sort_by_key(&mut needed, |one| (one.event > cause.event(), !is_informative(one)));
+    needed.into_iter().map(fault_step).collect()
 }
 
 /// Adds a step, merging steps on the same node at the same time into one line.
 fn add(lines: &mut Vec<Step>, step: &Step) {
-    let has_room = lines.len() < LINES;
+    let has_capacity = lines.len() < LINES;
     match lines.iter_mut().find(|line| (line.t_us, &line.node) == (step.t_us, &step.node)) {
         Some(line) if line.description.contains(&step.description) => {}
         Some(line) if step.event <= line.event => {
@@ -74,27 +74,31 @@ fn add(lines: &mut Vec<Step>, step: &Step) {
             (line.description, line.event) =
                 (format!("{}; {}", line.description, step.description), step.event)
         }
-        None if has_room => lines.push(step.clone()),
+        None if has_capacity => lines.push(step.clone()),
         None => {}
     }
 }
 
 /// Returns the first violation before the symptom, of a check at any level. It names the mechanism.
-fn first_broken_rule(context: &ExplainContext<'_>) -> Option<Symptom> {
+fn first_violation(context: &ExplainContext<'_>) -> Option<Symptom> {
     let all = context.outcome.check_results.findings.iter().flat_map(Symptom::of_finding);
     all.filter(|one| one.anomaly().is_none() && one.event() < context.symptom.event())
         .min_by_key(Symptom::event)
 }
 
-fn seen(plan: &Plan, symptom: &Symptom) -> Step {
-    Step::new(symptom.event(), symptom.at().0, &node(plan, symptom.question().host), &symptom.sentence())
+fn symptom_step(plan: &Plan, symptom: &Symptom) -> Step {
+    Step::new(symptom.event(), symptom.at().0, &node(plan, symptom.explain_query().host), &symptom.summary())
 }
 
 /// Returns the steps of the symptom's evidence, with the reason for each ISR change.
-fn evidence_steps(context: &ExplainContext<'_>, symptom: &Symptom, report: &Report) -> Vec<(Kind, Step)> {
+fn evidence_steps(
+    context: &ExplainContext<'_>,
+    symptom: &Symptom,
+    report: &Report,
+) -> Vec<(EvidenceKind, Step)> {
     let plan = &context.outcome.plan;
-    let evidence = check::evidence(plan, context.trace(), &symptom.question()).unwrap_or_default();
-    let told = |(kind, evidence)| {
+    let evidence = check::evidence(plan, context.trace(), &symptom.explain_query()).unwrap_or_default();
+    let with_reason = |(kind, evidence)| {
         let mut step = step(plan, &evidence);
         if let Some(change) = report.isr_changes.iter().find(|change| change.event == Some(step.event)) {
             step.description = format!("{} ({})", step.description, change.reason);
@@ -102,32 +106,34 @@ fn evidence_steps(context: &ExplainContext<'_>, symptom: &Symptom, report: &Repo
         (kind, step)
     };
     // The initial creation of a partition explains nothing.
-    let begin = booted(context.outcome);
+    let begin = clients_start_event(context.outcome);
     evidence
         .into_iter()
-        .filter(|(kind, step)| *kind != Kind::Change || step.event > begin)
-        .map(told)
+        .filter(|(kind, step)| *kind != EvidenceKind::Change || step.event > begin)
+        .map(with_reason)
         .collect()
 }
 
 /// Returns the relevant client events, latest first: assignments, revocations and offset commits if the
 /// symptom concerns a group; position resets if records are unread; failed sends if records are failed or
 /// duplicated.
-fn of_clients(context: &ExplainContext<'_>) -> Vec<Step> {
-    let sentence = context.symptom.sentence();
-    let (anomaly, place) = (context.symptom.anomaly(), context.symptom.question().partition);
-    let is_about = |event: &&TraceEvent| match &event.fact {
-        Fact::Client(
+fn client_steps(context: &ExplainContext<'_>) -> Vec<Step> {
+    let sentence = context.symptom.summary();
+    let (anomaly, place) = (context.symptom.anomaly(), context.symptom.explain_query().partition);
+    let is_about = |event: &&TraceEvent| match &event.data {
+        EventData::Client(
             HistoryEvent::GroupAssigned { group, .. } | HistoryEvent::GroupRevoked { group, .. },
         )
-        | Fact::Node(Observation::GroupTarget { group, .. }) => sentence.contains(&format!("group {group}")),
-        Fact::Node(Observation::OffsetCommitAccepted { group, partition, .. }) => {
+        | EventData::Node(Observation::GroupTarget { group, .. }) => {
+            sentence.contains(&format!("group {group}"))
+        }
+        EventData::Node(Observation::OffsetCommitAccepted { group, partition, .. }) => {
             sentence.contains(&format!("group {group}, {partition}"))
         }
-        Fact::Client(HistoryEvent::Positioned { partition, .. }) => {
+        EventData::Client(HistoryEvent::Positioned { partition, .. }) => {
             anomaly == Some(Anomaly::Unread) && place == Some(partition)
         }
-        Fact::Client(HistoryEvent::Failed { .. } | HistoryEvent::Refused { .. }) => {
+        EventData::Client(HistoryEvent::Failed { .. } | HistoryEvent::Refused { .. }) => {
             matches!(anomaly, Some(Anomaly::Failed | Anomaly::Duplicated))
         }
         _ => false,

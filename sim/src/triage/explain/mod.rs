@@ -21,19 +21,19 @@ use broker::collections::VecSet;
 use reports::json::Document;
 use reports::model::{EndReason, Explanation, Fault, Step, UnfiredReason};
 
-use super::{Symptom, booted};
-use crate::nemesis::LeftOut;
+use super::{Symptom, clients_start_event};
+use crate::nemesis::SuppressedFaults;
 use crate::plan::Plan;
-use crate::report::{Origin, Printer, TraceLevel, report};
-use crate::run::{BranchPoint, Outcome, RunOptions, Stage, simulate, suite};
+use crate::report::{ScenarioSource, TraceLevel, TracePrinter, report};
+use crate::run::{BranchPoint, Outcome, RunOptions, RunSetup, simulate, suite};
 use crate::seed::Seed;
 use crate::trace::TraceEvent;
 
 /// The usual variation of a period of unavailability between runs, in microseconds.
-const NOTICED_US: u64 = 2_000_000;
+const UNAVAILABILITY_NOISE_US: u64 = 2_000_000;
 
 /// Options for how much work an explanation does. Only `runs` affects the result.
-pub struct Effort<'a> {
+pub struct ExplainOptions<'a> {
     /// The number of continuations (reruns that diverge randomly after a given event) for each point in time,
     /// setting and fault that is examined.
     pub runs: u32,
@@ -46,32 +46,34 @@ pub struct Effort<'a> {
 }
 
 /// Finds the events, faults and settings behind a violation or permitted anomaly of a
-/// [`traced`](super::traced) run. Returns `None` if interrupted.
+/// [`run_traced`](super::run_traced) run. Returns `None` if interrupted.
 pub fn explain(
-    origin: &Origin,
+    origin: &ScenarioSource,
     outcome: &Outcome,
     symptom: &Symptom,
-    effort: &Effort<'_>,
+    effort: &ExplainOptions<'_>,
 ) -> Option<Explanation> {
     let context = ExplainContext { outcome, symptom, effort };
     let report = report(outcome, origin);
     let (curve, turn) = curve::measure(&context)?;
     let faults = what_if::faults(&context)?;
-    let as_it_is = context.continued(&outcome.plan, booted(outcome), LeftOut::Nothing)?.failed;
+    let baseline = context
+        .run_continuations(&outcome.plan, clients_start_event(outcome), SuppressedFaults::Nothing)?
+        .failed;
     Some(Explanation {
         schema: Explanation::SCHEMA.to_owned(),
         verdict: symptom.verdict(),
         check: symptom.check.to_owned(),
-        summary: symptom.sentence(),
+        summary: symptom.summary(),
         events: lines::choose(&context, &report, &faults),
         prevented_by: symptom.remedy().map(str::to_owned),
         runs: effort.runs,
         failure_curve: curve,
         critical_event: turn,
-        baseline_failed: as_it_is,
-        settings: what_if::settings(&context, &origin.parsed, as_it_is)?,
+        baseline_failed: baseline,
+        settings: what_if::settings(&context, &origin.parsed, baseline)?,
         faults,
-        replay: format!("kafkasim replay {}", origin.choice(report.seed)),
+        replay: format!("kafkasim replay {}", origin.cli_args(report.seed)),
         scenario: report.scenario,
         seed: report.seed,
     })
@@ -81,37 +83,43 @@ pub fn explain(
 struct ExplainContext<'a> {
     outcome: &'a Outcome,
     symptom: &'a Symptom,
-    effort: &'a Effort<'a>,
+    effort: &'a ExplainOptions<'a>,
 }
 
 /// The results of the reruns that match the failing run up to one event and then diverge randomly.
-struct Tally {
+struct ContinuationResults {
     failed: u32,
     /// The number of non-failing continuations that are inconclusive: a fault never fired, or they did not
     /// complete.
-    void: u32,
+    inconclusive: u32,
     /// Other problems in the continuations that did not fail.
-    instead: VecSet<String>,
+    other_problems: VecSet<String>,
 }
 
 impl ExplainContext<'_> {
-    fn continued(&self, plan: &Plan, after: u64, left_out: LeftOut) -> Option<Tally> {
-        let Effort { runs, workers, interrupted, .. } = *self.effort;
-        let ends = suite::spread(runs as usize, workers, interrupted, |n| {
+    fn run_continuations(
+        &self,
+        plan: &Plan,
+        after: u64,
+        left_out: SuppressedFaults,
+    ) -> Option<ContinuationResults> {
+        let ExplainOptions { runs, workers, interrupted, .. } = *self.effort;
+        let ends = suite::parallel_map(runs as usize, workers, interrupted, |n| {
             let outcome = continuation(plan, after, left_out, n);
-            (!self.symptom.harms(&outcome)).then(|| (self.is_void(&outcome), self.side_effects(&outcome)))
+            (!self.symptom.has_same_effect_in(&outcome))
+                .then(|| (self.is_inconclusive(&outcome), self.side_effects(&outcome)))
         });
-        let saved: Vec<_> = ends.into_iter().collect::<Option<Vec<_>>>()?.into_iter().flatten().collect();
-        Some(Tally {
-            failed: runs - saved.len() as u32,
-            void: saved.iter().filter(|(is_void, _)| *is_void).count() as u32,
-            instead: saved.into_iter().flat_map(|(_, side_effects)| side_effects).collect(),
+        let passing: Vec<_> = ends.into_iter().collect::<Option<Vec<_>>>()?.into_iter().flatten().collect();
+        Some(ContinuationResults {
+            failed: runs - passing.len() as u32,
+            inconclusive: passing.iter().filter(|(is_inconclusive, _)| *is_inconclusive).count() as u32,
+            other_problems: passing.into_iter().flat_map(|(_, side_effects)| side_effects).collect(),
         })
     }
 
     /// Returns whether a continuation is inconclusive. A fault that matched no target or had no effect still
     /// counts as having been tried.
-    fn is_void(&self, outcome: &Outcome) -> bool {
+    fn is_inconclusive(&self, outcome: &Outcome) -> bool {
         let mut waiting = outcome
             .unfired
             .iter()
@@ -119,7 +127,7 @@ impl ExplainContext<'_> {
         let has_fired = |faults: &[Fault], id: &str| faults.iter().any(|firing| firing.id == id);
         outcome.end_reason != EndReason::Settled
             || waiting
-                .any(|one| has_fired(self.firings(), &one.id) && !has_fired(&outcome.tally.faults, &one.id))
+                .any(|one| has_fired(self.firings(), &one.id) && !has_fired(&outcome.stats.faults, &one.id))
     }
 
     /// Returns short descriptions of the side effects of a continuation that did not fail.
@@ -137,7 +145,7 @@ impl ExplainContext<'_> {
                 .max()
                 .unwrap_or(0)
         });
-        let is_longer = now > before + before / 4 + NOTICED_US;
+        let is_longer = now > before + before / 4 + UNAVAILABILITY_NOISE_US;
         worst.into_iter().chain(is_longer.then(|| "writes are unavailable for longer".to_owned())).collect()
     }
 
@@ -149,15 +157,15 @@ impl ExplainContext<'_> {
 
     /// Returns the faults that fired before the symptom, in order.
     fn firings(&self) -> &[Fault] {
-        let firings = &self.outcome.tally.faults;
+        let firings = &self.outcome.stats.faults;
         &firings[..firings.partition_point(|firing| firing.event <= self.symptom.event())]
     }
 
     /// Formats an event as the trace does.
     fn step(&self, event: &TraceEvent) -> Step {
         match self.firings().iter().find(|firing| firing.event == event.event) {
-            Some(firing) => fired(firing),
-            None => Printer::new(&self.outcome.plan, TraceLevel::Debug)
+            Some(firing) => fault_step(firing),
+            None => TracePrinter::new(&self.outcome.plan, TraceLevel::Debug)
                 .step(event)
                 .expect("the debug level prints every event"),
         }
@@ -165,13 +173,13 @@ impl ExplainContext<'_> {
 }
 
 /// Reruns a plan unchanged up to an event, and from there with the n-th set of other random choices.
-fn continuation(plan: &Plan, after: u64, left_out: LeftOut, n: usize) -> Outcome {
+fn continuation(plan: &Plan, after: u64, left_out: SuppressedFaults, n: usize) -> Outcome {
     let seed = Seed(plan.seed.derive(&format!("continuation/{n}")));
     let options =
         RunOptions { branch_point: Some(BranchPoint { after, seed, left_out }), ..RunOptions::default() };
-    simulate(plan, &Stage::kafka(), options)
+    simulate(plan, &RunSetup::kafka(), options)
 }
 
-fn fired(firing: &Fault) -> Step {
+fn fault_step(firing: &Fault) -> Step {
     Step::new(firing.event, firing.fired_at_us, "fault", &firing.description)
 }

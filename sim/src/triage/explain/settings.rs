@@ -11,9 +11,9 @@ use crate::plan::{Plan, PlannedTopic};
 use crate::triage::quoted;
 
 /// One config change, applied everywhere it is relevant.
-pub(super) struct Setting {
+pub(super) struct ConfigChange {
     /// A description, such as `with min.insync.replicas=2`.
-    pub words: String,
+    pub description: String,
     /// Paths and values, as for `--set`.
     pub values: Vec<(String, String)>,
 }
@@ -21,8 +21,8 @@ pub(super) struct Setting {
 /// Returns the changes to try: a safer value for each setting (or a weaker one if it cannot tolerate one
 /// failure), each timeout shorter and longer, and the other group protocol. `check` is the check that
 /// reported the symptom.
-pub(super) fn others(scenario: &Scenario, plan: &Plan, check: &str) -> Vec<Setting> {
-    let mut all = Settings::default();
+pub(super) fn alternatives(scenario: &Scenario, plan: &Plan, check: &str) -> Vec<ConfigChange> {
+    let mut all = ConfigChanges::default();
     if !plan.defects.is_empty() {
         all.add(format!("without the planted defect {}", plan.defects.join(", ")), "defects", "[]");
     }
@@ -46,81 +46,81 @@ pub(super) fn others(scenario: &Scenario, plan: &Plan, check: &str) -> Vec<Setti
 }
 
 #[derive(Default)]
-struct Settings(Vec<Setting>);
+struct ConfigChanges(Vec<ConfigChange>);
 
-impl Settings {
+impl ConfigChanges {
     fn of_producer(&mut self, table: &str, config: &ConfigMap) {
-        let Ok(now) = ProducerConfig::from_map(config) else { return };
-        if now.acks != Acks::All {
+        let Ok(current) = ProducerConfig::from_map(config) else { return };
+        if current.acks != Acks::All {
             self.config(table, "acks", quoted("all"));
         }
-        if !now.enable_idempotence {
+        if !current.enable_idempotence {
             // Kafka's client rejects idempotence without acks=all.
-            let words = "with enable.idempotence=true and acks=all";
-            self.add(words, format!("{table}.config.enable.idempotence"), true);
-            self.add(words, format!("{table}.config.acks"), quoted("all"));
+            let description = "with enable.idempotence=true and acks=all";
+            self.add(description, format!("{table}.config.enable.idempotence"), true);
+            self.add(description, format!("{table}.config.acks"), quoted("all"));
         }
-        if !now.enable_idempotence && now.max_in_flight_requests_per_connection > 1 {
+        if !current.enable_idempotence && current.max_in_flight_requests_per_connection > 1 {
             self.config(table, "max.in.flight.requests.per.connection", 1);
         }
         if config.contains_key("delivery.timeout.ms") {
-            self.config(table, "delivery.timeout.ms", now.delivery_timeout.as_millis() * 10);
+            self.config(table, "delivery.timeout.ms", current.delivery_timeout.as_millis() * 10);
         }
     }
 
     fn of_topic(&mut self, table: &str, topic: &PlannedTopic, plan: &Plan) {
-        let Ok(now) = TopicConfig::over(plan.first_controller(), &topic.config) else { return };
-        if i64::from(now.min_insync_replicas) < i64::from(topic.replication_factor) {
-            self.config(table, "min.insync.replicas", now.min_insync_replicas + 1);
-        } else if now.min_insync_replicas > 1 {
-            self.config(table, "min.insync.replicas", now.min_insync_replicas - 1);
+        let Ok(current) = TopicConfig::resolve(plan.first_controller_config(), &topic.config) else { return };
+        if i64::from(current.min_insync_replicas) < i64::from(topic.replication_factor) {
+            self.config(table, "min.insync.replicas", current.min_insync_replicas + 1);
+        } else if current.min_insync_replicas > 1 {
+            self.config(table, "min.insync.replicas", current.min_insync_replicas - 1);
         }
-        if now.unclean_leader_election {
+        if current.unclean_leader_election {
             self.config(table, "unclean.leader.election.enable", false);
         }
         if topic.config.get("flush.messages").is_none_or(|messages| messages != "1") {
             self.config(table, "flush.messages", 1);
         }
         let replicas = topic.replication_factor + 1;
-        let mut words = format!("with replication_factor={replicas}");
-        if replicas as usize > plan.first_broker_count() {
-            words += ", on a new broker that no fault targets";
-            self.add(&words, "cluster.brokers", replicas);
-            self.add(&words, "cluster.controllers", plan.voters().len());
+        let mut description = format!("with replication_factor={replicas}");
+        if replicas as usize > plan.initial_broker_count() {
+            description += ", on a new broker that no fault targets";
+            self.add(&description, "cluster.brokers", replicas);
+            self.add(&description, "cluster.controllers", plan.voters().len());
         }
         if let Some(mut assignment) = topic.assignment.clone() {
             for brokers in &mut assignment {
                 brokers.extend((0..replicas).find(|broker| !brokers.contains(broker)));
             }
-            self.add(&words, format!("{table}.assignment"), format!("{assignment:?}"));
+            self.add(&description, format!("{table}.assignment"), format!("{assignment:?}"));
         } else {
-            self.add(&words, format!("{table}.replication_factor"), replicas);
+            self.add(&description, format!("{table}.replication_factor"), replicas);
         }
     }
 
     fn of_group(&mut self, table: &str, config: &ConfigMap) {
-        let Ok(now) = ConsumerConfig::from_map(config) else { return };
+        let Ok(current) = ConsumerConfig::from_map(config) else { return };
         self.config(
             table,
             "group.protocol",
-            quoted(if now.is_assigned_by_broker() { "classic" } else { "consumer" }),
+            quoted(if current.is_assigned_by_broker() { "classic" } else { "consumer" }),
         );
         if config.get("auto.offset.reset").is_none_or(|reset| reset != "earliest") {
             self.config(table, "auto.offset.reset", quoted("earliest"));
         }
-        if !now.is_assigned_by_broker() {
-            self.time(table, "session.timeout.ms", now.session_timeout);
+        if !current.is_assigned_by_broker() {
+            self.halve_and_double(table, "session.timeout.ms", current.session_timeout);
         }
-        self.config(table, "max.poll.interval.ms", now.max_poll_interval.as_millis() * 10);
+        self.config(table, "max.poll.interval.ms", current.max_poll_interval.as_millis() * 10);
     }
 
     fn of_stream(&mut self, table: &str, stream: &scenarios::model::Stream) {
-        let Ok(now) = ConsumerConfig::from_map(&stream.config) else { return };
+        let Ok(current) = ConsumerConfig::from_map(&stream.config) else { return };
         if !stream.is_exactly_once() {
             self.config(table, "processing.guarantee", quoted("exactly_once_v2"));
         }
-        if !now.is_assigned_by_broker() {
-            self.time(table, "session.timeout.ms", now.session_timeout);
+        if !current.is_assigned_by_broker() {
+            self.halve_and_double(table, "session.timeout.ms", current.session_timeout);
         }
     }
 
@@ -130,24 +130,24 @@ impl Settings {
         features.insert(ELIGIBLE_LEADER_REPLICAS.to_owned(), level);
         let features: Vec<String> =
             features.iter().map(|(name, level)| format!("{name} = {level}")).collect();
-        let words = format!("with {ELIGIBLE_LEADER_REPLICAS}={level}");
-        self.add(words, "cluster.features", format!("{{ {} }}", features.join(", ")));
-        for (table, name, now) in [
-            ("controller", "broker.session.timeout.ms", plan.first_controller().session_timeout),
-            ("broker", "replica.lag.time.max.ms", plan.first_broker().replica_lag_time_max),
+        let description = format!("with {ELIGIBLE_LEADER_REPLICAS}={level}");
+        self.add(description, "cluster.features", format!("{{ {} }}", features.join(", ")));
+        for (table, name, current) in [
+            ("controller", "broker.session.timeout.ms", plan.first_controller_config().session_timeout),
+            ("broker", "replica.lag.time.max.ms", plan.first_broker_config().replica_lag_time_max),
         ] {
             // Do not try a longer timeout against a bound on outage length: detecting the outage later would
             // meet it only nominally.
             match plan.bounds.contains_key(check) {
-                true => self.config(table, name, now.as_millis() / 2),
-                false => self.time(table, name, now),
+                true => self.config(table, name, current.as_millis() / 2),
+                false => self.halve_and_double(table, name, current),
             }
         }
     }
 
-    fn time(&mut self, table: &str, name: &str, now: Duration) {
-        self.config(table, name, now.as_millis() / 2);
-        self.config(table, name, now.as_millis() * 2);
+    fn halve_and_double(&mut self, table: &str, name: &str, current: Duration) {
+        self.config(table, name, current.as_millis() / 2);
+        self.config(table, name, current.as_millis() * 2);
     }
 
     fn config(&mut self, table: &str, name: &str, value: impl ToString) {
@@ -156,11 +156,11 @@ impl Settings {
     }
 
     /// Adds a value to the change with this description, creating the change if necessary.
-    fn add(&mut self, words: impl ToString, path: impl ToString, value: impl ToString) {
-        let (words, value) = (words.to_string(), (path.to_string(), value.to_string()));
-        match self.0.iter_mut().find(|known| known.words == words) {
+    fn add(&mut self, description: impl ToString, path: impl ToString, value: impl ToString) {
+        let (description, value) = (description.to_string(), (path.to_string(), value.to_string()));
+        match self.0.iter_mut().find(|known| known.description == description) {
             Some(known) => known.values.push(value),
-            None => self.0.push(Setting { words, values: vec![value] }),
+            None => self.0.push(ConfigChange { description, values: vec![value] }),
         }
     }
 }

@@ -3,10 +3,10 @@
 use reports::model::{Effect, Experiment};
 use scenarios::Parsed;
 
-use super::{ExplainContext, Tally, continuation, settings};
-use crate::nemesis::LeftOut;
+use super::{ContinuationResults, ExplainContext, continuation, settings};
+use crate::nemesis::SuppressedFaults;
 use crate::plan::{FaultScope, Plan, PlannedTrigger};
-use crate::triage::{booted, read, substance, traced};
+use crate::triage::{clients_start_event, read, run_traced, without_labels};
 
 /// For each fault that fired before the symptom, compares continuations from just before it with and without
 /// the fault.
@@ -24,36 +24,37 @@ pub(super) fn faults(context: &ExplainContext<'_>) -> Option<Vec<Experiment>> {
             .iter()
             .position(|fault| fault.id == firing.id)
             .expect("every fired fault is in the plan");
-        let with = context.continued(plan, firing.event - 1, LeftOut::Nothing)?.failed;
-        let without = with_the_same_faults(context, plan.clone(), firing.event - 1, LeftOut::Fault(index))?;
+        let with = context.run_continuations(plan, firing.event - 1, SuppressedFaults::Nothing)?.failed;
+        let without =
+            with_the_same_faults(context, plan.clone(), firing.event - 1, SuppressedFaults::Fault(index))?;
         rows.push(Experiment { event: Some(firing.event), ..row(context, change, with, without) });
     }
     Some(rows)
 }
 
 /// Tries each config change. A config applies from the start, so its runs are continued from when the clients
-/// start, like the baseline runs, of which `as_it_is` failed. Nothing is tried if too few failed to
+/// start, like the baseline runs, of which `baseline` failed. Nothing is tried if too few failed to
 /// distinguish a fix from chance.
 pub(super) fn settings(
     context: &ExplainContext<'_>,
     parsed: &Parsed,
-    as_it_is: u32,
+    baseline: u32,
 ) -> Option<Vec<Experiment>> {
     let plan = &context.outcome.plan;
     let mut rows = Vec::new();
-    if Effect::of(0, as_it_is, context.effort.runs) == Effect::Unknown {
+    if Effect::of(0, baseline, context.effort.runs) == Effect::Unknown {
         return Some(rows);
     }
-    for setting in settings::others(&parsed.scenario, plan, context.symptom.check) {
-        let mut draft = substance(parsed);
+    for setting in settings::alternatives(&parsed.scenario, plan, context.symptom.check) {
+        let mut draft = without_labels(parsed);
         setting.values.iter().for_each(|(path, value)| draft.set(path, value));
         // A config that Kafka would reject is not a remedy.
         let Some((_, changed)) = read(&draft, plan.seed) else { continue };
-        (context.effort.progress)(&setting.words);
-        let after = booted(&traced(&changed));
-        let tally = with_the_same_faults(context, changed, after, LeftOut::Nothing)?;
+        (context.effort.progress)(&setting.description);
+        let after = clients_start_event(&run_traced(&changed));
+        let results = with_the_same_faults(context, changed, after, SuppressedFaults::Nothing)?;
         let set = setting.values.iter().map(|(path, value)| format!("{path}={value}")).collect();
-        rows.push(Experiment { set, ..row(context, setting.words, as_it_is, tally) });
+        rows.push(Experiment { set, ..row(context, setting.description, baseline, results) });
     }
     Some(rows)
 }
@@ -64,9 +65,9 @@ fn with_the_same_faults(
     context: &ExplainContext<'_>,
     mut plan: Plan,
     after: u64,
-    left_out: LeftOut,
-) -> Option<Tally> {
-    let mut fired = continuation(&plan, after, left_out, 0).tally.faults;
+    left_out: SuppressedFaults,
+) -> Option<ContinuationResults> {
+    let mut fired = continuation(&plan, after, left_out, 0).stats.faults;
     for firing in context.firings() {
         let is_missing = !fired.iter().any(|one| one.id == firing.id);
         let Some(fault) =
@@ -75,25 +76,32 @@ fn with_the_same_faults(
             continue;
         };
         (fault.scope, fault.trigger) = (FaultScope::Run, PlannedTrigger::At { at_us: firing.fired_at_us });
-        fired = continuation(&plan, after, left_out, 0).tally.faults;
+        fired = continuation(&plan, after, left_out, 0).stats.faults;
     }
-    context.continued(&plan, after, left_out)
+    context.run_continuations(&plan, after, left_out)
 }
 
-fn row(context: &ExplainContext<'_>, change: String, otherwise: u32, mut tally: Tally) -> Experiment {
+fn row(
+    context: &ExplainContext<'_>,
+    change: String,
+    baseline: u32,
+    mut results: ContinuationResults,
+) -> Experiment {
     // The inconclusive runs might all have failed.
-    let [best, worst] = [tally.failed, tally.failed + tally.void]
-        .map(|failed| Effect::of(failed, otherwise, context.effort.runs));
-    if tally.void > 0 {
-        tally.instead.insert(format!("in {} a fault never fired, or time ran out", tally.void));
+    let [best, worst] = [results.failed, results.failed + results.inconclusive]
+        .map(|failed| Effect::of(failed, baseline, context.effort.runs));
+    if results.inconclusive > 0 {
+        results
+            .other_problems
+            .insert(format!("in {} a fault never fired, or time ran out", results.inconclusive));
     }
     Experiment {
         change,
         set: Vec::new(),
         event: None,
-        failed: tally.failed,
-        baseline_failed: otherwise,
+        failed: results.failed,
+        baseline_failed: baseline,
         effect: if worst == Effect::None && best != worst { Effect::Unknown } else { worst },
-        other_findings: tally.instead.into_iter().collect(),
+        other_findings: results.other_problems.into_iter().collect(),
     }
 }

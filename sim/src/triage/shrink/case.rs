@@ -37,12 +37,12 @@ impl Case {
     }
 
     pub fn size(&self) -> Size {
-        Size { faults: self.outcome.tally.faults.len(), events: self.outcome.events }
+        Size { faults: self.outcome.stats.faults.len(), events: self.outcome.events }
     }
 
     /// Returns the faults that fired before the symptom, in order.
     pub fn firings(&self) -> impl Iterator<Item = &Fault> {
-        self.outcome.tally.faults.iter().filter(|firing| firing.event <= self.symptom.event())
+        self.outcome.stats.faults.iter().filter(|firing| firing.event <= self.symptom.event())
     }
 
     /// Returns whether this smaller case still shows the same problem as `old`.
@@ -50,7 +50,7 @@ impl Case {
     /// If the configuration is at issue, because it permits the symptom or misses one of the file's bounds,
     /// the case must have no new symptom and no weaker guarantees. Otherwise it would shrink to a trivial
     /// case, such as losing the only replica's disk.
-    pub fn has_the_subject_of(&self, old: &Case) -> bool {
+    pub fn has_same_problem_as(&self, old: &Case) -> bool {
         let broken = |case: &Case| -> VecSet<_> {
             let broken = promises(case.plan()).into_iter().filter(|promise| !promise.holds);
             broken.map(|promise| (promise.failure_mode, promise.reason)).collect()
@@ -59,7 +59,7 @@ impl Case {
         if old.symptom.anomaly().is_none() && !is_bounded {
             return true;
         }
-        Symptom::all(&self.outcome).iter().all(|one| one.again_in(&old.outcome).is_some())
+        Symptom::all(&self.outcome).iter().all(|one| one.find_in(&old.outcome).is_some())
             && self.symptom.remedy() == old.symptom.remedy()
             && self.plan().producers.is_empty() == old.plan().producers.is_empty()
             && broken(self).is_subset(&broken(old))
@@ -95,7 +95,7 @@ pub(super) struct Edit {
     changes: Vec<(String, Change)>,
     /// The seed to switch to, if any.
     pub seed: Option<Seed>,
-    pub aim: Aim,
+    pub goal: EditGoal,
 }
 
 #[derive(Debug, Clone)]
@@ -107,7 +107,7 @@ enum Change {
 
 /// What a shrinking edit of a scenario must achieve to be kept.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) enum Aim {
+pub(super) enum EditGoal {
     /// The file becomes simpler, which is worth a few more events.
     #[default]
     Simpler,
@@ -118,20 +118,20 @@ pub(super) enum Aim {
     Sooner,
 }
 
-impl Aim {
+impl EditGoal {
     pub fn is_met(self, old: &Case, new: &Case) -> bool {
         let Size { faults, events } = old.size();
         match self {
-            Aim::Simpler => new.size() <= Size { faults, events: events + events / 10 },
-            Aim::Shorter => new.size() <= Size { faults, events: events - events / 8 },
-            Aim::Sooner => new.firings().count() < old.firings().count(),
+            EditGoal::Simpler => new.size() <= Size { faults, events: events + events / 10 },
+            EditGoal::Shorter => new.size() <= Size { faults, events: events - events / 8 },
+            EditGoal::Sooner => new.firings().count() < old.firings().count(),
         }
     }
 }
 
 impl Edit {
-    pub fn new(aim: Aim) -> Edit {
-        Edit { aim, ..Edit::default() }
+    pub fn new(goal: EditGoal) -> Edit {
+        Edit { goal, ..Edit::default() }
     }
 
     pub fn on_seed(self, seed: Seed) -> Edit {

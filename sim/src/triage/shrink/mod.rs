@@ -25,7 +25,7 @@ pub(super) use self::case::Case;
 use self::case::Edit;
 pub use self::case::Size;
 use self::passes::{PASSES, Pass};
-use super::{Symptom, read, run, substance};
+use super::{Symptom, read, run, without_labels};
 use crate::plan::Plan;
 use crate::run::Outcome;
 use crate::seed::Seed;
@@ -64,7 +64,7 @@ impl Shrinker {
     /// Creates a shrinker for a scenario, a run of it, and one of that run's symptoms.
     pub fn new(parsed: &Parsed, outcome: &Outcome, symptom: &Symptom) -> Shrinker {
         let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_violated());
-        let draft = substance(parsed);
+        let draft = without_labels(parsed);
         let (bare, plan) = read(&draft, outcome.plan.seed).expect("a scenario is valid without its labels");
         let best = Case { draft, parsed: bare, outcome: run(&plan), symptom: symptom.clone() };
         Shrinker {
@@ -84,8 +84,8 @@ impl Shrinker {
 
     /// Shrinks until nothing is left to try or `watcher` returns false.
     pub fn shrink(&mut self, watcher: Watcher<'_>) {
-        self.is_reliable =
-            self.best.draft.get("chaos").is_none() && self.shows_on_next_seed(&self.best.clone(), watcher);
+        self.is_reliable = self.best.draft.get("chaos").is_none()
+            && self.reproduces_on_next_seed(&self.best.clone(), watcher);
         loop {
             let before = self.best.draft.to_string();
             for pass in PASSES {
@@ -98,7 +98,7 @@ impl Shrinker {
         let (own, draft) = (self.best.plan().seed, self.best.draft.clone());
         self.seeds = OTHER_SEEDS
             .map(Seed)
-            .filter(|seed| *seed != own && self.shows_on(&draft, *seed, watcher))
+            .filter(|seed| *seed != own && self.reproduces_on(&draft, *seed, watcher))
             .collect();
         self.is_done = !self.is_stopped;
     }
@@ -159,22 +159,22 @@ impl Shrinker {
         let seed = edits.iter().find_map(|edit| edit.seed).unwrap_or(self.best.plan().seed);
         let Some(case) = self.case(draft, seed, watcher) else { return false };
         let is_better = case.size() <= self.original
-            && edits[0].aim.is_met(&self.best, &case)
-            && case.has_the_subject_of(&self.best)
-            && (!self.is_reliable || self.shows_on_next_seed(&case, watcher));
+            && edits[0].goal.is_met(&self.best, &case)
+            && case.has_same_problem_as(&self.best)
+            && (!self.is_reliable || self.reproduces_on_next_seed(&case, watcher));
         if is_better {
             self.best = case;
         }
         is_better
     }
 
-    fn shows_on_next_seed(&mut self, case: &Case, watcher: Watcher<'_>) -> bool {
-        self.shows_on(&case.draft, Seed(case.plan().seed.0.wrapping_add(1)), watcher)
+    fn reproduces_on_next_seed(&mut self, case: &Case, watcher: Watcher<'_>) -> bool {
+        self.reproduces_on(&case.draft, Seed(case.plan().seed.0.wrapping_add(1)), watcher)
     }
 
-    fn shows_on(&mut self, draft: &Draft, seed: Seed, watcher: Watcher<'_>) -> bool {
+    fn reproduces_on(&mut self, draft: &Draft, seed: Seed, watcher: Watcher<'_>) -> bool {
         let outcome = read(draft, seed).and_then(|(_, plan)| self.run(&plan, watcher));
-        outcome.is_some_and(|outcome| self.shown_by(&outcome).is_some())
+        outcome.is_some_and(|outcome| self.symptom_in(&outcome).is_some())
     }
 
     /// Runs a draft, unless its plan has been tried before. Returns `None` if it does not reproduce the
@@ -188,7 +188,7 @@ impl Shrinker {
             return None;
         }
         let outcome = self.run(&plan, watcher)?;
-        if let Some(symptom) = self.shown_by(&outcome) {
+        if let Some(symptom) = self.symptom_in(&outcome) {
             return Some(Case { draft, parsed, outcome, symptom });
         }
         let violations = Symptom::all(&outcome).into_iter().filter(|one| one.verdict() == Verdict::Violation);
@@ -206,9 +206,9 @@ impl Shrinker {
 
     /// Returns the symptom if this run reproduces it with a matching verdict. A permitted loss must not be
     /// masked by a violation or an inconclusive run.
-    fn shown_by(&self, outcome: &Outcome) -> Option<Symptom> {
+    fn symptom_in(&self, outcome: &Outcome) -> Option<Symptom> {
         let verdicts = [self.best.symptom.verdict(), self.best.outcome.conclusion.verdict];
-        self.best.symptom.again_in(outcome).filter(|_| verdicts.contains(&outcome.conclusion.verdict))
+        self.best.symptom.find_in(outcome).filter(|_| verdicts.contains(&outcome.conclusion.verdict))
     }
 }
 

@@ -4,13 +4,13 @@
 use scenarios::draft::Part;
 use scenarios::model::{Level, PhaseKind, Trigger};
 
-use super::case::{Aim, Case, Edit, time, warnings};
+use super::case::{Case, Edit, EditGoal, time, warnings};
 use super::{OTHER_SEEDS, pin};
 use crate::check::CheckKind;
-use crate::nemesis::TURNING_POINTS;
+use crate::nemesis::TRANSITION_POINTS;
 use crate::plan::{FaultScope, PlannedTrigger};
 use crate::seed::Seed;
-use crate::triage::{quoted, read, traced};
+use crate::triage::{quoted, read, run_traced};
 
 /// A shrinking pass, which proposes one kind of edit.
 pub(super) enum Pass {
@@ -29,10 +29,10 @@ pub(super) const PASSES: &[Pass] = &[
     Pass::Most(pin::values),
     Pass::Most(faults),
     Pass::First(other_seed),
-    Pass::First(links_of_chains),
+    Pass::First(unchain_faults),
     Pass::First(single_firings),
     Pass::Most(tables),
-    Pass::First(fewer),
+    Pass::First(reduce_counts),
     Pass::First(begin_sooner),
     Pass::First(end_sooner),
     Pass::Most(faults),
@@ -56,7 +56,9 @@ fn end_sooner(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let lengths = ends.map(|end| (end.saturating_sub(start) + 1).next_multiple_of(SECOND));
     let edit = |length| match path {
         Some(path) => Edit::default().set(path, format!("{{ name = {name}, for = {} }}", time(length))),
-        None => Edit::new(Aim::Shorter).push("phase", format!("{{ name = {name}, for = {} }}", time(length))),
+        None => {
+            Edit::new(EditGoal::Shorter).push("phase", format!("{{ name = {name}, for = {} }}", time(length)))
+        }
     };
     Some(lengths.into_iter().filter(|length| start + length < end).map(edit).collect())
 }
@@ -68,12 +70,12 @@ fn faults(case: &Case) -> Vec<Edit> {
 /// Tries other seeds. Of many faults most are needed only because they perturb the random streams, so on
 /// another seed the first few may suffice.
 fn other_seed(case: &Case, choice: usize) -> Option<Vec<Edit>> {
-    let edits = OTHER_SEEDS.map(|seed| Edit::new(Aim::Sooner).on_seed(Seed(seed)));
+    let edits = OTHER_SEEDS.map(|seed| Edit::new(EditGoal::Sooner).on_seed(Seed(seed)));
     (choice == 0 && case.firings().count() > 3).then(|| edits.collect())
 }
 
 /// Removes a fault that others wait for with `after`, and makes those fire at their original times.
-fn links_of_chains(case: &Case, n: usize) -> Option<Vec<Edit>> {
+fn unchain_faults(case: &Case, n: usize) -> Option<Vec<Edit>> {
     let faults = &case.parsed.scenario.faults;
     let id = quoted(&faults.get(n)?.id);
     let waiting = (0..faults.len())
@@ -88,7 +90,7 @@ fn single_firings(case: &Case, n: usize) -> Option<Vec<Edit>> {
     let Trigger::Every { .. } = case.parsed.scenario.faults.get(n)?.trigger else { return Some(Vec::new()) };
     let times = times_of(case, n);
     let once = times.first().into_iter().chain(times.last()).map(|at| fire_at(Edit::default(), n, *at));
-    Some(once.chain([Edit::new(Aim::Shorter).set(format!("fault.{n}.count"), times.len())]).collect())
+    Some(once.chain([Edit::new(EditGoal::Shorter).set(format!("fault.{n}.count"), times.len())]).collect())
 }
 
 /// Removes whole tables: clients, topics, phases, and network or disk settings with rare delays.
@@ -102,12 +104,12 @@ fn tables(case: &Case) -> Vec<Edit> {
 
 /// Reduces a count of nodes, partitions, clients or records to one, a tenth, half, or one less (at most
 /// four).
-fn fewer(case: &Case, choice: usize) -> Option<Vec<Edit>> {
+fn reduce_counts(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let (path, count) = pin::counts(case).into_iter().nth(choice)?;
-    let aim = if case.draft.get(&path).is_some() { Aim::Simpler } else { Aim::Shorter };
+    let goal = if case.draft.get(&path).is_some() { EditGoal::Simpler } else { EditGoal::Shorter };
     let smaller = [1, count / 10, count / 2, count.saturating_sub(1).min(4)];
     let smaller = smaller.into_iter().filter(|smaller| (1..count).contains(smaller));
-    Some(smaller.map(|smaller| Edit::new(aim).set(&path, smaller)).collect())
+    Some(smaller.map(|smaller| Edit::new(goal).set(&path, smaller)).collect())
 }
 
 /// Shortens the wait before the n-th fault, moving it and all later faults earlier by whole seconds.
@@ -163,34 +165,35 @@ fn round_times(case: &Case, choice: usize) -> Option<Vec<Edit>> {
 fn events_for_times(case: &Case, n: usize) -> Option<Vec<Edit>> {
     /// The highest `nth` to use. A trigger on the twentieth occurrence of an event explains no more than a
     /// time.
-    const MOST_NTH: u32 = 3;
+    const MAX_NTH: u32 = 3;
     let id = &case.parsed.scenario.faults.get(n)?.id;
     let at = case.draft.get(&format!("fault.{n}.at")).and_then(|at| at.duration());
     let is_odd = at.is_some_and(|at| at.0 % SECOND != 0);
     let Some(firing) = case.firings().find(|firing| is_odd && firing.id == *id) else {
         return Some(Vec::new());
     };
-    let points = pin::points_before(TURNING_POINTS, firing, &traced(case.plan()));
+    let points = pin::points_before(TRANSITION_POINTS, firing, &run_traced(case.plan()));
     let near =
-        points.iter().rev().filter(|(at, point)| at + SECOND >= firing.fired_at_us && point.nth <= MOST_NTH);
+        points.iter().rev().filter(|(at, point)| at + SECOND >= firing.fired_at_us && point.nth <= MAX_NTH);
     let edit = |point| Edit::default().remove(format!("fault.{n}.at")).set(format!("fault.{n}.on"), point);
     Some(near.take(2).map(|(_, point)| edit(point)).collect())
 }
 
 /// Returns the matching parts of the file, last to first. Excludes the check settings that the symptom
 /// depends on and, for a liveness symptom, the time limits.
-fn parts(case: &Case, is_meant: impl Fn(&Part) -> bool) -> Vec<Part> {
+fn parts(case: &Case, is_selected: impl Fn(&Part) -> bool) -> Vec<Part> {
     let all = case.draft.parts();
     let settle = all.iter().find(|part| head(part) == "phase" && part.value == "\"settle\"");
     let settle = settle.map(|name| name.path.trim_end_matches(".name"));
-    let is_late = case.symptom.is_of(CheckKind::Liveness);
+    let is_liveness = case.symptom.is_of(CheckKind::Liveness);
     let has_other_level = case.parsed.scenario.checks.checks.contains_key(case.symptom.check)
         || case.plan().checks.values().any(|level| *level != Level::Error);
     let is_bound =
         |part: &Part| part.path == "time_limit" || settle.is_some_and(|settle| part.path.starts_with(settle));
-    let stays =
-        |part: &Part| (head(part) == "checks" && (is_late || has_other_level)) || (is_late && is_bound(part));
-    all.iter().rev().filter(|part| is_meant(part) && !stays(part)).cloned().collect()
+    let stays = |part: &Part| {
+        (head(part) == "checks" && (is_liveness || has_other_level)) || (is_liveness && is_bound(part))
+    };
+    all.iter().rev().filter(|part| is_selected(part) && !stays(part)).cloned().collect()
 }
 
 fn without(parts: Vec<Part>) -> Vec<Edit> {

@@ -2,14 +2,14 @@
 //! be changed independently.
 
 use reports::model::Fault as Firing;
-use scenarios::model::{Fault, Halves, Micros, PartitionShape, Point, Target, Trigger, Verb};
+use scenarios::model::{Fault, FaultAction, Halves, Micros, PartitionShape, Point, Target, Trigger};
 
 use super::case::{Case, Edit, time};
-use crate::nemesis::{ClusterView, point_of, sides_drawn, target_of};
+use crate::nemesis::{ClusterView, point_of, random_sides, target_of};
 use crate::plan::{HostId, Plan, PlannedFault, PlannedTrigger};
 use crate::run::Outcome;
-use crate::trace::Fact;
-use crate::triage::{booted, quoted, traced};
+use crate::trace::EventData;
+use crate::triage::{clients_start_event, quoted, run_traced};
 
 /// Replaces each range or list of choices with the value that was sampled.
 pub(super) fn values(case: &Case) -> Vec<Edit> {
@@ -41,7 +41,7 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
         |name: &str| (0..).take_while(|n| plan.client(&format!("{name}-{n}")).is_some()).count() as u64;
     let mut counts = vec![
         ("cluster.controllers".to_owned(), plan.voters().len() as u64),
-        ("cluster.brokers".to_owned(), plan.first_broker_count() as u64),
+        ("cluster.brokers".to_owned(), plan.initial_broker_count() as u64),
     ];
     for (n, topic) in plan.topics.iter().take(scenario.topics.len()).enumerate() {
         counts.push((format!("topic.{n}.partitions"), topic.partitions.into()));
@@ -89,7 +89,7 @@ fn rates(case: &Case) -> impl Iterator<Item = (usize, u64)> {
 /// just after its time or, if that changes the run, on the event itself.
 pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     case.draft.get("chaos").filter(|_| choice == 0)?;
-    let outcome = traced(case.plan());
+    let outcome = run_traced(case.plan());
     let written = |is_exact: bool| {
         let tables = case.firings().filter_map(|firing| {
             let fault = case.plan().faults.iter().find(|fault| fault.is_chaos && fault.id == firing.id)?;
@@ -113,12 +113,12 @@ pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
 /// Returns each occurrence of these injection points before a fault fired: its time in microseconds, and the
 /// `on` trigger that matches it.
 pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &Outcome) -> Vec<(u64, Point)> {
-    let (mut view, begin) = (ClusterView::new(&outcome.plan), booted(outcome));
+    let (mut view, begin) = (ClusterView::new(&outcome.plan), clients_start_event(outcome));
     let mut points: Vec<(u64, Point)> = Vec::new();
     for event in outcome.trace.iter().flatten().take_while(|event| event.event < firing.event) {
-        view.observe(event.host, &event.fact);
-        if let (Fact::Node(fact), Some(host), true) = (&event.fact, event.host, event.event > begin)
-            && let Some(point) = point_of(names, host, fact, &outcome.plan, &view)
+        view.observe(event.host, &event.data);
+        if let (EventData::Node(data), Some(host), true) = (&event.data, event.host, event.event > begin)
+            && let Some(point) = point_of(names, host, data, &outcome.plan, &view)
         {
             let last = points.iter().rfind(|(_, known)| Point { nth: 1, ..known.clone() } == point);
             points.push((event.at.0, Point { nth: last.map_or(1, |(_, last)| last.nth + 1), ..point }));
@@ -128,16 +128,16 @@ pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &Outcome) 
 }
 
 /// Returns the action of a random fault, with its targets replaced by the hosts that it affected.
-fn pinned_action(plan: &Plan, fault: &PlannedFault, firing: &Firing) -> Option<Verb> {
+fn pinned_action(plan: &Plan, fault: &PlannedFault, firing: &Firing) -> Option<FaultAction> {
     let affected = plan.hosts().filter(|(_, host)| firing.targets.contains(&host.name));
     let affected = union_of(plan, affected.map(|(id, _)| id));
-    let mut action = fault.verb.clone();
+    let mut action = fault.action.clone();
     if let Some(target) = action.host_target_mut() {
         *target = affected?;
-    } else if let Verb::Partition { shape, .. } = &mut action {
+    } else if let FaultAction::Partition { shape, .. } = &mut action {
         match shape {
             PartitionShape::Halves(Halves::Drawn { .. }) | PartitionShape::Bridge { .. } => {
-                let (one, other) = sides_drawn(plan, fault)?;
+                let (one, other) = random_sides(plan, fault)?;
                 let (one, other) = (union_of(plan, one)?, union_of(plan, other)?);
                 *shape = PartitionShape::Halves(Halves::Given { one, other });
             }

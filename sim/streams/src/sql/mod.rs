@@ -36,38 +36,46 @@ pub struct SqlError {
 ///
 /// Returns all errors in source order. A statement that cannot be parsed contributes only its first error.
 pub fn compile(text: &str, implied: &[Relation]) -> Result<Script, Vec<SqlError>> {
-    let mut compiler =
-        Compiler { text, implied, script: Script::default(), mistakes: Vec::new(), broken: Vec::new() };
+    let mut compiler = Compiler {
+        text,
+        implied,
+        script: Script::default(),
+        errors: Vec::new(),
+        failed_relations: Vec::new(),
+    };
     for statement in syntax::parse(text) {
         match statement {
             Ok(statement) => compiler.statement(&statement),
-            Err(refusal) => {
-                compiler.mistake(refusal.span, refusal.message, "see docs/guides/streams.md for the grammar");
-                compiler.broken.extend(refusal.name);
+            Err(syntax_error) => {
+                compiler.error(
+                    syntax_error.span,
+                    syntax_error.message,
+                    "see docs/guides/streams.md for the grammar",
+                );
+                compiler.failed_relations.extend(syntax_error.name);
             }
         }
     }
-    if compiler.mistakes.is_empty() && compiler.script.queries.is_empty() && compiler.script.pulls.is_empty()
-    {
-        compiler.mistake(Span::empty(), "the script has no query", "add `CREATE TABLE name AS SELECT ...;`");
+    if compiler.errors.is_empty() && compiler.script.queries.is_empty() && compiler.script.pulls.is_empty() {
+        compiler.error(Span::empty(), "the script has no query", "add `CREATE TABLE name AS SELECT ...;`");
     }
-    compiler.mistakes.sort_by_key(|mistake| mistake.span.start);
-    compiler.mistakes.dedup();
-    if compiler.mistakes.is_empty() { Ok(compiler.script) } else { Err(compiler.mistakes) }
+    compiler.errors.sort_by_key(|error| error.span.start);
+    compiler.errors.dedup();
+    if compiler.errors.is_empty() { Ok(compiler.script) } else { Err(compiler.errors) }
 }
 
 struct Compiler<'a> {
     text: &'a str,
     implied: &'a [Relation],
     script: Script,
-    mistakes: Vec<SqlError>,
+    errors: Vec<SqlError>,
     /// The relations whose definitions failed to compile. Using them causes no further error.
-    broken: Vec<String>,
+    failed_relations: Vec<String>,
 }
 
 impl Compiler<'_> {
-    fn mistake(&mut self, span: Span, message: impl Into<String>, help: impl Into<String>) {
-        self.mistakes.push(SqlError { span: self.bytes(span), message: message.into(), help: help.into() });
+    fn error(&mut self, span: Span, message: impl Into<String>, help: impl Into<String>) {
+        self.errors.push(SqlError { span: self.bytes(span), message: message.into(), help: help.into() });
     }
 
     fn bytes(&self, span: Span) -> std::ops::Range<usize> {

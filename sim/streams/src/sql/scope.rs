@@ -6,9 +6,9 @@ use sqlparser::ast::{
 };
 use sqlparser::tokenizer::Span;
 
-use super::syntax::At;
+use super::syntax::Spanned;
 use super::{Compiler, suggest};
-use crate::expression::{Expr, FUNCTIONS, Function, Slot};
+use crate::expression::{Expr, FUNCTIONS, Function, ParamType};
 use crate::format::Column;
 use crate::query::Aggregate;
 use crate::value::{Type, Value};
@@ -64,29 +64,29 @@ pub(super) struct Scope<'a, 'b> {
     /// The argument of `EXPLODE`, whose elements become an extra field after the columns.
     pub explode: Option<Expr>,
     /// The aggregates found so far, or `None` where aggregates are not allowed.
-    pub aggregates: Option<Vec<At<(Aggregate, Expr)>>>,
+    pub aggregates: Option<Vec<Spanned<(Aggregate, Expr)>>>,
 }
 
 impl Compiler<'_> {
     pub(super) fn kind(&mut self, name: &str, span: Span) -> Type {
         let found = TYPES.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
         found.map(|(_, kind)| *kind).unwrap_or_else(|| {
-            self.mistake(span, format!("unknown type `{name}`"), suggest(name, TYPES.map(|(name, _)| name)));
+            self.error(span, format!("unknown type `{name}`"), suggest(name, TYPES.map(|(name, _)| name)));
             Type::Unknown
         })
     }
 }
 
 impl Scope<'_, '_> {
-    pub fn expression(&mut self, (written, span): &At<ast::Expr>) -> Typed {
+    pub fn expression(&mut self, (written, span): &Spanned<ast::Expr>) -> Typed {
         Typed { span: *span, ..self.bind(written, *span) }
     }
 
-    pub fn condition(&mut self, written: &At<ast::Expr>) -> Typed {
+    pub fn condition(&mut self, written: &Spanned<ast::Expr>) -> Typed {
         let typed = self.expression(written);
         match typed.kind {
             Type::Boolean | Type::Unknown => typed,
-            other => self.wrong(
+            other => self.error(
                 typed.span,
                 format!("a condition must be BOOLEAN, not {other}"),
                 "compare it with a value",
@@ -94,8 +94,8 @@ impl Scope<'_, '_> {
         }
     }
 
-    fn wrong(&mut self, span: Span, message: String, help: impl Into<String>) -> Typed {
-        self.compiler.mistake(span, message, help);
+    fn error(&mut self, span: Span, message: String, help: impl Into<String>) -> Typed {
+        self.compiler.error(span, message, help);
         Typed::null(span)
     }
 
@@ -139,7 +139,7 @@ impl Scope<'_, '_> {
     }
 
     fn unsupported(&mut self, span: Span) -> Typed {
-        self.wrong(
+        self.error(
             span,
             "this kind of expression is not supported".to_owned(),
             "see docs/guides/streams.md for the supported expressions",
@@ -149,12 +149,12 @@ impl Scope<'_, '_> {
     fn column(&mut self, of: Option<&Ident>, name: &Ident) -> Typed {
         let (span, name) = (of.map_or(name.span, |of| of.span.union(&name.span)), &name.value);
         let of_it = self.columns_of(of);
-        let is_it = |n: &&usize| self.columns[**n].1.name.eq_ignore_ascii_case(name);
+        let is_match = |n: &&usize| self.columns[**n].1.name.eq_ignore_ascii_case(name);
         let bound = |expr| Typed { expr, kind: Type::Bigint, span };
-        match (&of_it.iter().filter(is_it).collect::<Vec<_>>()[..], name.to_uppercase().as_str()) {
+        match (&of_it.iter().filter(is_match).collect::<Vec<_>>()[..], name.to_uppercase().as_str()) {
             _ if of_it.is_empty() => Typed::null(span),
             (&[&n], _) => Typed { expr: Expr::Column(n), kind: self.columns[n].1.kind, span },
-            (&[&n, ..], _) => self.wrong(
+            (&[&n, ..], _) => self.error(
                 span,
                 format!("column `{name}` is ambiguous"),
                 format!("qualify it, as in `{}.{name}`", self.columns[n].0),
@@ -163,7 +163,7 @@ impl Scope<'_, '_> {
             ([], "WINDOWEND") if self.has_windows => bound(Expr::WindowEnd),
             ([], _) => {
                 let help = suggest(name, of_it.iter().map(|n| self.columns[*n].1.name.as_str()));
-                self.wrong(span, format!("unknown column `{name}`"), help)
+                self.error(span, format!("unknown column `{name}`"), help)
             }
         }
     }
@@ -174,7 +174,7 @@ impl Scope<'_, '_> {
         let found: Vec<usize> = (0..self.columns.len()).filter(is_of).collect();
         if let Some(of) = of.filter(|_| found.is_empty()) {
             let help = suggest(&of.value, self.columns.iter().map(|(alias, _)| alias.as_str()));
-            self.compiler.mistake(of.span, format!("unknown stream, table or alias `{of}`"), help);
+            self.compiler.error(of.span, format!("unknown stream, table or alias `{of}`"), help);
         }
         found
     }
@@ -214,7 +214,7 @@ impl Scope<'_, '_> {
             [] if name == "COUNT" => {
                 self.aggregate(name, aggregate, Typed { expr: EVERY_ROW, kind: Type::Bigint, span })
             }
-            _ => self.wrong(span, format!("{name} takes one argument"), format!("write `{name}(column)`")),
+            _ => self.error(span, format!("{name} takes one argument"), format!("write `{name}(column)`")),
         })
     }
 
@@ -228,7 +228,7 @@ impl Scope<'_, '_> {
             }
             _ => {
                 let help = "EXPLODE takes one array and may appear once, in the SELECT of a stream without JOIN or GROUP BY";
-                self.wrong(span, "EXPLODE is not allowed in this form or position".to_owned(), help)
+                self.error(span, "EXPLODE is not allowed in this form or position".to_owned(), help)
             }
         }
     }
@@ -236,12 +236,12 @@ impl Scope<'_, '_> {
     fn aggregate(&mut self, name: &str, aggregate: Aggregate, argument: Typed) -> Typed {
         let Typed { kind, span, .. } = argument;
         if aggregate == Aggregate::Sum && !is_number(kind) {
-            return self.wrong(span, format!("{name} takes a number, not {kind}"), "use CAST, or COUNT");
+            return self.error(span, format!("{name} takes a number, not {kind}"), "use CAST, or COUNT");
         }
         let Some(all) = &mut self.aggregates else {
             let help =
                 "use aggregates only in the SELECT or HAVING of a query with GROUP BY, and do not nest them";
-            return self.wrong(span, format!("aggregate {name} is not allowed here"), help);
+            return self.error(span, format!("aggregate {name} is not allowed here"), help);
         };
         let mut result = |aggregate: Aggregate, kind: Type| {
             let wanted = (aggregate, argument.expr.clone());
@@ -269,19 +269,19 @@ impl Scope<'_, '_> {
         }
         if forms().next().is_none() {
             let known = FUNCTIONS.iter().map(|one| one.name).chain(AGGREGATES.map(|(name, _)| name));
-            return self.wrong(span, format!("unknown function `{name}`"), suggest(name, known));
+            return self.error(span, format!("unknown function `{name}`"), suggest(name, known));
         }
-        let word = |slot: &Slot| match slot {
-            Slot::Is(kind) => kind.to_string(),
-            Slot::Same => "T".to_owned(),
-            Slot::Number => "number".to_owned(),
-            Slot::More => "...".to_owned(),
+        let word = |slot: &ParamType| match slot {
+            ParamType::Is(kind) => kind.to_string(),
+            ParamType::Same => "T".to_owned(),
+            ParamType::Number => "number".to_owned(),
+            ParamType::More => "...".to_owned(),
         };
         let takes: Vec<_> =
             forms().map(|one| one.takes.iter().map(word).collect::<Vec<_>>().join(", ")).collect();
         let given: Vec<_> = arguments.iter().map(|one| one.kind.to_string()).collect();
         let help = format!("it takes ({}); use CAST to convert an argument", takes.join(") or ("));
-        self.wrong(span, format!("`{name}` does not accept arguments of type ({})", given.join(", ")), help)
+        self.error(span, format!("`{name}` does not accept arguments of type ({})", given.join(", ")), help)
     }
 }
 
@@ -292,20 +292,20 @@ fn is_number(kind: Type) -> bool {
 /// Builds a call of this overload, if the argument types match it.
 fn apply(function: &'static Function, arguments: &[Typed], span: Span) -> Option<Typed> {
     let mut slots = function.takes.to_vec();
-    if slots.pop_if(|last| *last == Slot::More).is_some() {
+    if slots.pop_if(|last| *last == ParamType::More).is_some() {
         slots.resize(arguments.len().max(slots.len()), *slots.last()?);
     }
     let mut same = Type::Unknown;
     for (slot, Typed { kind, .. }) in slots.iter().zip(arguments).filter(|(_, one)| one.kind != Type::Unknown)
     {
         same = match slot {
-            Slot::Is(wanted) => (wanted == kind).then_some(same)?,
-            Slot::Number if !is_number(*kind) => return None,
+            ParamType::Is(wanted) => (wanted == kind).then_some(same)?,
+            ParamType::Number if !is_number(*kind) => return None,
             _ if same == Type::Unknown || same == *kind => *kind,
             _ => (is_number(same) && is_number(*kind)).then_some(Type::Double)?,
         };
     }
-    let kind = |slot: Slot| if let Slot::Is(kind) = slot { kind } else { same };
+    let kind = |slot: ParamType| if let ParamType::Is(kind) = slot { kind } else { same };
     let fitted = slots.iter().zip(arguments.iter().cloned());
     let fitted =
         fitted.map(|(slot, one)| if one.kind == kind(*slot) { one.expr } else { one.cast(kind(*slot)).expr });

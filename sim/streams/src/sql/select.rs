@@ -7,7 +7,7 @@ use super::scope::{EVERY_ROW, Scope, Typed};
 use super::syntax::{Item, JoinClause, Select, Source, default_grace};
 use crate::expression::Expr;
 use crate::format::{Column, Format, Schema};
-use crate::query::{Aggregate, Grouping, Join, Pull, Query, Windows};
+use crate::query::{Aggregate, Grouping, Join, PullQuery, Query, Windows};
 use crate::value::Type;
 
 const ROWTIME: &str = "ROWTIME";
@@ -15,7 +15,7 @@ const ROWTIME: &str = "ROWTIME";
 const MAX_OVERLAP: i64 = 10_000;
 
 /// An analysed query, with the kind and schema of its result.
-pub(super) struct Selected {
+pub(super) struct AnalyzedSelect {
     /// The query, whose target is the next relation to be added to the script.
     pub query: Query,
     pub is_table: bool,
@@ -30,7 +30,7 @@ struct KeyPart {
 
 impl<'b> Compiler<'b> {
     /// Analyses a `SELECT`. Returns `None` if a relation that it reads is unknown.
-    pub(super) fn select(&mut self, select: &Select) -> Option<Selected> {
+    pub(super) fn select(&mut self, select: &Select) -> Option<AnalyzedSelect> {
         let (from, with) =
             (self.input(&select.from), select.join.as_ref().map(|join| self.input(&join.with)));
         let (from, into) = (from?, self.script.relations.len());
@@ -80,7 +80,7 @@ impl<'b> Compiler<'b> {
             select: items.into_iter().map(expr).collect(),
             into,
         };
-        Some(Selected { query, is_table: reads_table || is_grouped, schema })
+        Some(AnalyzedSelect { query, is_table: reads_table || is_grouped, schema })
     }
 
     pub(super) fn pull(&mut self, select: &Select, from: usize, span: Span) {
@@ -92,7 +92,7 @@ impl<'b> Compiler<'b> {
         let filter = select.filter.as_ref().map(|filter| scope.condition(filter).expr);
         let (names, select) =
             scope.items(&select.items).into_iter().map(|(name, one)| (name, one.expr)).unzip();
-        self.script.pulls.push(Pull { text, from, filter, names, select });
+        self.script.pulls.push(PullQuery { text, from, filter, names, select });
     }
 
     fn scope(&mut self) -> Scope<'_, 'b> {
@@ -110,7 +110,7 @@ impl<'b> Compiler<'b> {
         let found = self.relation(&source.name)?;
         if self.script.relations[found].schema.is_windowed {
             let help = "as in ksqlDB, it supports only pull queries: SELECT without EMIT";
-            self.mistake(source.name.span, "a persistent query cannot read a windowed table", help);
+            self.error(source.name.span, "a persistent query cannot read a windowed table", help);
         }
         Some(found)
     }
@@ -150,7 +150,7 @@ impl<'b> Compiler<'b> {
             ),
             (emit_final, windows.is_none(), "EMIT FINAL needs WINDOW", "write EMIT CHANGES"),
         ] {
-            clause.filter(|_| is_wrong).into_iter().for_each(|span| self.mistake(span, message, help));
+            clause.filter(|_| is_wrong).into_iter().for_each(|span| self.error(span, message, help));
         }
     }
 }
@@ -220,9 +220,9 @@ impl Scope<'_, '_> {
             Expr::WindowEnd => "WINDOWEND".to_owned(),
             Expr::Column(n) if *n < self.columns.len() => {
                 let (alias, Column { name, .. }) = &self.columns[*n];
-                let namesakes =
+                let same_name =
                     self.columns.iter().filter(|(_, other)| other.name.eq_ignore_ascii_case(name));
-                if namesakes.count() > 1 { format!("{alias}_{name}") } else { name.clone() }
+                if same_name.count() > 1 { format!("{alias}_{name}") } else { name.clone() }
             }
             _ => otherwise.to_owned(),
         }
@@ -254,7 +254,7 @@ impl Scope<'_, '_> {
             );
             let name = alias.map_or_else(|| self.name(&typed.expr, &unnamed), |alias| alias.value.clone());
             if named.iter().any(|(other, _)| other.eq_ignore_ascii_case(&name)) {
-                self.compiler.mistake(
+                self.compiler.error(
                     typed.span,
                     format!("two columns are called `{name}`"),
                     "rename one with AS",
@@ -269,7 +269,7 @@ impl Scope<'_, '_> {
     fn join(&mut self, clause: &JoinClause, relations: [usize; 2], key: &mut Vec<KeyPart>) -> Option<Join> {
         let right_key = self.add(relations[1], &clause.with);
         let widths = relations.map(|one| self.compiler.script.relations[one].schema.width());
-        let sides = self.equated(clause, widths[0])?;
+        let sides = self.join_operands(clause, widths[0])?;
         let is_key = |side: usize| matches!(&[&*key, &right_key][side][..], [only] if only.forms == [sides[side].0.expr.clone()]);
         let on = [0, 1].map(|side| (!is_key(side)).then(|| sides[side].1.clone()));
         let join = Join { with: relations[1], on, is_outer: clause.is_outer, widths, within: clause.within };
@@ -316,7 +316,7 @@ impl Scope<'_, '_> {
             ),
         ] {
             if is_wrong {
-                self.compiler.mistake(span, message, help);
+                self.compiler.error(span, message, help);
             }
         }
         if !is_foreign {
@@ -333,18 +333,18 @@ impl Scope<'_, '_> {
 
     /// Returns the two operands of `ON`, left first, each as an expression over the joined row and over its
     /// own side's row.
-    fn equated(&mut self, clause: &JoinClause, left_width: usize) -> Option<[(Typed, Expr); 2]> {
+    fn join_operands(&mut self, clause: &JoinClause, left_width: usize) -> Option<[(Typed, Expr); 2]> {
         use sqlparser::ast::{BinaryOperator, Expr as Written};
-        let (mut written, span, before) = (&clause.on.0, clause.on.1, self.compiler.mistakes.len());
+        let (mut written, span, before) = (&clause.on.0, clause.on.1, self.compiler.errors.len());
         while let Written::Nested(inner) = written {
             written = inner;
         }
         if let Written::BinaryOp { left, op: BinaryOperator::Eq, right } = written {
             let [one, other] = [left, right].map(|side| self.bind(side, span));
             match [&one, &other].map(|side| of_one_side(side.expr.clone(), left_width)) {
-                _ if self.compiler.mistakes.len() > before => return None,
+                _ if self.compiler.errors.len() > before => return None,
                 _ if one.kind != other.kind && ![one.kind, other.kind].contains(&Type::Unknown) => {
-                    self.compiler.mistake(
+                    self.compiler.error(
                         span,
                         format!("the join compares {} with {}", one.kind, other.kind),
                         "CAST one side",
@@ -356,11 +356,7 @@ impl Scope<'_, '_> {
                 _ => {}
             }
         }
-        self.compiler.mistake(
-            span,
-            "ON needs one `=` between the two sides",
-            "move other conditions to WHERE",
-        );
+        self.compiler.error(span, "ON needs one `=` between the two sides", "move other conditions to WHERE");
         None
     }
 
@@ -373,14 +369,14 @@ impl Scope<'_, '_> {
             match (aggregate, windows) {
                 (Aggregate::Count | Aggregate::Sum, _) => {}
                 _ if reads_table => {
-                    self.compiler.mistake(
+                    self.compiler.error(
                         span,
                         "this aggregate is not supported on a table",
                         "only COUNT, SUM and AVG can subtract a row when it changes",
                     );
                 }
                 (Aggregate::Earliest | Aggregate::Latest, Some(Windows::Session { .. })) => {
-                    self.compiler.mistake(
+                    self.compiler.error(
                         span,
                         "this aggregate is not supported in session windows",
                         "use MIN or MAX",
@@ -415,7 +411,7 @@ impl Scope<'_, '_> {
                 (None, Expr::Column(n)) if is_known => {
                     let message =
                         format!("column `{}` is neither grouped nor aggregated", self.columns[*n].1.name);
-                    self.compiler.mistake(span, message, "add it to GROUP BY, or put it into an aggregate");
+                    self.compiler.error(span, message, "add it to GROUP BY, or put it into an aggregate");
                 }
                 _ => {}
             },

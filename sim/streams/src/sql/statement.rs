@@ -3,8 +3,8 @@
 use sqlparser::ast::Ident;
 use sqlparser::tokenizer::Span;
 
-use super::select::Selected;
-use super::syntax::{ColumnDef, Head, Select, Statement};
+use super::select::AnalyzedSelect;
+use super::syntax::{ColumnDef, CreateHeader, Select, Statement};
 use super::{Compiler, suggest};
 use crate::format::{Column, Format, Schema};
 use crate::query::{Query, Relation};
@@ -21,33 +21,33 @@ impl Compiler<'_> {
             Statement::Declare(head, columns) => self.declare(head, columns),
             Statement::Derive(head, select) => match self.select(select) {
                 Some(selected) => self.derive(head, selected),
-                None => self.broken.push(head.name.value.clone()),
+                None => self.failed_relations.push(head.name.value.clone()),
             },
             Statement::Insert(name, select) => self.insert(name, select),
-            Statement::Select((select, span)) => self.ask(select, *span),
+            Statement::Select((select, span)) => self.bare_select(select, *span),
             Statement::NoOp => {}
         }
     }
 
     pub(super) fn relation(&mut self, name: &Ident) -> Option<usize> {
-        let is_it = |other: &String| other.eq_ignore_ascii_case(&name.value);
+        let is_match = |other: &String| other.eq_ignore_ascii_case(&name.value);
         let relations = &mut self.script.relations;
-        let found = relations.iter().position(|one| is_it(&one.name));
-        if found.is_some() || self.broken.iter().any(is_it) {
+        let found = relations.iter().position(|one| is_match(&one.name));
+        if found.is_some() || self.failed_relations.iter().any(is_match) {
             return found;
         }
         let is_free = |one: &&Relation| relations.iter().all(|other| other.topic != one.topic);
-        if let Some(implied) = self.implied.iter().filter(is_free).find(|one| is_it(&one.name)) {
+        if let Some(implied) = self.implied.iter().filter(is_free).find(|one| is_match(&one.name)) {
             relations.push(implied.clone());
             return Some(relations.len() - 1);
         }
         let known = relations.iter().chain(self.implied.iter().filter(is_free));
         let help = suggest(&name.value, known.map(|one| one.name.as_str()));
-        self.mistake(name.span, format!("unknown stream or table `{}`", name.value), help);
+        self.error(name.span, format!("unknown stream or table `{}`", name.value), help);
         None
     }
 
-    fn declare(&mut self, head: &Head, columns: &[ColumnDef]) {
+    fn declare(&mut self, head: &CreateHeader, columns: &[ColumnDef]) {
         let mut schema = Schema {
             keys: vec![],
             values: vec![],
@@ -58,14 +58,14 @@ impl Compiler<'_> {
         for ColumnDef { name, kind, is_key } in columns {
             let known = schema.keys.iter().chain(&schema.values).map(|one| one.name.as_str());
             if known.chain(["ROWTIME"]).any(|known| known.eq_ignore_ascii_case(&name.value)) {
-                self.mistake(name.span, format!("duplicate column `{}`", name.value), "rename this one");
+                self.error(name.span, format!("duplicate column `{}`", name.value), "rename this one");
                 continue;
             }
             let column = Column { name: name.value.clone(), kind: self.kind(&kind.0, kind.1) };
             if *is_key { schema.keys.push(column) } else { schema.values.push(column) }
         }
         if head.is_table && schema.keys.is_empty() {
-            self.mistake(
+            self.error(
                 head.name.span,
                 "a table needs a primary key",
                 "write PRIMARY KEY after the type of a column",
@@ -74,12 +74,12 @@ impl Compiler<'_> {
         self.create(head, schema);
     }
 
-    fn derive(&mut self, head: &Head, selected: Selected) {
+    fn derive(&mut self, head: &CreateHeader, selected: AnalyzedSelect) {
         if head.is_table != selected.is_table {
             let kind = if selected.is_table { "TABLE" } else { "STREAM" };
             let or =
                 if head.is_table { ", add GROUP BY, or declare its source with CREATE TABLE" } else { "" };
-            self.mistake(
+            self.error(
                 head.name.span,
                 format!("this query produces a {}", kind.to_lowercase()),
                 format!("write CREATE {kind}{or}"),
@@ -91,14 +91,17 @@ impl Compiler<'_> {
 
     /// Handles a bare `SELECT`, which is either a pull query on a table or a persistent query with a
     /// generated name.
-    fn ask(&mut self, select: &Select, span: Span) {
+    fn bare_select(&mut self, select: &Select, span: Span) {
         let Some(from) = self.relation(&select.from.name) else { return };
         let is_plain = select.emit.is_none() && select.join.is_none() && select.group_by.is_empty();
         if is_plain && self.script.relations[from].is_table {
             self.pull(select, from, span);
         } else if let Some(selected) = self.select(select) {
             let name = Ident::with_span(span, format!("query_{}", self.script.queries.len() + 1));
-            self.derive(&Head { name, is_table: selected.is_table, properties: Vec::new() }, selected);
+            self.derive(
+                &CreateHeader { name, is_table: selected.is_table, properties: Vec::new() },
+                selected,
+            );
         }
     }
 
@@ -110,15 +113,15 @@ impl Compiler<'_> {
             keys.chain(schema.values.iter().map(|one| one.kind.to_string())).collect::<Vec<_>>().join(", ")
         });
         if target.is_table || selected.is_table {
-            self.mistake(
+            self.error(
                 name.span,
                 "INSERT INTO is supported only for streams",
                 "write CREATE TABLE ... AS SELECT",
             );
         } else if self.reads(&selected.query, into) {
-            self.mistake(name.span, "this query would read its own output", "insert into another stream");
+            self.error(name.span, "this query would read its own output", "insert into another stream");
         } else if has != gets {
-            self.mistake(
+            self.error(
                 name.span,
                 format!("`{name}` has columns ({has}), but the query produces ({gets})"),
                 "select the same types in that order",
@@ -141,7 +144,7 @@ impl Compiler<'_> {
         seen.contains(&relation)
     }
 
-    fn create(&mut self, head: &Head, schema: Schema) {
+    fn create(&mut self, head: &CreateHeader, schema: Schema) {
         let (name, span) = (head.name.value.clone(), self.bytes(head.name.span));
         let mut relation = Relation {
             topic: name.clone(),
@@ -155,13 +158,13 @@ impl Compiler<'_> {
         for (property, (value, span)) in &head.properties {
             let name = property.value.to_uppercase();
             if !PROPERTIES.contains(&name.as_str()) {
-                self.mistake(
+                self.error(
                     property.span,
                     format!("unknown property `{property}`"),
                     suggest(&name, PROPERTIES),
                 );
             } else if let Err(help) = set(&mut relation, &name, value) {
-                self.mistake(*span, format!("{name} cannot be `{value}`"), help);
+                self.error(*span, format!("{name} cannot be `{value}`"), help);
             }
         }
         let (others, span) = (&self.script.relations, head.name.span);
@@ -170,19 +173,19 @@ impl Compiler<'_> {
                 && name.chars().all(|one| one.is_ascii_alphanumeric() || "._-".contains(one))
         };
         if others.iter().any(|other| other.name.eq_ignore_ascii_case(&relation.name)) {
-            self.mistake(
+            self.error(
                 span,
                 format!("a stream or table named `{}` already exists", relation.name),
                 "rename this one",
             );
         } else if let Some(other) = others.iter().find(|other| other.topic == relation.topic) {
-            self.mistake(
+            self.error(
                 span,
                 format!("`{}` already uses the same topic", other.name),
                 "use that, or INSERT INTO it",
             );
         } else if !is_legal(&relation.name) || !is_legal(&relation.topic) {
-            self.mistake(
+            self.error(
                 span,
                 "this is not a valid topic name",
                 "use up to 100 of a-z, A-Z, 0-9, `.`, `_` and `-`",
@@ -202,9 +205,9 @@ fn set(relation: &mut Relation, name: &str, value: &str) -> Result<(), String> {
         "PARTITIONS" => relation.partitions = Some(count()?),
         "REPLICAS" => relation.replicas = Some(count()?),
         "TIMESTAMP" => {
-            let is_it = |one: &Column| one.name.eq_ignore_ascii_case(value) && one.kind == Type::Bigint;
+            let is_match = |one: &Column| one.name.eq_ignore_ascii_case(value) && one.kind == Type::Bigint;
             schema.timestamp =
-                Some(schema.values.iter().position(is_it).ok_or("name a BIGINT column of the value")?);
+                Some(schema.values.iter().position(is_match).ok_or("name a BIGINT column of the value")?);
         }
         _ => match FORMATS.iter().find(|(known, _)| known.eq_ignore_ascii_case(value)) {
             None => return Err(suggest(value, FORMATS.map(|(name, _)| name))),

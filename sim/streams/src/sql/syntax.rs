@@ -6,8 +6,8 @@ use sqlparser::dialect::Dialect;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Tokenizer};
 
-use crate::format::END_OF_TIME;
-use crate::query::{Windows, Within};
+use crate::format::MAX_TIMESTAMP;
+use crate::query::{JoinWindow, Windows};
 use crate::value::Millis;
 
 /// The limits on a statement's size, which keep expressions from overflowing the stack. Source: this
@@ -35,27 +35,27 @@ impl Dialect for KsqlDialect {
 }
 
 /// A value with its source location.
-pub(super) type At<T> = (T, Span);
+pub(super) type Spanned<T> = (T, Span);
 
 pub(super) enum Statement {
-    Declare(Head, Vec<ColumnDef>),
-    Derive(Head, Select),
+    Declare(CreateHeader, Vec<ColumnDef>),
+    Derive(CreateHeader, Select),
     Insert(Ident, Select),
-    Select(At<Select>),
+    Select(Spanned<Select>),
     /// A statement with no effect, namely `SET 'auto.offset.reset' = 'earliest'`, which is the default.
     NoOp,
 }
 
 /// The name, kind and `WITH` properties of a `CREATE STREAM` or `CREATE TABLE` statement.
-pub(super) struct Head {
+pub(super) struct CreateHeader {
     pub name: Ident,
     pub is_table: bool,
-    pub properties: Vec<(Ident, At<String>)>,
+    pub properties: Vec<(Ident, Spanned<String>)>,
 }
 
 pub(super) struct ColumnDef {
     pub name: Ident,
-    pub kind: At<String>,
+    pub kind: Spanned<String>,
     pub is_key: bool,
 }
 
@@ -64,19 +64,19 @@ pub(super) struct Select {
     pub from: Source,
     pub join: Option<JoinClause>,
     /// The `WINDOW` clause, with its grace period if one is given.
-    pub windows: Option<At<(Windows, Option<Millis>)>>,
-    pub filter: Option<At<Expr>>,
-    pub group_by: Vec<At<Expr>>,
-    pub partition_by: Vec<At<Expr>>,
-    pub having: Option<At<Expr>>,
+    pub windows: Option<Spanned<(Windows, Option<Millis>)>>,
+    pub filter: Option<Spanned<Expr>>,
+    pub group_by: Vec<Spanned<Expr>>,
+    pub partition_by: Vec<Spanned<Expr>>,
+    pub having: Option<Spanned<Expr>>,
     /// The `EMIT` clause: true for `FINAL`, false for `CHANGES`.
-    pub emit: Option<At<bool>>,
+    pub emit: Option<Spanned<bool>>,
 }
 
 pub(super) enum Item {
     /// `*`, or `alias.*`.
-    All(At<Option<Ident>>),
-    One(Box<At<Expr>>, Option<Ident>),
+    All(Spanned<Option<Ident>>),
+    One(Box<Spanned<Expr>>, Option<Ident>),
 }
 
 pub(super) struct Source {
@@ -87,8 +87,8 @@ pub(super) struct Source {
 pub(super) struct JoinClause {
     pub with: Source,
     pub is_outer: [bool; 2],
-    pub within: Option<Within>,
-    pub on: At<Expr>,
+    pub within: Option<JoinWindow>,
+    pub on: Spanned<Expr>,
 }
 
 /// A syntax error in a statement.
@@ -119,34 +119,34 @@ pub(super) fn parse(text: &str) -> Vec<Parsed<Statement>> {
     let statement = |tokens: &[TokenWithSpan]| {
         let parser = Parser::new(&KsqlDialect).with_recursion_limit(MAX_NESTING);
         let parser = parser.with_tokens_with_locations(tokens.to_vec());
-        let mut reader = Reader { parser, last: tokens.last()?.span, name: None };
+        let mut reader = StatementParser { parser, last: tokens.last()?.span, name: None };
         Some(match tokens.len() {
             ..=MAX_TOKENS => reader.statement(),
-            _ => Err(reader.refuse(format!("this statement has more than {MAX_TOKENS} tokens"))),
+            _ => Err(reader.error(format!("this statement has more than {MAX_TOKENS} tokens"))),
         })
     };
     tokens.split(|one| one.token == Token::SemiColon).filter_map(statement).collect()
 }
 
-struct Reader {
+struct StatementParser {
     parser: Parser<'static>,
     last: Span,
     name: Option<String>,
 }
 
-impl Reader {
+impl StatementParser {
     fn statement(&mut self) -> Parsed<Statement> {
         let statement = if self.eat("CREATE") {
             self.create()?
         } else if self.eat("INSERT INTO") {
             Statement::Insert(self.name()?, self.select()?)
-        } else if self.sees("SELECT") {
-            Statement::Select(self.placed(Self::select)?)
+        } else if self.peek_is("SELECT") {
+            Statement::Select(self.spanned(Self::select)?)
         } else if self.eat("SET 'auto.offset.reset' = 'earliest'") {
             Statement::NoOp
-        } else if self.sees("SET") {
+        } else if self.peek_is("SET") {
             return Err(
-                self.refuse("SET is not supported: put settings in the `config` of a [[stream]]".to_owned())
+                self.error("SET is not supported: put settings in the `config` of a [[stream]]".to_owned())
             );
         } else {
             return self.expected("CREATE, INSERT INTO or SELECT");
@@ -163,9 +163,9 @@ impl Reader {
         self.eat("IF NOT EXISTS");
         let name = self.name()?;
         self.name = Some(name.value.clone());
-        let columns = if self.sees("(") { Some(self.bracketed(Self::column)?) } else { None };
+        let columns = if self.peek_is("(") { Some(self.bracketed(Self::column)?) } else { None };
         let properties = self.after("WITH", |own| own.bracketed(Self::property))?.unwrap_or_default();
-        let head = Head { name, is_table, properties };
+        let head = CreateHeader { name, is_table, properties };
         match columns {
             Some(columns) => Ok(Statement::Declare(head, columns)),
             None if self.eat("AS") => Ok(Statement::Derive(head, self.select()?)),
@@ -175,7 +175,7 @@ impl Reader {
 
     fn column(&mut self) -> Parsed<ColumnDef> {
         let name = self.name()?;
-        let (kind, span) = self.placed(|own| own.library(Parser::parse_data_type))?;
+        let (kind, span) = self.spanned(|own| own.delegate(Parser::parse_data_type))?;
         Ok(ColumnDef {
             name,
             kind: (kind.to_string(), span),
@@ -183,7 +183,7 @@ impl Reader {
         })
     }
 
-    fn property(&mut self) -> Parsed<(Ident, At<String>)> {
+    fn property(&mut self) -> Parsed<(Ident, Spanned<String>)> {
         let name = self.name()?;
         self.expect("=")?;
         match self.parser.peek_token().token {
@@ -199,7 +199,7 @@ impl Reader {
         let items = self.list(Self::item)?;
         self.expect("FROM")?;
         let (from, join) = (self.source()?, self.join()?);
-        let second = self.refuse(
+        let second = self.error(
             "a query can have only one join: name the first join's result with CREATE, and join that"
                 .to_owned(),
         );
@@ -210,17 +210,17 @@ impl Reader {
             items,
             from,
             join,
-            windows: self.after("WINDOW", |own| own.placed(Self::windows))?,
+            windows: self.after("WINDOW", |own| own.spanned(Self::windows))?,
             filter: self.after("WHERE", Self::expression)?,
             group_by: self.after("GROUP BY", |own| own.list(Self::expression))?.unwrap_or_default(),
             partition_by: self.after("PARTITION BY", |own| own.list(Self::expression))?.unwrap_or_default(),
             having: self.after("HAVING", Self::expression)?,
-            emit: self.after("EMIT", |own| own.placed(|own| own.either("FINAL", "CHANGES")))?,
+            emit: self.after("EMIT", |own| own.spanned(|own| own.either("FINAL", "CHANGES")))?,
         })
     }
 
     fn item(&mut self) -> Parsed<Item> {
-        let span = self.here();
+        let span = self.current_span();
         if self.eat("*") {
             return Ok(Item::All((None, span)));
         }
@@ -237,7 +237,7 @@ impl Reader {
     }
 
     fn alias(&mut self) -> Parsed<Option<Ident>> {
-        let is_name = matches!(self.parser.peek_token().token, Token::Word(_)) && !self.sees_clause();
+        let is_name = matches!(self.parser.peek_token().token, Token::Word(_)) && !self.peek_is_clause();
         (self.eat("AS") || is_name).then(|| self.name()).transpose()
     }
 
@@ -246,7 +246,7 @@ impl Reader {
             [("INNER", [false; 2]), ("LEFT", [true, false]), ("RIGHT", [false, true]), ("FULL", [true; 2])];
         let is_outer = match kinds.into_iter().find(|(word, _)| self.eat(word)) {
             Some((_, is_outer)) => is_outer,
-            None if self.sees("JOIN") => [false; 2],
+            None if self.peek_is("JOIN") => [false; 2],
             None => return Ok(None),
         };
         self.eat("OUTER");
@@ -256,7 +256,7 @@ impl Reader {
         Ok(Some(JoinClause { with, is_outer, within, on: self.expression()? }))
     }
 
-    fn within(&mut self) -> Parsed<Within> {
+    fn within(&mut self) -> Parsed<JoinWindow> {
         let (before, after) = match self.after("(", Self::duration)? {
             Some(before) => {
                 let after = self.duration_after(",")?;
@@ -265,7 +265,7 @@ impl Reader {
             None => self.duration().map(|both| (both, both))?,
         };
         let grace = self.after("GRACE PERIOD", Self::duration)?;
-        Ok(Within {
+        Ok(JoinWindow {
             before,
             after,
             grace: grace.unwrap_or(default_grace(before + after)),
@@ -296,61 +296,61 @@ impl Reader {
         self.expect(")").map(|()| (windows, grace))
     }
 
-    fn duration_after(&mut self, words: &str) -> Parsed<Millis> {
-        self.expect(words)?;
+    fn duration_after(&mut self, keywords: &str) -> Parsed<Millis> {
+        self.expect(keywords)?;
         self.duration()
     }
 
     fn duration(&mut self) -> Parsed<Millis> {
-        let too_long = self.refuse("this duration is too long".to_owned());
+        let too_long = self.error("this duration is too long".to_owned());
         let Ok(number) = self.parser.peek_token().to_string().parse::<Millis>() else {
             return self.expected("a whole number");
         };
         self.parser.next_token();
         match UNITS.into_iter().find(|(unit, _)| self.eat(unit) || self.eat(&format!("{unit}S"))) {
-            Some((_, unit)) => number.checked_mul(unit).filter(|time| *time < END_OF_TIME).ok_or(too_long),
+            Some((_, unit)) => number.checked_mul(unit).filter(|time| *time < MAX_TIMESTAMP).ok_or(too_long),
             None => self.expected("MILLISECONDS, SECONDS, MINUTES, HOURS or DAYS"),
         }
     }
 
-    fn expression(&mut self) -> Parsed<At<Expr>> {
-        if self.sees_clause() && self.parser.peek_nth_token(1).token != Token::Period {
+    fn expression(&mut self) -> Parsed<Spanned<Expr>> {
+        if self.peek_is_clause() && self.parser.peek_nth_token(1).token != Token::Period {
             return self.expected("an expression");
         }
-        self.placed(|own| own.library(Parser::parse_expr))
+        self.spanned(|own| own.delegate(Parser::parse_expr))
     }
 
     fn name(&mut self) -> Parsed<Ident> {
-        self.library(Parser::parse_identifier)
+        self.delegate(Parser::parse_identifier)
     }
 
     /// Runs one of `sqlparser`'s parse functions. Its errors give their location only as text, so the span is
     /// recovered from that.
-    fn library<T>(&mut self, read: fn(&mut Parser<'static>) -> Result<T, ParserError>) -> Parsed<T> {
+    fn delegate<T>(&mut self, read: fn(&mut Parser<'static>) -> Result<T, ParserError>) -> Parsed<T> {
         read(&mut self.parser).map_err(|error| {
-            let ParserError::ParserError(words) = error else {
-                return self.refuse("this is nested too deeply".to_owned());
+            let ParserError::ParserError(message) = error else {
+                return self.error("this is nested too deeply".to_owned());
             };
             let mut tokens =
                 (0..MAX_TOKENS).map(|n| self.parser.token_at(n)).take_while(|one| one.token != Token::EOF);
-            let placed =
-                tokens.find_map(|one| Some((words.strip_suffix(&one.span.start.to_string())?, one.span)));
-            let (words, span) = placed.unwrap_or((&words, self.last));
-            let words = words
+            let spanned =
+                tokens.find_map(|one| Some((message.strip_suffix(&one.span.start.to_string())?, one.span)));
+            let (message, span) = spanned.unwrap_or((&message, self.last));
+            let message = message
                 .replace("Expected:", "expected")
                 .replace(": EOF", " the end")
                 .replace("found:", "found");
-            SyntaxError { span, ..self.refuse(words) }
+            SyntaxError { span, ..self.error(message) }
         })
     }
 
-    fn placed<T>(&mut self, read: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<At<T>> {
-        let start = self.here();
+    fn spanned<T>(&mut self, read: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<Spanned<T>> {
+        let start = self.current_span();
         Ok((read(self)?, start.union(&self.parser.get_current_token().span)))
     }
 
-    fn after<T>(&mut self, words: &str, read: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<Option<T>> {
-        self.eat(words).then(|| read(self)).transpose()
+    fn after<T>(&mut self, keywords: &str, read: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<Option<T>> {
+        self.eat(keywords).then(|| read(self)).transpose()
     }
 
     fn list<T>(&mut self, read: fn(&mut Self) -> Parsed<T>) -> Parsed<Vec<T>> {
@@ -373,44 +373,44 @@ impl Reader {
         if is_one || self.eat(other) { Ok(is_one) } else { self.expected(&format!("{other} or {one}")) }
     }
 
-    /// Returns whether the next tokens match `words`, which are separated by spaces.
-    fn sees(&self, words: &str) -> bool {
-        words
+    /// Returns whether the next tokens match `keywords`, which are separated by spaces.
+    fn peek_is(&self, keywords: &str) -> bool {
+        keywords
             .split(' ')
             .enumerate()
             .all(|(n, word)| self.parser.peek_nth_token(n).to_string().eq_ignore_ascii_case(word))
     }
 
-    fn sees_clause(&self) -> bool {
-        CLAUSES.split(' ').any(|word| self.sees(word))
+    fn peek_is_clause(&self) -> bool {
+        CLAUSES.split(' ').any(|word| self.peek_is(word))
     }
 
-    fn eat(&mut self, words: &str) -> bool {
-        let is_there = self.sees(words);
+    fn eat(&mut self, keywords: &str) -> bool {
+        let is_there = self.peek_is(keywords);
         if is_there {
-            words.split(' ').for_each(|_| self.parser.advance_token());
+            keywords.split(' ').for_each(|_| self.parser.advance_token());
         }
         is_there
     }
 
-    fn expect(&mut self, words: &str) -> Parsed<()> {
-        let missing = words.split(' ').find(|word| !self.eat(word));
+    fn expect(&mut self, keywords: &str) -> Parsed<()> {
+        let missing = keywords.split(' ').find(|word| !self.eat(word));
         missing.map_or(Ok(()), |word| self.expected(&format!("`{word}`")))
     }
 
     fn expected<T>(&self, what: &str) -> Parsed<T> {
-        Err(self.refuse(match self.parser.peek_token().token {
+        Err(self.error(match self.parser.peek_token().token {
             Token::EOF => format!("expected {what}, found the end"),
             found => format!("expected {what}, found `{found}`"),
         }))
     }
 
-    fn here(&self) -> Span {
+    fn current_span(&self) -> Span {
         let next = self.parser.peek_token();
         if next.token == Token::EOF { self.last } else { next.span }
     }
 
-    fn refuse(&self, message: String) -> SyntaxError {
-        SyntaxError { span: self.here(), message, name: self.name.clone() }
+    fn error(&self, message: String) -> SyntaxError {
+        SyntaxError { span: self.current_span(), message, name: self.name.clone() }
     }
 }

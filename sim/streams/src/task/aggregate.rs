@@ -1,7 +1,7 @@
 //! Aggregations (`KStreamAggregate`, `KTableAggregate`, `KStreamWindowAggregate`, `KStreamSessionWindowAggregate`), and the
 //! buffer of final results (KIP-328).
 
-use super::Context;
+use super::ProcessorContext;
 use super::sliding::Sliding;
 use crate::expression::add;
 use crate::query::{Aggregate, Grouping, Windows};
@@ -32,23 +32,23 @@ pub(super) fn fold(grouping: &Grouping, group: &Value, row: &Value, times: i64) 
     }))
 }
 
-impl Context<'_> {
+impl ProcessorContext<'_> {
     pub(super) fn aggregate(&mut self, store: TopicId, grouping: &Grouping, record: &Record) {
         match grouping.windows {
-            None => self.whole(store, grouping, record),
+            None => self.unwindowed(store, grouping, record),
             Some(Windows::Hopping { size, advance }) => {
                 self.hopping(store, grouping, (size, advance), record)
             }
             Some(Windows::Session { gap }) => self.session(store, grouping, gap, record),
             Some(Windows::Sliding { .. }) if record.value.is_null() => {}
             Some(Windows::Sliding { size }) => {
-                let open_from = self.observe(store, record.timestamp) - grouping.grace;
+                let open_from = self.advance_stream_time(store, record.timestamp) - grouping.grace;
                 Sliding { store, grouping, size, open_from, record }.process(self);
             }
         }
     }
 
-    fn whole(&mut self, store: TopicId, grouping: &Grouping, record: &Record) {
+    fn unwindowed(&mut self, store: TopicId, grouping: &Grouping, record: &Record) {
         if record.value.is_null() && record.old.is_null() {
             return;
         }
@@ -69,13 +69,13 @@ impl Context<'_> {
         (size, advance): (Millis, Millis),
         record: &Record,
     ) {
-        let closed_to = self.observe(store, record.timestamp) - grouping.grace;
+        let closed_to = self.advance_stream_time(store, record.timestamp) - grouping.grace;
         let first = (record.timestamp - size + advance).max(0) / advance * advance;
         for start in
             (first..=record.timestamp).step_by(advance as usize).filter(|start| start + size > closed_to)
         {
-            let (key, rows) = (record.key.within((start, start + size)), self.store(store));
-            let is_kept = start >= rows.kept_from(size + grouping.grace);
+            let (key, rows) = (record.key.with_window((start, start + size)), self.store(store));
+            let is_kept = start >= rows.retention_start(size + grouping.grace);
             let (group, timestamp) = if is_kept { rows.get(&key) } else { Default::default() };
             let group = fold(grouping, &group, &record.value, 1);
             self.update(store, Record::new(key, group, timestamp.max(record.timestamp)));
@@ -84,7 +84,7 @@ impl Context<'_> {
 
     fn session(&mut self, store: TopicId, grouping: &Grouping, gap: Millis, record: &Record) {
         let (at, retention) = (record.timestamp, gap + grouping.grace);
-        let open_from = self.observe(store, at) - retention;
+        let open_from = self.advance_stream_time(store, at) - retention;
         let rows = self.store(store);
         let mut near = rows.windows(&record.key, 0, at + gap);
         near.retain(|((_, end), _)| *end >= at - gap && *end > rows.latest.1 - retention);
@@ -99,17 +99,17 @@ impl Context<'_> {
             group =
                 Value::row(aggregates.map(|(n, (one, _))| combine(*one, group.field(n), other.field(n), 1)));
             if merged != (at, at) {
-                self.update(store, Record::new(record.key.within(window), Value::Null, window.1));
+                self.update(store, Record::new(record.key.with_window(window), Value::Null, window.1));
             }
         }
         let group = fold(grouping, &group, &record.value, 1);
-        self.update(store, Record::new(record.key.within(merged), group, merged.1));
+        self.update(store, Record::new(record.key.with_window(merged), group, merged.1));
     }
 
     /// Buffers the latest result of each window and emits it `delay` after the window's end. The buffer is
     /// ordered by window end, then key.
     pub(super) fn suppress(&mut self, store: TopicId, delay: Millis, record: Record) {
-        let due = self.observe(store, record.timestamp) - delay;
+        let due = self.advance_stream_time(store, record.timestamp) - delay;
         let end = |key: &Key| key.window.map_or(0, |(_, end)| end);
         let value = Value::row([Value::Int(end(&record.key)), record.key.value]);
         self.write(store, Record::new(Key { value, ..record.key }, record.value, record.timestamp));

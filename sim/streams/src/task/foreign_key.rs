@@ -2,7 +2,7 @@
 //! in whichever task that is, and gets a response immediately and on every change. A response is used only if
 //! the left row's hash is unchanged.
 
-use super::Context;
+use super::ProcessorContext;
 use crate::expression::Expr;
 use crate::query::Join;
 use crate::store::digest;
@@ -12,19 +12,19 @@ use crate::value::{Record, Value};
 /// The action that a subscription message asks of the right side (`SubscriptionWrapper.Instruction`).
 #[derive(Clone, Copy)]
 enum Instruction {
-    Forget,
-    ForgetAndAnswer,
-    Answer,
-    AnswerIfThere,
+    DeleteKeyNoPropagate,
+    DeleteKeyAndPropagate,
+    PropagateAlways,
+    PropagateIfPresent,
 }
 
-use Instruction::{Answer, AnswerIfThere, Forget, ForgetAndAnswer};
+use Instruction::{DeleteKeyAndPropagate, DeleteKeyNoPropagate, PropagateAlways, PropagateIfPresent};
 
 fn version(row: &Value) -> Value {
     Value::Int(digest(row) as i64)
 }
 
-impl Context<'_> {
+impl ProcessorContext<'_> {
     /// Sends the subscription messages for a changed left row.
     pub(super) fn subscribe(&mut self, by: &Expr, is_outer: bool, record: &Record) {
         if record.value.is_null() && record.old.is_null() {
@@ -38,26 +38,28 @@ impl Context<'_> {
             self.forward(Record::new(key, Value::row(message), record.timestamp));
         };
         if leaves {
-            send(from, if arrives { Forget } else { ForgetAndAnswer });
+            send(from, if arrives { DeleteKeyNoPropagate } else { DeleteKeyAndPropagate });
         }
         if arrives {
-            send(to, if leaves || is_outer { Answer } else { AnswerIfThere });
+            send(to, if leaves || is_outer { PropagateAlways } else { PropagateIfPresent });
         }
     }
 
     /// Handles a subscription message on the right side.
-    pub(super) fn subscribed(&mut self, subscriptions: TopicId, table: TopicId, record: &Record) {
+    pub(super) fn receive_subscription(&mut self, subscriptions: TopicId, table: TopicId, record: &Record) {
         let [Value::Int(instruction), left, version] = record.value.fields() else { return };
         let is = |one: Instruction| *instruction == one as i64;
-        let kept = |value: Value| if is(Forget) || is(ForgetAndAnswer) { Value::Null } else { value };
+        let kept = |value: Value| {
+            if is(DeleteKeyNoPropagate) || is(DeleteKeyAndPropagate) { Value::Null } else { value }
+        };
         if !record.key.value.is_null() {
             let key = Value::row([record.key.value.clone(), left.clone()]);
             self.write(subscriptions, Record::new(key, kept(version.clone()), record.timestamp));
         }
         let (right, timestamp) = self.store(table).get(&record.key);
-        if is(Answer) || is(ForgetAndAnswer) || (is(AnswerIfThere) && !right.is_null()) {
-            let answer = Value::row([version.clone(), kept(right)]);
-            self.forward(Record::new(left.clone(), answer, timestamp.max(record.timestamp)));
+        if is(PropagateAlways) || is(DeleteKeyAndPropagate) || (is(PropagateIfPresent) && !right.is_null()) {
+            let response = Value::row([version.clone(), kept(right)]);
+            self.forward(Record::new(left.clone(), response, timestamp.max(record.timestamp)));
         }
     }
 
@@ -65,8 +67,8 @@ impl Context<'_> {
     pub(super) fn publish(&mut self, subscriptions: TopicId, record: &Record) {
         let all = self.store(subscriptions).rows_from(Value::row([record.key.value.clone()]).into());
         for one in all.take_while(|one| one.key.value.field(0) == record.key.value).collect::<Vec<_>>() {
-            let answer = Value::row([one.value, record.value.clone()]);
-            self.forward(Record::new(one.key.value.field(1), answer, record.timestamp));
+            let response = Value::row([one.value, record.value.clone()]);
+            self.forward(Record::new(one.key.value.field(1), response, record.timestamp));
         }
     }
 

@@ -1,19 +1,19 @@
 //! Joins by key: stream-table, table-table and stream-stream.
 
-use super::Context;
-use crate::query::{Join, Within};
+use super::ProcessorContext;
+use crate::query::{Join, JoinWindow};
 use crate::topology::TopicId;
 use crate::value::{Key, Millis, Record, Value};
 
 /// The wall-clock interval between two scans for unmatched records whose join window has closed
 /// (`KStreamImplJoin.TimeTracker`).
-const SEARCH_INTERVAL: Millis = 1_000;
+const SCAN_INTERVAL: Millis = 1_000;
 
 fn joined(join: &Join, side: usize, own: &Value, other: &Value) -> Value {
     join.row(if side == 0 { [own, other] } else { [other, own] })
 }
 
-impl Context<'_> {
+impl ProcessorContext<'_> {
     /// Joins a stream record with the table's current row, regardless of timestamps (`KStreamKTableJoin`).
     pub(super) fn look_up(&mut self, join: &Join, table: TopicId, record: Record) {
         let value = join.row([&record.value, &self.store(table).get(&record.key).0]);
@@ -36,7 +36,7 @@ impl Context<'_> {
 
 /// The schedule for the next scan of an outer join's unmatched records.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Search {
+pub(super) struct UnmatchedScan {
     /// The timestamp whose join window must close before the next scan. As in Kafka, it comes from the last
     /// record that a scan saw, not the oldest.
     waits_for: Option<Millis>,
@@ -47,7 +47,7 @@ pub(super) struct Search {
 /// record's timestamp and its sequence number among records with that timestamp.
 pub(super) struct StreamJoin<'a> {
     pub join: &'a Join,
-    pub within: Within,
+    pub within: JoinWindow,
     pub side: usize,
     pub stores: [TopicId; 2],
     /// The store of rows that have no match yet, as lists keyed by [`unmatched_key`].
@@ -61,33 +61,34 @@ fn unmatched_key(timestamp: Millis, side: usize, key: &Key) -> Key {
 }
 
 impl StreamJoin<'_> {
-    pub fn process(&self, context: &mut Context<'_>, record: Record) {
+    pub fn process(&self, context: &mut ProcessorContext<'_>, record: Record) {
         let (at, own) = (record.timestamp, self.stores[self.side]);
-        let time = context.observe(self.stores[0], at);
+        let time = context.advance_stream_time(self.stores[0], at);
         if record.key.value.is_null() || record.value.is_null() {
-            return self.alone(self.side, record, context);
+            return self.emit_unmatched(self.side, record, context);
         }
         if let Some(store) = self.unmatched.filter(|_| at == time) {
-            self.search(store, time, context);
+            self.scan(store, time, context);
         }
-        if !self.pair(&record, context) && self.join.is_outer[self.side] {
-            self.wait(&record, time, context);
+        if !self.emit_matches(&record, context) && self.join.is_outer[self.side] {
+            self.buffer_unmatched(&record, time, context);
         }
         let number = context.store(own).windows(&record.key, at, at).len() as i64;
-        context.write(own, Record { key: record.key.within((at, number)), ..record });
+        context.write(own, Record { key: record.key.with_window((at, number)), ..record });
     }
 
     /// Returns how many milliseconds after a record of this join side a matching record may be.
-    fn reach(&self, side: usize) -> Millis {
+    fn window_after(&self, side: usize) -> Millis {
         [self.within.after, self.within.before][side]
     }
 
     /// Emits the joins of a record with its matches on the other side, and returns whether there were any.
-    fn pair(&self, record: &Record, context: &mut Context<'_>) -> bool {
-        let (at, other, Within { before, after, grace, .. }) = (record.timestamp, 1 - self.side, self.within);
+    fn emit_matches(&self, record: &Record, context: &mut ProcessorContext<'_>) -> bool {
+        let (at, other, JoinWindow { before, after, grace, .. }) =
+            (record.timestamp, 1 - self.side, self.within);
         let others = context.store(self.stores[other]);
-        let from = others.kept_from(before + after + grace).max(at - self.reach(other));
-        let partners = others.windows(&record.key, from, at + self.reach(self.side));
+        let from = others.retention_start(before + after + grace).max(at - self.window_after(other));
+        let partners = others.windows(&record.key, from, at + self.window_after(self.side));
         for (_, (partner, timestamp)) in &partners {
             let key = unmatched_key(*timestamp, other, &record.key);
             if let Some(store) = self.unmatched.filter(|store| !context.store(*store).get(&key).0.is_null()) {
@@ -101,22 +102,22 @@ impl StreamJoin<'_> {
 
     /// Buffers an unmatched record of an outer join. As in Kafka, one whose window has already ended is
     /// emitted immediately, with no grace period.
-    fn wait(&self, record: &Record, time: Millis, context: &mut Context<'_>) {
+    fn buffer_unmatched(&self, record: &Record, time: Millis, context: &mut ProcessorContext<'_>) {
         let at = record.timestamp;
-        let Some(store) = self.unmatched.filter(|_| at + self.reach(self.side) >= time) else {
-            return self.alone(self.side, record.clone(), context);
+        let Some(store) = self.unmatched.filter(|_| at + self.window_after(self.side) >= time) else {
+            return self.emit_unmatched(self.side, record.clone(), context);
         };
-        let search = context.task.searches.entry(store).or_default();
-        search.waits_for = Some(search.waits_for.map_or(at, |other| other.min(at)));
+        let scan = context.task.scans.entry(store).or_default();
+        scan.waits_for = Some(scan.waits_for.map_or(at, |other| other.min(at)));
         let key = unmatched_key(at, self.side, &record.key);
         let (list, _) = context.store(store).get(&key);
         let list = Value::row(list.fields().iter().chain([&record.value]).cloned());
         context.write(store, Record::new(key, list, at));
     }
 
-    fn search(&self, store: TopicId, time: Millis, context: &mut Context<'_>) {
-        let is_open = |side: usize, at: Millis| at + self.reach(side) + self.within.grace >= time;
-        let last = context.task.searches.entry(store).or_default();
+    fn scan(&self, store: TopicId, time: Millis, context: &mut ProcessorContext<'_>) {
+        let is_open = |side: usize, at: Millis| at + self.window_after(side) + self.within.grace >= time;
+        let last = context.task.scans.entry(store).or_default();
         if last.waits_for.is_some_and(|at| is_open(self.side, at)) || context.now < last.not_before {
             return;
         }
@@ -128,19 +129,24 @@ impl StreamJoin<'_> {
                 match (has_open, is_open(side, at)) {
                     ([true, true], _) => break 'all,
                     (_, true) => has_open[side] = true,
-                    (_, false) => {
-                        self.alone(side, Record::new(list.key.value.field(2), row.clone(), at), context)
-                    }
+                    (_, false) => self.emit_unmatched(
+                        side,
+                        Record::new(list.key.value.field(2), row.clone(), at),
+                        context,
+                    ),
                 }
             }
             if !is_open(side, at) {
                 context.write(store, Record::new(list.key, Value::Null, time));
             }
         }
-        context.task.searches.insert(store, Search { waits_for, not_before: context.now + SEARCH_INTERVAL });
+        context
+            .task
+            .scans
+            .insert(store, UnmatchedScan { waits_for, not_before: context.now + SCAN_INTERVAL });
     }
 
-    fn alone(&self, side: usize, record: Record, context: &mut Context<'_>) {
+    fn emit_unmatched(&self, side: usize, record: Record, context: &mut ProcessorContext<'_>) {
         let value = joined(self.join, side, &record.value, &Value::Null);
         if !value.is_null() {
             context.forward(Record { value, ..record });

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use crate::expression::{Expr, explode, key_of, project};
 use crate::format::Codec;
 use crate::store::Store;
-use crate::topology::{NodeId, Step, TopicId, Topology};
+use crate::topology::{NodeId, Processor, TopicId, Topology};
 use crate::value::{Millis, Record, Value};
 
 /// The assumed size of a cached row. Differs from Kafka, which measures rows and has one budget for all
@@ -36,7 +36,7 @@ pub struct Task {
     /// The stream time of each store's processor: the highest timestamp that it has seen. As in Kafka it is
     /// not in any changelog, so a restarted task treats late records as on time (KAFKA-9368).
     stream_times: BTreeMap<TopicId, Millis>,
-    searches: BTreeMap<TopicId, join::Search>,
+    scans: BTreeMap<TopicId, join::UnmatchedScan>,
 }
 
 impl Task {
@@ -47,64 +47,68 @@ impl Task {
 
     /// Processes one record from a topic. `now` is the wall-clock time.
     pub fn process(&mut self, topology: &Topology, topic: TopicId, record: Record, now: Millis) {
-        if let Some(node) = topology.nodes.iter().position(|node| node.step == Step::Source(topic)) {
-            Context { topology, task: self, node, now }.process(record);
+        if let Some(node) = topology.nodes.iter().position(|node| node.step == Processor::Source(topic)) {
+            ProcessorContext { topology, task: self, node, now }.process(record);
         }
     }
 
     /// Flushes the record caches, upstream first. Call this before each commit.
     pub fn flush(&mut self, topology: &Topology, now: Millis) {
         for (node, one) in topology.nodes.iter().enumerate() {
-            if let Step::Materialize { store, .. } | Step::Aggregate { store, .. } = one.step
+            if let Processor::Materialize { store, .. } | Processor::Aggregate { store, .. } = one.step
                 && self.stores.contains_key(&store)
             {
-                Context { topology, task: self, node, now }.release(store);
+                ProcessorContext { topology, task: self, node, now }.flush_cache(store);
             }
         }
     }
 }
 
 /// The context of one processor while it handles a record (`ProcessorContext`).
-struct Context<'a> {
+struct ProcessorContext<'a> {
     topology: &'a Topology,
     task: &'a mut Task,
     node: NodeId,
     now: Millis,
 }
 
-impl Context<'_> {
+impl ProcessorContext<'_> {
     fn process(&mut self, record: Record) {
         let topology = self.topology;
         match &topology.nodes[self.node].step {
-            Step::Source(topic) => match &topology.topics[*topic].codec {
+            Processor::Source(topic) => match &topology.topics[*topic].codec {
                 Codec::Declared(schema) => self.forward(schema.widen(record)),
                 _ => self.forward(record),
             },
-            Step::Sink(topic) => self.task.output.push((*topic, record)),
-            Step::Filter(condition) => self.filter(condition, record),
-            Step::Explode(array) => explode(array, &record).into_iter().for_each(|one| self.forward(one)),
-            Step::Project(columns) => {
+            Processor::Sink(topic) => self.task.output.push((*topic, record)),
+            Processor::Filter(condition) => self.filter(condition, record),
+            Processor::Explode(array) => {
+                explode(array, &record).into_iter().for_each(|one| self.forward(one))
+            }
+            Processor::Project(columns) => {
                 let row = project(columns, &record.key, &record.value);
                 self.forward(Record::new(record.key, row, record.timestamp));
             }
-            Step::SelectKey { by, keeps_null } => self.select_key(by, *keeps_null, record),
-            Step::Materialize { .. } | Step::Aggregate { .. } if record.key.value.is_null() => {}
-            Step::Materialize { store, is_cached: true } => self.update(*store, record),
-            Step::Materialize { store, is_cached: false } => {
+            Processor::SelectKey { by, keeps_null } => self.select_key(by, *keeps_null, record),
+            Processor::Materialize { .. } | Processor::Aggregate { .. } if record.key.value.is_null() => {}
+            Processor::Materialize { store, is_cached: true } => self.update(*store, record),
+            Processor::Materialize { store, is_cached: false } => {
                 let old = self.write(*store, record.clone());
                 self.forward(Record { old, ..record });
             }
-            Step::Aggregate { store, grouping } => self.aggregate(*store, grouping, &record),
-            Step::Suppress { store, delay } => self.suppress(*store, *delay, record),
-            &Step::StreamJoin { ref join, within, side, stores, unmatched } => {
+            Processor::Aggregate { store, grouping } => self.aggregate(*store, grouping, &record),
+            Processor::Suppress { store, delay } => self.suppress(*store, *delay, record),
+            &Processor::StreamJoin { ref join, within, side, stores, unmatched } => {
                 join::StreamJoin { join, within, side, stores, unmatched }.process(self, record);
             }
-            Step::Lookup { join, table } => self.look_up(join, *table, record),
-            Step::TableJoin { join, side, other } => self.join_tables(join, *side, *other, record),
-            Step::Subscribe { by, is_outer } => self.subscribe(by, *is_outer, &record),
-            Step::Subscribed { subscriptions, table } => self.subscribed(*subscriptions, *table, &record),
-            Step::Publish { subscriptions } => self.publish(*subscriptions, &record),
-            Step::Resolve { join, table } => self.resolve(join, *table, record),
+            Processor::Lookup { join, table } => self.look_up(join, *table, record),
+            Processor::TableJoin { join, side, other } => self.join_tables(join, *side, *other, record),
+            Processor::Subscribe { by, is_outer } => self.subscribe(by, *is_outer, &record),
+            Processor::Subscribed { subscriptions, table } => {
+                self.receive_subscription(*subscriptions, *table, &record)
+            }
+            Processor::Publish { subscriptions } => self.publish(*subscriptions, &record),
+            Processor::Resolve { join, table } => self.resolve(join, *table, record),
         }
     }
 
@@ -112,13 +116,13 @@ impl Context<'_> {
         let (topology, now) = (self.topology, self.now);
         let children = &topology.nodes[self.node].children;
         for (&node, record) in children.iter().zip(std::iter::repeat_n(record, children.len())) {
-            Context { topology, task: self.task, node, now }.process(record);
+            ProcessorContext { topology, task: self.task, node, now }.process(record);
         }
     }
 
     /// Filters a record. A table row that passed before and no longer does is deleted (`KTableFilter`).
     fn filter(&mut self, condition: &Expr, record: Record) {
-        let passed = |row: Value| if condition.holds(&record.key, &row) { row } else { Value::Null };
+        let passed = |row: Value| if condition.is_true(&record.key, &row) { row } else { Value::Null };
         let (value, old) = (passed(record.value), passed(record.old));
         if !value.is_null() || !old.is_null() {
             self.forward(Record { value, old, ..record });
@@ -145,7 +149,7 @@ impl Context<'_> {
     }
 
     /// Advances the stream time of a store's processor to at least `timestamp`, and returns it.
-    fn observe(&mut self, store: TopicId, timestamp: Millis) -> Millis {
+    fn advance_stream_time(&mut self, store: TopicId, timestamp: Millis) -> Millis {
         let time = self.task.stream_times.entry(store).or_default();
         *time = timestamp.max(*time);
         *time
@@ -163,17 +167,17 @@ impl Context<'_> {
     fn update(&mut self, store: TopicId, mut change: Record) {
         change.old = self.store(store).put(&change);
         if self.task.cached_rows == 0 {
-            self.pass_on(store, change);
-        } else if self.store(store).hold(change) > self.task.cached_rows {
-            self.release(store);
+            self.log_and_forward(store, change);
+        } else if self.store(store).cache(change) > self.task.cached_rows {
+            self.flush_cache(store);
         }
     }
 
-    fn release(&mut self, store: TopicId) {
-        self.store(store).release().into_iter().for_each(|change| self.pass_on(store, change));
+    fn flush_cache(&mut self, store: TopicId) {
+        self.store(store).flush_cache().into_iter().for_each(|change| self.log_and_forward(store, change));
     }
 
-    fn pass_on(&mut self, store: TopicId, change: Record) {
+    fn log_and_forward(&mut self, store: TopicId, change: Record) {
         self.task.output.push((store, change.clone()));
         self.forward(change);
     }

@@ -3,7 +3,7 @@
 
 use serde_json::{Value as Json, json};
 use streams::driver::Driver;
-use streams::format::{Raw, to_json};
+use streams::format::{RawRecord, to_json};
 
 /// Returns a case's query, preceded by the declarations that the case describes in prose. The value column is
 /// `v`, and its two halves have several names.
@@ -19,7 +19,7 @@ fn script(case: &Json) -> String {
     declared.chain([query]).collect()
 }
 
-fn raw(input: &Json) -> Raw {
+fn raw(input: &Json) -> RawRecord {
     let value = input["value"].as_str().map(|whole| {
         let (name, amount) = whole.split_once(',').unwrap_or_default();
         let name = Some(name).filter(|name| !name.is_empty());
@@ -27,7 +27,11 @@ fn raw(input: &Json) -> Raw {
             .to_string()
             .into()
     });
-    Raw { key: input["key"].as_str().map(Vec::from), value, timestamp: input["timestamp"].as_i64().unwrap() }
+    RawRecord {
+        key: input["key"].as_str().map(Vec::from),
+        value,
+        timestamp: input["timestamp"].as_i64().unwrap(),
+    }
 }
 
 fn outputs(case: &Json) -> Vec<Json> {

@@ -9,6 +9,6 @@ use streams::topology::Topology;
 fn topology(sql: &str) -> Topology {
     Topology::new(
         "app",
-        streams::sql::compile(sql, &[]).unwrap_or_else(|mistakes| panic!("{sql}: {mistakes:#?}")),
+        streams::sql::compile(sql, &[]).unwrap_or_else(|errors| panic!("{sql}: {errors:#?}")),
     )
 }

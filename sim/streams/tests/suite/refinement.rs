@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use streams::plain::{Difference, DifferenceCause, Entry, compare};
+use streams::reference::{Difference, DifferenceCause, Entry, compare};
 use streams::task::Task;
 use streams::topology::Topology;
 use streams::value::{Record, Value};
@@ -41,7 +41,7 @@ fn topology(query: &str) -> Topology {
     crate::topology(&format!("{SOURCES} SELECT {query}"))
 }
 
-fn draw(rng: &mut ChaCha8Rng, timestamp: i64) -> Record {
+fn sample(rng: &mut ChaCha8Rng, timestamp: i64) -> Record {
     let [key, group] = [(); 2].map(|()| {
         ["x", "y", "z"].repeat(3).get(rng.gen_range(0..10)).map_or(Value::Null, |one| (*one).into())
     });
@@ -57,14 +57,14 @@ fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
     let (mut task, mut begun) = (Task::new(cache_bytes), BTreeSet::new());
     for n in 1..=300 {
         let timestamp = (n / 3 + rng.gen_range(0..=disorder)) * 1_000 + rng.gen_range(0..2);
-        let mut waiting = VecDeque::from([(rng.gen_range(0..RESULT), draw(rng, timestamp))]);
+        let mut waiting = VecDeque::from([(rng.gen_range(0..RESULT), sample(rng, timestamp))]);
         while let Some((topic, record)) = waiting.pop_front() {
             let codec = &topology.topics[topic].codec;
             let record = codec.decode(&codec.encode(&record)).unwrap();
             logs[topic][0].push(Entry {
                 record: record.clone(),
-                is_own: true,
-                is_first: begun.insert(topic),
+                is_from_application: true,
+                follows_task_start: begun.insert(topic),
             });
             task.process(topology, topic, record, n * 300);
             if n % 30 == 0 {

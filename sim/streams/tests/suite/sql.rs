@@ -1,7 +1,7 @@
 //! Tests of SQL expressions, statements, and errors with their locations.
 
 use streams::driver::Driver;
-use streams::format::Raw;
+use streams::format::RawRecord;
 use streams::sql::compile;
 use streams::value::Record;
 
@@ -12,7 +12,8 @@ const SOURCES: &str = "CREATE STREAM s (k STRING KEY, n BIGINT, w STRING, none I
 /// Returns the contents of the last relation after processing one record of `s`.
 fn results(sql: &str) -> Vec<Record> {
     let topology = topology(&format!("{SOURCES}{sql}"));
-    let raw = Raw { key: Some("a".into()), value: Some(r#"{"N": 7, "w": "Käse"}"#.into()), timestamp: 5 };
+    let raw =
+        RawRecord { key: Some("a".into()), value: Some(r#"{"N": 7, "w": "Käse"}"#.into()), timestamp: 5 };
     let written = Driver::new(&topology).pipe(0, raw).into_iter();
     written
         .filter(|(topic, _)| topic + 1 == topology.script.relations.len())
@@ -20,7 +21,7 @@ fn results(sql: &str) -> Vec<Record> {
         .collect()
 }
 
-fn mistakes(sql: &str) -> Vec<String> {
+fn errors(sql: &str) -> Vec<String> {
     let text = format!("{SOURCES}{sql}");
     compile(&text, &[])
         .unwrap_err()
@@ -82,8 +83,8 @@ fn queries_can_be_chained_and_a_table_can_be_pull_queried() {
         CREATE TABLE v AS SELECT w, SUM(n) total FROM u WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY w;
         SELECT * FROM v WHERE w = 'Käse'; SELECT * FROM v WHERE w = 'Brot'";
     let script = topology(&format!("{SOURCES}{sql}")).script;
-    assert_eq!(script.pulls[0].answer(&script, results(sql))[0].to_string(), "(Käse, 77, 0, 1000)");
-    assert_eq!(script.pulls[1].answer(&script, results(sql)), []);
+    assert_eq!(script.pulls[0].evaluate(&script, results(sql))[0].to_string(), "(Käse, 77, 0, 1000)");
+    assert_eq!(script.pulls[1].evaluate(&script, results(sql)), []);
 }
 
 #[test]
@@ -121,7 +122,7 @@ fn every_error_is_reported_once_with_its_location() {
         "[s] this query would read its own output",
         "[ss] unknown stream or table `ss`",
     ];
-    assert_eq!(mistakes(sql), expected);
+    assert_eq!(errors(sql), expected);
 }
 
 #[test]

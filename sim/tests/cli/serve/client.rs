@@ -14,7 +14,7 @@ use broker::wire::messages::{FetchRequest, MetadataRequest, MetadataResponse, Pr
 use broker::wire::{ErrorCode, NO_ERROR, Request, Response, StrBytes, decode_response, encode_request};
 use bytes::Bytes;
 
-use crate::support::{Ended, command, root};
+use crate::support::{CommandOutput, command, root};
 
 /// The maximum number of requests while polling for a condition.
 const MAX_POLLS: u32 = 1_000_000;
@@ -84,7 +84,7 @@ impl Served {
     }
 
     /// Stops the cluster cleanly and returns its output.
-    pub fn stop(mut self) -> Ended {
+    pub fn stop(mut self) -> CommandOutput {
         let process = self.process.take().expect("it runs");
         let stopped = Command::new("kill").args(["-TERM", &process.id().to_string()]).status().unwrap();
         assert!(stopped.success());

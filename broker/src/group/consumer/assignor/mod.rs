@@ -26,7 +26,7 @@ pub const ASSIGNORS: [&str; 2] = ["uniform", "range"];
 
 /// The input to an assignor for one member.
 #[derive(Debug, Clone)]
-pub struct Candidate<'a> {
+pub struct MemberSpec<'a> {
     /// The existing topics that the member subscribes to, with their partition counts.
     pub topics: &'a VecMap<TopicId, i32>,
     /// The member's previous target assignment.
@@ -49,14 +49,14 @@ pub type MemberTarget<'a> = Cow<'a, Assignment>;
 
 /// Computes the target assignment of each member, in the order of `members`. An unknown assignor name selects
 /// `uniform`.
-pub fn assign<'a>(assignor: &str, members: &[Candidate<'a>]) -> Vec<MemberTarget<'a>> {
+pub fn assign<'a>(assignor: &str, members: &[MemberSpec<'a>]) -> Vec<MemberTarget<'a>> {
     match assignor {
         "range" => range::assign(members).into_iter().map(Cow::Owned).collect(),
         _ => uniform::assign(members),
     }
 }
 
-fn topics(members: &[Candidate<'_>]) -> Vec<Topic> {
+fn topics(members: &[MemberSpec<'_>]) -> Vec<Topic> {
     let mut topics: VecMap<TopicId, Topic> = VecMap::new();
     for (index, member) in members.iter().enumerate() {
         for (id, partitions) in member.topics {

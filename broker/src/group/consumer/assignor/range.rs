@@ -1,24 +1,24 @@
 //! The `range` assignor, which assigns a contiguous range of each topic's partitions to each member.
 
-use super::{Assignment, Candidate, topics};
+use super::{Assignment, MemberSpec, topics};
 use crate::collections::sort_by_key;
 
 /// Splits each topic into equal ranges among its subscribers, giving the first ones an extra partition if
 /// needed. Static members come first, ordered by instance id. Previous assignments are ignored. Topics with
 /// the same partition count and subscribers are therefore assigned alike, so that a join by key finds both
 /// sides on one member.
-pub fn assign(members: &[Candidate<'_>]) -> Vec<Assignment> {
-    let mut shares = vec![Assignment::new(); members.len()];
+pub fn assign(members: &[MemberSpec<'_>]) -> Vec<Assignment> {
+    let mut assignments = vec![Assignment::new(); members.len()];
     for mut topic in topics(members) {
         sort_by_key(&mut topic.subscribers, |member| {
             (members[*member].instance_id.is_none(), members[*member].instance_id)
         });
         let (count, mut free) = (topic.subscribers.len(), 0..topic.partitions);
         let (smaller, larger) = (free.len() / count, free.len() % count);
-        for (place, member) in topic.subscribers.iter().enumerate() {
-            let range = free.by_ref().take(smaller + usize::from(place < larger));
-            shares[*member].extend(range.map(|partition| (topic.id, partition)));
+        for (index, member) in topic.subscribers.iter().enumerate() {
+            let range = free.by_ref().take(smaller + usize::from(index < larger));
+            assignments[*member].extend(range.map(|partition| (topic.id, partition)));
         }
     }
-    shares
+    assignments
 }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 
-use super::{Candidate, MemberTarget, Topic, of_topic, topics};
+use super::{MemberSpec, MemberTarget, Topic, of_topic, topics};
 use crate::collections::sort_by_key;
 use crate::replica::PartitionKey;
 
@@ -14,24 +14,24 @@ use crate::replica::PartitionKey;
 ///
 /// Differs from Kafka: members and topics are visited in id order, not in hash table order. With different
 /// subscriptions the assignment is equally balanced but not identical to Kafka's.
-pub fn assign<'a>(members: &[Candidate<'a>]) -> Vec<MemberTarget<'a>> {
-    let mut shares = AssignmentBuilder::kept(members);
+pub fn assign<'a>(members: &[MemberSpec<'a>]) -> Vec<MemberTarget<'a>> {
+    let mut builder = AssignmentBuilder::retained(members);
     let mut topics = topics(members);
     if !topics.is_empty() && topics.iter().all(|topic| topic.subscribers.len() == members.len()) {
-        shares.fill_quotas(&topics);
-        return shares.of;
+        builder.fill_quotas(&topics);
+        return builder.assignments;
     }
     // Assign the topics with the fewest subscribers first, so that the other members take the rest.
     sort_by_key(&mut topics, |topic| (topic.subscribers.len(), topic.id));
-    topics.iter().for_each(|topic| shares.hand_out(topic));
-    while topics.iter().filter(|topic| shares.level(topic)).count() > 0 {}
-    shares.of
+    topics.iter().for_each(|topic| builder.assign_unassigned(topic));
+    while topics.iter().filter(|topic| builder.balance(topic)).count() > 0 {}
+    builder.assignments
 }
 
 /// The assignments under construction. Unchanged ones are borrowed, since in a large group most members keep
 /// theirs.
 struct AssignmentBuilder<'a> {
-    of: Vec<MemberTarget<'a>>,
+    assignments: Vec<MemberTarget<'a>>,
     /// The number of partitions of each member.
     sizes: Vec<usize>,
 }
@@ -39,27 +39,30 @@ struct AssignmentBuilder<'a> {
 impl<'a> AssignmentBuilder<'a> {
     /// Starts from each member's previous target, without the partitions that are gone or no longer
     /// subscribed.
-    fn kept(members: &[Candidate<'a>]) -> Self {
-        let kept = |member: &Candidate<'a>| {
-            let is_there = |(topic, partition): &PartitionKey| {
+    fn retained(members: &[MemberSpec<'a>]) -> Self {
+        let retained = |member: &MemberSpec<'a>| {
+            let is_subscribed = |(topic, partition): &PartitionKey| {
                 member.topics.get(topic).is_some_and(|partitions| partition < partitions)
             };
-            match member.target.iter().all(is_there) {
+            match member.target.iter().all(is_subscribed) {
                 true => Cow::Borrowed(member.target),
-                false => Cow::Owned(member.target.iter().filter(|one| is_there(one)).copied().collect()),
+                false => Cow::Owned(member.target.iter().filter(|one| is_subscribed(one)).copied().collect()),
             }
         };
-        let of: Vec<MemberTarget<'a>> = members.iter().map(kept).collect();
-        AssignmentBuilder { sizes: of.iter().map(|share| share.len()).collect(), of }
+        let assignments: Vec<MemberTarget<'a>> = members.iter().map(retained).collect();
+        AssignmentBuilder {
+            sizes: assignments.iter().map(|assignment| assignment.len()).collect(),
+            assignments,
+        }
     }
 
-    fn give(&mut self, member: usize, partition: PartitionKey) {
-        self.of[member].to_mut().insert(partition);
+    fn add(&mut self, member: usize, partition: PartitionKey) {
+        self.assignments[member].to_mut().insert(partition);
         self.sizes[member] += 1;
     }
 
-    fn take(&mut self, member: usize, partition: &PartitionKey) {
-        self.of[member].to_mut().remove(partition);
+    fn remove(&mut self, member: usize, partition: &PartitionKey) {
+        self.assignments[member].to_mut().remove(partition);
         self.sizes[member] -= 1;
     }
 
@@ -72,7 +75,8 @@ impl<'a> AssignmentBuilder<'a> {
     fn free(&self, topic: &Topic) -> Vec<PartitionKey> {
         let mut is_taken = vec![false; topic.partitions as usize];
         for member in &topic.subscribers {
-            of_topic(&self.of[*member], topic.id).for_each(|partition| is_taken[partition as usize] = true);
+            of_topic(&self.assignments[*member], topic.id)
+                .for_each(|partition| is_taken[partition as usize] = true);
         }
         (0..topic.partitions)
             .filter(|number| !is_taken[*number as usize])
@@ -85,38 +89,38 @@ impl<'a> AssignmentBuilder<'a> {
     /// filled up with consecutive free ones. Source: `UniformHomogeneousAssignmentBuilder`.
     fn fill_quotas(&mut self, topics: &[Topic]) {
         let (count, total) =
-            (self.of.len(), topics.iter().map(|topic| topic.partitions as usize).sum::<usize>());
+            (self.assignments.len(), topics.iter().map(|topic| topic.partitions as usize).sum::<usize>());
         let mut free: Vec<_> = topics.iter().flat_map(|topic| self.free(topic)).collect();
         let (mut larger, mut quotas) = (total % count, vec![total / count; count]);
         for (member, quota) in quotas.iter_mut().enumerate() {
             if larger > 0 && (self.sizes[member] > *quota || count - member <= larger) {
                 (*quota, larger) = (*quota + 1, larger - 1);
             }
-            let surplus: Vec<_> = self.of[member].iter().skip(*quota).copied().collect();
-            surplus.iter().rev().for_each(|partition| self.take(member, partition));
+            let surplus: Vec<_> = self.assignments[member].iter().skip(*quota).copied().collect();
+            surplus.iter().rev().for_each(|partition| self.remove(member, partition));
             free.extend(surplus);
         }
         let mut free = free.into_iter();
         for (member, quota) in quotas.into_iter().enumerate() {
-            free.by_ref().take(quota - self.sizes[member]).for_each(|partition| self.give(member, partition));
+            free.by_ref().take(quota - self.sizes[member]).for_each(|partition| self.add(member, partition));
         }
     }
 
     /// Gives each unassigned partition of a topic to the subscriber with the fewest partitions.
-    fn hand_out(&mut self, topic: &Topic) {
+    fn assign_unassigned(&mut self, topic: &Topic) {
         for partition in self.free(topic) {
-            self.give(self.least_loaded(&topic.subscribers), partition);
+            self.add(self.least_loaded(&topic.subscribers), partition);
         }
     }
 
     /// Moves partitions of a topic from the most to the least loaded members, and returns whether any moved.
     /// It terminates because each move reduces the difference between two members.
-    fn level(&mut self, topic: &Topic) -> bool {
+    fn balance(&mut self, topic: &Topic) -> bool {
         let sizes = || topic.subscribers.iter().map(|member| self.sizes[*member]);
         if sizes().max() <= sizes().min().map(|least| least + 1) {
             return false;
         }
-        let count = |member: &usize| (*member, of_topic(&self.of[*member], topic.id).count());
+        let count = |member: &usize| (*member, of_topic(&self.assignments[*member], topic.id).count());
         let mut owners: Vec<(usize, usize)> = topic.subscribers.iter().map(count).collect();
         let mut has_moved = false;
         loop {
@@ -130,12 +134,12 @@ impl<'a> AssignmentBuilder<'a> {
             if self.sizes[*most_loaded] <= self.sizes[least_loaded] + 1 {
                 return has_moved;
             }
-            let Some(partition) = of_topic(&self.of[*most_loaded], topic.id).next_back() else {
+            let Some(partition) = of_topic(&self.assignments[*most_loaded], topic.id).next_back() else {
                 return has_moved;
             };
             *count -= 1;
-            self.take(*most_loaded, &(topic.id, partition));
-            self.give(least_loaded, (topic.id, partition));
+            self.remove(*most_loaded, &(topic.id, partition));
+            self.add(least_loaded, (topic.id, partition));
             owners
                 .iter_mut()
                 .filter(|(member, _)| *member == least_loaded)

@@ -3,7 +3,8 @@
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, ProducerEpoch, TopicId, TopicPartition};
 use broker::trace::{
-    AppendRole, BatchFact, Election, LeaderView, MetadataFact, Observation, PartitionFact, TransactionState,
+    AppendRole, BatchSummary, Election, LeaderView, MetadataEvent, Observation, PartitionSnapshot,
+    TransactionState,
 };
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use engine::history::HistoryEvent;
@@ -38,7 +39,7 @@ impl Coordinator {
     fn elect(&mut self, leader: u32, election: Election) {
         self.leader = leader;
         let (log, epoch) = (self.log.clone(), leader as LeaderEpoch);
-        let state = PartitionFact {
+        let state = PartitionSnapshot {
             leader: Some(NodeId(epoch)),
             leader_epoch: epoch,
             partition_epoch: epoch,
@@ -46,7 +47,7 @@ impl Coordinator {
             min_isr: 1,
             ..self.trace.registration()
         };
-        self.trace.meta(MetadataFact::PartitionChanged { log: log.clone(), election, state });
+        self.trace.commit_metadata(MetadataEvent::PartitionChanged { log: log.clone(), election, state });
         let epoch_start = self.ends[leader as usize];
         self.report(Observation::BecameLeader {
             log,
@@ -96,7 +97,7 @@ impl Coordinator {
     fn commit_offset(&mut self, offset: Offset) -> &mut Coordinator {
         let (group, partition, member) = (GROUP.into(), partition(), "a".into());
         self.report(Observation::OffsetCommitAccepted { group, partition, offset, member, generation: 1 });
-        self.store().trace.saved(offset);
+        self.store().trace.commit_acked(offset);
         self
     }
 
@@ -130,8 +131,11 @@ fn a_lost_batch_explains_only_the_offset_commits_in_it() {
         coordinator.commit_offset(3).commit_offset(5).isolate().commit_offset(7).commit_offset(9).fail_over();
         later.into_iter().for_each(|offset| _ = coordinator.commit_offset(offset));
         let mut trace = coordinator.trace;
-        let (group, asked_at, offsets) = (GROUP.into(), trace.at(), vec![(partition(), returned)]);
-        trace.client(CONSUMER, HistoryEvent::OffsetsFetched { group, by: NodeId(1), asked_at, offsets });
+        let (group, requested_at, offsets) = (GROUP.into(), trace.at(), vec![(partition(), returned)]);
+        trace.client(
+            CONSUMER,
+            HistoryEvent::OffsetsFetched { group, by: NodeId(1), sent_at: requested_at, offsets },
+        );
         trace.verdict("committed-offsets-durable")
     };
     assert_explained(&fetch(None, Some(5)), CommittedSuffixLost);
@@ -143,12 +147,12 @@ fn a_lost_batch_explains_only_the_offset_commits_in_it() {
 #[test]
 fn a_lost_commit_explains_second_copies_only_of_the_input_that_it_covered() {
     let copy_again = |offset: Offset| {
-        let mut config = copying();
+        let mut config = transform_config();
         config.groups = config.groups.into_values().map(|group| (GROUP.to_owned(), group)).collect();
         let mut coordinator = Coordinator::new(config, OFFSETS_TOPIC);
-        coordinator.trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3).copy_input(0..3, 0);
+        coordinator.trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3).transform_input(0..3, 0);
         coordinator.commit_offset(1).isolate().commit_offset(2).fail_over();
-        coordinator.trace.copy_input(offset..offset + 1, 3).poll_copies(0, values(0..4));
+        coordinator.trace.transform_input(offset..offset + 1, 3).poll_output(0, values(0..4));
         coordinator.trace.verdict("exactly-once")
     };
     assert_violated(&copy_again(0));
@@ -196,12 +200,12 @@ fn lost_transaction_state_explains_nothing_after_two_more_commits() {
 /// Offset 0 is aborted, and the transaction at offset 2 is aborted after the batch at offset 3 was lost. A `read_committed`
 /// consumer receives one of them.
 fn aborted_read(is_marker_lost: bool, read: Offset) -> Finding {
-    let mut config = copying()
+    let mut config = transform_config()
         .with_unclean_elections()
-        .with_group(|group| group.transforms_to = Some("orders".to_owned()));
+        .with_group(|group| group.output_topic = Some("orders".to_owned()));
     config.consumers[0].topic = "orders".to_owned();
     let transactional =
-        |base, epoch, is_control| BatchFact { producer_id: 9, is_control, ..batch(base, 1, epoch, 1) };
+        |base, epoch, is_control| BatchSummary { producer_id: 9, is_control, ..batch(base, 1, epoch, 1) };
     let lost = if is_marker_lost { transactional(3, 0, true) } else { batch(3, 1, 0, 1) };
     let mut trace = TraceBuilder::started(config);
     trace.transaction(0, true).write(0, &[1, 2], transactional(2, 0, false)).elect(Some(0), 0, &[0]);

@@ -44,20 +44,20 @@ fn a_cause_does_not_explain_an_anomaly_that_was_detected_before_it() {
 /// An input record is copied a second time, before or after a stale coordinator returns an old offset. Both copies are
 /// delivered after that.
 fn copied_twice(is_before: bool) -> Finding {
-    let mut trace = TraceBuilder::started(copying());
+    let mut trace = TraceBuilder::started(transform_config());
     trace.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1).create(
         "copies",
         broker::ids::TopicId::from_u128(9),
         2,
     );
-    trace.coordinate(0).copy_input(0..1, 0).commit_input(1).coordinate(1);
+    trace.coordinate(0).transform_input(0..1, 0).commit_input(1).coordinate(1);
     let (group, offsets) = ("copy".into(), vec![(partition(), Some(0))]);
-    let stale = HistoryEvent::OffsetsFetched { group, by: NodeId(0), asked_at: Instant::ZERO, offsets };
+    let stale = HistoryEvent::OffsetsFetched { group, by: NodeId(0), sent_at: Instant::ZERO, offsets };
     match is_before {
-        true => trace.copy_input(0..1, 1).client(PRODUCER, stale),
-        false => trace.client(PRODUCER, stale).copy_input(0..1, 1),
+        true => trace.transform_input(0..1, 1).client(PRODUCER, stale),
+        false => trace.client(PRODUCER, stale).transform_input(0..1, 1),
     };
-    trace.poll_copies(0, values(0..2));
+    trace.poll_output(0, values(0..2));
     trace.verdict("exactly-once")
 }
 
@@ -69,7 +69,7 @@ fn a_cause_does_not_explain_an_anomaly_that_happened_before_it_and_was_detected_
 
 #[test]
 fn every_permitted_reason_is_kept_and_counted() {
-    for reasons in [Findings::KEPT as u64 + 1, 300] {
+    for reasons in [Findings::MAX_VIOLATIONS as u64 + 1, 300] {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0]).send(values(0..2 * reasons)).wait(120_000);
         (0..2 * reasons).for_each(|n| _ = trace.fail(&format!("ERROR_{}", n % reasons), values(n..n + 1)));

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use broker::ids::{LogId, NodeId, TopicId};
 use broker::metadata::GROUP_VERSION;
 use broker::time::Duration;
-use broker::trace::{AppendRole, MetadataFact, Observation, QuorumRole};
+use broker::trace::{AppendRole, MetadataEvent, Observation, QuorumRole};
 use engine::history::{Acks, HistoryEvent, PositionReason, Value};
-use engine::trace::{CrashMode, WorldFact};
+use engine::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind;
-use streams::format::Raw;
+use streams::format::RawRecord;
 use streams::topology::Topology;
 
 use self::Case::{After, Inside, Outside};
 use super::{assert_explained, assert_violated, under_replicated};
 use crate::fixture::*;
 use crate::group::fixture::{GROUP, group_config};
-use crate::{CheckerConfig, Contents, EndOfRun, Finding, ProducerSpec, StreamFacts};
+use crate::{CheckerConfig, EndOfRun, Finding, ProducerSpec, StreamContents, StreamSpec};
 
 /// Where the anomaly of a trace is, relative to the taint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,7 +100,7 @@ fn committed_suffix_lost(case: Case) -> Finding {
         Outside => trace.ack(1, values(10..11)),
         // The taint closes when broker 0 has truncated the branch and the consumer has passed it.
         After => {
-            trace.cut(0, 4, 2).poll(2, values(10..14));
+            trace.truncate(0, 4, 2).poll(2, values(10..14));
             trace.poll(2, values(10..14)).poll(2, values(20..21))
         }
     };
@@ -139,13 +139,17 @@ fn retention(case: Case) -> Finding {
 /// An operator deletes the records below offset 2, or in `After` everything that is committed until the response.
 fn deleted_by_request(case: Case) -> Finding {
     let mut trace = acked(config().with_records_deletion((case != After).then_some(2)), 2);
-    trace.operate(DELETE_RECORDS);
+    trace.fire_admin_fault(DELETE_RECORDS);
     match case {
         Inside => trace.advance_start(0, 0, 2),
         Outside => trace.advance_start(0, 0, 4),
         After => {
-            let response =
-                HistoryEvent::Operated { fault: DELETE_RECORDS.to_owned(), n: 1, refused: None, words: None };
+            let response = HistoryEvent::Operated {
+                fault: DELETE_RECORDS.to_owned(),
+                n: 1,
+                refused: None,
+                message: None,
+            };
             ack_batch(trace.advance_start(0, 0, 4).client(PRODUCER, response), 4);
             trace.advance_start(0, 4, 6)
         }
@@ -158,7 +162,11 @@ fn topic_replaced(case: Case) -> Finding {
     let mut trace = acked(group_config(), 2);
     let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
     trace.poll(0, values(0..4));
-    trace.elect(Some(0), 2, &[0, 1, 2]).operate(DELETE_TOPIC).delete_topic().create(&topic, topic_id, 10);
+    trace
+        .elect(Some(0), 2, &[0, 1, 2])
+        .fire_admin_fault(DELETE_TOPIC)
+        .delete_topic()
+        .create(&topic, topic_id, 10);
     trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
     let reason = PositionReason::Committed;
     trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 4, reason });
@@ -174,15 +182,15 @@ fn topic_replaced(case: Case) -> Finding {
 /// Broker 0 returns offset 5 after offset 9 was committed.
 fn stale_authority(case: Case) -> Finding {
     let mut trace = TraceBuilder::started(group_config());
-    trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).saved(9);
+    trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).commit_acked(9);
     if case != Outside {
         trace.coordinate(1);
     }
     let now = trace.at();
-    trace.told(now, Some(5));
+    trace.offset_fetched(now, Some(5));
     if case == After {
-        let now = trace.elect_coordinator(Some(0), 2).begin_to_coordinate(0, 2, 0).at();
-        trace.told(now, Some(5));
+        let now = trace.elect_coordinator(Some(0), 2).become_coordinator(0, 2, 0).at();
+        trace.offset_fetched(now, Some(5));
     }
     trace.verdict("committed-offsets-durable")
 }
@@ -204,17 +212,18 @@ fn sequence_reset(case: Case) -> Finding {
 /// `auto.offset.reset=latest` moves a group from its expired offset 2 to offset 8.
 fn client_setting(case: Case) -> Finding {
     let skips = Some("auto.offset.reset=latest".to_owned());
-    let mut trace = acked(group_config().with_group(|group| group.skips.clone_from(&skips)), 5);
+    let mut trace =
+        acked(group_config().with_group(|group| group.skipping_reset_policy.clone_from(&skips)), 5);
     let (before, after) = match case {
         Inside => (0..2, 8..10),
         Outside => (0..1, 8..10),
         After => (0..2, 9..10),
     };
-    trace.coordinate(0).positioned(0).poll(0, values(before)).accepted("a", 1, 2).saved(2);
+    trace.coordinate(0).positioned(0).poll(0, values(before)).accepted("a", 1, 2).commit_acked(2);
     trace
         .crash(CONSUMER, CrashMode::Process)
         .wait(60_000)
-        .world(CONSUMER, WorldFact::Started { incarnation: 1 });
+        .world(CONSUMER, WorldEvent::Started { incarnation: 1 });
     trace.positioned(8).poll(after.start as i64, values(after));
     trace.verdict("group-reads-all")
 }
@@ -233,14 +242,14 @@ fn send_failed(case: Case) -> Finding {
 /// A group is without members for `offsets.retention.minutes=1`, and OffsetFetch returns no offset.
 fn state_expired(case: Case) -> Finding {
     let mut trace = TraceBuilder::started(group_config());
-    trace.coordinate(0).accepted("a", 1, 5).saved(5).crash(CONSUMER, CrashMode::Process);
+    trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).crash(CONSUMER, CrashMode::Process);
     trace.wait(if case == Outside { 59_000 } else { 60_000 });
-    trace.world(CONSUMER, WorldFact::Started { incarnation: 1 });
+    trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });
     if case == After {
-        trace.accepted("a", 1, 9).saved(9);
+        trace.accepted("a", 1, 9).commit_acked(9);
     }
     let now = trace.at();
-    trace.told(now, None);
+    trace.offset_fetched(now, None);
     trace.verdict("committed-offsets-durable")
 }
 
@@ -256,7 +265,11 @@ fn repartitioned(case: Case) -> Finding {
             return trace.verdict("producer-order");
         }
     };
-    trace.hold(0, Some(7), values(0..first_moved)).hold(1, Some(7), values(first_moved..5));
+    trace.add_final_records(0, Some(7), values(0..first_moved)).add_final_records(
+        1,
+        Some(7),
+        values(first_moved..5),
+    );
     trace.verdict("key-order")
 }
 
@@ -268,8 +281,8 @@ fn no_eligible_leader(case: Case) -> Finding {
     });
     let name = if case == Outside { "retention.ms" } else { "min.insync.replicas" };
     let (resource, name, value) = ("topic orders".to_owned(), name.to_owned(), Some("2".to_owned()));
-    trace.wait(10).meta(MetadataFact::ConfigChanged { resource, name, value });
-    trace.at_once().register_partition(|state| state.elr = vec![]);
+    trace.wait(10).commit_metadata(MetadataEvent::ConfigChanged { resource, name, value });
+    trace.at_same_time().register_partition(|state| state.elr = vec![]);
     if case == After {
         trace.elect(Some(0), 2, &[0, 1, 2]).lead(0, 2, 2);
     }
@@ -295,7 +308,7 @@ fn metadata_lost(case: Case) -> Finding {
     let (mode, batches) =
         if case == Outside { (CrashMode::Power, vec![record]) } else { (CrashMode::Wipe, Vec::new()) };
     let log_end = batches.len() as i64;
-    trace.crash(1, mode).world(1, WorldFact::Started { incarnation: 1 });
+    trace.crash(1, mode).world(1, WorldEvent::Started { incarnation: 1 });
     trace.node(1, Observation::LogOpened { log, log_start: 0, log_end, high_watermark: 0, batches });
     if case == After {
         trace.quorum_append(1, AppendRole::Follower, record).quorum_flush(1, 1);
@@ -312,7 +325,7 @@ fn disk_damaged(case: Case) -> Finding {
     let mut trace = acked(config(), 2);
     let batches = [batch(0, 2, 0, 1), batch(2, 2, 0, 1)];
     let damage =
-        WorldFact::BatchDamaged { log: log(), batch: batches[1], is_in_open_segment: case == Outside };
+        WorldEvent::BatchDamaged { log: log(), batch: batches[1], is_in_open_segment: case == Outside };
     trace.crash(1, CrashMode::Power).world(1, damage);
     trace.open(1, 1, if case == Inside { &batches[..1] } else { &batches });
     trace.verdict("recovery-finds-damage")
@@ -324,18 +337,19 @@ fn query_semantics(case: Case) -> Finding {
     const SQL: &str = "CREATE STREAM orders (amount BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');
         CREATE STREAM copies AS SELECT amount FROM orders;";
     let topology = Topology::new(GROUP, streams::sql::compile(SQL, &[]).expect("the script is valid"));
-    let facts = StreamFacts { topology, is_exactly_once: true, probing_interval: Duration::from_secs(60) };
-    let mut trace = TraceBuilder::started(CheckerConfig {
-        streams: [(GROUP.to_owned(), facts)].into(),
-        ..group_config()
-    });
+    let spec = StreamSpec { topology, is_exactly_once: true, probing_interval: Duration::from_secs(60) };
+    let mut trace =
+        TraceBuilder::started(CheckerConfig { streams: [(GROUP.to_owned(), spec)].into(), ..group_config() });
     trace.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1).positioned(0);
     if case != After {
-        trace.poll(0, values(0..1)).saved(1);
+        trace.poll(0, values(0..1)).commit_acked(1);
     }
     let value = if case == Outside { r#"{"amount":1}"# } else { "not JSON" };
-    let mut contents = Contents::new();
-    contents.insert(partition(), vec![(0, None, Raw { key: None, value: Some(value.into()), timestamp: 1 })]);
+    let mut contents = StreamContents::new();
+    contents.insert(
+        partition(),
+        vec![(0, None, RawRecord { key: None, value: Some(value.into()), timestamp: 1 })],
+    );
     let end = EndOfRun { contents: Arc::new(contents), ..trace.end() };
     trace.verdict_at(&end, "stream-results")
 }

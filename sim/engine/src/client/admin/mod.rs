@@ -13,5 +13,5 @@ mod task;
 mod topics;
 
 pub use operator::Operator;
-pub use task::{AdminStep, AdminTask, ConfigOwner};
+pub use task::{AdminStep, AdminTask, ConfigTarget};
 pub use topics::{Admin, NewTopic};

@@ -9,12 +9,12 @@ use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::{ErrorCode, Response};
 
-use super::step::{Destination, Progress};
+use super::step::{Destination, StepOutcome};
 use super::task::{AdminStep, AdminTask};
 use super::topics::NewTopic;
 use crate::client::cluster::{Cluster, ClusterSettings};
 use crate::client::errors::error_name;
-use crate::client::network::{Lost, NetworkSettings};
+use crate::client::network::{NetworkSettings, RequestFailure};
 use crate::config::AdminConfig;
 use crate::config::Backoff;
 use crate::history::HistoryEvent;
@@ -23,15 +23,15 @@ use crate::seed::{ChaCha8Rng, Seed};
 
 /// The admin task that is being executed, with its retry state.
 #[derive(Debug)]
-struct Work {
+struct RunningTask {
     task: AdminTask,
     /// Index of the current step.
     step: usize,
-    is_asked: bool,
+    is_in_flight: bool,
     /// Whether the request is a retry. An earlier attempt may have taken effect whatever its response: a
     /// controller that lost leadership returns NOT_CONTROLLER while its successor finds the change in the
     /// log, and a voter change continues after it times out (KIP-853).
-    is_repeated: bool,
+    is_retry: bool,
     failures: u32,
     retry_at: Instant,
     /// When the step's partition first went missing from the metadata, and the metadata version at that time.
@@ -40,11 +40,11 @@ struct Work {
 
 /// How long a partition may be missing before its topic is assumed to be deleted or re-created with fewer
 /// partitions. Source: ours.
-const GONE_AFTER: Duration = Duration::from_secs(10);
+const MISSING_PARTITION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Number of metadata polls after which a reassignment is resubmitted. A request that lists all replicas in a
 /// different order cancels it, and metadata does not show that. Source: ours; KIP-455.
-const LOOKS: u32 = 12;
+const POLLS_BEFORE_RESUBMIT: u32 = 12;
 
 /// An admin client that executes operator tasks and records the outcome of each in the history.
 ///
@@ -55,7 +55,7 @@ pub struct Operator {
     cluster: Cluster<()>,
     declared: VecMap<Arc<str>, NewTopic>,
     waiting: VecDeque<AdminTask>,
-    work: Option<Work>,
+    work: Option<RunningTask>,
     /// The node whose last response was missing or showed no progress; other nodes are tried first.
     avoided: Option<NodeId>,
     timeout_ms: i32,
@@ -104,8 +104,8 @@ impl Operator {
             self.waiting.push_back(task);
             self.cluster.request_update();
         } else {
-            for answer in self.cluster.step(now, input, out) {
-                self.on_answer(answer.node, answer.result, now, out);
+            for completed in self.cluster.step(now, input, out) {
+                self.on_response(completed.node, completed.result, now, out);
             }
         }
         self.pump(now, out);
@@ -115,30 +115,30 @@ impl Operator {
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         if self.work.is_none() {
-            self.work = self.waiting.pop_front().map(|task| Work {
+            self.work = self.waiting.pop_front().map(|task| RunningTask {
                 task,
                 step: 0,
-                is_asked: false,
-                is_repeated: false,
+                is_in_flight: false,
+                is_retry: false,
                 failures: 0,
                 retry_at: now,
                 missing_since: None,
             });
         }
-        self.ask(now, out);
+        self.send_request(now, out);
         self.cluster.refresh(now, out);
     }
 
-    fn ask(&mut self, now: Instant, out: &mut Outputs) {
-        let Some(work) = self.work.as_ref().filter(|work| !work.is_asked && work.retry_at <= now) else {
+    fn send_request(&mut self, now: Instant, out: &mut Outputs) {
+        let Some(work) = self.work.as_ref().filter(|work| !work.is_in_flight && work.retry_at <= now) else {
             return;
         };
-        let Some(step) = work.task.steps.get(work.step) else { return self.end(None, now, out) };
+        let Some(step) = work.task.steps.get(work.step) else { return self.finish_task(None, now, out) };
         let Some(request) = step.request(&self.declared, self.timeout_ms) else {
-            return self.end(Some((ErrorCode::InvalidRequest, None)), now, out);
+            return self.finish_task(Some((ErrorCode::InvalidRequest, None)), now, out);
         };
         let node = match step.destination() {
-            Destination::AnyBroker => self.cluster.any_ready_but(self.avoided, now, out),
+            Destination::AnyBroker => self.cluster.any_ready_except(self.avoided, now, out),
             Destination::Broker(node) if self.cluster.metadata().nodes().contains(&node) => {
                 self.cluster.ready(node, now, out).then_some(node)
             }
@@ -147,76 +147,83 @@ impl Operator {
                 None
             }
             Destination::Leader(partition) => {
-                self.cluster.want(&partition.topic);
+                self.cluster.add_topic(&partition.topic);
                 let metadata = self.cluster.metadata();
                 let leader = metadata.leader(&partition).map(|(node, _)| node);
                 let is_missing = metadata.partition(&partition).is_none();
                 if leader.is_none() {
                     self.cluster.request_update();
                 }
-                if self.is_gone(is_missing, now) {
-                    return self.end(Some((ErrorCode::UnknownTopicOrPartition, None)), now, out);
+                if self.is_partition_deleted(is_missing, now) {
+                    return self.finish_task(Some((ErrorCode::UnknownTopicOrPartition, None)), now, out);
                 }
                 leader.filter(|node| self.cluster.ready(*node, now, out))
             }
         };
         if let (Some(node), Some(work)) = (node, &mut self.work) {
-            work.is_asked = true;
-            self.cluster.ask(node, request, (), now, out);
+            work.is_in_flight = true;
+            self.cluster.send(node, request, (), now, out);
         }
     }
 
     /// Returns whether the current step's partition has been missing for too long, including from a Metadata
     /// response requested since then.
-    fn is_gone(&mut self, is_missing: bool, now: Instant) -> bool {
+    fn is_partition_deleted(&mut self, is_missing: bool, now: Instant) -> bool {
         let (Some(work), version) = (&mut self.work, self.cluster.metadata().version()) else { return false };
         work.missing_since = is_missing.then(|| work.missing_since.unwrap_or((now, version)));
-        work.missing_since.is_some_and(|(since, then)| now - since >= GONE_AFTER && version > then + 1)
+        work.missing_since
+            .is_some_and(|(since, then)| now - since >= MISSING_PARTITION_TIMEOUT && version > then + 1)
     }
 
-    fn on_answer(&mut self, node: NodeId, result: Result<Response, Lost>, now: Instant, out: &mut Outputs) {
+    fn on_response(
+        &mut self,
+        node: NodeId,
+        result: Result<Response, RequestFailure>,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
         let Some(work) = &mut self.work else { return };
-        work.is_asked = false;
+        work.is_in_flight = false;
         let Some(step) = work.task.steps.get(work.step) else { return };
         let progress = match &result {
-            Ok(response) => step.take(response, work.is_repeated),
-            Err(_) => Progress::Again,
+            Ok(response) => step.handle_response(response, work.is_retry),
+            Err(_) => StepOutcome::Retry,
         };
-        let is_looked_at =
-            matches!(step, AdminStep::AwaitReplicas { .. }) && work.failures % LOOKS == LOOKS - 1;
+        let is_resubmit_due = matches!(step, AdminStep::AwaitReplicas { .. })
+            && work.failures % POLLS_BEFORE_RESUBMIT == POLLS_BEFORE_RESUBMIT - 1;
         let progress = match progress {
-            Progress::Again if is_looked_at => Progress::Overruled,
+            StepOutcome::Retry if is_resubmit_due => StepOutcome::Overridden,
             progress => progress,
         };
         // A broker that reports no progress may simply have stale metadata.
-        let is_in_vain = matches!(progress, Progress::Again | Progress::Overruled);
-        self.avoided = (result.is_err() || is_in_vain).then_some(node);
+        let is_stalled = matches!(progress, StepOutcome::Retry | StepOutcome::Overridden);
+        self.avoided = (result.is_err() || is_stalled).then_some(node);
         match progress {
-            Progress::Done => {
+            StepOutcome::Done => {
                 work.step += 1;
-                (work.is_repeated, work.failures, work.retry_at) = (false, 0, now);
+                (work.is_retry, work.failures, work.retry_at) = (false, 0, now);
                 work.missing_since = None;
                 if work.step == work.task.steps.len() {
-                    self.end(None, now, out);
+                    self.finish_task(None, now, out);
                 }
             }
-            Progress::Again | Progress::Overruled => {
-                work.step -= usize::from(progress == Progress::Overruled && work.step > 0);
-                work.is_repeated = true;
+            StepOutcome::Retry | StepOutcome::Overridden => {
+                work.step -= usize::from(progress == StepOutcome::Overridden && work.step > 0);
+                work.is_retry = true;
                 work.failures = work.failures.saturating_add(1);
                 work.retry_at = now + self.retry.after(work.failures, &mut self.rng);
                 self.cluster.request_update();
             }
-            Progress::Refused(error, words) => self.end(Some((error, words)), now, out),
+            StepOutcome::Rejected(error, message) => self.finish_task(Some((error, message)), now, out),
         }
     }
 
     /// Records the outcome of the current task and starts the next one.
-    fn end(&mut self, refused: Option<(ErrorCode, Option<String>)>, now: Instant, out: &mut Outputs) {
+    fn finish_task(&mut self, refused: Option<(ErrorCode, Option<String>)>, now: Instant, out: &mut Outputs) {
         let Some(work) = self.work.take() else { return };
-        let (refused, words) =
-            refused.map_or((None, None), |(error, words)| (Some(error_name(error)), words));
-        out.history.push(HistoryEvent::Operated { fault: work.task.fault, n: work.task.n, refused, words });
+        let (refused, message) =
+            refused.map_or((None, None), |(error, message)| (Some(error_name(error)), message));
+        out.history.push(HistoryEvent::Operated { fault: work.task.fault, n: work.task.n, refused, message });
         if !self.waiting.is_empty() {
             self.pump(now, out);
         }
@@ -225,7 +232,7 @@ impl Operator {
     /// Returns when the operator next needs `Input::TimerDue`; `None` while it is idle.
     pub fn next_deadline(&self) -> Option<Instant> {
         let work = self.work.as_ref()?;
-        let retry = (!work.is_asked && work.retry_at > self.now).then_some(work.retry_at);
+        let retry = (!work.is_in_flight && work.retry_at > self.now).then_some(work.retry_at);
         earliest(retry, self.cluster.next_deadline())
     }
 }
@@ -249,7 +256,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::client::testing::{Asked, FakeCluster, TOPIC, bootstrap, topic};
+    use crate::client::testing::{FakeCluster, ReceivedRequest, TOPIC, bootstrap, topic};
 
     fn operator() -> FakeCluster<Operator> {
         let declared = NewTopic {
@@ -273,14 +280,14 @@ mod tests {
         TopicName::from(StrBytes::from_static_str(TOPIC))
     }
 
-    fn deleted(cluster: &mut FakeCluster<Operator>, asked: &Asked, code: i16) {
+    fn deleted(cluster: &mut FakeCluster<Operator>, received: &ReceivedRequest, code: i16) {
         let result = DeletableTopicResult::default().with_name(Some(name())).with_error_code(code);
-        cluster.answer(asked, DeleteTopicsResponse::default().with_responses(vec![result]));
+        cluster.respond(received, DeleteTopicsResponse::default().with_responses(vec![result]));
     }
 
-    fn created(cluster: &mut FakeCluster<Operator>, asked: &Asked, code: i16) {
+    fn created(cluster: &mut FakeCluster<Operator>, received: &ReceivedRequest, code: i16) {
         let result = CreatableTopicResult::default().with_name(name()).with_error_code(code);
-        cluster.answer(asked, CreateTopicsResponse::default().with_topics(vec![result]));
+        cluster.respond(received, CreateTopicsResponse::default().with_topics(vec![result]));
     }
 
     fn ended(cluster: &FakeCluster<Operator>) -> Vec<(String, Option<String>)> {
@@ -296,19 +303,19 @@ mod tests {
         let mut cluster = operator();
         assert!(cluster.client.next_deadline().is_none(), "there is nothing to do");
         cluster.input(recreate("again").to_input());
-        cluster.pass_ms(100);
-        let asked = cluster.next();
-        assert!(matches!(asked.request, Request::DeleteTopics(_)));
-        deleted(&mut cluster, &asked, ErrorCode::NotController.code());
-        cluster.pass_ms(2_000);
-        let asked = cluster.next();
-        deleted(&mut cluster, &asked, 0);
-        cluster.pass_ms(100);
-        let asked = cluster.next();
-        let Request::CreateTopics(request) = &asked.request else { panic!("{:?}", asked.request) };
+        cluster.advance_ms(100);
+        let received = cluster.next();
+        assert!(matches!(received.request, Request::DeleteTopics(_)));
+        deleted(&mut cluster, &received, ErrorCode::NotController.code());
+        cluster.advance_ms(2_000);
+        let received = cluster.next();
+        deleted(&mut cluster, &received, 0);
+        cluster.advance_ms(100);
+        let received = cluster.next();
+        let Request::CreateTopics(request) = &received.request else { panic!("{:?}", received.request) };
         assert_eq!(request.topics[0].num_partitions, 2);
         assert!(ended(&cluster).is_empty());
-        created(&mut cluster, &asked, 0);
+        created(&mut cluster, &received, 0);
         assert_eq!(ended(&cluster), [("again".to_owned(), None)]);
         assert!(cluster.client.next_deadline().is_none());
     }
@@ -317,13 +324,13 @@ mod tests {
     fn a_stale_controller_may_have_applied_the_request() {
         let mut cluster = operator();
         cluster.input(recreate("again").to_input());
-        cluster.pass_ms(100);
-        let asked = cluster.next();
-        deleted(&mut cluster, &asked, ErrorCode::NotController.code());
-        cluster.pass_ms(2_000);
-        let asked = cluster.next();
-        deleted(&mut cluster, &asked, ErrorCode::UnknownTopicOrPartition.code());
-        cluster.pass_ms(100);
+        cluster.advance_ms(100);
+        let received = cluster.next();
+        deleted(&mut cluster, &received, ErrorCode::NotController.code());
+        cluster.advance_ms(2_000);
+        let received = cluster.next();
+        deleted(&mut cluster, &received, ErrorCode::UnknownTopicOrPartition.code());
+        cluster.advance_ms(100);
         assert!(matches!(cluster.next().request, Request::CreateTopics(_)));
     }
 
@@ -331,15 +338,15 @@ mod tests {
     fn a_topic_is_created_again_as_soon_as_there_are_enough_brokers() {
         let mut cluster = operator();
         cluster.input(recreate("again").to_input());
-        cluster.pass_ms(100);
-        let asked = cluster.next();
-        deleted(&mut cluster, &asked, 0);
-        cluster.pass_ms(100);
-        let asked = cluster.next();
-        created(&mut cluster, &asked, ErrorCode::InvalidReplicationFactor.code());
-        cluster.pass_ms(2_000);
-        let asked = cluster.next();
-        created(&mut cluster, &asked, 0);
+        cluster.advance_ms(100);
+        let received = cluster.next();
+        deleted(&mut cluster, &received, 0);
+        cluster.advance_ms(100);
+        let received = cluster.next();
+        created(&mut cluster, &received, ErrorCode::InvalidReplicationFactor.code());
+        cluster.advance_ms(2_000);
+        let received = cluster.next();
+        created(&mut cluster, &received, 0);
         assert_eq!(ended(&cluster), [("again".to_owned(), None)]);
     }
 
@@ -348,11 +355,11 @@ mod tests {
         let mut cluster = operator();
         cluster.input(recreate("one").to_input());
         cluster.input(recreate("two").to_input());
-        cluster.pass_ms(100);
-        let asked = cluster.next();
-        deleted(&mut cluster, &asked, ErrorCode::UnknownTopicOrPartition.code());
+        cluster.advance_ms(100);
+        let received = cluster.next();
+        deleted(&mut cluster, &received, ErrorCode::UnknownTopicOrPartition.code());
         assert_eq!(ended(&cluster), [("one".to_owned(), Some("UNKNOWN_TOPIC_OR_PARTITION".to_owned()))]);
-        cluster.pass_ms(100);
+        cluster.advance_ms(100);
         assert!(matches!(cluster.next().request, Request::DeleteTopics(_)));
     }
 
@@ -360,15 +367,15 @@ mod tests {
     fn a_request_whose_response_was_lost_may_have_been_applied() {
         let mut cluster = operator();
         cluster.input(recreate("again").to_input());
-        cluster.pass_ms(100);
-        let asked = cluster.next();
-        let silent = asked.broker;
-        cluster.hang_up(&asked);
-        cluster.pass_ms(2_000);
-        let asked = cluster.next();
-        assert_ne!(asked.broker, silent, "another broker is tried");
-        deleted(&mut cluster, &asked, ErrorCode::UnknownTopicOrPartition.code());
-        cluster.pass_ms(100);
+        cluster.advance_ms(100);
+        let received = cluster.next();
+        let silent = received.broker;
+        cluster.disconnect(&received);
+        cluster.advance_ms(2_000);
+        let received = cluster.next();
+        assert_ne!(received.broker, silent, "another broker is tried");
+        deleted(&mut cluster, &received, ErrorCode::UnknownTopicOrPartition.code());
+        cluster.advance_ms(100);
         assert!(matches!(cluster.next().request, Request::CreateTopics(_)));
     }
 
@@ -389,10 +396,14 @@ mod tests {
         let mut cluster = operator();
         cluster.input(reassignment());
         for _ in 0..2 {
-            cluster.pass_ms(2_000);
-            let asked = cluster.next();
-            assert!(matches!(asked.request, Request::AlterPartitionReassignments(_)), "{:?}", asked.request);
-            cluster.answer(&asked, AlterPartitionReassignmentsResponse::default());
+            cluster.advance_ms(2_000);
+            let received = cluster.next();
+            assert!(
+                matches!(received.request, Request::AlterPartitionReassignments(_)),
+                "{:?}",
+                received.request
+            );
+            cluster.respond(&received, AlterPartitionReassignmentsResponse::default());
         }
         assert!(ended(&cluster).is_empty(), "partition 0 has other replicas");
     }
@@ -405,10 +416,14 @@ mod tests {
         cluster.replicas = vec![2, 1, 3];
         cluster.input(reassignment());
         for ms in [2_000, 20_000] {
-            cluster.pass_ms(ms);
-            let asked = cluster.next();
-            assert!(matches!(asked.request, Request::AlterPartitionReassignments(_)), "{:?}", asked.request);
-            cluster.answer(&asked, AlterPartitionReassignmentsResponse::default());
+            cluster.advance_ms(ms);
+            let received = cluster.next();
+            assert!(
+                matches!(received.request, Request::AlterPartitionReassignments(_)),
+                "{:?}",
+                received.request
+            );
+            cluster.respond(&received, AlterPartitionReassignmentsResponse::default());
         }
         assert!(ended(&cluster).is_empty());
     }
@@ -419,16 +434,16 @@ mod tests {
         cluster.leaders.insert(1, (2, 1));
         let steps = vec![AdminStep::DeleteRecords { topic: TOPIC.to_owned(), partition: 1, before: 40 }];
         cluster.input(AdminTask { fault: "purge".to_owned(), n: 1, steps }.to_input());
-        cluster.pass_ms(2_000);
-        let asked = cluster.next();
-        let Request::DeleteRecords(request) = &asked.request else { panic!("{:?}", asked.request) };
-        assert_eq!((asked.broker, request.topics[0].partitions[0].offset), (2, 40));
+        cluster.advance_ms(2_000);
+        let received = cluster.next();
+        let Request::DeleteRecords(request) = &received.request else { panic!("{:?}", received.request) };
+        assert_eq!((received.broker, request.topics[0].partitions[0].offset), (2, 40));
         cluster.leaders.insert(1, (3, 2));
-        records_deleted(&mut cluster, &asked, ErrorCode::NotLeaderOrFollower.code());
-        cluster.pass_ms(2_000);
-        let asked = cluster.next();
-        assert_eq!(asked.broker, 3);
-        records_deleted(&mut cluster, &asked, ErrorCode::OffsetOutOfRange.code());
+        records_deleted(&mut cluster, &received, ErrorCode::NotLeaderOrFollower.code());
+        cluster.advance_ms(2_000);
+        let received = cluster.next();
+        assert_eq!(received.broker, 3);
+        records_deleted(&mut cluster, &received, ErrorCode::OffsetOutOfRange.code());
         assert_eq!(ended(&cluster), [("purge".to_owned(), Some("OFFSET_OUT_OF_RANGE".to_owned()))]);
     }
 
@@ -437,9 +452,9 @@ mod tests {
         let mut cluster = operator();
         let steps = vec![AdminStep::DeleteRecords { topic: TOPIC.to_owned(), partition: 9, before: 40 }];
         cluster.input(AdminTask { fault: "purge".to_owned(), n: 1, steps }.to_input());
-        cluster.pass_ms(8_000);
+        cluster.advance_ms(8_000);
         assert!(ended(&cluster).is_empty(), "the metadata may still be stale");
-        cluster.pass_ms(8_000);
+        cluster.advance_ms(8_000);
         assert_eq!(ended(&cluster), [("purge".to_owned(), Some("UNKNOWN_TOPIC_OR_PARTITION".to_owned()))]);
     }
 
@@ -450,14 +465,14 @@ mod tests {
         for fault in ["early", "again"] {
             cluster.input(AdminTask { fault: fault.to_owned(), n: 1, steps: steps.clone() }.to_input());
         }
-        cluster.pass_ms(100);
+        cluster.advance_ms(100);
         let timed_out = ErrorCode::RequestTimedOut.code();
         for code in [timed_out, ErrorCode::DuplicateVoter.code(), ErrorCode::DuplicateVoter.code()] {
-            let asked = cluster.next();
-            let Request::AddRaftVoter(request) = &asked.request else { panic!("{:?}", asked.request) };
+            let received = cluster.next();
+            let Request::AddRaftVoter(request) = &received.request else { panic!("{:?}", received.request) };
             assert_eq!((request.voter_id, request.listeners[0].host.as_str()), (3003, "c3"));
-            cluster.answer(&asked, AddRaftVoterResponse::default().with_error_code(code));
-            cluster.pass_ms(2_000);
+            cluster.respond(&received, AddRaftVoterResponse::default().with_error_code(code));
+            cluster.advance_ms(2_000);
         }
         let twice = Some("DUPLICATE_VOTER".to_owned());
         assert_eq!(ended(&cluster), [("early".to_owned(), None), ("again".to_owned(), twice)]);
@@ -475,15 +490,15 @@ mod tests {
                 let mut cluster = operator();
                 let steps = vec![step.clone()];
                 cluster.input(AdminTask { fault: "f".to_owned(), n: 1, steps }.to_input());
-                cluster.pass_ms(100);
+                cluster.advance_ms(100);
                 if is_lost {
-                    let asked = cluster.next();
-                    cluster.hang_up(&asked);
-                    cluster.pass_ms(2_000);
+                    let received = cluster.next();
+                    cluster.disconnect(&received);
+                    cluster.advance_ms(2_000);
                 }
-                let asked = cluster.next();
-                let response = refusal(&asked.request, code.code());
-                cluster.answer(&asked, response);
+                let received = cluster.next();
+                let response = refusal(&received.request, code.code());
+                cluster.respond(&received, response);
                 let refused = (!is_lost).then(|| error_name(code));
                 assert_eq!(ended(&cluster), [("f".to_owned(), refused)], "{step:?}");
             }
@@ -509,10 +524,10 @@ mod tests {
         }
     }
 
-    fn records_deleted(cluster: &mut FakeCluster<Operator>, asked: &Asked, code: i16) {
+    fn records_deleted(cluster: &mut FakeCluster<Operator>, received: &ReceivedRequest, code: i16) {
         let partition = DeleteRecordsPartitionResult::default().with_partition_index(1).with_error_code(code);
         let topic = DeleteRecordsTopicResult::default().with_name(name()).with_partitions(vec![partition]);
-        cluster.answer(asked, DeleteRecordsResponse::default().with_topics(vec![topic]));
+        cluster.respond(received, DeleteRecordsResponse::default().with_topics(vec![topic]));
     }
 
     #[test]

@@ -26,7 +26,7 @@ use broker::wire::messages::{
 };
 use broker::wire::{ErrorCode, NO_ERROR, Request, Response, StrBytes};
 
-use super::task::{AdminStep, ConfigOwner};
+use super::task::{AdminStep, ConfigTarget};
 use super::topics::NewTopic;
 
 /// `ConfigResource.Type.TOPIC`.
@@ -52,15 +52,15 @@ pub(super) enum Destination {
 
 /// What the admin client does next after the response to one step of a task.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Progress {
+pub(super) enum StepOutcome {
     /// The step is complete.
     Done,
     /// Retry after the backoff.
-    Again,
+    Retry,
     /// Another reassignment replaced the one of the previous step: resubmit that step after the backoff.
-    Overruled,
+    Overridden,
     /// The step was rejected, with Kafka's error code and message.
-    Refused(ErrorCode, Option<String>),
+    Rejected(ErrorCode, Option<String>),
 }
 
 /// Returns whether an error is transient for any admin request: the wrong node received it, or no node can
@@ -81,24 +81,24 @@ fn is_transient(error: ErrorCode) -> bool {
 }
 
 /// Extracts the error code and error message of a response or one of its entries.
-macro_rules! said {
-    ($answer:expr) => {
-        ($answer.error_code, $answer.error_message.as_ref())
+macro_rules! error_of {
+    ($response:expr) => {
+        ($response.error_code, $response.error_message.as_ref())
     };
 }
 
 /// Combines the errors of a response into the step's progress. `is_done` selects errors that mean that
 /// nothing is left to do.
-fn progress_of<'a>(
-    answers: impl IntoIterator<Item = (i16, Option<&'a StrBytes>)>,
+fn outcome_of<'a>(
+    errors: impl IntoIterator<Item = (i16, Option<&'a StrBytes>)>,
     is_done: impl Fn(ErrorCode) -> bool,
-) -> Progress {
-    let mut progress = Progress::Done;
-    for (error, words) in answers.into_iter().filter(|(code, _)| *code != NO_ERROR) {
+) -> StepOutcome {
+    let mut progress = StepOutcome::Done;
+    for (error, message) in errors.into_iter().filter(|(code, _)| *code != NO_ERROR) {
         match ErrorCode::try_from_code(error) {
-            Some(error) if is_transient(error) => progress = Progress::Again,
+            Some(error) if is_transient(error) => progress = StepOutcome::Retry,
             Some(error) if !is_done(error) => {
-                return Progress::Refused(error, words.map(StrBytes::to_string));
+                return StepOutcome::Rejected(error, message.map(StrBytes::to_string));
             }
             _ => {}
         }
@@ -107,9 +107,9 @@ fn progress_of<'a>(
 }
 
 /// Treats INVALID_REPLICATION_FACTOR as transient: the topic existed before, so enough brokers will return.
-fn until_brokers_return(progress: Progress) -> Progress {
+fn retry_if_too_few_brokers(progress: StepOutcome) -> StepOutcome {
     match progress {
-        Progress::Refused(ErrorCode::InvalidReplicationFactor, _) => Progress::Again,
+        StepOutcome::Rejected(ErrorCode::InvalidReplicationFactor, _) => StepOutcome::Retry,
         progress => progress,
     }
 }
@@ -168,9 +168,9 @@ impl AdminStep {
             }
             AdminStep::Alter { whose, configs } => {
                 let (resource_type, name) = match whose {
-                    ConfigOwner::Topic(topic) => (TOPIC_RESOURCE, topic.clone()),
+                    ConfigTarget::Topic(topic) => (TOPIC_RESOURCE, topic.clone()),
                     // An empty name selects the cluster-wide broker default.
-                    ConfigOwner::Broker(id) => {
+                    ConfigTarget::Broker(id) => {
                         (BROKER_RESOURCE, id.map_or_else(String::new, |id| id.to_string()))
                     }
                 };
@@ -255,91 +255,93 @@ impl AdminStep {
         })
     }
 
-    /// Interprets a response. `is_repeated` means that an earlier attempt may have taken effect, whatever its
+    /// Interprets a response. `is_retry` means that an earlier attempt may have taken effect, whatever its
     /// response.
-    pub(super) fn take(&self, response: &Response, is_repeated: bool) -> Progress {
+    pub(super) fn handle_response(&self, response: &Response, is_retry: bool) -> StepOutcome {
         use ErrorCode::*;
-        let done_before = |wanted: ErrorCode| move |error: ErrorCode| is_repeated && error == wanted;
+        let done_before = |wanted: ErrorCode| move |error: ErrorCode| is_retry && error == wanted;
         match (self, response) {
-            (AdminStep::CreateTopic { .. }, Response::CreateTopics(answer)) => {
-                let topics = answer.topics.iter().map(|topic| said!(topic));
-                until_brokers_return(progress_of(topics, done_before(TopicAlreadyExists)))
+            (AdminStep::CreateTopic { .. }, Response::CreateTopics(body)) => {
+                let topics = body.topics.iter().map(|topic| error_of!(topic));
+                retry_if_too_few_brokers(outcome_of(topics, done_before(TopicAlreadyExists)))
             }
-            (AdminStep::DeleteTopic { .. }, Response::DeleteTopics(answer)) => progress_of(
-                answer.responses.iter().map(|topic| said!(topic)),
+            (AdminStep::DeleteTopic { .. }, Response::DeleteTopics(body)) => outcome_of(
+                body.responses.iter().map(|topic| error_of!(topic)),
                 done_before(UnknownTopicOrPartition),
             ),
-            (AdminStep::Elect { is_needed, .. }, Response::ElectLeaders(answer)) => {
-                elected(answer, *is_needed && !is_repeated)
+            (AdminStep::Elect { is_needed, .. }, Response::ElectLeaders(body)) => {
+                election_outcome(body, *is_needed && !is_retry)
             }
-            (AdminStep::Reassign { .. }, Response::AlterPartitionReassignments(answer)) => {
-                let partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
-                progress_of([said!(answer)].into_iter().chain(partitions.map(|one| said!(one))), |_| false)
+            (AdminStep::Reassign { .. }, Response::AlterPartitionReassignments(body)) => {
+                let partitions = body.responses.iter().flat_map(|topic| &topic.partitions);
+                outcome_of([error_of!(body)].into_iter().chain(partitions.map(|one| error_of!(one))), |_| {
+                    false
+                })
             }
-            (AdminStep::Alter { .. }, Response::IncrementalAlterConfigs(answer)) => {
-                progress_of(answer.responses.iter().map(|resource| said!(resource)), |_| false)
+            (AdminStep::Alter { .. }, Response::IncrementalAlterConfigs(body)) => {
+                outcome_of(body.responses.iter().map(|resource| error_of!(resource)), |_| false)
             }
-            (AdminStep::UpdateFeature { .. }, Response::UpdateFeatures(answer)) => {
-                let features = answer.results.iter().map(|feature| said!(feature));
-                progress_of([said!(answer)].into_iter().chain(features), |_| false)
+            (AdminStep::UpdateFeature { .. }, Response::UpdateFeatures(body)) => {
+                let features = body.results.iter().map(|feature| error_of!(feature));
+                outcome_of([error_of!(body)].into_iter().chain(features), |_| false)
             }
-            (AdminStep::Limit { .. }, Response::AlterClientQuotas(answer)) => {
-                progress_of(answer.entries.iter().map(|entity| said!(entity)), |_| false)
+            (AdminStep::Limit { .. }, Response::AlterClientQuotas(body)) => {
+                outcome_of(body.entries.iter().map(|entity| error_of!(entity)), |_| false)
             }
-            (AdminStep::AddPartitions { .. }, Response::CreatePartitions(answer)) => {
-                let topics = answer.results.iter().map(|topic| said!(topic));
-                until_brokers_return(progress_of(topics, done_before(InvalidPartitions)))
+            (AdminStep::AddPartitions { .. }, Response::CreatePartitions(body)) => {
+                let topics = body.results.iter().map(|topic| error_of!(topic));
+                retry_if_too_few_brokers(outcome_of(topics, done_before(InvalidPartitions)))
             }
-            (AdminStep::DeleteRecords { .. }, Response::DeleteRecords(answer)) => {
-                let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
-                progress_of(partitions.map(|partition| (partition.error_code, None)), |_| false)
+            (AdminStep::DeleteRecords { .. }, Response::DeleteRecords(body)) => {
+                let partitions = body.topics.iter().flat_map(|topic| &topic.partitions);
+                outcome_of(partitions.map(|partition| (partition.error_code, None)), |_| false)
             }
-            (AdminStep::MoveLog { .. }, Response::AlterReplicaLogDirs(answer)) => {
-                let partitions = answer.results.iter().flat_map(|topic| &topic.partitions);
-                progress_of(partitions.map(|partition| (partition.error_code, None)), |error| {
+            (AdminStep::MoveLog { .. }, Response::AlterReplicaLogDirs(body)) => {
+                let partitions = body.results.iter().flat_map(|topic| &topic.partitions);
+                outcome_of(partitions.map(|partition| (partition.error_code, None)), |error| {
                     error == ReplicaNotAvailable
                 })
             }
-            (AdminStep::Unregister { .. }, Response::UnregisterBroker(answer)) => {
-                progress_of([said!(answer)], done_before(BrokerIdNotRegistered))
+            (AdminStep::Unregister { .. }, Response::UnregisterBroker(body)) => {
+                outcome_of([error_of!(body)], done_before(BrokerIdNotRegistered))
             }
-            (AdminStep::AddVoter { .. }, Response::AddRaftVoter(answer)) => {
-                progress_of([said!(answer)], done_before(DuplicateVoter))
+            (AdminStep::AddVoter { .. }, Response::AddRaftVoter(body)) => {
+                outcome_of([error_of!(body)], done_before(DuplicateVoter))
             }
-            (AdminStep::RemoveVoter { .. }, Response::RemoveRaftVoter(answer)) => {
-                progress_of([said!(answer)], done_before(VoterNotFound))
+            (AdminStep::RemoveVoter { .. }, Response::RemoveRaftVoter(body)) => {
+                outcome_of([error_of!(body)], done_before(VoterNotFound))
             }
-            (AdminStep::AwaitReplicas { partitions, replicas, .. }, Response::Metadata(answer)) => {
-                have_replicas(answer, partitions, replicas)
+            (AdminStep::AwaitReplicas { partitions, replicas, .. }, Response::Metadata(body)) => {
+                reassignment_outcome(body, partitions, replicas)
             }
-            _ => Progress::Again,
+            _ => StepOutcome::Retry,
         }
     }
 }
 
 /// Interprets an ElectLeaders response. ELECTION_NOT_NEEDED is a rejection only if no partition needed an
 /// election.
-fn elected(answer: &ElectLeadersResponse, is_needed: bool) -> Progress {
-    let partitions = || answer.replica_election_results.iter().flat_map(|topic| &topic.partition_result);
+fn election_outcome(response: &ElectLeadersResponse, is_needed: bool) -> StepOutcome {
+    let partitions = || response.replica_election_results.iter().flat_map(|topic| &topic.partition_result);
     let not_needed = ErrorCode::ElectionNotNeeded;
-    let is_in_vain =
+    let is_none_needed =
         partitions().next().is_some() && partitions().all(|one| one.error_code == not_needed.code());
-    let answers = [(answer.error_code, None)].into_iter().chain(partitions().map(|one| said!(one)));
-    progress_of(answers, |error| error == not_needed && !(is_in_vain && is_needed))
+    let errors = [(response.error_code, None)].into_iter().chain(partitions().map(|one| error_of!(one)));
+    outcome_of(errors, |error| error == not_needed && !(is_none_needed && is_needed))
 }
 
 /// Checks the progress of a reassignment, during which the replicas being removed are listed after the target
 /// replicas. Any other replica list comes from another reassignment, a delayed older request or stale
 /// metadata; resubmitting is harmless in all cases.
-fn have_replicas(answer: &MetadataResponse, partitions: &[i32], replicas: &[i32]) -> Progress {
+fn reassignment_outcome(response: &MetadataResponse, partitions: &[i32], replicas: &[i32]) -> StepOutcome {
     let wanted = ids(replicas);
     let known = |index: &i32| {
-        let mut known = answer.topics.iter().flat_map(|topic| &topic.partitions);
+        let mut known = response.topics.iter().flat_map(|topic| &topic.partitions);
         known.find(|known| known.partition_index == *index).map(|known| &known.replica_nodes[..])
     };
     match partitions.iter().map(known).collect::<Option<Vec<_>>>() {
-        Some(all) if all.iter().all(|known| *known == wanted) => Progress::Done,
-        Some(all) if all.iter().all(|known| known.starts_with(&wanted)) => Progress::Again,
-        _ => Progress::Overruled,
+        Some(all) if all.iter().all(|known| *known == wanted) => StepOutcome::Done,
+        Some(all) if all.iter().all(|known| known.starts_with(&wanted)) => StepOutcome::Retry,
+        _ => StepOutcome::Overridden,
     }
 }

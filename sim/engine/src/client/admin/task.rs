@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 /// The id of the pseudo-connection on which the nemesis submits tasks to the operator; it is never opened.
-const ORDERS: u64 = 0;
+const TASK_CONNECTION: u64 = 0;
 
 /// The admin requests that carry out one administrative action of a scenario, such as a reassignment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub struct AdminTask {
 
 /// The resource whose configs a step alters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ConfigOwner {
+pub enum ConfigTarget {
     /// A topic.
     Topic(String),
     /// One broker, or the default of all (`None`).
@@ -41,7 +41,7 @@ pub enum AdminStep {
     /// AlterPartitionReassignments (KIP-455).
     Reassign { topic: String, partitions: Vec<i32>, replicas: Vec<i32> },
     /// IncrementalAlterConfigs (KIP-339): sets these configs.
-    Alter { whose: ConfigOwner, configs: BTreeMap<String, String> },
+    Alter { whose: ConfigTarget, configs: BTreeMap<String, String> },
     /// UpdateFeatures (KIP-584); `level` 0 disables the feature. `is_upgrade` means that the current level is
     /// lower.
     UpdateFeature { name: String, level: i16, is_upgrade: bool },
@@ -68,7 +68,7 @@ impl AdminTask {
     /// Encodes the task as an input for the operator's machine.
     pub fn to_input(&self) -> Input {
         let text = serde_json::to_vec(self).expect("a task has only string keys");
-        Input::FrameReceived { connection: ConnectionId::incoming(ORDERS), frame: Bytes::from(text) }
+        Input::FrameReceived { connection: ConnectionId::incoming(TASK_CONNECTION), frame: Bytes::from(text) }
     }
 
     /// Decodes a task from an input of the operator's machine. Returns `None` for any other input.
@@ -92,7 +92,7 @@ mod tests {
         assert_eq!(AdminTask::from_input(&task.to_input()), Some(task));
         assert_eq!(AdminTask::from_input(&Input::TimerDue), None);
         let frame = Bytes::from_static(b"{}");
-        let answer = Input::FrameReceived { connection: ConnectionId::outgoing(0), frame };
-        assert_eq!(AdminTask::from_input(&answer), None);
+        let response = Input::FrameReceived { connection: ConnectionId::outgoing(0), frame };
+        assert_eq!(AdminTask::from_input(&response), None);
     }
 }

@@ -18,7 +18,7 @@ use broker::wire::messages::{BrokerId, CreateTopicsRequest, TopicName};
 use broker::wire::{ErrorCode, Response, StrBytes};
 
 use crate::client::cluster::{Cluster, ClusterSettings};
-use crate::client::network::{Lost, NetworkSettings};
+use crate::client::network::{NetworkSettings, RequestFailure};
 use crate::config::AdminConfig;
 use crate::config::Backoff;
 use crate::host::Outputs;
@@ -66,17 +66,17 @@ impl NewTopic {
 }
 
 /// How long after cluster start topic creation waits for missing brokers. Source: ours.
-const ASSEMBLY: Duration = Duration::from_secs(10);
+const BROKER_REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An admin client that creates the scenario's topics.
 pub struct Admin {
     cluster: Cluster<()>,
     /// The number of brokers in the complete cluster.
-    complete_at: usize,
+    expected_brokers: usize,
     to_create: VecMap<Arc<str>, NewTopic>,
     expected: VecMap<Arc<str>, usize>,
     timeout_ms: i32,
-    is_asked: bool,
+    is_in_flight: bool,
     failures: u32,
     retry_at: Instant,
     retry: Backoff,
@@ -108,14 +108,14 @@ impl Admin {
             metadata_max_age: config.metadata_max_age,
         };
         let mut cluster = Cluster::new(settings, bootstrap, seed);
-        topics.iter().for_each(|topic| cluster.want(&topic.name));
+        topics.iter().for_each(|topic| cluster.add_topic(&topic.name));
         Admin {
             cluster,
-            complete_at: brokers,
+            expected_brokers: brokers,
             expected: topics.iter().map(|topic| (topic.name.clone(), topic.partition_count())).collect(),
             to_create: topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect(),
             timeout_ms: i32::try_from(config.request_timeout.as_millis()).unwrap_or(i32::MAX),
-            is_asked: false,
+            is_in_flight: false,
             failures: 0,
             retry_at: Instant::ZERO,
             retry,
@@ -143,8 +143,8 @@ impl Admin {
 
     /// Handles one input, then sends any requests that are due.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
-        for answer in self.cluster.step(now, input, out) {
-            self.on_answer(answer.result, now);
+        for completed in self.cluster.step(now, input, out) {
+            self.on_response(completed.result, now);
         }
         self.pump(now, out);
     }
@@ -152,18 +152,18 @@ impl Admin {
     /// Sends any requests that are due.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
-        let is_assembled =
-            self.cluster.metadata().broker_count() >= self.complete_at || now >= Instant::ZERO + ASSEMBLY;
-        if !self.to_create.is_empty() && !is_assembled {
+        let has_all_brokers = self.cluster.metadata().broker_count() >= self.expected_brokers
+            || now >= Instant::ZERO + BROKER_REGISTRATION_TIMEOUT;
+        if !self.to_create.is_empty() && !has_all_brokers {
             self.cluster.request_update();
-        } else if !self.to_create.is_empty() && !self.is_asked && self.retry_at <= now {
+        } else if !self.to_create.is_empty() && !self.is_in_flight && self.retry_at <= now {
             // Any broker forwards to the active controller (KIP-590).
             if let Some(node) = self.cluster.any_ready(now, out) {
                 let topics = self.to_create.values().map(NewTopic::message).collect();
                 let request =
                     CreateTopicsRequest::default().with_timeout_ms(self.timeout_ms).with_topics(topics);
-                self.is_asked = true;
-                self.cluster.ask(node, request, (), now, out);
+                self.is_in_flight = true;
+                self.cluster.send(node, request, (), now, out);
             }
         } else if !self.is_done() && self.to_create.is_empty() {
             self.cluster.request_update();
@@ -171,8 +171,8 @@ impl Admin {
         self.cluster.refresh(now, out);
     }
 
-    fn on_answer(&mut self, result: Result<Response, Lost>, now: Instant) {
-        self.is_asked = false;
+    fn on_response(&mut self, result: Result<Response, RequestFailure>, now: Instant) {
+        self.is_in_flight = false;
         match result {
             Ok(Response::CreateTopics(response)) => {
                 for topic in &response.topics {
@@ -185,8 +185,8 @@ impl Admin {
                 }
                 self.cluster.request_update();
             }
-            Ok(_) => self.last_error = Some(Lost::Unreadable.to_string()),
-            Err(why) => self.last_error = Some(why.to_string()),
+            Ok(_) => self.last_error = Some(RequestFailure::Malformed.to_string()),
+            Err(reason) => self.last_error = Some(reason.to_string()),
         }
         if !self.to_create.is_empty() {
             self.failures = self.failures.saturating_add(1);
@@ -199,7 +199,7 @@ impl Admin {
         if self.is_done() {
             return None;
         }
-        let retry = (!self.is_asked && self.retry_at > self.now).then_some(self.retry_at);
+        let retry = (!self.is_in_flight && self.retry_at > self.now).then_some(self.retry_at);
         earliest(retry, self.cluster.next_deadline())
     }
 }
@@ -211,12 +211,12 @@ mod tests {
     use broker::wire::messages::create_topics_response::CreatableTopicResult;
 
     use super::*;
-    use crate::client::testing::{Asked, FakeCluster, TOPIC, bootstrap, topic};
+    use crate::client::testing::{FakeCluster, ReceivedRequest, TOPIC, bootstrap, topic};
 
-    fn answer(cluster: &mut FakeCluster<Admin>, asked: &Asked, error: i16) {
+    fn respond(cluster: &mut FakeCluster<Admin>, received: &ReceivedRequest, error: i16) {
         let name = TopicName::from(StrBytes::from_static_str(TOPIC));
         let result = CreatableTopicResult::default().with_name(name).with_error_code(error);
-        cluster.answer(asked, CreateTopicsResponse::default().with_topics(vec![result]));
+        cluster.respond(received, CreateTopicsResponse::default().with_topics(vec![result]));
     }
 
     #[test]
@@ -231,24 +231,24 @@ mod tests {
         let admin = Admin::new(AdminConfig::default(), "admin", &bootstrap(), 3, vec![wanted], 3);
         let mut cluster = FakeCluster::new(admin);
         cluster.is_topic_known = false;
-        cluster.pass_ms(100);
-        let asked = cluster.next();
-        let Request::CreateTopics(request) = &asked.request else { panic!("{:?}", asked.request) };
+        cluster.advance_ms(100);
+        let received = cluster.next();
+        let Request::CreateTopics(request) = &received.request else { panic!("{:?}", received.request) };
         assert_eq!(request.topics[0].num_partitions, -1);
         assert_eq!(request.topics[0].assignments[0].broker_ids, [BrokerId(2), BrokerId(1)]);
         assert_eq!(request.topics[0].configs[0].name.as_str(), "min.insync.replicas");
-        answer(&mut cluster, &asked, ErrorCode::InvalidReplicationFactor.code());
+        respond(&mut cluster, &received, ErrorCode::InvalidReplicationFactor.code());
         assert!(cluster.client.last_error().is_some());
-        cluster.pass_ms(2_000);
-        let asked = cluster.next();
-        answer(&mut cluster, &asked, 0);
+        cluster.advance_ms(2_000);
+        let received = cluster.next();
+        respond(&mut cluster, &received, 0);
         assert!(!cluster.client.is_done(), "metadata does not show it yet");
         cluster.is_topic_known = true;
         cluster.leaders.insert(0, (-1, 1));
-        cluster.pass_ms(3_000);
+        cluster.advance_ms(3_000);
         assert!(!cluster.client.is_done(), "no leader yet");
         cluster.leaders.insert(0, (2, 1));
-        cluster.pass_ms(3_000);
+        cluster.advance_ms(3_000);
         assert!(cluster.client.is_done());
         assert_eq!(cluster.client.next_deadline(), None);
     }
@@ -263,18 +263,18 @@ mod tests {
                 configs: BTreeMap::new(),
             };
             let admin = Admin::new(AdminConfig::default(), "admin", &bootstrap(), 3, vec![wanted], 3);
-            let mut cluster = FakeCluster::resting(admin);
+            let mut cluster = FakeCluster::unstarted(admin);
             cluster.is_topic_known = false;
             cluster.down.insert(3);
             cluster.input(Input::TimerDue);
-            cluster.pass_ms(2_900);
+            cluster.advance_ms(2_900);
             if comes {
                 cluster.down.clear();
             } else {
-                cluster.pass_ms(6_000);
+                cluster.advance_ms(6_000);
             }
-            assert!(cluster.asked.is_empty(), "{:?}", cluster.asked);
-            cluster.pass_ms(1_100);
+            assert!(cluster.received.is_empty(), "{:?}", cluster.received);
+            cluster.advance_ms(1_100);
             assert!(matches!(cluster.next().request, Request::CreateTopics(_)));
         }
     }

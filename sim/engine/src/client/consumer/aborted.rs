@@ -9,12 +9,12 @@ use broker::wire::messages::fetch_response::PartitionData;
 const ABORT: [u8; 2] = [0, 0];
 
 /// Aborted transactions as (first offset, producer id), sorted.
-pub(super) type Aborted = Vec<(Offset, ProducerId)>;
+pub(super) type AbortedTransactions = Vec<(Offset, ProducerId)>;
 
 /// Returns the aborted transactions listed in a Fetch response. There are none with `read_uncommitted`.
-pub(super) fn aborted_in(data: &PartitionData) -> Aborted {
+pub(super) fn aborted_in(data: &PartitionData) -> AbortedTransactions {
     let named = data.aborted_transactions.iter().flatten();
-    let mut aborted: Aborted = named.map(|one| (one.first_offset, one.producer_id.0)).collect();
+    let mut aborted: AbortedTransactions = named.map(|one| (one.first_offset, one.producer_id.0)).collect();
     aborted.sort_unstable();
     aborted
 }
@@ -23,23 +23,23 @@ pub(super) fn aborted_in(data: &PartitionData) -> Aborted {
 #[derive(Debug)]
 pub(super) struct AbortedFilter<'a> {
     /// The aborted transactions that start after the current batch.
-    coming: &'a [(Offset, ProducerId)],
+    upcoming: &'a [(Offset, ProducerId)],
     /// Producers with an aborted transaction in progress at the current batch.
     open: VecSet<ProducerId>,
 }
 
 impl<'a> AbortedFilter<'a> {
     pub fn new(aborted: &'a [(Offset, ProducerId)]) -> Self {
-        AbortedFilter { coming: aborted, open: VecSet::new() }
+        AbortedFilter { upcoming: aborted, open: VecSet::new() }
     }
 
     /// Returns whether the next batch belongs to an aborted transaction.
-    pub fn holds(&mut self, batch: &Batch) -> bool {
-        while let Some(((first, producer), later)) = self.coming.split_first()
+    pub fn is_aborted(&mut self, batch: &Batch) -> bool {
+        while let Some(((first, producer), later)) = self.upcoming.split_first()
             && *first <= batch.header.last_offset()
         {
             self.open.insert(*producer);
-            self.coming = later;
+            self.upcoming = later;
         }
         if batch.header.is_control() {
             if is_abort(batch) {

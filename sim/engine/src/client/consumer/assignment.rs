@@ -11,16 +11,20 @@ use crate::host::Outputs;
 impl Consumer {
     /// Adds a partition to the assignment. `committed` is the group's committed offset with the leader epoch
     /// of the preceding record; with `None`, `auto.offset.reset` applies.
-    pub fn start(&mut self, number: i32, committed: Option<(Offset, LeaderEpoch)>, out: &mut Outputs) {
-        let is_free = self.config.auto_offset_reset == OffsetReset::None;
-        let stage = if is_free { Stage::Unset } else { Stage::Reset(PositionReason::Start) };
+    pub fn assign(&mut self, number: i32, committed: Option<(Offset, LeaderEpoch)>, out: &mut Outputs) {
+        let has_no_reset_policy = self.config.auto_offset_reset == OffsetReset::None;
+        let stage = if has_no_reset_policy { Stage::Unset } else { Stage::Reset(PositionReason::Start) };
         let mut position = Position::new(stage);
         if let Some((offset, epoch)) = committed {
             let reason = PositionReason::Committed;
-            self.cluster.saw_epoch(&self.name(number), epoch);
+            self.cluster.update_last_seen_epoch(&self.topic_partition(number), epoch);
             // No leader is given, so the position gets validated (KIP-320).
             position.move_to(offset, epoch, None);
-            out.history.push(HistoryEvent::Positioned { partition: self.name(number), offset, reason });
+            out.history.push(HistoryEvent::Positioned {
+                partition: self.topic_partition(number),
+                offset,
+                reason,
+            });
         }
         self.positions.insert(number, position);
         self.assigned.get_or_insert_default().push(number);
@@ -30,7 +34,7 @@ impl Consumer {
     }
 
     /// Removes a partition from the assignment.
-    pub fn stop(&mut self, number: i32) {
+    pub fn unassign(&mut self, number: i32) {
         self.fetch_from(number, None);
         self.positions.remove(&number);
         self.assigned.iter_mut().for_each(|assigned| assigned.retain(|other| *other != number));
@@ -49,7 +53,11 @@ impl Consumer {
         };
         position.move_to(offset, epoch, position.leader);
         let reason = PositionReason::Sought;
-        out.history.push(HistoryEvent::Positioned { partition: self.name(number), offset, reason });
+        out.history.push(HistoryEvent::Positioned {
+            partition: self.topic_partition(number),
+            offset,
+            reason,
+        });
         self.changed.insert(number);
         // The leader may have changed since.
         self.version = 0;
@@ -67,6 +75,6 @@ impl Consumer {
     /// record.
     pub fn positions(&self) -> Vec<(TopicPartition, Offset, LeaderEpoch)> {
         let known = self.positions.iter().filter(|(_, position)| position.is_known());
-        known.map(|(number, p)| (self.name(*number), p.offset, p.offset_epoch)).collect()
+        known.map(|(number, p)| (self.topic_partition(*number), p.offset, p.offset_epoch)).collect()
     }
 }

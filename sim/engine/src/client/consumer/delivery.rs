@@ -29,7 +29,7 @@ pub struct Polled {
 
 impl Consumer {
     /// Delivers records only on [`Consumer::poll`] instead of on arrival. Call it before the first step.
-    pub fn wait_for_polls(&mut self) {
+    pub fn deliver_on_poll(&mut self) {
         self.is_polled = true;
     }
 
@@ -37,7 +37,7 @@ impl Consumer {
     /// fetch would omit the partitions that are about to be drained.
     pub fn fetch(&mut self, now: Instant, out: &mut Outputs) {
         self.pump(now, out);
-        self.ask_records(now, out);
+        self.send_fetches(now, out);
     }
 
     /// Delivers at most `limit` fetched records, taking partitions in the order in which they were fetched.
@@ -68,7 +68,7 @@ impl Consumer {
     /// Delivers at most `limit` records of a partition. The rest of the fetched data is kept for the next
     /// poll.
     fn deliver(&mut self, number: i32, limit: usize, now: Instant, out: &mut Outputs) -> Option<Polled> {
-        let (partition, known) = (self.name(number), self.cluster.metadata().last_id(&self.topic));
+        let (partition, known) = (self.topic_partition(number), self.cluster.metadata().last_id(&self.topic));
         let position = self.positions.get_mut(&number).filter(|position| position.stage == Stage::Fetch)?;
         let fetched = position.fetched.take()?;
         let (records, result) = read(position, &fetched, self.config.check_crcs, limit);
@@ -100,10 +100,10 @@ impl Consumer {
             out.history.push(HistoryEvent::Polled { partition, records });
         }
         if result.is_err() {
-            self.damaged += 1;
+            self.corrupt_responses += 1;
             self.back_off(number, now);
         } else {
-            self.say_caught_up(number, out);
+            self.record_caught_up(number, out);
         }
         polled
     }

@@ -38,23 +38,23 @@ const MAX_IN_FLIGHT: usize = 100;
 
 /// A partition's position and leader at the time of a request. The response is ignored if they have changed.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct About {
+pub(super) struct RequestedPosition {
     pub(super) partition: i32,
     pub(super) offset: Offset,
     pub(super) leader: Leader,
 }
 
 #[derive(Debug)]
-pub(super) enum Ask {
-    Offsets(Vec<About>),
-    EpochEnds(Vec<About>),
+pub(super) enum RequestTag {
+    ListOffsets(Vec<RequestedPosition>),
+    OffsetForLeaderEpoch(Vec<RequestedPosition>),
     Fetch,
 }
 
 /// A consumer of partitions of one topic. Delivered records are recorded in the history.
 pub struct Consumer {
     pub(super) config: ConsumerConfig,
-    pub(super) cluster: Cluster<Ask>,
+    pub(super) cluster: Cluster<RequestTag>,
     pub(super) topic: Arc<str>,
     pub(super) positions: VecMap<i32, Position>,
     /// Partitions whose state changed and whose next request must be re-evaluated.
@@ -69,7 +69,7 @@ pub struct Consumer {
     pub(super) fetch_states: VecMap<NodeId, NodeFetchState>,
     pub(super) retry: Backoff,
     pub(super) rng: ChaCha8Rng,
-    pub(super) damaged: u64,
+    pub(super) corrupt_responses: u64,
     pub(super) defects: DefectSet,
     pub(super) assigned: Option<Vec<i32>>,
     topic_id: Option<TopicId>,
@@ -92,7 +92,7 @@ impl Consumer {
         let retry = config.retry();
         let settings = config.cluster_settings(name);
         let mut cluster = Cluster::new(settings, bootstrap, seed);
-        cluster.want(&topic);
+        cluster.add_topic(&topic);
         Consumer {
             config,
             cluster,
@@ -105,7 +105,7 @@ impl Consumer {
             fetch_states: VecMap::new(),
             retry,
             rng: Seed(seed).stream("consumer/retry"),
-            damaged: 0,
+            corrupt_responses: 0,
             defects: DefectSet::none(),
             assigned: partitions,
             topic_id: None,
@@ -115,13 +115,13 @@ impl Consumer {
     }
 
     /// Sets the first connection id, for a program with several clients. Call it before the first step.
-    pub fn number_connections_from(&mut self, first: u64) {
-        self.cluster.number_connections_from(first);
+    pub fn set_first_connection_id(&mut self, first: u64) {
+        self.cluster.set_first_connection_id(first);
     }
 
     /// Enables the given injected bugs. Call it before the first step.
-    pub fn plant(&mut self, defects: &DefectSet) {
-        self.cluster.plant(defects);
+    pub fn enable_defects(&mut self, defects: &DefectSet) {
+        self.cluster.enable_defects(defects);
         self.defects = defects.clone();
     }
 
@@ -137,19 +137,19 @@ impl Consumer {
     }
 
     /// Returns the number of Fetch responses that contained corrupt data.
-    pub fn damaged_answers(&self) -> u64 {
-        self.damaged
+    pub fn corrupt_responses(&self) -> u64 {
+        self.corrupt_responses
     }
 
-    /// Stops sending Metadata requests; another component [supplies](Consumer::tell_metadata) the responses.
+    /// Stops sending Metadata requests; another component [supplies](Consumer::update_metadata) the responses.
     /// Call it before the first step.
-    pub fn share_metadata(&mut self) {
-        self.cluster.share_metadata();
+    pub fn use_external_metadata(&mut self) {
+        self.cluster.use_external_metadata();
     }
 
     /// Applies a Metadata response that another component received.
-    pub fn tell_metadata(&mut self, news: &MetadataResponse, now: Instant, out: &mut Outputs) {
-        self.cluster.tell_metadata(news, now, out);
+    pub fn update_metadata(&mut self, response: &MetadataResponse, now: Instant, out: &mut Outputs) {
+        self.cluster.update_metadata(response, now, out);
     }
 
     /// Returns the id of the consumed topic, if known.
@@ -158,17 +158,21 @@ impl Consumer {
     }
 
     /// Returns whether a metadata refresh is needed, and clears that flag.
-    pub fn take_need(&mut self) -> bool {
-        self.cluster.take_need()
+    pub fn take_update_request(&mut self) -> bool {
+        self.cluster.take_update_request()
     }
 
     /// Handles one input, then sends any requests that are due.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
-        for answer in self.cluster.step(now, input, out) {
-            match answer.tag {
-                Ask::Offsets(about) => self.on_offsets(&about, answer.result, now, out),
-                Ask::EpochEnds(about) => self.on_epoch_ends(&about, answer.result, now, out),
-                Ask::Fetch => self.on_fetched(answer.node, answer.result, now, out),
+        for response in self.cluster.step(now, input, out) {
+            match response.tag {
+                RequestTag::ListOffsets(requested) => {
+                    self.on_list_offsets_response(&requested, response.result, now, out)
+                }
+                RequestTag::OffsetForLeaderEpoch(requested) => {
+                    self.on_epoch_end_offsets_response(&requested, response.result, now, out)
+                }
+                RequestTag::Fetch => self.on_fetch_response(response.node, response.result, now, out),
             }
         }
         self.pump(now, out);
@@ -178,7 +182,7 @@ impl Consumer {
     /// assignment.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
-        self.take_metadata(out);
+        self.apply_metadata(out);
         while let Some(&(at, number)) = self.retries.first()
             && at <= now
         {
@@ -190,9 +194,9 @@ impl Consumer {
             let Some(position) = self.positions.get(&number) else { continue };
             let (is_due, stage) = (position.is_due(now), position.stage);
             let is_fetched = is_due && stage == Stage::Fetch && !position.is_paused;
-            let leader = self.cluster.metadata().leader(&self.name(number)).map(|(node, _)| node);
+            let leader = self.cluster.metadata().leader(&self.topic_partition(number)).map(|(node, _)| node);
             let source = leader.filter(|_| is_fetched);
-            let source = source.map(|leader| self.closest(number, leader, now));
+            let source = source.map(|leader| self.select_read_replica(number, leader, now));
             self.fetch_from(number, source);
             match leader {
                 Some(node) if is_due && stage != Stage::Fetch => {
@@ -207,24 +211,24 @@ impl Consumer {
         }
         for (node, numbers) in by_leader {
             if self.cluster.ready(node, now, out) {
-                self.ask_offsets(node, &numbers, now, out);
-                self.ask_epoch_ends(node, &numbers, now, out);
+                self.send_list_offsets(node, &numbers, now, out);
+                self.send_offset_for_leader_epoch(node, &numbers, now, out);
             } else {
                 self.changed.extend(numbers);
             }
         }
         if !self.is_polled {
-            self.ask_records(now, out);
+            self.send_fetches(now, out);
         }
         self.cluster.refresh(now, out);
     }
 
-    pub(super) fn name(&self, number: i32) -> TopicPartition {
+    pub(super) fn topic_partition(&self, number: i32) -> TopicPartition {
         TopicPartition::new(self.topic.clone(), number)
     }
 
     /// If metadata has changed, assigns newly known partitions and checks for leader changes.
-    fn take_metadata(&mut self, out: &mut Outputs) {
+    fn apply_metadata(&mut self, out: &mut Outputs) {
         let version = self.cluster.metadata().version();
         if version == self.version {
             return;
@@ -248,9 +252,9 @@ impl Consumer {
                 continue;
             }
             let partition = TopicPartition::new(self.topic.clone(), *number);
-            let is_free = self.config.auto_offset_reset == OffsetReset::None;
+            let has_no_reset_policy = self.config.auto_offset_reset == OffsetReset::None;
             let position = self.positions.entry(*number).or_insert_with(|| {
-                if is_free {
+                if has_no_reset_policy {
                     let (partition, reason) = (partition.clone(), PositionReason::Start);
                     out.history.push(HistoryEvent::Positioned { partition, offset: 0, reason });
                     return Position::new(Stage::Fetch);
@@ -265,19 +269,23 @@ impl Consumer {
     }
 
     /// Returns the position and known leader of each partition in `numbers` whose stage matches.
-    pub(super) fn about(&self, numbers: &[i32], is_in_stage: impl Fn(Stage) -> bool) -> Vec<About> {
-        let about = numbers.iter().filter_map(|number| {
+    pub(super) fn positions_to_request(
+        &self,
+        numbers: &[i32],
+        is_in_stage: impl Fn(Stage) -> bool,
+    ) -> Vec<RequestedPosition> {
+        let positions_to_request = numbers.iter().filter_map(|number| {
             let position = self.positions.get(number).filter(|position| is_in_stage(position.stage))?;
-            let leader = self.cluster.metadata().leader(&self.name(*number))?;
-            Some(About { partition: *number, offset: position.offset, leader })
+            let leader = self.cluster.metadata().leader(&self.topic_partition(*number))?;
+            Some(RequestedPosition { partition: *number, offset: position.offset, leader })
         });
-        about.collect()
+        positions_to_request.collect()
     }
 
-    fn mark_asked(&mut self, about: &[About]) {
-        for one in about {
+    fn mark_in_flight(&mut self, requested: &[RequestedPosition]) {
+        for one in requested {
             if let Some(position) = self.positions.get_mut(&one.partition) {
-                position.is_asked = true;
+                position.is_in_flight = true;
             }
         }
     }
@@ -286,19 +294,19 @@ impl Consumer {
         TopicName::from(StrBytes::from_string(self.topic.to_string()))
     }
 
-    fn ask_offsets(&mut self, node: NodeId, numbers: &[i32], now: Instant, out: &mut Outputs) {
-        let about = self.about(numbers, |stage| matches!(stage, Stage::Reset(_)));
-        if about.is_empty() {
+    fn send_list_offsets(&mut self, node: NodeId, numbers: &[i32], now: Instant, out: &mut Outputs) {
+        let requested = self.positions_to_request(numbers, |stage| matches!(stage, Stage::Reset(_)));
+        if requested.is_empty() {
             return;
         }
-        let timestamp = |one: &About| match self.config.auto_offset_reset {
+        let timestamp = |one: &RequestedPosition| match self.config.auto_offset_reset {
             OffsetReset::ByDuration(age) if !self.positions[&one.partition].is_all_too_old => {
                 (now.as_unix_ms() - age.as_millis() as i64).max(0)
             }
             OffsetReset::ByDuration(_) | OffsetReset::Latest => LATEST,
             OffsetReset::Earliest | OffsetReset::None => EARLIEST,
         };
-        let partitions = about.iter().map(|one| {
+        let partitions = requested.iter().map(|one| {
             ListOffsetsPartition::default()
                 .with_partition_index(one.partition)
                 .with_current_leader_epoch(one.leader.1)
@@ -311,16 +319,22 @@ impl Consumer {
             .with_isolation_level(i8::from(self.config.is_read_committed))
             .with_timeout_ms(millis(self.config.request_timeout))
             .with_topics(vec![topic]);
-        self.mark_asked(&about);
-        self.cluster.ask(node, request, Ask::Offsets(about), now, out);
+        self.mark_in_flight(&requested);
+        self.cluster.send(node, request, RequestTag::ListOffsets(requested), now, out);
     }
 
-    fn ask_epoch_ends(&mut self, node: NodeId, numbers: &[i32], now: Instant, out: &mut Outputs) {
-        let about = self.about(numbers, |stage| stage == Stage::Validate);
-        if about.is_empty() {
+    fn send_offset_for_leader_epoch(
+        &mut self,
+        node: NodeId,
+        numbers: &[i32],
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        let requested = self.positions_to_request(numbers, |stage| stage == Stage::Validate);
+        if requested.is_empty() {
             return;
         }
-        let partitions = about.iter().map(|one| {
+        let partitions = requested.iter().map(|one| {
             OffsetForLeaderPartition::default()
                 .with_partition(one.partition)
                 .with_current_leader_epoch(one.leader.1)
@@ -331,8 +345,8 @@ impl Consumer {
             .with_partitions(partitions.collect());
         let request =
             OffsetForLeaderEpochRequest::default().with_replica_id(CONSUMER).with_topics(vec![topic]);
-        self.mark_asked(&about);
-        self.cluster.ask(node, request, Ask::EpochEnds(about), now, out);
+        self.mark_in_flight(&requested);
+        self.cluster.send(node, request, RequestTag::OffsetForLeaderEpoch(requested), now, out);
     }
 
     /// Returns when the consumer next needs `Input::TimerDue`.

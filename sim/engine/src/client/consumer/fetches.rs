@@ -3,26 +3,26 @@
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NO_EPOCH, NodeId, Offset, TopicId};
 use broker::replica::PartitionKey;
-use broker::replica::session::SessionHandler;
+use broker::replica::session::FetchSessionHandler;
 use broker::time::Instant;
 use broker::wire::StrBytes;
 use broker::wire::messages::FetchRequest;
 use broker::wire::messages::fetch_request::FetchPartition;
 
-use super::fetcher::{About, Ask, Consumer, millis};
+use super::fetcher::{Consumer, RequestTag, RequestedPosition, millis};
 use super::position::Stage;
 use crate::host::Outputs;
 
 /// The fetch session and related state for one node.
 #[derive(Debug, Default)]
 pub(super) struct NodeFetchState {
-    pub session: SessionHandler,
+    pub session: FetchSessionHandler,
     /// Whether a fetch is in flight; there is at most one.
     pub is_fetching: bool,
     /// The topic id and position last requested for each partition in the session.
-    pub asked: VecMap<i32, (TopicId, About)>,
+    pub requested: VecMap<i32, (TopicId, RequestedPosition)>,
     /// Partitions that were added or updated and have not appeared in a response since.
-    pub unanswered: VecSet<i32>,
+    pub awaiting_response: VecSet<i32>,
     /// The last reported end offset of each partition; a session omits a partition while it is unchanged.
     pub ends: VecMap<i32, Offset>,
     /// Partitions whose entry in the next fetch may have changed.
@@ -31,32 +31,35 @@ pub(super) struct NodeFetchState {
 
 impl NodeFetchState {
     /// Sets a partition's entry for the next fetch; `None` removes the partition.
-    fn ask(&mut self, number: i32, asked: Option<(TopicId, About, FetchPartition)>) {
-        let topic_id = asked.as_ref().map(|(topic_id, ..)| *topic_id);
-        let before = self.asked.get(&number).map(|(topic_id, _)| *topic_id);
+    fn set_entry(&mut self, number: i32, requested: Option<(TopicId, RequestedPosition, FetchPartition)>) {
+        let topic_id = requested.as_ref().map(|(topic_id, ..)| *topic_id);
+        let before = self.requested.get(&number).map(|(topic_id, _)| *topic_id);
         if let Some(before) = before.filter(|_| before != topic_id) {
-            self.session.want((before, number), None);
-            self.asked.remove(&number);
-            self.unanswered.remove(&number);
+            self.session.set_partition((before, number), None);
+            self.requested.remove(&number);
+            self.awaiting_response.remove(&number);
         }
-        if let Some((topic_id, about, partition)) = asked {
-            self.session.want((topic_id, number), Some(partition));
-            self.asked.insert(number, (topic_id, about));
-            self.unanswered.insert(number);
+        if let Some((topic_id, fetch_position, partition)) = requested {
+            self.session.set_partition((topic_id, number), Some(partition));
+            self.requested.insert(number, (topic_id, fetch_position));
+            self.awaiting_response.insert(number);
         }
     }
 
     /// Marks a partition as present in the response and returns the position that was requested.
-    pub fn take_answered(&mut self, key: &PartitionKey) -> Option<About> {
-        self.unanswered.remove(&key.1);
-        self.asked.get(&key.1).filter(|(topic_id, _)| *topic_id == key.0).map(|(_, about)| *about)
+    pub fn on_partition_response(&mut self, key: &PartitionKey) -> Option<RequestedPosition> {
+        self.awaiting_response.remove(&key.1);
+        self.requested
+            .get(&key.1)
+            .filter(|(topic_id, _)| *topic_id == key.0)
+            .map(|(_, fetch_position)| *fetch_position)
     }
 }
 
 impl Consumer {
     /// Returns the node to fetch a partition from: the preferred read replica if it is live and the
     /// preference is not older than `metadata.max.age.ms`, otherwise the leader (`selectReadReplica`).
-    pub(super) fn closest(&mut self, number: i32, leader: NodeId, now: Instant) -> NodeId {
+    pub(super) fn select_read_replica(&mut self, number: i32, leader: NodeId, now: Instant) -> NodeId {
         let Some(position) = self.positions.get_mut(&number) else { return leader };
         let Some((preferred, until)) = position.preferred else { return leader };
         if until > now && self.cluster.metadata().nodes().contains(&preferred) {
@@ -82,10 +85,10 @@ impl Consumer {
     }
 
     /// Sends every fetch that can be sent.
-    pub(super) fn ask_records(&mut self, now: Instant, out: &mut Outputs) {
+    pub(super) fn send_fetches(&mut self, now: Instant, out: &mut Outputs) {
         let is_free = |(node, known): (&NodeId, &NodeFetchState)| (!known.is_fetching).then_some(*node);
         for node in self.fetch_states.iter().filter_map(is_free).collect::<Vec<_>>() {
-            self.take_changed(node);
+            self.update_session(node);
             let Some(fetch_state) = self.fetch_states.get_mut(&node) else { continue };
             if fetch_state.session.is_idle() || !self.cluster.ready(node, now, out) {
                 continue;
@@ -97,35 +100,35 @@ impl Consumer {
                 .with_isolation_level(i8::from(self.config.is_read_committed))
                 .with_rack_id(StrBytes::from_string(self.config.client_rack.clone()));
             fetch_state.is_fetching = true;
-            let request = fetch_state.session.complete(request);
-            self.cluster.ask(node, request, Ask::Fetch, now, out);
+            let request = fetch_state.session.build_request(request);
+            self.cluster.send(node, request, RequestTag::Fetch, now, out);
         }
     }
 
     /// Applies pending partition changes to a node's fetch session.
-    fn take_changed(&mut self, node: NodeId) {
+    fn update_session(&mut self, node: NodeId) {
         let Some(fetch_state) = self.fetch_states.get_mut(&node) else { return };
         let changed = std::mem::take(&mut fetch_state.changed);
         for number in changed {
-            let asked = self.entry(number, node);
+            let requested = self.entry(number, node);
             if let Some(fetch_state) = self.fetch_states.get_mut(&node) {
-                fetch_state.ask(number, asked);
+                fetch_state.set_entry(number, requested);
             }
         }
     }
 
-    fn entry(&self, number: i32, node: NodeId) -> Option<(TopicId, About, FetchPartition)> {
+    fn entry(&self, number: i32, node: NodeId) -> Option<(TopicId, RequestedPosition, FetchPartition)> {
         let position = self.positions.get(&number).filter(|position| position.fetched_from == Some(node))?;
         let topic_id = self.topic_id()?;
-        let about = *self.about(&[number], |stage| stage == Stage::Fetch).first()?;
+        let fetch_position = *self.positions_to_request(&[number], |stage| stage == Stage::Fetch).first()?;
         // A follower may lack records already read from the leader; its shorter log is not a divergence.
         let last_fetched_epoch = if position.preferred.is_some() { NO_EPOCH } else { position.offset_epoch };
         let partition = FetchPartition::default()
             .with_partition(number)
-            .with_current_leader_epoch(about.leader.1)
-            .with_fetch_offset(about.offset)
+            .with_current_leader_epoch(fetch_position.leader.1)
+            .with_fetch_offset(fetch_position.offset)
             .with_last_fetched_epoch(last_fetched_epoch)
             .with_partition_max_bytes(self.config.max_partition_fetch_bytes as i32);
-        Some((topic_id, about, partition))
+        Some((topic_id, fetch_position, partition))
     }
 }

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `fetcher.rs` | [`Consumer`]: the entry point; decides what to request from which broker |
 //! | `fetches.rs` | one fetch session per node (KIP-227) |
-//! | `answers.rs` | updates positions from responses |
+//! | `responses.rs` | updates positions from responses |
 //! | `delivery.rs` | [`Polled`]: delivers fetched records to the application |
 //! | `assignment.rs` | assignment changes made by a group |
 //! | `position.rs` | the position and fetch state of one partition |
@@ -24,13 +24,13 @@
 //! - Fetched records are delivered on arrival unless the application polls for them, as it does in groups.
 
 mod aborted;
-mod answers;
 mod assignment;
 mod delivery;
 mod fetcher;
 mod fetches;
 mod position;
 mod reader;
+mod responses;
 #[cfg(test)]
 mod tests;
 

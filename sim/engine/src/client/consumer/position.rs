@@ -3,7 +3,7 @@
 use broker::ids::{LeaderEpoch, NO_EPOCH, NodeId, Offset};
 use broker::time::Instant;
 
-use super::reader::Fetched;
+use super::reader::CompletedFetch;
 use crate::history::PositionReason;
 
 /// A partition's leader and leader epoch.
@@ -36,7 +36,7 @@ pub(super) struct Position {
     /// The leader and epoch under which the position is known to be valid (`LeaderAndEpoch`).
     pub(super) leader: Option<Leader>,
     /// Whether a ListOffsets or OffsetForLeaderEpoch request is in flight.
-    pub(super) is_asked: bool,
+    pub(super) is_in_flight: bool,
     /// Whether ListOffsets found no record recent enough for `auto.offset.reset=by_duration`.
     pub(super) is_all_too_old: bool,
     pub(super) failures: u32,
@@ -49,7 +49,7 @@ pub(super) struct Position {
     /// The node whose fetch session contains the partition.
     pub(super) fetched_from: Option<NodeId>,
     /// Records fetched at this position and not yet delivered.
-    pub(super) fetched: Option<Fetched>,
+    pub(super) fetched: Option<CompletedFetch>,
     /// Whether the application has paused the partition (`pause`).
     pub(super) is_paused: bool,
 }
@@ -61,7 +61,7 @@ impl Position {
             offset: 0,
             offset_epoch: NO_EPOCH,
             leader: None,
-            is_asked: false,
+            is_in_flight: false,
             is_all_too_old: false,
             failures: 0,
             retry_at: Instant::ZERO,
@@ -79,13 +79,13 @@ impl Position {
         matches!(self.stage, Stage::Fetch | Stage::Validate)
     }
 
-    fn wants_something(&self) -> bool {
+    fn is_active(&self) -> bool {
         !matches!(self.stage, Stage::Unset | Stage::Stopped)
     }
 
     /// Returns whether a request can be sent for this partition now.
     pub(super) fn is_due(&self, now: Instant) -> bool {
-        !self.is_asked && self.fetched.is_none() && self.wants_something() && self.retry_at <= now
+        !self.is_in_flight && self.fetched.is_none() && self.is_active() && self.retry_at <= now
     }
 
     /// Handles the partition's current leader. A position reached under a different leader must be validated
@@ -96,14 +96,14 @@ impl Position {
             return;
         }
         match self.stage {
-            Stage::Fetch if self.offset_epoch != NO_EPOCH => self.leave_for(Stage::Validate),
+            Stage::Fetch if self.offset_epoch != NO_EPOCH => self.transition_to(Stage::Validate),
             Stage::Fetch => self.leader = Some(leader),
             Stage::Reset(_) | Stage::Validate | Stage::Unset | Stage::Stopped => {}
         }
     }
 
     /// Changes the stage and discards the fetched records.
-    pub(super) fn leave_for(&mut self, stage: Stage) {
+    pub(super) fn transition_to(&mut self, stage: Stage) {
         self.stage = stage;
         self.fetched = None;
     }
@@ -113,7 +113,7 @@ impl Position {
         self.offset = offset;
         self.offset_epoch = offset_epoch;
         self.leader = leader;
-        self.leave_for(Stage::Fetch);
+        self.transition_to(Stage::Fetch);
         self.caught_up_at = None;
     }
 }

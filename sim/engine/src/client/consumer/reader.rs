@@ -4,7 +4,7 @@ use broker::ids::{Offset, TopicId};
 use broker::log::{BatchError, batches};
 use bytes::Bytes;
 
-use super::aborted::{Aborted, AbortedFilter};
+use super::aborted::{AbortedFilter, AbortedTransactions};
 use super::position::Position;
 use crate::history::Value;
 
@@ -13,10 +13,10 @@ const NO_VALUE: Value = Value(u64::MAX);
 
 /// The data of one partition from a Fetch response.
 #[derive(Debug, Clone)]
-pub(super) struct Fetched {
+pub(super) struct CompletedFetch {
     pub(super) records: Bytes,
     /// The aborted transactions, whose records are not delivered.
-    pub(super) aborted: Aborted,
+    pub(super) aborted: AbortedTransactions,
     /// The id of the topic that the data came from.
     pub(super) topic_id: Option<TopicId>,
 }
@@ -31,7 +31,7 @@ pub(super) struct Fetched {
 /// The second result is an error if the data after the returned records is corrupt.
 pub(super) fn read(
     position: &mut Position,
-    fetched: &Fetched,
+    fetched: &CompletedFetch,
     is_crc_checked: bool,
     limit: usize,
 ) -> (Vec<(Offset, Value)>, Result<(), BatchError>) {
@@ -42,7 +42,7 @@ pub(super) fn read(
 
 fn read_into(
     position: &mut Position,
-    fetched: &Fetched,
+    fetched: &CompletedFetch,
     is_crc_checked: bool,
     limit: usize,
     delivered: &mut Vec<(Offset, Value)>,
@@ -53,7 +53,7 @@ fn read_into(
             Err(BatchError::Incomplete { .. }) => return Ok(()),
             other => other?,
         };
-        let is_aborted = !fetched.aborted.is_empty() && aborted.holds(&batch);
+        let is_aborted = !fetched.aborted.is_empty() && aborted.is_aborted(&batch);
         if batch.header.next_offset() <= position.offset {
             continue;
         }

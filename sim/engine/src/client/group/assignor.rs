@@ -14,28 +14,30 @@ pub type MemberAssignments = VecMap<Arc<str>, VecSet<TopicPartition>>;
 
 impl Assignor {
     /// Assigns all partitions of the subscribed topics; `partitions` has each topic's partition count. Every
-    /// member gets an entry, with partitions only from topics that it subscribes to. `believes` enables an
+    /// member gets an entry, with partitions only from topics that it subscribes to. `accepts_stale_claims` enables an
     /// injected bug: sticky assignors accept ownership claims from old generations.
     pub fn assign(
         self,
         members: &[Subscriber],
         partitions: &VecMap<Arc<str>, i32>,
-        believes: bool,
+        accepts_stale_claims: bool,
     ) -> MemberAssignments {
         let mut members = members.to_vec();
         sort_by(&mut members, |one, other| (&one.order, &one.id).cmp(&(&other.order, &other.id)));
-        let shares = match self {
+        let assignments = match self {
             Assignor::Range | Assignor::RoundRobin => self.assign_stateless(&members, partitions),
-            Assignor::Sticky => sticky::assign(&Claims::of(&members, believes), partitions),
+            Assignor::Sticky => sticky::assign(&Claims::of(&members, accepts_stale_claims), partitions),
             Assignor::CooperativeSticky => {
-                let claims = Claims::of(&members, believes);
-                let mut shares = sticky::assign(&claims, partitions);
-                claims.withhold(&mut shares);
-                shares
+                let claims = Claims::of(&members, accepts_stale_claims);
+                let mut assignments = sticky::assign(&claims, partitions);
+                claims.withhold(&mut assignments);
+                assignments
             }
         };
-        let shares = members.iter().zip(shares);
-        shares.map(|(member, share)| (member.id.clone(), share.into_iter().collect())).collect()
+        let assignments = members.iter().zip(assignments);
+        assignments
+            .map(|(member, assignment)| (member.id.clone(), assignment.into_iter().collect()))
+            .collect()
     }
 
     /// Assigns without regard to current ownership. The result is in member order.
@@ -44,7 +46,7 @@ impl Assignor {
         members: &[Subscriber],
         partitions: &VecMap<Arc<str>, i32>,
     ) -> Vec<Vec<TopicPartition>> {
-        let mut shares = vec![Vec::new(); members.len()];
+        let mut assignments = vec![Vec::new(); members.len()];
         let mut turn = 0;
         for (topic, count) in partitions {
             let readers: Vec<usize> =
@@ -53,18 +55,18 @@ impl Assignor {
                 let reader = match self {
                     _ if readers.is_empty() => break,
                     Assignor::RoundRobin => next_reader(members, topic, &mut turn),
-                    _ => readers[share_of(partition as usize, *count as usize, readers.len())],
+                    _ => readers[range_owner(partition as usize, *count as usize, readers.len())],
                 };
-                shares[reader].push(TopicPartition::new(topic.clone(), partition));
+                assignments[reader].push(TopicPartition::new(topic.clone(), partition));
             }
         }
-        shares
+        assignments
     }
 }
 
 /// Returns the index of the reader that gets `partition` when `count` partitions are split into consecutive
 /// ranges, larger ranges first.
-fn share_of(partition: usize, count: usize, readers: usize) -> usize {
+fn range_owner(partition: usize, count: usize, readers: usize) -> usize {
     let (least, larger) = (count / readers, count % readers);
     let in_larger = larger * (least + 1);
     if partition < in_larger { partition / (least + 1) } else { larger + (partition - in_larger) / least }
@@ -87,7 +89,7 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::super::subscription::Share;
+    use super::super::subscription::MemberAssignment;
     use super::*;
 
     const TOPICS: [&str; 3] = ["a", "b", "c"];
@@ -97,7 +99,7 @@ mod tests {
             order: format!("m{n}").into(),
             id: format!("m{n}").into(),
             topics: topics.iter().map(|topic| Arc::from(*topic)).collect(),
-            claim: Share::nothing(),
+            claim: MemberAssignment::empty(),
         };
         topics.iter().enumerate().map(member).collect()
     }
@@ -106,27 +108,27 @@ mod tests {
         partitions.iter().map(|(topic, count)| (Arc::from(*topic), *count)).collect()
     }
 
-    fn shares(assignor: Assignor, topics: &[&[&str]], partitions: &[(&str, i32)]) -> Vec<String> {
-        let shares = assignor.assign(&members(topics), &counts(partitions), false);
-        let words = |share: &VecSet<TopicPartition>| {
-            share.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+    fn assignments(assignor: Assignor, topics: &[&[&str]], partitions: &[(&str, i32)]) -> Vec<String> {
+        let assignments = assignor.assign(&members(topics), &counts(partitions), false);
+        let message = |assignment: &VecSet<TopicPartition>| {
+            assignment.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
         };
-        shares.values().map(words).collect()
+        assignments.values().map(message).collect()
     }
 
     #[test]
     fn range_takes_each_topic_by_itself() {
-        let got = shares(Assignor::Range, &[&["a", "b"], &["a", "b"]], &[("a", 3), ("b", 3)]);
+        let got = assignments(Assignor::Range, &[&["a", "b"], &["a", "b"]], &[("a", 3), ("b", 3)]);
         assert_eq!(got, ["a/0 a/1 b/0 b/1", "a/2 b/2"]);
-        assert_eq!(shares(Assignor::Range, &[&["a"], &["a"], &["a"]], &[("a", 2)]), ["a/0", "a/1", ""]);
+        assert_eq!(assignments(Assignor::Range, &[&["a"], &["a"], &["a"]], &[("a", 2)]), ["a/0", "a/1", ""]);
     }
 
     #[test]
     fn round_robin_continues_across_topics_and_skips_non_subscribers() {
-        let got = shares(Assignor::RoundRobin, &[&["a", "b"], &["a", "b"]], &[("a", 3), ("b", 3)]);
+        let got = assignments(Assignor::RoundRobin, &[&["a", "b"], &["a", "b"]], &[("a", 3), ("b", 3)]);
         assert_eq!(got, ["a/0 a/2 b/1", "a/1 b/0 b/2"]);
         assert_eq!(
-            shares(Assignor::RoundRobin, &[&["a"], &["b"]], &[("a", 2), ("b", 1)]),
+            assignments(Assignor::RoundRobin, &[&["a"], &["b"]], &[("a", 2), ("b", 1)]),
             ["a/0 a/1", "b/0"]
         );
     }
@@ -148,25 +150,30 @@ mod tests {
         let member = (wants, -1..3_i32, claims);
         let topic = |n: usize| -> Arc<str> { Arc::from(TOPICS[n]) };
         (prop::collection::vec(member, 1..6), prop::collection::vec(0..9_i32, 3)).prop_map(
-            move |(told, sizes)| {
+            move |(claimed, sizes)| {
                 let member =
                     |(n, (wants, generation, claims)): (usize, (BTreeSet<usize>, i32, BTreeSet<_>))| {
                         let partitions =
                             claims.into_iter().map(|(t, n)| TopicPartition::new(topic(t), n)).collect();
                         let id: Arc<str> = format!("m{n}").into();
                         let topics = wants.into_iter().map(topic).collect();
-                        Subscriber { order: id.clone(), id, topics, claim: Share { generation, partitions } }
+                        Subscriber {
+                            order: id.clone(),
+                            id,
+                            topics,
+                            claim: MemberAssignment { generation, partitions },
+                        }
                     };
                 let counts = sizes.into_iter().enumerate().map(|(n, count)| (topic(n), count)).collect();
-                (told.into_iter().enumerate().map(member).collect(), counts)
+                (claimed.into_iter().enumerate().map(member).collect(), counts)
             },
         )
     }
 
     /// Returns the group after every member has applied its assignment.
-    fn after(members: &[Subscriber], shares: &MemberAssignments) -> Vec<Subscriber> {
+    fn after(members: &[Subscriber], assignments: &MemberAssignments) -> Vec<Subscriber> {
         let with = |member: &Subscriber| {
-            let claim = Share { generation: 9, partitions: shares[&member.id].clone() };
+            let claim = MemberAssignment { generation: 9, partitions: assignments[&member.id].clone() };
             Subscriber { claim, ..member.clone() }
         };
         members.iter().map(with).collect()
@@ -187,15 +194,15 @@ mod tests {
                 while assignor == Assignor::CooperativeSticky && rounds.len() < 8 {
                     rounds.push(assignor.assign(&after(&members, &rounds[rounds.len() - 1]), &counts, false));
                 }
-                for (round, shares) in rounds.iter().enumerate() {
+                for (round, assignments) in rounds.iter().enumerate() {
                     let is_last = round + 1 == rounds.len();
-                    let mut given: Vec<TopicPartition> = shares.values().flatten().cloned().collect();
+                    let mut given: Vec<TopicPartition> = assignments.values().flatten().cloned().collect();
                     given.sort();
                     prop_assert!(given.windows(2).all(|two| two[0] != two[1]), "{assignor:?} assigns twice");
                     prop_assert!(!is_last || given == wanted, "{assignor:?}: {given:?} of {wanted:?}");
                     for member in &members {
                         let topics = &member.topics;
-                        prop_assert!(shares[&member.id].iter().all(|one| topics.contains(&one.topic)));
+                        prop_assert!(assignments[&member.id].iter().all(|one| topics.contains(&one.topic)));
                     }
                 }
             }
@@ -203,9 +210,9 @@ mod tests {
 
         #[test]
         fn no_partition_is_assigned_while_another_member_may_own_it((members, counts) in group()) {
-            let shares = Assignor::CooperativeSticky.assign(&members, &counts, false);
+            let assignments = Assignor::CooperativeSticky.assign(&members, &counts, false);
             for member in &members {
-                let new = shares[&member.id].difference(&member.claim.partitions);
+                let new = assignments[&member.id].difference(&member.claim.partitions);
                 let others = || members.iter().filter(|other| other.id != member.id);
                 for one in new {
                     prop_assert!(others().all(|other| !other.claim.partitions.contains(one)), "{one}");
@@ -225,16 +232,16 @@ mod tests {
                     member.claim.partitions.insert(TopicPartition::new("a", n as i32));
                 }
             }
-            let shares = Assignor::Sticky.assign(&members, &counts(&[("a", owners.len() as i32)]), false);
+            let assignments = Assignor::Sticky.assign(&members, &counts(&[("a", owners.len() as i32)]), false);
             let (least, most) = (owners.len() / size, owners.len().div_ceil(size));
-            prop_assert!(shares.values().all(|share| (least..=most).contains(&share.len())), "{shares:?}");
+            prop_assert!(assignments.values().all(|assignment| (least..=most).contains(&assignment.len())), "{assignments:?}");
             // Partitions above the largest quota must move, as must those needed beyond the unowned ones to
             // fill the smallest.
             let had = || members.iter().map(|member| member.claim.partitions.len());
             let free = owners.len() - had().sum::<usize>();
             let missing = had().map(|had| least.saturating_sub(had)).sum::<usize>();
             let above = had().map(|had| had.saturating_sub(most)).sum::<usize>();
-            let lost = |member: &Subscriber| member.claim.partitions.difference(&shares[&member.id]).count();
+            let lost = |member: &Subscriber| member.claim.partitions.difference(&assignments[&member.id]).count();
             let moved: usize = members.iter().map(lost).sum();
             prop_assert_eq!(moved, above.max(missing.saturating_sub(free)));
         }
@@ -244,8 +251,8 @@ mod tests {
             let mut reversed = members.clone();
             reversed.reverse();
             for assignor in Assignor::ALL {
-                let shares = assignor.assign(&members, &counts, false);
-                prop_assert_eq!(&shares, &assignor.assign(&reversed, &counts, false));
+                let assignments = assignor.assign(&members, &counts, false);
+                prop_assert_eq!(&assignments, &assignor.assign(&reversed, &counts, false));
             }
         }
     }

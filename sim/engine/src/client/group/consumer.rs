@@ -11,11 +11,11 @@ use broker::wire::Response;
 use scenarios::model::ClientLibrary;
 
 use super::Assignor;
-use super::coordinator::{Ask, Coordinator};
+use super::coordinator::{Coordinator, RequestTag};
 use super::membership::{Membership, Stage};
 use super::metadata::GroupMetadata;
 use super::offsets::Offsets;
-use crate::client::cluster::Answer;
+use crate::client::cluster::ClientResponse;
 use crate::client::consumer::{Consumer, Polled};
 use crate::config::{ConsumerConfig, GroupProtocol};
 use crate::history::HistoryEvent;
@@ -70,12 +70,12 @@ pub struct GroupConsumer {
     /// The member's identity when it last had an assignment.
     metadata: GroupMetadata,
     /// Whether the member has an assignment, possibly empty, that has not been revoked.
-    has_share: bool,
+    has_assignment: bool,
     commit_at: Instant,
     /// When the application started processing the records of the last poll.
     busy_since: Option<Instant>,
     /// The deadline for the final commit, set while the member is about to revoke its partitions.
-    last_commit_until: Option<Instant>,
+    final_commit_deadline: Option<Instant>,
     is_closing: bool,
     now: Instant,
 }
@@ -86,10 +86,10 @@ impl GroupConsumer {
         let reader = |(n, topic): (usize, &Arc<str>)| {
             let (config, name) = (config.clone(), &member.client_id);
             let mut reader = Consumer::new(config, name, bootstrap, topic.clone(), Some(Vec::new()), seed);
-            reader.number_connections_from((n as u64 + 1) * CONNECTIONS);
-            reader.wait_for_polls();
-            reader.share_metadata();
-            reader.plant(&member.defects);
+            reader.set_first_connection_id((n as u64 + 1) * CONNECTIONS);
+            reader.deliver_on_poll();
+            reader.use_external_metadata();
+            reader.enable_defects(&member.defects);
             (topic.clone(), reader)
         };
         // A classic group's offsets expire only after its last member has left, however old they are
@@ -111,10 +111,10 @@ impl GroupConsumer {
             offsets: Offsets::default(),
             owned: VecSet::new(),
             paused: VecMap::new(),
-            has_share: false,
+            has_assignment: false,
             commit_at: Instant::ZERO,
             busy_since: None,
-            last_commit_until: None,
+            final_commit_deadline: None,
             is_closing: false,
             now: Instant::ZERO,
         }
@@ -125,15 +125,15 @@ impl GroupConsumer {
         for reader in self.readers.values_mut() {
             reader.step(now, input.clone(), out);
         }
-        for answer in self.coordinator.step(now, input, out) {
-            self.answered(answer, now, out);
+        for completed in self.coordinator.step(now, input, out) {
+            self.on_response(completed, now, out);
         }
-        if let Some(news) = self.coordinator.take_news() {
+        if let Some(response) = self.coordinator.take_metadata_response() {
             for (topic, reader) in &mut self.readers {
                 let before = reader.topic_id();
-                reader.tell_metadata(&news, now, out);
+                reader.update_metadata(&response, now, out);
                 if reader.topic_id() != before {
-                    self.offsets.forget_saved(|other| other == &**topic);
+                    self.offsets.forget_committed(|other| other == &**topic);
                 }
             }
         }
@@ -144,25 +144,25 @@ impl GroupConsumer {
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         if std::mem::take(&mut self.membership.is_fenced) {
-            let (group, is_written) = (self.group.clone(), self.membership.is_written());
+            let (group, is_written) = (self.group.clone(), self.membership.is_id_persisted());
             out.history.push(HistoryEvent::GroupFenced { group, is_written });
         }
         let is_member = self.membership.stage == Stage::Stable;
-        if is_member && self.busy_until().is_some_and(|until| until <= now) {
+        if is_member && self.poll_deadline().is_some_and(|until| until <= now) {
             self.membership.leave_and_reset(&mut self.coordinator, now, out);
         }
-        let needs = self.readers.values_mut().map(Consumer::take_need);
+        let needs = self.readers.values_mut().map(Consumer::take_update_request);
         if needs.filter(|is_needed| *is_needed).count() > 0 {
             self.coordinator.request_update();
         }
         self.coordinator.pump(self.membership.response_timeout(), now, out);
         if !self.coordinator.is_known() {
-            self.membership.lost_coordinator();
+            self.membership.on_coordinator_lost();
         }
-        self.membership.resume_election(&mut self.coordinator, now, out);
+        self.membership.resume_deferred_assignment(&mut self.coordinator, now, out);
         self.membership.heartbeat(&mut self.coordinator, now, out);
         if self.is_closing {
-            self.go_on_closing(now, out);
+            self.continue_close(now, out);
         } else if is_member && !self.membership.member.library.is_java() {
             self.auto_commit(now);
         }
@@ -170,21 +170,21 @@ impl GroupConsumer {
         self.readers.values_mut().for_each(|reader| reader.pump(now, out));
     }
 
-    fn answered(&mut self, answer: Answer<Ask>, now: Instant, out: &mut Outputs) {
-        let response = answer.result.as_ref().ok();
-        match answer.tag {
-            Ask::Commit { attempt } => {
+    fn on_response(&mut self, completed: ClientResponse<RequestTag>, now: Instant, out: &mut Outputs) {
+        let response = completed.result.as_ref().ok();
+        match completed.tag {
+            RequestTag::OffsetCommit { attempt } => {
                 let response = response.and_then(|response| match response {
                     Response::OffsetCommit(response) => Some(&**response),
                     _ => None,
                 });
-                let error = self.offsets.committed(&self.group, &self.owned, response, out);
+                let error = self.offsets.on_commit_response(&self.group, &self.owned, response, out);
                 // Ignore an error that refers to an earlier generation.
                 if response.is_some() && attempt == self.membership.attempt {
-                    self.membership.refused(error, &mut self.coordinator, now);
+                    self.membership.on_error_code(error, &mut self.coordinator, now);
                 }
             }
-            Ask::Offsets { attempt, at } => {
+            RequestTag::OffsetFetch { attempt, at } => {
                 // Offsets fetched in an earlier generation may be stale: another member may have committed
                 // since.
                 let response = response.filter(|_| attempt == self.membership.attempt);
@@ -192,12 +192,14 @@ impl GroupConsumer {
                     Response::OffsetFetch(response) => Some(&**response),
                     _ => None,
                 });
-                match self.offsets.told(&self.group, (answer.node, at), response, out) {
-                    Ok(found) => found.into_iter().for_each(|(one, place)| self.start(&one, place, out)),
-                    Err(error) => self.membership.refused(error, &mut self.coordinator, now),
+                match self.offsets.on_fetch_response(&self.group, (completed.node, at), response, out) {
+                    Ok(found) => {
+                        found.into_iter().for_each(|(one, position)| self.start(&one, position, out))
+                    }
+                    Err(error) => self.membership.on_error_code(error, &mut self.coordinator, now),
                 }
             }
-            _ => self.membership.answered(answer, &mut self.coordinator, now, out),
+            _ => self.membership.on_response(completed, &mut self.coordinator, now, out),
         }
     }
 
@@ -208,7 +210,7 @@ impl GroupConsumer {
         if self.is_closing {
             return Vec::new();
         }
-        self.follow_group(now, out);
+        self.poll_membership(now, out);
         self.auto_commit(now);
         if self.readers.values().any(Consumer::lacks_offset) {
             // In Java every poll throws an exception here, and the application keeps polling.
@@ -219,7 +221,7 @@ impl GroupConsumer {
         let mut left = self.config.max_poll_records as usize;
         let reads_on =
             self.is_cooperative() || self.membership.member.defects.has(Defect::ReadsAfterLastCommit);
-        if self.last_commit_until.is_none() || reads_on {
+        if self.final_commit_deadline.is_none() || reads_on {
             for reader in self.readers.values_mut() {
                 let some = reader.poll(left, now, out);
                 left -= some.iter().map(|one| one.count).sum::<usize>();
@@ -235,21 +237,21 @@ impl GroupConsumer {
     /// Commits these offsets (`commitSync`, `commitAsync`) for the partitions that the member still owns.
     pub fn commit(
         &mut self,
-        places: impl IntoIterator<Item = (TopicPartition, (Offset, LeaderEpoch))>,
+        positions: impl IntoIterator<Item = (TopicPartition, (Offset, LeaderEpoch))>,
         now: Instant,
         out: &mut Outputs,
     ) {
         let owned = &self.owned;
-        self.offsets.commit(places.into_iter().filter(|(partition, _)| owned.contains(partition)));
+        self.offsets.commit(positions.into_iter().filter(|(partition, _)| owned.contains(partition)));
         self.offsets.pump(&self.membership, &mut self.coordinator, now, out);
     }
 
     /// Returns the member's identity, for a producer that commits its offsets (`groupMetadata`). An evicted
     /// member returns its old identity, which lets the coordinator fence it.
     pub fn metadata(&mut self) -> GroupMetadata {
-        let is_current = self.membership.stage == Stage::Stable && !self.membership.is_given;
+        let is_current = self.membership.stage == Stage::Stable && !self.membership.has_new_assignment;
         // A member's epoch may increase while its assignment stays the same (KIP-848).
-        if is_current && self.has_share {
+        if is_current && self.has_assignment {
             self.remember_metadata();
         }
         self.metadata.clone()
@@ -261,11 +263,11 @@ impl GroupConsumer {
     }
 
     /// Resets all positions to the group's committed offsets, so that records read since then are read again.
-    pub fn go_back_to_committed(&mut self, now: Instant, out: &mut Outputs) {
+    pub fn seek_to_committed(&mut self, now: Instant, out: &mut Outputs) {
         for one in &self.owned {
             self.offsets.drop(one);
             if let Some(reader) = self.readers.get_mut(&one.topic) {
-                reader.stop(one.partition);
+                reader.unassign(one.partition);
             }
             self.offsets.look_up(one.clone());
         }
@@ -273,9 +275,9 @@ impl GroupConsumer {
     }
 
     /// Moves a partition's position, if the member still owns it (`seek`).
-    pub fn seek(&mut self, one: &TopicPartition, place: (Offset, LeaderEpoch), out: &mut Outputs) {
+    pub fn seek(&mut self, one: &TopicPartition, position: (Offset, LeaderEpoch), out: &mut Outputs) {
         if let Some(reader) = self.readers.get_mut(&one.topic) {
-            reader.seek(one.partition, place, out);
+            reader.seek(one.partition, position, out);
         }
     }
 
@@ -307,79 +309,83 @@ impl GroupConsumer {
         if !std::mem::replace(&mut self.is_closing, true) {
             // A pre-rebalance commit may be in flight, and a cooperative member has read further since
             // (KIP-429).
-            self.last_commit_until = None;
+            self.final_commit_deadline = None;
             self.pump(now, out);
         }
     }
 
     /// Returns whether the consumer has finished closing.
     pub fn is_closed(&self) -> bool {
-        self.is_closing && self.membership.stage == Stage::Gone
+        self.is_closing && self.membership.stage == Stage::Closed
     }
 
-    fn go_on_closing(&mut self, now: Instant, out: &mut Outputs) {
-        let has_left = matches!(self.membership.stage, Stage::Leaving | Stage::Gone);
+    fn continue_close(&mut self, now: Instant, out: &mut Outputs) {
+        let has_left = matches!(self.membership.stage, Stage::Leaving | Stage::Closed);
         // A member that has just been evicted has nothing left to commit.
         let is_lost = std::mem::take(&mut self.membership.is_lost);
-        if !has_left && (is_lost || self.is_last_commit_over(CLOSE_TIMEOUT, now)) {
+        if !has_left && (is_lost || self.is_final_commit_done(CLOSE_TIMEOUT, now)) {
             self.revoke_all(is_lost, out);
             self.membership.leave(&mut self.coordinator, now, out);
         }
     }
 
     /// Handles lost partitions, new assignments and rejoining (`ConsumerCoordinator.poll`).
-    fn follow_group(&mut self, now: Instant, out: &mut Outputs) {
+    fn poll_membership(&mut self, now: Instant, out: &mut Outputs) {
         if std::mem::take(&mut self.membership.is_lost) {
             self.revoke_all(true, out);
         }
-        if self.membership.is_given && self.may_take_over(now) {
-            (self.membership.is_given, self.last_commit_until) = (false, None);
-            self.take_over(now, out);
+        if self.membership.has_new_assignment && self.may_apply_assignment(now) {
+            (self.membership.has_new_assignment, self.final_commit_deadline) = (false, None);
+            self.apply_assignment(now, out);
         }
-        if self.membership.wants_to_join(&self.coordinator)
+        if self.membership.needs_rejoin(&self.coordinator)
             && self.coordinator.ready(now, out)
-            && self.is_last_commit_over(self.config.max_poll_interval, now)
+            && self.is_final_commit_done(self.config.max_poll_interval, now)
         {
             if !self.is_cooperative() {
                 self.revoke_all(false, out);
             }
-            self.last_commit_until = None;
+            self.final_commit_deadline = None;
             self.membership.join(&self.owned, &mut self.coordinator, now, out);
         }
     }
 
     /// Starts the final commit before revocation (`onJoinPrepare`) and returns whether it has completed or
     /// timed out. Meanwhile no records are delivered that the commit would not cover (KAFKA-14196).
-    fn is_last_commit_over(&mut self, timeout: Duration, now: Instant) -> bool {
-        if self.last_commit_until.is_none() {
+    fn is_final_commit_done(&mut self, timeout: Duration, now: Instant) -> bool {
+        if self.final_commit_deadline.is_none() {
             if self.config.enable_auto_commit {
                 self.commit_positions();
             }
-            self.last_commit_until = Some(now + timeout);
+            self.final_commit_deadline = Some(now + timeout);
         }
-        !self.is_committing() || self.last_commit_until.is_some_and(|until| until <= now)
+        !self.is_committing() || self.final_commit_deadline.is_some_and(|until| until <= now)
     }
 
     /// Returns whether the offsets of the partitions about to be revoked are committed. The classic protocol
     /// ensures this before joining.
-    fn may_take_over(&mut self, now: Instant) -> bool {
+    fn may_apply_assignment(&mut self, now: Instant) -> bool {
         self.membership.remote.is_none()
-            || self.owned.is_subset(&self.membership.last.partitions)
-            || self.is_last_commit_over(self.config.max_poll_interval, now)
+            || self.owned.is_subset(&self.membership.last_assignment.partitions)
+            || self.is_final_commit_done(self.config.max_poll_interval, now)
     }
 
     /// Applies the new assignment: keeps reading retained partitions and fetches the committed offsets of new
     /// ones.
-    fn take_over(&mut self, now: Instant, out: &mut Outputs) {
-        let share = self.membership.last.clone();
-        let (group, partitions) = (self.group.clone(), share.partitions.iter().cloned().collect());
-        out.history.push(HistoryEvent::GroupAssigned { group, generation: share.generation, partitions });
-        let revoked: Vec<TopicPartition> = self.owned.difference(&share.partitions).cloned().collect();
+    fn apply_assignment(&mut self, now: Instant, out: &mut Outputs) {
+        let assignment = self.membership.last_assignment.clone();
+        let (group, partitions) = (self.group.clone(), assignment.partitions.iter().cloned().collect());
+        out.history.push(HistoryEvent::GroupAssigned {
+            group,
+            generation: assignment.generation,
+            partitions,
+        });
+        let revoked: Vec<TopicPartition> = self.owned.difference(&assignment.partitions).cloned().collect();
         revoked.iter().for_each(|one| self.stop(one));
         // Revoked partitions can go to other members once this one has acknowledged the revocation (KIP-429).
-        self.membership.took_over(!revoked.is_empty(), now);
-        share.partitions.difference(&self.owned).for_each(|one| self.offsets.look_up(one.clone()));
-        (self.owned, self.has_share) = (share.partitions, true);
+        self.membership.on_assignment_applied(!revoked.is_empty(), now);
+        assignment.partitions.difference(&self.owned).for_each(|one| self.offsets.look_up(one.clone()));
+        (self.owned, self.has_assignment) = (assignment.partitions, true);
         self.remember_metadata();
         self.commit_at = now + self.config.auto_commit_interval;
     }
@@ -390,16 +396,16 @@ impl GroupConsumer {
         for one in std::mem::take(&mut self.owned) {
             self.stop(&one);
         }
-        self.last_commit_until = None;
-        if std::mem::take(&mut self.has_share) {
+        self.final_commit_deadline = None;
+        if std::mem::take(&mut self.has_assignment) {
             let group = self.group.clone();
             out.history.push(HistoryEvent::GroupRevoked { group, is_lost, is_saved });
         }
     }
 
-    fn start(&mut self, one: &TopicPartition, place: Option<(Offset, LeaderEpoch)>, out: &mut Outputs) {
+    fn start(&mut self, one: &TopicPartition, position: Option<(Offset, LeaderEpoch)>, out: &mut Outputs) {
         if let Some(reader) = self.readers.get_mut(&one.topic) {
-            reader.start(one.partition, place, out);
+            reader.assign(one.partition, position, out);
             reader.pause(one.partition, self.paused.contains_key(one));
             if self.paused.get(one) == Some(&true) {
                 out.history.push(HistoryEvent::LeftPaused { partition: one.clone() });
@@ -410,7 +416,7 @@ impl GroupConsumer {
     fn stop(&mut self, one: &TopicPartition) {
         self.offsets.drop(one);
         if let Some(reader) = self.readers.get_mut(&one.topic) {
-            reader.stop(one.partition);
+            reader.unassign(one.partition);
         }
     }
 
@@ -423,7 +429,7 @@ impl GroupConsumer {
 
     fn commit_positions(&mut self) {
         if self.renews_offsets {
-            self.offsets.forget_saved(|_| true);
+            self.offsets.forget_committed(|_| true);
         }
         let positions = self.readers.values().flat_map(Consumer::positions);
         self.offsets.commit(positions.map(|(partition, offset, epoch)| (partition, (offset, epoch))));
@@ -435,7 +441,7 @@ impl GroupConsumer {
         self.config.assignors.iter().all(|one| *one == Assignor::CooperativeSticky)
     }
 
-    fn busy_until(&self) -> Option<Instant> {
+    fn poll_deadline(&self) -> Option<Instant> {
         self.busy_since.map(|since| since + self.config.max_poll_interval)
     }
 
@@ -444,9 +450,9 @@ impl GroupConsumer {
         let is_member = self.membership.stage == Stage::Stable;
         let own = [
             (is_member && self.config.enable_auto_commit).then_some(self.commit_at),
-            is_member.then(|| self.busy_until()).flatten(),
+            is_member.then(|| self.poll_deadline()).flatten(),
             self.membership.next_deadline(),
-            self.last_commit_until,
+            self.final_commit_deadline,
         ];
         let own = own.into_iter().flatten().filter(|at| *at > self.now).min();
         let readers = self.readers.values().map(Consumer::next_deadline).fold(None, earliest);

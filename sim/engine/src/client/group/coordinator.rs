@@ -11,8 +11,8 @@ use broker::wire::{ErrorCode, NO_ERROR, Request, Response};
 
 use super::consumer::GroupMember;
 use super::subscription::text;
-use crate::client::cluster::{Answer, Cluster, ClusterSettings};
-use crate::client::network::{Lost, NetworkSettings};
+use crate::client::cluster::{ClientResponse, Cluster, ClusterSettings};
+use crate::client::network::{NetworkSettings, RequestFailure};
 use crate::config::Backoff;
 use crate::config::ConsumerConfig;
 use crate::host::Outputs;
@@ -21,28 +21,28 @@ use crate::seed::{ChaCha8Rng, Seed};
 /// The tag of a request to the coordinator. `attempt` distinguishes responses to the current join attempt
 /// from earlier ones.
 #[derive(Debug)]
-pub(super) enum Ask {
+pub(super) enum RequestTag {
     /// FindCoordinator.
-    Find,
-    Join {
+    FindCoordinator,
+    JoinGroup {
         attempt: u64,
     },
-    Sync {
+    SyncGroup {
         attempt: u64,
     },
     Heartbeat {
         attempt: u64,
     },
-    Leave,
+    LeaveGroup,
     /// The heartbeat of a protocol with server-side assignment (KIP-848).
-    RemoteHeartbeat {
+    GroupHeartbeat {
         attempt: u64,
     },
-    Commit {
+    OffsetCommit {
         attempt: u64,
     },
     /// OffsetFetch.
-    Offsets {
+    OffsetFetch {
         attempt: u64,
         at: Instant,
     },
@@ -51,15 +51,15 @@ pub(super) enum Ask {
 /// Discovers the group coordinator, sends requests to it, and rediscovers it when it is lost.
 #[derive(Debug)]
 pub(super) struct Coordinator {
-    cluster: Cluster<Ask>,
+    cluster: Cluster<RequestTag>,
     group: Arc<str>,
     topics: Vec<Arc<str>>,
     node: Option<NodeId>,
     is_finding: bool,
     /// Number of successful discoveries; a new coordinator may have different group state.
-    found: u64,
+    discovery_count: u64,
     /// When the coordinator last confirmed the membership.
-    heard_at: Instant,
+    last_response_at: Instant,
     failures: u32,
     retry_at: Instant,
     retry: Backoff,
@@ -81,16 +81,16 @@ impl Coordinator {
             metadata_max_age: config.metadata_max_age,
         };
         let mut cluster = Cluster::new(settings, bootstrap, seed);
-        member.topics.iter().for_each(|topic| cluster.want(topic));
-        cluster.ask_for_all();
+        member.topics.iter().for_each(|topic| cluster.add_topic(topic));
+        cluster.provide_metadata();
         Coordinator {
             cluster,
             group: member.group.clone(),
             topics: member.topics.clone(),
             node: None,
             is_finding: false,
-            found: 0,
-            heard_at: Instant::ZERO,
+            discovery_count: 0,
+            last_response_at: Instant::ZERO,
             failures: 0,
             retry_at: Instant::ZERO,
             retry,
@@ -99,20 +99,22 @@ impl Coordinator {
     }
 
     /// Handles one input and returns the completed requests other than FindCoordinator.
-    pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) -> Vec<Answer<Ask>> {
-        let mut answers = self.cluster.step(now, input, out);
-        for answer in &answers {
-            if answer.result.is_err() && self.node == Some(answer.node) {
+    pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) -> Vec<ClientResponse<RequestTag>> {
+        let mut responses = self.cluster.step(now, input, out);
+        for response in &responses {
+            if response.result.is_err() && self.node == Some(response.node) {
                 self.node = None;
             }
         }
-        if let Some(at) = answers.iter().position(|answer| matches!(answer.tag, Ask::Find)) {
-            self.found(answers.remove(at).result, now);
+        if let Some(at) =
+            responses.iter().position(|response| matches!(response.tag, RequestTag::FindCoordinator))
+        {
+            self.on_find_response(responses.remove(at).result, now);
         }
-        answers
+        responses
     }
 
-    fn found(&mut self, result: Result<Response, Lost>, now: Instant) {
+    fn on_find_response(&mut self, result: Result<Response, RequestFailure>, now: Instant) {
         self.is_finding = false;
         let coordinator = match &result {
             Ok(Response::FindCoordinator(response)) => coordinator_of(response),
@@ -120,10 +122,10 @@ impl Coordinator {
         };
         match coordinator {
             Some((node, address)) => {
-                self.cluster.take_address(node, address);
+                self.cluster.set_address(node, address);
                 self.node = Some(node);
-                self.found += 1;
-                self.heard_at = now;
+                self.discovery_count += 1;
+                self.last_response_at = now;
             }
             None => self.back_off(now),
         }
@@ -133,11 +135,11 @@ impl Coordinator {
     /// is unreachable or has not responded for longer than `response_timeout`.
     pub fn pump(&mut self, response_timeout: Option<Duration>, now: Instant, out: &mut Outputs) {
         if let Some(node) = self.node {
-            let is_silent =
-                response_timeout.is_some_and(|response_timeout| now - self.heard_at >= response_timeout);
+            let is_silent = response_timeout
+                .is_some_and(|response_timeout| now - self.last_response_at >= response_timeout);
             if is_silent || self.cluster.is_unavailable(node, now) {
                 self.node = None;
-                self.heard_at = now;
+                self.last_response_at = now;
             }
         }
         if self.node.is_none() && !self.is_finding && self.retry_at <= now {
@@ -150,7 +152,7 @@ impl Coordinator {
         let Some(node) = self.cluster.any_ready(now, out) else { return };
         let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![text(&self.group)]);
         self.is_finding = true;
-        self.cluster.ask(node, request, Ask::Find, now, out);
+        self.cluster.send(node, request, RequestTag::FindCoordinator, now, out);
     }
 
     /// Returns whether the coordinator is known.
@@ -160,8 +162,8 @@ impl Coordinator {
 
     /// Returns the number of coordinator discoveries so far. State sent to one coordinator must be sent again
     /// to the next.
-    pub fn found_so_far(&self) -> u64 {
-        self.found
+    pub fn discovery_count(&self) -> u64 {
+        self.discovery_count
     }
 
     /// Returns whether a request can be sent to the coordinator now. Starts connecting if necessary.
@@ -171,30 +173,32 @@ impl Coordinator {
 
     /// Sends a request to the coordinator, which must be ready. `response_timeout` overrides the request
     /// timeout.
-    pub fn ask(
+    pub fn send(
         &mut self,
         request: impl Into<Request>,
-        ask: Ask,
+        tag: RequestTag,
         response_timeout: Option<Duration>,
         now: Instant,
         out: &mut Outputs,
     ) {
         let Some(node) = self.node else { return };
         match response_timeout {
-            Some(response_timeout) => self.cluster.ask_within(response_timeout, node, request, ask, now, out),
-            None => self.cluster.ask(node, request, ask, now, out),
+            Some(response_timeout) => {
+                self.cluster.send_with_timeout(response_timeout, node, request, tag, now, out)
+            }
+            None => self.cluster.send(node, request, tag, now, out),
         }
     }
 
     /// Records a response that confirms the membership.
-    pub fn heard(&mut self, now: Instant) {
+    pub fn on_success(&mut self, now: Instant) {
         self.failures = 0;
-        self.heard_at = now;
+        self.last_response_at = now;
     }
 
     /// Handles a retriable error: backs off, and forgets the coordinator if the error says that it has moved
     /// or is unavailable.
-    pub fn refused(&mut self, error: i16, now: Instant) {
+    pub fn on_retriable_error(&mut self, error: i16, now: Instant) {
         use ErrorCode::*;
         if matches!(
             ErrorCode::try_from_code(error),
@@ -217,8 +221,8 @@ impl Coordinator {
     }
 
     /// Takes the latest Metadata response, to be passed to the per-topic consumers.
-    pub fn take_news(&mut self) -> Option<Box<MetadataResponse>> {
-        self.cluster.take_news()
+    pub fn take_metadata_response(&mut self) -> Option<Box<MetadataResponse>> {
+        self.cluster.take_metadata_response()
     }
 
     /// Requests a metadata refresh.
@@ -244,7 +248,7 @@ impl Coordinator {
 
     /// Returns when `Input::TimerDue` is next needed; `response_timeout` is as for [`Coordinator::pump`].
     pub fn next_deadline(&self, response_timeout: Option<Duration>, now: Instant) -> Option<Instant> {
-        let silence = response_timeout.map(|response_timeout| self.heard_at + response_timeout);
+        let silence = response_timeout.map(|response_timeout| self.last_response_at + response_timeout);
         let own = earliest(Some(self.retry_at).filter(|at| *at > now), silence.filter(|at| *at > now));
         earliest(own, self.cluster.next_deadline())
     }

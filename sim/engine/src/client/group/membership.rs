@@ -14,23 +14,23 @@ use broker::wire::messages::{
 };
 use bytes::Bytes;
 
-use super::answers::Election;
 use super::consumer::GroupMember;
-use super::coordinator::{Ask, Coordinator};
-use super::custom::Custom;
-use super::remote::Remote;
-use super::subscription::{Share, subscription, text};
+use super::consumer_protocol::HeartbeatState;
+use super::coordinator::{Coordinator, RequestTag};
+use super::custom_assignor::CustomAssignor;
+use super::responses::DeferredAssignment;
+use super::subscription::{MemberAssignment, subscription, text};
 use crate::config::ConsumerConfig;
 use crate::host::Outputs;
 
 /// The margin added to the rebalance timeout for a JoinGroup request (`JOIN_GROUP_TIMEOUT_LAPSE`).
-const JOIN_LAPSE: Duration = Duration::from_secs(5);
+const JOIN_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 
 /// The state of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     /// Not in any generation; the member must join.
-    Outside,
+    Unjoined,
     /// A JoinGroup request is in flight.
     Joining,
     /// In a generation and waiting for the assignment. As in the Java client, the member sends heartbeats
@@ -42,7 +42,7 @@ pub(super) enum Stage {
     Leaving,
     /// Out of the group permanently: the member left, or was fenced by another consumer (a fatal exception in
     /// the Java client).
-    Gone,
+    Closed,
 }
 
 /// The client-side state of one consumer's membership in its group.
@@ -54,7 +54,7 @@ pub(super) struct Membership {
     pub member_id: Arc<str>,
     /// The `member.id` under which the member last got an assignment, which the coordinator has therefore
     /// persisted.
-    pub written_id: Arc<str>,
+    pub persisted_id: Arc<str>,
     pub generation: i32,
     /// Whether the member must rejoin, because a rebalance is in progress or needed.
     pub must_join: bool,
@@ -64,39 +64,39 @@ pub(super) struct Membership {
     /// history.
     pub is_fenced: bool,
     /// The last assignment received, which sticky assignors use.
-    pub last: Share,
-    /// Whether [`Membership::last`] is new and has not been applied yet.
-    pub is_given: bool,
+    pub last_assignment: MemberAssignment,
+    /// Whether [`Membership::last_assignment`] is new and has not been applied yet.
+    pub has_new_assignment: bool,
     /// The partition counts used when this member computed the assignment; `None` if it was not the leader.
-    pub decided_on: Option<VecMap<Arc<str>, i32>>,
+    pub assigned_partition_counts: Option<VecMap<Arc<str>, i32>>,
     /// The JoinGroup response, kept while this member, as group leader, waits for topic metadata.
-    pub election: Option<Election>,
+    pub deferred_assignment: Option<DeferredAssignment>,
     pub attempt: u64,
     pub heartbeat_at: Instant,
     /// Set when the coordinator computes assignments (KIP-848); it then handles all membership requests.
-    pub remote: Option<Remote>,
+    pub remote: Option<HeartbeatState>,
     /// Set when the application computes assignments.
-    pub custom: Option<Custom>,
+    pub custom: Option<CustomAssignor>,
 }
 
 impl Membership {
     pub fn new(member: GroupMember, config: ConsumerConfig, seed: u64) -> Self {
         Membership {
-            remote: config.is_assigned_by_broker().then(|| Remote::new(seed)),
+            remote: config.is_assigned_by_broker().then(|| HeartbeatState::new(seed)),
             custom: None,
             member,
             config,
-            stage: Stage::Outside,
+            stage: Stage::Unjoined,
             member_id: Arc::from(""),
-            written_id: Arc::from(""),
+            persisted_id: Arc::from(""),
             generation: -1,
             must_join: false,
             is_lost: false,
             is_fenced: false,
-            last: Share::nothing(),
-            is_given: false,
-            decided_on: None,
-            election: None,
+            last_assignment: MemberAssignment::empty(),
+            has_new_assignment: false,
+            assigned_partition_counts: None,
+            deferred_assignment: None,
             attempt: 0,
             heartbeat_at: Instant::ZERO,
         }
@@ -110,15 +110,17 @@ impl Membership {
     /// Returns whether the member must join. The group leader also must if partition counts have changed
     /// since it assigned (`rejoinNeededOrPending`); that decision stands even if a lagging broker later
     /// reports the old counts.
-    pub fn wants_to_join(&mut self, coordinator: &Coordinator) -> bool {
-        let is_outdated = || self.decided_on.as_ref().is_some_and(|on| *on != coordinator.partition_counts());
+    pub fn needs_rejoin(&mut self, coordinator: &Coordinator) -> bool {
+        let is_outdated = || {
+            self.assigned_partition_counts.as_ref().is_some_and(|on| *on != coordinator.partition_counts())
+        };
         match self.stage {
-            Stage::Outside => true,
+            Stage::Unjoined => true,
             Stage::Stable => {
                 self.must_join = self.must_join || is_outdated();
                 self.must_join
             }
-            Stage::Joining | Stage::Syncing | Stage::Leaving | Stage::Gone => false,
+            Stage::Joining | Stage::Syncing | Stage::Leaving | Stage::Closed => false,
         }
     }
 
@@ -127,9 +129,9 @@ impl Membership {
     }
 
     /// Handles the loss of the coordinator: a member that is waiting for its assignment must join again.
-    pub fn lost_coordinator(&mut self) {
+    pub fn on_coordinator_lost(&mut self) {
         if self.stage == Stage::Syncing {
-            self.stage = Stage::Outside;
+            self.stage = Stage::Unjoined;
             self.attempt += 1;
         }
     }
@@ -148,7 +150,7 @@ impl Membership {
             .with_generation_id(self.generation)
             .with_member_id(text(&self.member_id))
             .with_group_instance_id(self.instance_id());
-        coordinator.ask(request, Ask::Heartbeat { attempt: self.attempt }, None, now, out);
+        coordinator.send(request, RequestTag::Heartbeat { attempt: self.attempt }, None, now, out);
     }
 
     /// Joins or rejoins the group. `owned` holds the partitions that the member still reads.
@@ -163,12 +165,12 @@ impl Membership {
             return self.remote_join(coordinator, now, out);
         }
         let protocol = |assignor: &super::Assignor| {
-            let told = subscription(*assignor, &self.member.topics, owned, &self.last);
-            let (name, told) = match &self.custom {
-                Some(custom) => (custom.name, custom.enclose(told)),
-                None => (assignor.name(), told),
+            let encoded = subscription(*assignor, &self.member.topics, owned, &self.last_assignment);
+            let (name, encoded) = match &self.custom {
+                Some(custom) => (custom.name, custom.add_user_data(encoded)),
+                None => (assignor.name(), encoded),
             };
-            JoinGroupRequestProtocol::default().with_name(text(name)).with_metadata(told)
+            JoinGroupRequestProtocol::default().with_name(text(name)).with_metadata(encoded)
         };
         let request = JoinGroupRequest::default()
             .with_group_id(GroupId(text(&self.member.group)))
@@ -180,23 +182,29 @@ impl Membership {
             .with_protocols(self.config.assignors.iter().map(protocol).collect());
         self.stage = Stage::Joining;
         self.must_join = false;
-        self.is_given = false;
+        self.has_new_assignment = false;
         self.attempt += 1;
-        let response_timeout = Some(self.config.max_poll_interval + JOIN_LAPSE);
-        coordinator.ask(request, Ask::Join { attempt: self.attempt }, response_timeout, now, out);
+        let response_timeout = Some(self.config.max_poll_interval + JOIN_TIMEOUT_MARGIN);
+        coordinator.send(
+            request,
+            RequestTag::JoinGroup { attempt: self.attempt },
+            response_timeout,
+            now,
+            out,
+        );
     }
 
     /// Sends SyncGroup; the group leader includes the assignments of all members.
     pub fn sync(
         &mut self,
-        shares: Vec<(Arc<str>, Bytes)>,
+        assignments: Vec<(Arc<str>, Bytes)>,
         protocol: Option<StrBytes>,
         coordinator: &mut Coordinator,
         now: Instant,
         out: &mut Outputs,
     ) {
-        let share = |(id, share): (Arc<str>, Bytes)| {
-            SyncGroupRequestAssignment::default().with_member_id(text(&id)).with_assignment(share)
+        let assignment = |(id, assignment): (Arc<str>, Bytes)| {
+            SyncGroupRequestAssignment::default().with_member_id(text(&id)).with_assignment(assignment)
         };
         let request = SyncGroupRequest::default()
             .with_group_id(GroupId(text(&self.member.group)))
@@ -205,25 +213,25 @@ impl Membership {
             .with_group_instance_id(self.instance_id())
             .with_protocol_type(Some(text("consumer")))
             .with_protocol_name(protocol)
-            .with_assignments(shares.into_iter().map(share).collect());
+            .with_assignments(assignments.into_iter().map(assignment).collect());
         self.stage = Stage::Syncing;
         self.heartbeat_at = now + self.config.heartbeat_interval;
-        coordinator.ask(request, Ask::Sync { attempt: self.attempt }, None, now, out);
+        coordinator.send(request, RequestTag::SyncGroup { attempt: self.attempt }, None, now, out);
     }
 
-    /// Records that the last assignment was applied. `gave_up` means that partitions were revoked, which
+    /// Records that the last assignment was applied. `has_revoked` means that partitions were revoked, which
     /// other members can get once this one has reported it (KIP-429).
-    pub fn took_over(&mut self, gave_up: bool, now: Instant) {
+    pub fn on_assignment_applied(&mut self, has_revoked: bool, now: Instant) {
         match self.remote {
-            Some(_) => self.remote_took_over(now),
-            None => self.must_join |= gave_up,
+            Some(_) => self.acknowledge_assignment(now),
+            None => self.must_join |= has_revoked,
         }
     }
 
     /// Leaves the group permanently.
     pub fn leave(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
-        let is_told = self.send_leave("the consumer is being closed", coordinator, now, out);
-        self.stage = if is_told { Stage::Leaving } else { Stage::Gone };
+        let is_sent = self.send_leave("the consumer is being closed", coordinator, now, out);
+        self.stage = if is_sent { Stage::Leaving } else { Stage::Closed };
     }
 
     /// Leaves the group so that others take over the partitions, e.g. when `max.poll.interval.ms` is
@@ -231,7 +239,7 @@ impl Membership {
     pub fn leave_and_reset(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
         self.send_leave("consumer poll timeout has expired", coordinator, now, out);
         self.is_lost = true;
-        self.stage = Stage::Outside;
+        self.stage = Stage::Unjoined;
     }
 
     /// Sends a leave request and returns whether it did. A static member sends none and stays in the group
@@ -245,37 +253,37 @@ impl Membership {
         out: &mut Outputs,
     ) -> bool {
         if self.remote.is_some() {
-            let is_told = self.remote_leave(coordinator, now, out);
-            self.forget();
-            return is_told;
+            let is_sent = self.remote_leave(coordinator, now, out);
+            self.reset_generation();
+            return is_sent;
         }
         let is_known = !self.member_id.is_empty() && self.member.instance_id.is_none();
-        let is_told = is_known && coordinator.ready(now, out);
-        if is_told {
+        let is_sent = is_known && coordinator.ready(now, out);
+        if is_sent {
             let member = MemberIdentity::default()
                 .with_member_id(text(&self.member_id))
                 .with_reason(Some(text(reason)));
             let request = LeaveGroupRequest::default()
                 .with_group_id(GroupId(text(&self.member.group)))
                 .with_members(vec![member]);
-            coordinator.ask(request, Ask::Leave, None, now, out);
+            coordinator.send(request, RequestTag::LeaveGroup, None, now, out);
         }
-        self.forget();
-        is_told
+        self.reset_generation();
+        is_sent
     }
 
     /// Resets the member id and generation.
-    pub fn forget(&mut self) {
+    pub fn reset_generation(&mut self) {
         self.member_id = Arc::from("");
         self.generation = -1;
-        self.is_given = false;
+        self.has_new_assignment = false;
         self.attempt += 1;
-        self.remote_forgot();
+        self.reset_heartbeat_state();
     }
 
     /// Returns whether a coordinator has persisted the current member id.
-    pub fn is_written(&self) -> bool {
-        self.written_id == self.member_id
+    pub fn is_id_persisted(&self) -> bool {
+        self.persisted_id == self.member_id
     }
 
     pub fn instance_id(&self) -> Option<StrBytes> {

@@ -15,38 +15,38 @@
 //! |---|---|
 //! | `consumer.rs` | [`GroupConsumer`]: the entry point; applies membership changes to reading |
 //! | `coordinator.rs` | coordinator discovery and connection |
-//! | `membership.rs`, `answers.rs` | joining, heartbeats, leaving; handling of the coordinator's responses |
-//! | `remote.rs` | membership with server-side assignment (KIP-848) |
-//! | `tasks.rs` | membership with server-side assignment of stream tasks (KIP-1071) |
-//! | `custom.rs` | membership with assignment by the application |
+//! | `membership.rs`, `responses.rs` | joining, heartbeats, leaving; handling of the coordinator's responses |
+//! | `consumer_protocol.rs` | membership with server-side assignment (KIP-848) |
+//! | `streams_protocol.rs` | membership with server-side assignment of stream tasks (KIP-1071) |
+//! | `custom_assignor.rs` | membership with assignment by the application |
 //! | `metadata.rs` | [`GroupMetadata`]: a member's identity, for transactional commits |
 //! | `offsets.rs` | committing and fetching offsets |
 //! | `subscription.rs` | encoding of subscriptions, assignments and ownership claims |
 //! | `assignor.rs`, `sticky.rs` | [`Assignor`]: the client-side assignors |
 //!
-//! With `group.protocol=consumer` (KIP-848) the coordinator computes assignments and `remote.rs` replaces
+//! With `group.protocol=consumer` (KIP-848) the coordinator computes assignments and `consumer_protocol.rs` replaces
 //! JoinGroup and SyncGroup; the rest is the same.
 //!
 //! Differs from Kafka: each topic has its own connections. A joining member claims its partitions with the
 //! generation in which they were assigned, not with the last generation that it joined.
 
-mod answers;
 mod assignor;
 mod consumer;
+mod consumer_protocol;
 mod coordinator;
-mod custom;
+mod custom_assignor;
 mod membership;
 mod metadata;
 mod offsets;
-mod remote;
+mod responses;
 mod sticky;
+mod streams_protocol;
 mod subscription;
-mod tasks;
 #[cfg(test)]
 mod tests;
 
 pub use assignor::Assignor;
 pub use consumer::{GroupConsumer, GroupMember};
-pub(super) use custom::{MemberPayload, Round};
+pub(super) use custom_assignor::{AssignmentRound, MemberPayload};
 pub use metadata::GroupMetadata;
-pub(super) use tasks::TaskShare;
+pub(super) use streams_protocol::TaskAssignmentResult;

@@ -12,14 +12,14 @@ use broker::wire::messages::{
 };
 use broker::wire::{ErrorCode, NO_ERROR};
 
-use super::coordinator::{Ask, Coordinator};
+use super::coordinator::{Coordinator, RequestTag};
 use super::membership::{Membership, Stage};
 use super::subscription::text;
 use crate::history::HistoryEvent;
 use crate::host::Outputs;
 
 /// An offset, and the leader epoch of the record before it.
-pub(super) type Place = (Offset, LeaderEpoch);
+pub(super) type OffsetAndEpoch = (Offset, LeaderEpoch);
 
 /// The committed and pending offsets of one member's assignment.
 ///
@@ -27,30 +27,30 @@ pub(super) type Place = (Offset, LeaderEpoch);
 #[derive(Debug, Default)]
 pub(super) struct Offsets {
     /// The group's committed offsets, as far as this member knows.
-    saved: VecMap<TopicPartition, Offset>,
+    committed: VecMap<TopicPartition, Offset>,
     /// The offsets that are waiting to be committed.
-    wanted: VecMap<TopicPartition, Place>,
+    pending: VecMap<TopicPartition, OffsetAndEpoch>,
     /// The offsets of the commit in flight.
-    in_flight: Option<VecMap<TopicPartition, Place>>,
+    in_flight: Option<VecMap<TopicPartition, OffsetAndEpoch>>,
     /// Partitions whose committed offset must be fetched before they can be read.
     unknown: VecSet<TopicPartition>,
-    is_asking: bool,
+    is_fetching: bool,
 }
 
 impl Offsets {
     /// Queues these offsets for commit, except those that are already committed or in flight.
-    pub fn commit(&mut self, places: impl IntoIterator<Item = (TopicPartition, Place)>) {
-        let is_new = |(partition, (offset, _)): &(TopicPartition, Place)| {
-            let in_flight = self.in_flight.as_ref().and_then(|places| places.get(partition));
-            in_flight.map(|place| place.0).or(self.saved.get(partition).copied()) != Some(*offset)
+    pub fn commit(&mut self, positions: impl IntoIterator<Item = (TopicPartition, OffsetAndEpoch)>) {
+        let is_new = |(partition, (offset, _)): &(TopicPartition, OffsetAndEpoch)| {
+            let in_flight = self.in_flight.as_ref().and_then(|positions| positions.get(partition));
+            in_flight.map(|position| position.0).or(self.committed.get(partition).copied()) != Some(*offset)
         };
-        let new: Vec<_> = places.into_iter().filter(is_new).collect();
-        self.wanted.extend(new);
+        let new: Vec<_> = positions.into_iter().filter(is_new).collect();
+        self.pending.extend(new);
     }
 
     /// Returns whether a commit is queued or in flight.
     pub fn is_committing(&self) -> bool {
-        self.in_flight.is_some() || !self.wanted.is_empty()
+        self.in_flight.is_some() || !self.pending.is_empty()
     }
 
     /// Queues a newly assigned partition for an OffsetFetch.
@@ -60,8 +60,8 @@ impl Offsets {
 
     /// Discards the state of a revoked partition.
     pub fn drop(&mut self, partition: &TopicPartition) {
-        self.saved.remove(partition);
-        self.wanted.remove(partition);
+        self.committed.remove(partition);
+        self.pending.remove(partition);
         self.unknown.remove(partition);
     }
 
@@ -70,8 +70,8 @@ impl Offsets {
     ///
     /// Differs from Kafka: a Kafka consumer commits its positions at every interval, even if they are
     /// unchanged.
-    pub fn forget_saved(&mut self, is_of: impl Fn(&str) -> bool) {
-        self.saved.retain(|partition, _| !is_of(&partition.topic));
+    pub fn forget_committed(&mut self, is_of: impl Fn(&str) -> bool) {
+        self.committed.retain(|partition, _| !is_of(&partition.topic));
     }
 
     /// Sends the OffsetCommit and OffsetFetch requests that are due.
@@ -79,17 +79,17 @@ impl Offsets {
         if member.stage != Stage::Stable {
             return;
         }
-        if self.in_flight.is_none() && !self.wanted.is_empty() && to.ready(now, out) {
-            let wanted = std::mem::take(&mut self.wanted);
-            let ask = Ask::Commit { attempt: member.attempt };
-            to.ask(commit_request(member, &wanted), ask, None, now, out);
-            self.in_flight = Some(wanted);
+        if self.in_flight.is_none() && !self.pending.is_empty() && to.ready(now, out) {
+            let pending = std::mem::take(&mut self.pending);
+            let tag = RequestTag::OffsetCommit { attempt: member.attempt };
+            to.send(commit_request(member, &pending), tag, None, now, out);
+            self.in_flight = Some(pending);
         }
-        if !self.is_asking && !self.unknown.is_empty() && to.ready(now, out) {
-            self.is_asking = true;
-            to.ask(
+        if !self.is_fetching && !self.unknown.is_empty() && to.ready(now, out) {
+            self.is_fetching = true;
+            to.send(
                 fetch_request(member, &self.unknown),
-                Ask::Offsets { attempt: member.attempt, at: now },
+                RequestTag::OffsetFetch { attempt: member.attempt, at: now },
                 None,
                 now,
                 out,
@@ -99,7 +99,7 @@ impl Offsets {
 
     /// Handles the end of a commit (`None`: no response) and returns the first error. After a retriable
     /// error, the offsets of partitions that are still `owned` are queued again.
-    pub fn committed(
+    pub fn on_commit_response(
         &mut self,
         group: &Arc<str>,
         owned: &VecSet<TopicPartition>,
@@ -107,66 +107,71 @@ impl Offsets {
         out: &mut Outputs,
     ) -> i16 {
         let topics = response.into_iter().flat_map(|response| &response.topics);
-        let answers = topics.flat_map(|topic| {
+        let error_codes = topics.flat_map(|topic| {
             topic.partitions.iter().map(move |p| ((topic.name.as_str(), p.partition_index), p.error_code))
         });
-        let answers: VecMap<(&str, i32), i16> = answers.collect();
-        let (mut saved, mut first) = (Vec::new(), NO_ERROR);
-        for (partition, place) in self.in_flight.take().into_iter().flatten() {
-            match answers.get(&(&*partition.topic, partition.partition)).copied() {
-                Some(NO_ERROR) => saved.push((partition, place.0)),
+        let error_codes: VecMap<(&str, i32), i16> = error_codes.collect();
+        let (mut committed, mut first) = (Vec::new(), NO_ERROR);
+        for (partition, position) in self.in_flight.take().into_iter().flatten() {
+            match error_codes.get(&(&*partition.topic, partition.partition)).copied() {
+                Some(NO_ERROR) => committed.push((partition, position.0)),
                 error => {
                     first = if first == NO_ERROR { error.unwrap_or(NO_ERROR) } else { first };
                     if error.is_none_or(is_retriable_commit_error) && owned.contains(&partition) {
-                        self.wanted.entry(partition).or_insert(place);
+                        self.pending.entry(partition).or_insert(position);
                     }
                 }
             }
         }
-        if !saved.is_empty() {
-            self.saved.extend(saved.iter().cloned());
-            out.history.push(HistoryEvent::OffsetsCommitted { group: group.clone(), offsets: saved });
+        if !committed.is_empty() {
+            self.committed.extend(committed.iter().cloned());
+            out.history.push(HistoryEvent::OffsetsCommitted { group: group.clone(), offsets: committed });
         }
         first
     }
 
-    /// Handles an OffsetFetch response and returns the offsets of the awaited partitions. `asked` is the
+    /// Handles an OffsetFetch response and returns the offsets of the awaited partitions. `sent` is the
     /// request's destination and time.
     ///
     /// # Errors
     ///
     /// Returns the first error code in the response.
-    pub fn told(
+    pub fn on_fetch_response(
         &mut self,
         group: &Arc<str>,
-        asked: (NodeId, Instant),
+        sent: (NodeId, Instant),
         response: Option<&OffsetFetchResponse>,
         out: &mut Outputs,
-    ) -> Result<Vec<(TopicPartition, Option<Place>)>, i16> {
-        self.is_asking = false;
-        let Some(answer) = response.and_then(|response| response.groups.first()) else {
+    ) -> Result<Vec<(TopicPartition, Option<OffsetAndEpoch>)>, i16> {
+        self.is_fetching = false;
+        let Some(group_response) = response.and_then(|response| response.groups.first()) else {
             return Ok(Vec::new());
         };
-        let partitions =
-            answer.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |p| (&topic.name, p)));
-        let errors = std::iter::once(answer.error_code).chain(partitions.clone().map(|(_, p)| p.error_code));
+        let partitions = group_response
+            .topics
+            .iter()
+            .flat_map(|topic| topic.partitions.iter().map(move |p| (&topic.name, p)));
+        let errors =
+            std::iter::once(group_response.error_code).chain(partitions.clone().map(|(_, p)| p.error_code));
         if let Some(error) = errors.into_iter().find(|code| *code != NO_ERROR) {
             return Err(error);
         }
         let found = partitions.map(|(topic, p)| {
-            let place = (p.committed_offset, p.committed_leader_epoch);
-            (TopicPartition::new(topic.as_str(), p.partition_index), (place.0 >= 0).then_some(place))
+            let position = (p.committed_offset, p.committed_leader_epoch);
+            (TopicPartition::new(topic.as_str(), p.partition_index), (position.0 >= 0).then_some(position))
         });
-        let found: Vec<(TopicPartition, Option<Place>)> =
+        let found: Vec<(TopicPartition, Option<OffsetAndEpoch>)> =
             found.filter(|(partition, _)| self.unknown.remove(partition)).collect();
         if !found.is_empty() {
-            let offsets =
-                found.iter().map(|(one, place)| (one.clone(), place.map(|place| place.0))).collect();
-            let (group, (by, asked_at)) = (group.clone(), asked);
-            out.history.push(HistoryEvent::OffsetsFetched { group, by, asked_at, offsets });
+            let offsets = found
+                .iter()
+                .map(|(one, position)| (one.clone(), position.map(|position| position.0)))
+                .collect();
+            let (group, (by, sent_at)) = (group.clone(), sent);
+            out.history.push(HistoryEvent::OffsetsFetched { group, by, sent_at, offsets });
         }
-        let saved = found.iter().filter_map(|(one, place)| Some((one.clone(), place.as_ref()?.0)));
-        self.saved.extend(saved);
+        let committed = found.iter().filter_map(|(one, position)| Some((one.clone(), position.as_ref()?.0)));
+        self.committed.extend(committed);
         Ok(found)
     }
 }
@@ -178,19 +183,22 @@ impl Offsets {
 fn is_retriable_commit_error(error: i16) -> bool {
     use ErrorCode::*;
     // The coordinator has advanced the member epoch; the next heartbeat returns the new one (KIP-848).
-    let passes = [
+    let retriable = [
         CoordinatorLoadInProgress,
         CoordinatorNotAvailable,
         NotCoordinator,
         RequestTimedOut,
         StaleMemberEpoch,
     ];
-    passes.iter().any(|one| one.code() == error)
+    retriable.iter().any(|one| one.code() == error)
 }
 
-fn commit_request(member: &Membership, wanted: &VecMap<TopicPartition, Place>) -> OffsetCommitRequest {
+fn commit_request(
+    member: &Membership,
+    pending: &VecMap<TopicPartition, OffsetAndEpoch>,
+) -> OffsetCommitRequest {
     let mut topics: VecMap<&Arc<str>, Vec<OffsetCommitRequestPartition>> = VecMap::new();
-    for (partition, (offset, leader_epoch)) in wanted {
+    for (partition, (offset, leader_epoch)) in pending {
         let one = OffsetCommitRequestPartition::default()
             .with_partition_index(partition.partition)
             .with_committed_offset(*offset)
@@ -209,9 +217,9 @@ fn commit_request(member: &Membership, wanted: &VecMap<TopicPartition, Place>) -
         .with_topics(topics.collect())
 }
 
-fn fetch_request(member: &Membership, wanted: &VecSet<TopicPartition>) -> OffsetFetchRequest {
+fn fetch_request(member: &Membership, pending: &VecSet<TopicPartition>) -> OffsetFetchRequest {
     let mut topics: VecMap<&Arc<str>, Vec<i32>> = VecMap::new();
-    wanted.iter().for_each(|one| topics.entry(&one.topic).or_default().push(one.partition));
+    pending.iter().for_each(|one| topics.entry(&one.topic).or_default().push(one.partition));
     let topics = topics.into_iter().map(|(topic, partitions)| {
         OffsetFetchRequestTopics::default()
             .with_name(TopicName(text(topic)))

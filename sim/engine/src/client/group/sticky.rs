@@ -18,13 +18,13 @@ pub(super) struct Claims<'a> {
     /// members claim it.
     latest: VecMap<&'a TopicPartition, (i32, Option<usize>)>,
     /// Whether even stale ownership claims are accepted: the injected bug `Defect::OldClaimsBelieved`.
-    are_believed: bool,
+    accepts_stale_claims: bool,
 }
 
 impl<'a> Claims<'a> {
     /// Resolves the members' claims. If two members claim a partition, the later generation wins (KIP-792);
     /// in the same generation neither does (KAFKA-14639).
-    pub fn of(members: &'a [Subscriber], are_believed: bool) -> Self {
+    pub fn of(members: &'a [Subscriber], accepts_stale_claims: bool) -> Self {
         let mut latest: VecMap<&TopicPartition, (i32, Option<usize>)> = VecMap::new();
         for (index, member) in members.iter().enumerate() {
             let claim = &member.claim;
@@ -37,11 +37,11 @@ impl<'a> Claims<'a> {
                 }
             }
         }
-        Claims { members, latest, are_believed }
+        Claims { members, latest, accepts_stale_claims }
     }
 
     fn has(&self, member: usize, partition: &TopicPartition) -> bool {
-        if self.are_believed {
+        if self.accepts_stale_claims {
             return self.members[member].claim.partitions.contains(partition);
         }
         self.latest.get(partition).is_some_and(|(_, owner)| *owner == Some(member))
@@ -49,9 +49,9 @@ impl<'a> Claims<'a> {
 
     /// Removes from new assignments the partitions that another member may still own. They stay unassigned
     /// for one round, until the owner has revoked them (`CooperativeStickyAssignor`).
-    pub fn withhold(&self, shares: &mut [Vec<TopicPartition>]) {
-        for (member, share) in shares.iter_mut().enumerate() {
-            share.retain(|one| self.has(member, one) || !self.latest.contains_key(one));
+    pub fn withhold(&self, assignments: &mut [Vec<TopicPartition>]) {
+        for (member, assignment) in assignments.iter_mut().enumerate() {
+            assignment.retain(|one| self.has(member, one) || !self.latest.contains_key(one));
         }
     }
 }
@@ -61,12 +61,12 @@ impl<'a> Claims<'a> {
 pub(super) fn assign(claims: &Claims<'_>, counts: &VecMap<Arc<str>, i32>) -> Vec<Vec<TopicPartition>> {
     let members = claims.members;
     let wants = |member: usize, one: &TopicPartition| members[member].topics.contains(&one.topic);
-    let mut shares: Vec<Vec<TopicPartition>> = vec![Vec::new(); members.len()];
+    let mut assignments: Vec<Vec<TopicPartition>> = vec![Vec::new(); members.len()];
     let mut free = Vec::new();
     for one in counts.iter().flat_map(|(topic, n)| (0..*n).map(|n| TopicPartition::new(topic.clone(), n))) {
         let owners: Vec<usize> =
             (0..members.len()).filter(|m| claims.has(*m, &one) && wants(*m, &one)).collect();
-        owners.iter().for_each(|owner| shares[*owner].push(one.clone()));
+        owners.iter().for_each(|owner| assignments[*owner].push(one.clone()));
         if owners.is_empty() {
             free.push(one);
         }
@@ -75,29 +75,32 @@ pub(super) fn assign(claims: &Claims<'_>, counts: &VecMap<Arc<str>, i32>) -> Vec
     sort_by_key(&mut free, |one| (0..members.len()).filter(|member| wants(*member, one)).count());
     for one in free {
         let readers = (0..members.len()).filter(|member| wants(*member, &one));
-        if let Some(least) = readers.min_by_key(|member| shares[*member].len()) {
-            shares[least].push(one);
+        if let Some(least) = readers.min_by_key(|member| assignments[*member].len()) {
+            assignments[least].push(one);
         }
     }
-    while let Some((from, place, to)) = uneven(members, &shares) {
-        let moved = shares[from].remove(place);
-        shares[to].push(moved);
+    while let Some((from, index, to)) = find_imbalance(members, &assignments) {
+        let moved = assignments[from].remove(index);
+        assignments[to].push(moved);
     }
-    shares
+    assignments
 }
 
 /// Finds a partition whose owner has at least two more than another subscriber, as (owner, index in its
 /// assignment, new owner). The most recently added partition is preferred.
-fn uneven(members: &[Subscriber], shares: &[Vec<TopicPartition>]) -> Option<(usize, usize, usize)> {
+fn find_imbalance(
+    members: &[Subscriber],
+    assignments: &[Vec<TopicPartition>],
+) -> Option<(usize, usize, usize)> {
     let mut order: Vec<usize> = (0..members.len()).collect();
-    sort_by_key(&mut order, |member| shares[*member].len());
+    sort_by_key(&mut order, |member| assignments[*member].len());
     let pairs = order.iter().rev().flat_map(|from| {
-        let is_smaller = |to: &&usize| shares[**to].len() + 2 <= shares[*from].len();
+        let is_smaller = |to: &&usize| assignments[**to].len() + 2 <= assignments[*from].len();
         order.iter().take_while(is_smaller).map(move |to| (*from, *to))
     });
     pairs.into_iter().find_map(|(from, to)| {
-        let place = shares[from].iter().rposition(|one| members[to].topics.contains(&one.topic))?;
-        Some((from, place, to))
+        let index = assignments[from].iter().rposition(|one| members[to].topics.contains(&one.topic))?;
+        Some((from, index, to))
     })
 }
 
@@ -105,7 +108,7 @@ fn uneven(members: &[Subscriber], shares: &[Vec<TopicPartition>]) -> Option<(usi
 mod tests {
     use broker::collections::VecSet;
 
-    use super::super::subscription::Share;
+    use super::super::subscription::MemberAssignment;
     use super::*;
 
     /// Members `a`, `b`, ... of topic `t`, each with its generation and what it claims.
@@ -113,22 +116,22 @@ mod tests {
         let member = |(n, (generation, claimed)): (usize, &(i32, &[i32]))| {
             let id: Arc<str> = ["a", "b", "c", "d"][n].into();
             let partitions = claimed.iter().map(|n| TopicPartition::new("t", *n)).collect();
-            let claim = Share { generation: *generation, partitions };
+            let claim = MemberAssignment { generation: *generation, partitions };
             Subscriber { order: id.clone(), id, topics: VecSet::from_iter(["t".into()]), claim }
         };
         claims.iter().enumerate().map(member).collect()
     }
 
-    fn numbers(shares: &[Vec<TopicPartition>]) -> Vec<Vec<i32>> {
-        let of = |share: &Vec<TopicPartition>| {
-            let mut numbers: Vec<i32> = share.iter().map(|one| one.partition).collect();
+    fn numbers(assignments: &[Vec<TopicPartition>]) -> Vec<Vec<i32>> {
+        let of = |assignment: &Vec<TopicPartition>| {
+            let mut numbers: Vec<i32> = assignment.iter().map(|one| one.partition).collect();
             numbers.sort_unstable();
             numbers
         };
-        shares.iter().map(of).collect()
+        assignments.iter().map(of).collect()
     }
 
-    fn shares(claims: &[(i32, &[i32])], count: i32) -> Vec<Vec<i32>> {
+    fn assignments(claims: &[(i32, &[i32])], count: i32) -> Vec<Vec<i32>> {
         let members = members(claims);
         numbers(&assign(&Claims::of(&members, false), &VecMap::from_iter([("t".into(), count)])))
     }
@@ -136,17 +139,17 @@ mod tests {
     #[test]
     fn members_keep_their_partitions_and_new_members_get_the_minimum() {
         assert_eq!(
-            shares(&[(1, &[0, 2, 4]), (1, &[1, 3, 5]), (-1, &[])], 6),
+            assignments(&[(1, &[0, 2, 4]), (1, &[1, 3, 5]), (-1, &[])], 6),
             [vec![0, 2], vec![1, 3], vec![4, 5]]
         );
-        assert_eq!(shares(&[(1, &[0, 2]), (1, &[1, 3])], 5), [vec![0, 2, 4], vec![1, 3]]);
-        assert_eq!(shares(&[(1, &[0, 9])], 1), [vec![0]], "partition 9 is gone");
+        assert_eq!(assignments(&[(1, &[0, 2]), (1, &[1, 3])], 5), [vec![0, 2, 4], vec![1, 3]]);
+        assert_eq!(assignments(&[(1, &[0, 9])], 1), [vec![0]], "partition 9 is gone");
     }
 
     #[test]
     fn kip_792_the_later_generation_wins_a_conflicting_claim() {
-        assert_eq!(shares(&[(4, &[0, 1]), (5, &[1, 2])], 4), [vec![0, 3], vec![1, 2]]);
-        assert_eq!(shares(&[(-1, &[0, 1, 2]), (5, &[0, 1])], 3), [vec![2], vec![0, 1]]);
+        assert_eq!(assignments(&[(4, &[0, 1]), (5, &[1, 2])], 4), [vec![0, 3], vec![1, 2]]);
+        assert_eq!(assignments(&[(-1, &[0, 1, 2]), (5, &[0, 1])], 3), [vec![2], vec![0, 1]]);
     }
 
     #[test]
@@ -162,9 +165,9 @@ mod tests {
         ] {
             let members = members(claims);
             let claims = Claims::of(&members, false);
-            let mut shares = assign(&claims, &VecMap::from_iter([("t".into(), 4)]));
-            claims.withhold(&mut shares);
-            assert_eq!(numbers(&shares), wanted);
+            let mut assignments = assign(&claims, &VecMap::from_iter([("t".into(), 4)]));
+            claims.withhold(&mut assignments);
+            assert_eq!(numbers(&assignments), wanted);
         }
     }
 
@@ -172,8 +175,8 @@ mod tests {
     fn g09_accepting_stale_claims_assigns_a_partition_twice() {
         let members = members(&[(4, &[0, 1]), (5, &[0, 1])]);
         let claims = Claims::of(&members, true);
-        let mut shares = assign(&claims, &VecMap::from_iter([("t".into(), 2)]));
-        claims.withhold(&mut shares);
-        assert_eq!(numbers(&shares), [vec![0, 1], vec![0, 1]]);
+        let mut assignments = assign(&claims, &VecMap::from_iter([("t".into(), 2)]));
+        claims.withhold(&mut assignments);
+        assert_eq!(numbers(&assignments), [vec![0, 1], vec![0, 1]]);
     }
 }

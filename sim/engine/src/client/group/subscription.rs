@@ -25,17 +25,17 @@ pub(super) fn text(value: &str) -> StrBytes {
 
 /// A member's assigned partitions and the generation of that assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Share {
+pub struct MemberAssignment {
     /// The generation in which the partitions were assigned; -1 if there is none.
     pub generation: i32,
     /// The assigned partitions.
     pub partitions: VecSet<TopicPartition>,
 }
 
-impl Share {
+impl MemberAssignment {
     /// Returns the empty assignment of a consumer that has never joined a group.
-    pub fn nothing() -> Share {
-        Share { generation: -1, partitions: VecSet::new() }
+    pub fn empty() -> MemberAssignment {
+        MemberAssignment { generation: -1, partitions: VecSet::new() }
     }
 }
 
@@ -49,7 +49,7 @@ pub struct Subscriber {
     /// The subscribed topics.
     pub topics: VecSet<Arc<str>>,
     /// The partitions that the member claims to own, or, for [`Assignor::Sticky`], owned last.
-    pub claim: Share,
+    pub claim: MemberAssignment,
 }
 
 /// Encodes a member's subscription to `topics` for this assignor. `owned` is what it reads now; `last` is its
@@ -58,7 +58,7 @@ pub(super) fn subscription(
     assignor: Assignor,
     topics: &[Arc<str>],
     owned: &VecSet<TopicPartition>,
-    last: &Share,
+    last: &MemberAssignment,
 ) -> Bytes {
     let user_data = match assignor {
         Assignor::Range | Assignor::RoundRobin => None,
@@ -68,45 +68,45 @@ pub(super) fn subscription(
     let owned = by_topic(owned).into_iter().map(|(topic, numbers)| {
         OwnedTopic::default().with_topic(TopicName(text(&topic))).with_partitions(numbers)
     });
-    let told = ConsumerProtocolSubscription::default()
+    let message = ConsumerProtocolSubscription::default()
         .with_topics(topics.iter().map(|topic| text(topic)).collect())
         .with_user_data(user_data)
         .with_owned_partitions(owned.collect())
         .with_generation_id(last.generation);
-    encode_versioned(SUBSCRIPTION_VERSION, &told).unwrap_or_default()
+    encode_versioned(SUBSCRIPTION_VERSION, &message).unwrap_or_default()
 }
 
 /// Decodes a member of a JoinGroup response. A malformed subscription counts as empty.
 pub(super) fn subscriber(assignor: Assignor, member: &JoinGroupResponseMember) -> Subscriber {
-    let told: ConsumerProtocolSubscription = decode_versioned(member.metadata.clone()).unwrap_or_default();
+    let message: ConsumerProtocolSubscription = decode_versioned(member.metadata.clone()).unwrap_or_default();
     let id: Arc<str> = Arc::from(member.member_id.as_str());
-    let owned = told.owned_partitions.iter().flat_map(|topic| named(&topic.topic, &topic.partitions));
-    let claim = match (assignor, told.user_data) {
-        (Assignor::Sticky, Some(data)) => read_sticky_data(data).unwrap_or_else(Share::nothing),
-        (Assignor::Sticky, None) => Share::nothing(),
-        _ => Share { generation: told.generation_id, partitions: owned.collect() },
+    let owned = message.owned_partitions.iter().flat_map(|topic| named(&topic.topic, &topic.partitions));
+    let claim = match (assignor, message.user_data) {
+        (Assignor::Sticky, Some(data)) => read_sticky_data(data).unwrap_or_else(MemberAssignment::empty),
+        (Assignor::Sticky, None) => MemberAssignment::empty(),
+        _ => MemberAssignment { generation: message.generation_id, partitions: owned.collect() },
     };
     Subscriber {
         order: member.group_instance_id.as_ref().map_or(id.clone(), |order| Arc::from(order.as_str())),
         id,
-        topics: told.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
+        topics: message.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
         claim,
     }
 }
 
 /// Encodes a member's assignment.
-pub(super) fn assignment(share: &VecSet<TopicPartition>) -> Bytes {
-    let topics = by_topic(share).into_iter().map(|(topic, numbers)| {
+pub(super) fn assignment(assigned_partitions: &VecSet<TopicPartition>) -> Bytes {
+    let topics = by_topic(assigned_partitions).into_iter().map(|(topic, numbers)| {
         AssignedTopic::default().with_topic(TopicName(text(&topic))).with_partitions(numbers)
     });
-    let told = ConsumerProtocolAssignment::default().with_assigned_partitions(topics.collect());
-    encode_versioned(ASSIGNMENT_VERSION, &told).unwrap_or_default()
+    let message = ConsumerProtocolAssignment::default().with_assigned_partitions(topics.collect());
+    encode_versioned(ASSIGNMENT_VERSION, &message).unwrap_or_default()
 }
 
 /// Decodes an assignment. A malformed one counts as empty.
 pub(super) fn assigned(bytes: &Bytes) -> VecSet<TopicPartition> {
-    let told: ConsumerProtocolAssignment = decode_versioned(bytes.clone()).unwrap_or_default();
-    told.assigned_partitions.iter().flat_map(|topic| named(&topic.topic, &topic.partitions)).collect()
+    let message: ConsumerProtocolAssignment = decode_versioned(bytes.clone()).unwrap_or_default();
+    message.assigned_partitions.iter().flat_map(|topic| named(&topic.topic, &topic.partitions)).collect()
 }
 
 fn named<'a>(topic: &str, numbers: &'a [i32]) -> impl Iterator<Item = TopicPartition> + use<'a> {
@@ -122,7 +122,7 @@ fn by_topic(partitions: &VecSet<TopicPartition>) -> VecMap<Arc<str>, Vec<i32>> {
 
 /// Encodes the sticky assignor's user data: the last assignment and its generation (`StickyAssignorUserData`
 /// version 1).
-fn sticky_data(last: &Share) -> Bytes {
+fn sticky_data(last: &MemberAssignment) -> Bytes {
     let mut data = BytesMut::new();
     let topics = by_topic(&last.partitions);
     data.put_i32(topics.len() as i32);
@@ -136,7 +136,7 @@ fn sticky_data(last: &Share) -> Bytes {
     data.freeze()
 }
 
-fn read_sticky_data(mut data: Bytes) -> Option<Share> {
+fn read_sticky_data(mut data: Bytes) -> Option<MemberAssignment> {
     let mut partitions = VecSet::new();
     for _ in 0..data.try_get_i32().ok()? {
         let length = usize::try_from(data.try_get_i16().ok()?).ok()?;
@@ -146,16 +146,16 @@ fn read_sticky_data(mut data: Bytes) -> Option<Share> {
             partitions.insert(TopicPartition::new(topic.clone(), data.try_get_i32().ok()?));
         }
     }
-    Some(Share { generation: data.try_get_i32().unwrap_or(-1), partitions })
+    Some(MemberAssignment { generation: data.try_get_i32().unwrap_or(-1), partitions })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn share() -> Share {
+    fn assigned_partitions() -> MemberAssignment {
         let partitions = [("t", 3), ("t", 1), ("u", 0)];
-        Share {
+        MemberAssignment {
             generation: 7,
             partitions: partitions.iter().map(|(topic, n)| TopicPartition::new(*topic, *n)).collect(),
         }
@@ -163,27 +163,31 @@ mod tests {
 
     #[test]
     fn assignments_are_encoded_as_in_kafka() {
-        let share = VecSet::from_iter([TopicPartition::new("t", 3)]);
+        let assigned_partitions = VecSet::from_iter([TopicPartition::new("t", 3)]);
         let wanted =
             [&[0, 0][..], &[0, 0, 0, 1], &[0, 1, b't'], &[0, 0, 0, 1], &[0, 0, 0, 3], &[255; 4]].concat();
-        assert_eq!(&assignment(&share)[..], wanted);
-        assert_eq!(assigned(&assignment(&share)), share);
+        assert_eq!(&assignment(&assigned_partitions)[..], wanted);
+        assert_eq!(assigned(&assignment(&assigned_partitions)), assigned_partitions);
     }
 
     #[test]
     fn kip_792_a_claim_comes_with_its_generation() {
         let topics: Vec<Arc<str>> = vec!["t".into(), "u".into()];
-        let nothing = VecSet::new();
+        let empty = VecSet::new();
         // An eager member has revoked everything when it joins; only the sticky assignor remembers its
         // partitions.
         for (assignor, owned, claim) in [
-            (Assignor::CooperativeSticky, &share().partitions, share()),
-            (Assignor::Sticky, &nothing, share()),
-            (Assignor::Range, &nothing, Share { partitions: VecSet::new(), ..share() }),
+            (Assignor::CooperativeSticky, &assigned_partitions().partitions, assigned_partitions()),
+            (Assignor::Sticky, &empty, assigned_partitions()),
+            (
+                Assignor::Range,
+                &empty,
+                MemberAssignment { partitions: VecSet::new(), ..assigned_partitions() },
+            ),
         ] {
             let member = JoinGroupResponseMember::default()
                 .with_member_id(text("m"))
-                .with_metadata(subscription(assignor, &topics, owned, &share()));
+                .with_metadata(subscription(assignor, &topics, owned, &assigned_partitions()));
             let read = subscriber(assignor, &member);
             assert_eq!((read.claim, read.topics.len()), (claim, 2), "{assignor:?}");
         }
@@ -194,7 +198,10 @@ mod tests {
         for data in [&[][..], &[0, 0, 0, 1, 127, 255, 1], &[255; 4], &[0, 0, 0, 1, 0, 1, b't', 127, 0, 0, 0]]
         {
             let read = read_sticky_data(Bytes::copy_from_slice(data));
-            assert!(read.is_none_or(|share| share == Share::nothing()), "{data:?}");
+            assert!(
+                read.is_none_or(|assigned_partitions| assigned_partitions == MemberAssignment::empty()),
+                "{data:?}"
+            );
         }
     }
 }

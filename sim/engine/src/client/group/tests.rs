@@ -1,6 +1,6 @@
 //! Tests of a group member against a scripted coordinator.
 
-mod remote;
+mod consumer_protocol;
 
 use std::sync::Arc;
 
@@ -28,7 +28,9 @@ use broker::wire::{ErrorCode, NO_ERROR, Request};
 use super::subscription::{assigned, assignment, subscriber, text};
 use super::{Assignor, GroupConsumer, GroupMember};
 use crate::client::ConsumerConfig;
-use crate::client::testing::{Asked, Client, FakeCluster, TOPIC, TOPIC_ID, bootstrap, topic, values};
+use crate::client::testing::{
+    Client, FakeCluster, ReceivedRequest, TOPIC, TOPIC_ID, bootstrap, topic, values,
+};
 use crate::history::HistoryEvent;
 use crate::host::Outputs;
 
@@ -51,16 +53,16 @@ fn consumer(configs: &[(&str, &str)], instance: Option<&str>) -> GroupConsumer {
 }
 
 /// Takes the oldest matching request.
-fn next<C: Client>(cluster: &mut FakeCluster<C>, is_it: fn(&Request) -> bool) -> Asked {
-    let waiting: Vec<&Request> = cluster.asked.iter().map(|asked| &asked.request).collect();
+fn next<C: Client>(cluster: &mut FakeCluster<C>, is_it: fn(&Request) -> bool) -> ReceivedRequest {
+    let waiting: Vec<&Request> = cluster.received.iter().map(|received| &received.request).collect();
     let Some(at) = waiting.iter().position(|request| is_it(request)) else {
         panic!("no such request; pending: {waiting:?}")
     };
-    cluster.asked.remove(at).expect("it is there")
+    cluster.received.remove(at).expect("it is there")
 }
 
 fn has(cluster: &Fake, is_it: fn(&Request) -> bool) -> bool {
-    cluster.asked.iter().any(|asked| is_it(&asked.request))
+    cluster.received.iter().any(|received| is_it(&received.request))
 }
 
 const COMMIT: fn(&Request) -> bool = |request| matches!(request, Request::OffsetCommit(_));
@@ -69,17 +71,17 @@ const LEAVE: fn(&Request) -> bool = |request| matches!(request, Request::LeaveGr
 const FETCH: fn(&Request) -> bool = |request| matches!(request, Request::Fetch(_));
 
 fn found<C: Client>(cluster: &mut FakeCluster<C>, node: i32) {
-    let asked = next(cluster, |request| matches!(request, Request::FindCoordinator(_)));
+    let received = next(cluster, |request| matches!(request, Request::FindCoordinator(_)));
     let found = Coordinator::default().with_node_id(BrokerId(node)).with_error_code(NO_ERROR);
     let found = found.with_host(text(&format!("b{node}"))).with_port(9092);
-    cluster.answer(&asked, FindCoordinatorResponse::default().with_coordinators(vec![found]));
+    cluster.respond(&received, FindCoordinatorResponse::default().with_coordinators(vec![found]));
 }
 
 /// Responds to a JoinGroup, making the member `m` the leader of `generation`. Returns the partitions that it
 /// claims.
 fn joined<C: Client>(cluster: &mut FakeCluster<C>, generation: i32) -> VecSet<TopicPartition> {
-    let asked = next(cluster, JOIN);
-    let Request::JoinGroup(request) = &asked.request else { panic!("{:?}", asked.request) };
+    let received = next(cluster, JOIN);
+    let Request::JoinGroup(request) = &received.request else { panic!("{:?}", received.request) };
     let protocol = request.protocols[0].clone();
     let member =
         JoinGroupResponseMember::default().with_member_id(text("m")).with_metadata(protocol.metadata);
@@ -91,7 +93,7 @@ fn joined<C: Client>(cluster: &mut FakeCluster<C>, generation: i32) -> VecSet<To
         .with_leader(text("m"))
         .with_member_id(text("m"))
         .with_members(vec![member]);
-    cluster.answer(&asked, response);
+    cluster.respond(&received, response);
     claim.partitions
 }
 
@@ -100,19 +102,19 @@ fn partitions(numbers: &[i32]) -> VecSet<TopicPartition> {
 }
 
 /// Responds to the SyncGroup with these partitions; `None`: with the member's own assignment.
-fn synced<C: Client>(cluster: &mut FakeCluster<C>, share: Option<&[i32]>) {
-    let asked = next(cluster, |request| matches!(request, Request::SyncGroup(_)));
-    let Request::SyncGroup(request) = &asked.request else { panic!("{:?}", asked.request) };
-    let own = request.assignments.iter().find(|share| share.member_id.as_str() == "m");
+fn synced<C: Client>(cluster: &mut FakeCluster<C>, assigned: Option<&[i32]>) {
+    let received = next(cluster, |request| matches!(request, Request::SyncGroup(_)));
+    let Request::SyncGroup(request) = &received.request else { panic!("{:?}", received.request) };
+    let own = request.assignments.iter().find(|assigned| assigned.member_id.as_str() == "m");
     let own = own.expect("the leader assigns to itself").assignment.clone();
-    let share = share.map_or(own, |share| assignment(&partitions(share)));
-    cluster.answer(&asked, SyncGroupResponse::default().with_assignment(share));
+    let assigned = assigned.map_or(own, |assigned| assignment(&partitions(assigned)));
+    cluster.respond(&received, SyncGroupResponse::default().with_assignment(assigned));
 }
 
 /// Expects an OffsetFetch for these partitions and responds with the committed offset.
-fn told<C: Client>(cluster: &mut FakeCluster<C>, numbers: &[i32], committed: i64) {
-    let asked = next(cluster, |request| matches!(request, Request::OffsetFetch(_)));
-    let Request::OffsetFetch(request) = &asked.request else { panic!("{:?}", asked.request) };
+fn respond_to_offset_fetch<C: Client>(cluster: &mut FakeCluster<C>, numbers: &[i32], committed: i64) {
+    let received = next(cluster, |request| matches!(request, Request::OffsetFetch(_)));
+    let Request::OffsetFetch(request) = &received.request else { panic!("{:?}", received.request) };
     assert_eq!(request.groups[0].topics.as_ref().unwrap()[0].partition_indexes, numbers);
     let partition = |number: &i32| {
         OffsetFetchResponsePartitions::default()
@@ -125,7 +127,7 @@ fn told<C: Client>(cluster: &mut FakeCluster<C>, numbers: &[i32], committed: i64
         .with_name(TopicName(text(TOPIC)))
         .with_partitions(numbers.iter().map(partition).collect());
     let group = OffsetFetchResponseGroup::default().with_topics(vec![topic]);
-    cluster.answer(&asked, OffsetFetchResponse::default().with_groups(vec![group]));
+    cluster.respond(&received, OffsetFetchResponse::default().with_groups(vec![group]));
 }
 
 /// Reads partition 0 from offset 40 in generation 1.
@@ -134,7 +136,7 @@ fn reading_with<C: Client>(consumer: C) -> FakeCluster<C> {
     found(&mut cluster, 2);
     joined(&mut cluster, 1);
     synced(&mut cluster, None);
-    told(&mut cluster, &[0], 40);
+    respond_to_offset_fetch(&mut cluster, &[0], 40);
     cluster
 }
 
@@ -143,10 +145,10 @@ fn reading() -> Fake {
 }
 
 /// Responds to the next heartbeat with this error code.
-fn beat<C: Client>(cluster: &mut FakeCluster<C>, error: i16) {
-    cluster.pass_ms(3_000); // heartbeat.interval.ms
+fn heartbeat<C: Client>(cluster: &mut FakeCluster<C>, error: i16) {
+    cluster.advance_ms(3_000); // heartbeat.interval.ms
     let heartbeat = next(cluster, |request| matches!(request, Request::Heartbeat(_)));
-    cluster.answer(&heartbeat, HeartbeatResponse::default().with_error_code(error));
+    cluster.respond(&heartbeat, HeartbeatResponse::default().with_error_code(error));
 }
 
 /// Responds to the fetch in flight with one record at this offset of partition 0.
@@ -156,23 +158,23 @@ fn record<C: Client>(cluster: &mut FakeCluster<C>, offset: i64) {
     records.push(0, None, Some(&9_u64.to_be_bytes()), &[]);
     let data = PartitionData::default().with_records(Some(records.build())).with_high_watermark(offset + 1);
     let Request::Fetch(request) = &fetch.request else { panic!("{:?}", fetch.request) };
-    let others = request.topics[0].partitions.iter().filter(|asked| asked.partition != 0);
-    let others = others.map(|asked| PartitionData::default().with_partition_index(asked.partition));
+    let others = request.topics[0].partitions.iter().filter(|received| received.partition != 0);
+    let others = others.map(|received| PartitionData::default().with_partition_index(received.partition));
     let partitions = std::iter::once(data).chain(others).collect();
     let topic = FetchableTopicResponse::default().with_topic_id(TOPIC_ID).with_partitions(partitions);
-    cluster.answer(&fetch, FetchResponse::default().with_responses(vec![topic]));
+    cluster.respond(&fetch, FetchResponse::default().with_responses(vec![topic]));
 }
 
 /// Expects a commit of this offset of partition 0 and responds with this error code.
 fn committed(cluster: &mut Fake, offset: i64, error: i16) {
-    let asked = next(cluster, COMMIT);
-    let Request::OffsetCommit(request) = &asked.request else { panic!("{:?}", asked.request) };
+    let received = next(cluster, COMMIT);
+    let Request::OffsetCommit(request) = &received.request else { panic!("{:?}", received.request) };
     assert_eq!(request.topics[0].partitions[0].committed_offset, offset);
     let partition = OffsetCommitResponsePartition::default().with_error_code(error);
     let topic = OffsetCommitResponseTopic::default()
         .with_name(TopicName(text(TOPIC)))
         .with_partitions(vec![partition]);
-    cluster.answer(&asked, OffsetCommitResponse::default().with_topics(vec![topic]));
+    cluster.respond(&received, OffsetCommitResponse::default().with_topics(vec![topic]));
 }
 
 fn revocations<C>(cluster: &FakeCluster<C>) -> Vec<bool> {
@@ -201,14 +203,14 @@ fn a_member_reads_its_assignment_from_the_committed_offsets() {
 fn a_leader_without_the_metadata_of_its_topic_waits_for_an_update_before_it_assigns() {
     const SYNC: fn(&Request) -> bool = |request| matches!(request, Request::SyncGroup(_));
     for (is_topic_known, expected) in [(true, partitions(&[0])), (false, partitions(&[]))] {
-        let mut cluster = FakeCluster::resting(consumer(&[], None));
+        let mut cluster = FakeCluster::unstarted(consumer(&[], None));
         cluster.is_topic_known = false;
         cluster.input(Input::TimerDue);
         found(&mut cluster, 2);
         joined(&mut cluster, 1);
         assert!(!has(&cluster, SYNC));
         cluster.is_topic_known = is_topic_known;
-        cluster.pass_ms(1_000);
+        cluster.advance_ms(1_000);
         let Request::SyncGroup(request) = next(&mut cluster, SYNC).request else { unreachable!() };
         assert_eq!(assigned(&request.assignments[0].assignment), expected);
     }
@@ -218,7 +220,7 @@ fn a_leader_without_the_metadata_of_its_topic_waits_for_an_update_before_it_assi
 fn kafka_14196_nothing_is_delivered_between_the_last_commit_and_the_rebalance() {
     let mut cluster = reading_with(consumer(&[("auto.commit.interval.ms", "60000")], None));
     record(&mut cluster, 40);
-    beat(&mut cluster, ErrorCode::RebalanceInProgress.code());
+    heartbeat(&mut cluster, ErrorCode::RebalanceInProgress.code());
     record(&mut cluster, 41);
     assert_eq!((polled(&cluster), revocations(&cluster).len(), has(&cluster, JOIN)), (1, 0, false));
     committed(&mut cluster, 41, NO_ERROR);
@@ -230,7 +232,7 @@ fn kafka_14196_nothing_is_delivered_between_the_last_commit_and_the_rebalance() 
 #[test]
 fn an_evicted_member_rejoins_with_a_new_member_id() {
     let mut cluster = reading();
-    beat(&mut cluster, ErrorCode::UnknownMemberId.code());
+    heartbeat(&mut cluster, ErrorCode::UnknownMemberId.code());
     assert_eq!(revocations(&cluster), [true]);
     let Request::JoinGroup(request) = next(&mut cluster, JOIN).request else { panic!() };
     assert_eq!(request.member_id.as_str(), "");
@@ -239,8 +241,8 @@ fn an_evicted_member_rejoins_with_a_new_member_id() {
 #[test]
 fn kip_345_a_fenced_instance_stops() {
     let mut cluster = reading_with(consumer(&[], Some("b-0")));
-    beat(&mut cluster, ErrorCode::FencedInstanceId.code());
-    cluster.pass_ms(10_000);
+    heartbeat(&mut cluster, ErrorCode::FencedInstanceId.code());
+    cluster.advance_ms(10_000);
     assert_eq!((revocations(&cluster), has(&cluster, JOIN)), (vec![true], false));
     let fenced = |event: &&HistoryEvent| matches!(event, HistoryEvent::GroupFenced { .. });
     assert_eq!(cluster.history.iter().filter(fenced).count(), 1);
@@ -249,10 +251,10 @@ fn kip_345_a_fenced_instance_stops() {
 #[test]
 fn a_moved_coordinator_is_rediscovered() {
     let mut cluster = reading();
-    beat(&mut cluster, ErrorCode::NotCoordinator.code());
-    cluster.pass_ms(500);
+    heartbeat(&mut cluster, ErrorCode::NotCoordinator.code());
+    cluster.advance_ms(500);
     found(&mut cluster, 3);
-    cluster.pass_ms(3_000);
+    cluster.advance_ms(3_000);
     assert_eq!(next(&mut cluster, |request| matches!(request, Request::Heartbeat(_))).broker, 3);
     assert!(revocations(&cluster).is_empty(), "the member keeps reading");
 }
@@ -262,9 +264,9 @@ fn a_member_whose_sync_stalls_rediscovers_the_coordinator() {
     let mut cluster = FakeCluster::new(consumer(&[("session.timeout.ms", "10000")], None));
     found(&mut cluster, 2);
     joined(&mut cluster, 1);
-    beat(&mut cluster, ErrorCode::RebalanceInProgress.code());
+    heartbeat(&mut cluster, ErrorCode::RebalanceInProgress.code());
     assert!(!has(&cluster, JOIN), "it knows that the group rebalances");
-    cluster.pass_ms(10_000);
+    cluster.advance_ms(10_000);
     found(&mut cluster, 3);
     assert_eq!(next(&mut cluster, JOIN).broker, 3);
 }
@@ -273,29 +275,29 @@ fn a_member_whose_sync_stalls_rediscovers_the_coordinator() {
 fn a_commit_is_retried_after_a_retriable_error() {
     let mut cluster = reading();
     record(&mut cluster, 40);
-    cluster.pass_ms(1_000);
+    cluster.advance_ms(1_000);
     committed(&mut cluster, 41, ErrorCode::CoordinatorLoadInProgress.code());
-    cluster.pass_ms(200);
+    cluster.advance_ms(200);
     committed(&mut cluster, 41, NO_ERROR);
     assert!(cluster.history.iter().any(|event| matches!(event, HistoryEvent::OffsetsCommitted { .. })));
-    cluster.pass_ms(1_000);
+    cluster.advance_ms(1_000);
     assert!(!has(&cluster, COMMIT), "nothing new was read");
 }
 
 #[test]
 fn a_leader_assigns_a_topic_once_its_metadata_arrives() {
-    let mut cluster = FakeCluster::resting(consumer(&[], None));
+    let mut cluster = FakeCluster::unstarted(consumer(&[], None));
     cluster.is_topic_known = false;
     cluster.input(Input::TimerDue);
     found(&mut cluster, 2);
     joined(&mut cluster, 1);
-    cluster.pass_ms(500);
+    cluster.advance_ms(500);
     synced(&mut cluster, None);
     cluster.is_topic_known = true;
-    cluster.pass_ms(2_000);
+    cluster.advance_ms(2_000);
     joined(&mut cluster, 2);
     synced(&mut cluster, None);
-    told(&mut cluster, &[0], -1);
+    respond_to_offset_fetch(&mut cluster, &[0], -1);
 }
 
 #[test]
@@ -304,17 +306,17 @@ fn a_new_partition_triggers_a_rejoin_despite_later_stale_metadata() {
     let mut cluster = reading_with(consumer(&configs, None));
     record(&mut cluster, 40);
     cluster.leaders.insert(1, (1, 1));
-    cluster.pass_ms(1_000);
+    cluster.advance_ms(1_000);
     assert_eq!((has(&cluster, COMMIT), has(&cluster, JOIN)), (true, false), "it commits first");
     cluster.leaders.remove(&1);
-    cluster.pass_ms(1_000);
+    cluster.advance_ms(1_000);
     committed(&mut cluster, 41, NO_ERROR);
     joined(&mut cluster, 2);
 }
 
 #[test]
 fn kip_429_a_cooperative_member_keeps_reading_and_revokes_only_moved_partitions() {
-    let mut cluster = FakeCluster::resting(consumer(
+    let mut cluster = FakeCluster::unstarted(consumer(
         &[("partition.assignment.strategy", "cooperative-sticky"), ("enable.auto.commit", "false")],
         None,
     ));
@@ -323,8 +325,8 @@ fn kip_429_a_cooperative_member_keeps_reading_and_revokes_only_moved_partitions(
     found(&mut cluster, 2);
     assert_eq!(joined(&mut cluster, 1), partitions(&[]));
     synced(&mut cluster, None);
-    told(&mut cluster, &[0, 1], 40);
-    beat(&mut cluster, ErrorCode::RebalanceInProgress.code());
+    respond_to_offset_fetch(&mut cluster, &[0, 1], 40);
+    heartbeat(&mut cluster, ErrorCode::RebalanceInProgress.code());
     record(&mut cluster, 40);
     assert_eq!(polled(&cluster), 1, "while it joins");
     assert_eq!(joined(&mut cluster, 2), partitions(&[0, 1]));
@@ -343,10 +345,10 @@ fn close_commits_and_leaves() {
     cluster.act(|client, now, out| client.close(now, out));
     assert!(!has(&cluster, LEAVE));
     committed(&mut cluster, 41, NO_ERROR);
-    let asked = next(&mut cluster, LEAVE);
-    let Request::LeaveGroup(request) = &asked.request else { panic!() };
+    let received = next(&mut cluster, LEAVE);
+    let Request::LeaveGroup(request) = &received.request else { panic!() };
     assert_eq!((request.members[0].member_id.as_str(), cluster.client.is_closed()), ("m", false));
-    cluster.answer(&asked, LeaveGroupResponse::default());
+    cluster.respond(&received, LeaveGroupResponse::default());
     assert_eq!((cluster.client.is_closed(), revocations(&cluster)), (true, vec![false]));
 }
 
@@ -377,10 +379,10 @@ fn kip_62_a_member_that_does_not_poll_leaves_the_group() {
     let config = [("max.poll.interval.ms", "5000"), ("enable.auto.commit", "false")];
     let mut cluster = reading_with(Stuck(consumer(&config, None), 0));
     record(&mut cluster, 40);
-    beat(&mut cluster, NO_ERROR);
-    cluster.pass_ms(1_900);
-    assert!(!cluster.asked.iter().any(|asked| LEAVE(&asked.request)));
-    cluster.pass_ms(100);
+    heartbeat(&mut cluster, NO_ERROR);
+    cluster.advance_ms(1_900);
+    assert!(!cluster.received.iter().any(|received| LEAVE(&received.request)));
+    cluster.advance_ms(100);
     next(&mut cluster, LEAVE);
     assert!(revocations(&cluster).is_empty(), "the application is notified at its next poll");
     cluster.client.1 = 0;
@@ -394,8 +396,8 @@ fn without_a_reset_policy_a_group_that_has_committed_nothing_reads_nothing() {
     found(&mut cluster, 2);
     joined(&mut cluster, 1);
     synced(&mut cluster, None);
-    told(&mut cluster, &[0], -1);
-    cluster.pass_ms(2_000);
+    respond_to_offset_fetch(&mut cluster, &[0], -1);
+    cluster.advance_ms(2_000);
     assert!(!has(&cluster, |request| matches!(request, Request::ListOffsets(_) | Request::Fetch(_))));
 }
 
@@ -405,8 +407,8 @@ fn without_a_reset_policy_a_member_that_is_out_of_range_stops() {
     let fetch = next(&mut cluster, FETCH);
     let data = PartitionData::default().with_error_code(ErrorCode::OffsetOutOfRange.code());
     let topic = FetchableTopicResponse::default().with_topic_id(TOPIC_ID).with_partitions(vec![data]);
-    cluster.answer(&fetch, FetchResponse::default().with_responses(vec![topic]));
-    cluster.pass_ms(1_000);
+    cluster.respond(&fetch, FetchResponse::default().with_responses(vec![topic]));
+    cluster.advance_ms(1_000);
     assert!(!has(&cluster, |request| matches!(request, Request::ListOffsets(_) | Request::Fetch(_))));
 }
 

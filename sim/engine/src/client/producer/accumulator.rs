@@ -9,12 +9,12 @@ use broker::ids::{LeaderEpoch, TopicPartition};
 use broker::log::HEADER_BYTES;
 use broker::time::{Duration, Instant, earliest};
 
-use super::batch::{BatchId, NewRecord, ProducerBatch, STEP};
+use super::batch::{BATCH_ID_STEP, BatchId, NewRecord, ProducerBatch};
 
 #[derive(Debug, Default)]
 struct PartitionQueue {
     queued: VecDeque<BatchId>,
-    on_wire: usize,
+    in_flight: usize,
 }
 
 /// All unfinished batches of one producer.
@@ -62,7 +62,7 @@ impl Accumulator {
         }
         let queue = self.queues.get_mut(partition)?;
         let last = queue.queued.back().and_then(|id| self.batches.get_mut(id));
-        if let Some(batch) = last.filter(|batch| batch.has_room(size, self.batch_size)) {
+        if let Some(batch) = last.filter(|batch| batch.can_fit(size, self.batch_size)) {
             batch.push(record);
             return Some(batch.size_bytes >= self.batch_size);
         }
@@ -73,7 +73,7 @@ impl Accumulator {
         }
         self.used_memory += memory;
         let mut batch = ProducerBatch::new(self.next_id, partition.clone(), memory, now);
-        self.next_id += STEP;
+        self.next_id += BATCH_ID_STEP;
         batch.push(record);
         let is_full = batch.size_bytes >= self.batch_size;
         queue.queued.push_back(batch.id);
@@ -135,16 +135,16 @@ impl Accumulator {
     }
 
     /// Returns whether a batch of this partition is in flight.
-    pub(super) fn is_on_wire(&self, partition: &TopicPartition) -> bool {
-        self.queues.get(partition).is_some_and(|queue| queue.on_wire > 0)
+    pub(super) fn is_in_flight(&self, partition: &TopicPartition) -> bool {
+        self.queues.get(partition).is_some_and(|queue| queue.in_flight > 0)
     }
 
     /// Dequeues the first batch of a partition and marks it as in flight.
     pub(super) fn take(&mut self, partition: &TopicPartition) -> Option<&mut ProducerBatch> {
         let queue = self.queues.get_mut(partition)?;
         let batch = self.batches.get_mut(&queue.queued.pop_front()?)?;
-        queue.on_wire += 1;
-        batch.is_on_wire = true;
+        queue.in_flight += 1;
+        batch.is_in_flight = true;
         batch.attempts += 1;
         batch.retry_at = None;
         // The broker now sees the new sequences, so a gap reported from here on is real.
@@ -153,13 +153,13 @@ impl Accumulator {
     }
 
     /// Re-enqueues a batch: in sequence order if it has a sequence, otherwise at the front.
-    pub(super) fn give_back(&mut self, id: BatchId, retry_at: Instant) {
+    pub(super) fn reenqueue(&mut self, id: BatchId, retry_at: Instant) {
         let Some(batch) = self.batches.get_mut(&id) else { return };
         let Some(queue) = self.queues.get_mut(&batch.partition) else { return };
         batch.retry_at = Some(retry_at);
-        if batch.is_on_wire {
-            batch.is_on_wire = false;
-            queue.on_wire -= 1;
+        if batch.is_in_flight {
+            batch.is_in_flight = false;
+            queue.in_flight -= 1;
         }
         // Ids increase with sequences, even across a sequence reset: both follow the order of creation.
         let has_identity = batch.identity.is_some();
@@ -177,7 +177,7 @@ impl Accumulator {
             self.used_memory += part.memory;
             let id = part.id;
             self.batches.insert(id, part);
-            self.give_back(id, now);
+            self.reenqueue(id, now);
         }
         ids
     }
@@ -201,8 +201,8 @@ impl Accumulator {
     pub(super) fn remove(&mut self, id: BatchId) -> Option<ProducerBatch> {
         let batch = self.batches.remove(&id)?;
         if let Some(queue) = self.queues.get_mut(&batch.partition) {
-            if batch.is_on_wire {
-                queue.on_wire -= 1;
+            if batch.is_in_flight {
+                queue.in_flight -= 1;
             } else {
                 queue.queued.retain(|queued| *queued != id);
             }
@@ -221,9 +221,13 @@ impl Accumulator {
             .collect()
     }
 
-    /// Returns all unfinished batches if `is_every`, otherwise only those never sent.
-    pub(super) fn unfinished(&self, is_every: bool) -> Vec<BatchId> {
-        self.batches.values().filter(|batch| is_every || batch.attempts == 0).map(|batch| batch.id).collect()
+    /// Returns all unfinished batches if `includes_sent`, otherwise only those never sent.
+    pub(super) fn unfinished(&self, includes_sent: bool) -> Vec<BatchId> {
+        self.batches
+            .values()
+            .filter(|batch| includes_sent || batch.attempts == 0)
+            .map(|batch| batch.id)
+            .collect()
     }
 
     /// Returns the creation time of the oldest batch.

@@ -12,7 +12,7 @@ use crate::history::Value;
 pub(super) type BatchId = u64;
 
 /// The distance between the ids of consecutive batches.
-pub(super) const STEP: BatchId = 1 << 32;
+pub(super) const BATCH_ID_STEP: BatchId = 1 << 32;
 
 /// A record to be appended to a batch.
 #[derive(Debug, Clone, Copy)]
@@ -75,11 +75,11 @@ pub(super) struct ProducerBatch {
     /// Whether the sequence was reset since the last attempt (KIP-360, `reopened`).
     pub(super) is_sequence_reset: bool,
     /// Whether the batch is in flight.
-    pub(super) is_on_wire: bool,
+    pub(super) is_in_flight: bool,
     /// Whether an attempt may have been appended although it was not acknowledged.
     pub(super) is_uncertain: bool,
     /// Whether the batch resulted from a split; it then accepts no more records.
-    is_part: bool,
+    is_split: bool,
     /// The number of batch ids reserved for the parts of this batch, in case it is split.
     id_span: BatchId,
 }
@@ -99,17 +99,17 @@ impl ProducerBatch {
             retry_at: None,
             identity: None,
             is_sequence_reset: false,
-            is_on_wire: false,
+            is_in_flight: false,
             is_uncertain: false,
-            is_part: false,
-            id_span: STEP,
+            is_split: false,
+            id_span: BATCH_ID_STEP,
         }
     }
 
     /// Returns whether a record of this size can be added. The first record always can.
-    pub(super) fn has_room(&self, size: usize, batch_size: usize) -> bool {
+    pub(super) fn can_fit(&self, size: usize, batch_size: usize) -> bool {
         self.attempts == 0
-            && !self.is_part
+            && !self.is_split
             && (self.values.is_empty() || self.size_bytes + size <= batch_size)
     }
 
@@ -150,10 +150,10 @@ impl ProducerBatch {
             })
             .collect();
         let largest = records.iter().map(NewRecord::size_bound).max().unwrap_or(0);
-        let limit = if self.is_part { largest.max(self.size_bytes / 2) } else { batch_size };
+        let limit = if self.is_split { largest.max(self.size_bytes / 2) } else { batch_size };
         let mut parts: Vec<ProducerBatch> = Vec::new();
         for record in records {
-            let last = parts.last_mut().filter(|part| part.has_room(record.size_bound(), limit));
+            let last = parts.last_mut().filter(|part| part.can_fit(record.size_bound(), limit));
             if let Some(part) = last {
                 part.push(record);
                 continue;
@@ -165,7 +165,7 @@ impl ProducerBatch {
         let id_span = self.id_span / parts.len().max(1) as u64;
         let mut sent = 0;
         for (part, place) in parts.iter_mut().zip(0..) {
-            (part.id, part.id_span, part.is_part) = (self.id + place * id_span, id_span, true);
+            (part.id, part.id_span, part.is_split) = (self.id + place * id_span, id_span, true);
             (part.memory, part.is_uncertain) = (part.size_bytes as u64, self.is_uncertain);
             part.identity = self
                 .identity
@@ -176,7 +176,7 @@ impl ProducerBatch {
     }
 
     /// Returns whether the batch has been re-enqueued for a retry at least once (`inRetry`).
-    pub(super) fn was_given_back(&self) -> bool {
-        self.attempts > u32::from(self.is_on_wire)
+    pub(super) fn is_in_retry(&self) -> bool {
+        self.attempts > u32::from(self.is_in_flight)
     }
 }

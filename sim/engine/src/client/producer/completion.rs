@@ -8,19 +8,17 @@ use broker::wire::messages::produce_response::{PartitionProduceResponse, TopicPr
 use broker::wire::{ErrorCode, NO_ERROR, Response};
 
 use super::batch::{BatchId, ProducerBatch};
-use super::sender::{Producer, Sent};
+use super::sender::{InFlightBatch, Producer};
 use super::sequences::Sequences;
-use crate::client::errors::{
-    asks_for_other_settings, error_name, means_stale_metadata, refused_before_append,
-};
+use crate::client::errors::{error_name, is_config_error, is_rejected_before_append, means_stale_metadata};
 use crate::client::metadata::LeaderHint;
-use crate::client::network::Lost;
+use crate::client::network::RequestFailure;
 use crate::history::{HistoryEvent, UNLIMITED_RETRIES};
 use crate::host::Outputs;
 
 impl Producer {
-    pub(super) fn on_producer_id(&mut self, result: Result<Response, Lost>, now: Instant) {
-        self.id_request.is_asked = false;
+    pub(super) fn on_producer_id(&mut self, result: Result<Response, RequestFailure>, now: Instant) {
+        self.id_request.is_in_flight = false;
         if let (Ok(Response::InitProducerId(given)), Some(sequences)) = (&result, &mut self.sequences)
             && given.error_code == NO_ERROR
         {
@@ -34,16 +32,16 @@ impl Producer {
         self.id_request.not_before = now + self.retry.after(self.id_request.failures, &mut self.rng);
     }
 
-    pub(super) fn on_produced(
+    pub(super) fn on_produce_response(
         &mut self,
-        sent: &[Sent],
-        result: Result<Response, Lost>,
+        sent: &[InFlightBatch],
+        result: Result<Response, RequestFailure>,
         now: Instant,
         out: &mut Outputs,
     ) {
         match result {
             Ok(Response::Produce(response)) => {
-                let answers: VecMap<_, _> = response
+                let by_partition: VecMap<_, _> = response
                     .responses
                     .iter()
                     .flat_map(|topic| {
@@ -51,47 +49,55 @@ impl Producer {
                         topic.partition_responses.iter().map(move |p| ((id, p.index), p))
                     })
                     .collect();
-                self.take_leaders(&response);
+                self.apply_leader_hints(&response);
                 for one in sent {
-                    match answers.get(&(one.topic_id, one.partition)) {
-                        Some(answer) => self.on_answer(one, answer, now, out),
-                        None => self.on_lost(one.batch, Lost::Unreadable, now, out),
+                    match by_partition.get(&(one.topic_id, one.partition)) {
+                        Some(entry) => self.complete_batch(one, entry, now, out),
+                        None => self.on_request_failed(one.batch, RequestFailure::Malformed, now, out),
                     }
                 }
             }
-            Ok(_) => sent.iter().for_each(|one| self.on_lost(one.batch, Lost::Unreadable, now, out)),
-            Err(why) => sent.iter().for_each(|one| self.on_lost(one.batch, why, now, out)),
+            Ok(_) => sent
+                .iter()
+                .for_each(|one| self.on_request_failed(one.batch, RequestFailure::Malformed, now, out)),
+            Err(reason) => sent.iter().for_each(|one| self.on_request_failed(one.batch, reason, now, out)),
         }
     }
 
     /// Applies the leader hints of a Produce response (KIP-951).
-    fn take_leaders(&mut self, response: &ProduceResponse) {
+    fn apply_leader_hints(&mut self, response: &ProduceResponse) {
         for topic in &response.responses {
             let topic_id = self.topic_id(topic);
             let Some(name) = self.cluster.metadata().name_of(topic_id).cloned() else { continue };
-            for answer in &topic.partition_responses {
-                let (leader, epoch) = (answer.current_leader.leader_id, answer.current_leader.leader_epoch);
+            for entry in &topic.partition_responses {
+                let (leader, epoch) = (entry.current_leader.leader_id, entry.current_leader.leader_epoch);
                 let endpoint = response.node_endpoints.iter().find(|known| known.node_id == leader);
                 let endpoint = endpoint.map(|known| (known.host.as_str(), known.port));
-                if let Some(hint) = LeaderHint::told(leader.0, epoch, endpoint) {
-                    let partition = TopicPartition::new(name.clone(), answer.index);
-                    self.cluster.take_leader_hint(&partition, topic_id, &hint);
+                if let Some(hint) = LeaderHint::from_response(leader.0, epoch, endpoint) {
+                    let partition = TopicPartition::new(name.clone(), entry.index);
+                    self.cluster.apply_leader_hint(&partition, topic_id, &hint);
                 }
             }
         }
     }
 
-    fn on_answer(&mut self, sent: &Sent, answer: &PartitionProduceResponse, now: Instant, out: &mut Outputs) {
+    fn complete_batch(
+        &mut self,
+        sent: &InFlightBatch,
+        entry: &PartitionProduceResponse,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
         let id = sent.batch;
-        match ErrorCode::try_from_code(answer.error_code) {
+        match ErrorCode::try_from_code(entry.error_code) {
             None => {
                 // An offset in a deleted topic means nothing in the re-created topic of the same name.
-                let is_there = answer.base_offset >= 0 && !self.is_replaced(sent);
-                self.acknowledge(id, is_there.then_some(answer.base_offset), out);
+                let has_offset = entry.base_offset >= 0 && !self.is_topic_recreated(sent);
+                self.acknowledge(id, has_offset.then_some(entry.base_offset), out);
             }
             Some(error) => {
                 if let Some(batch) = self.accumulator.get_mut(id) {
-                    batch.is_uncertain |= !refused_before_append(error);
+                    batch.is_uncertain |= !is_rejected_before_append(error);
                     if let Some(own) = batch.identity.filter(|_| error == ErrorCode::OutOfOrderSequenceNumber)
                     {
                         let identity = (own.producer_id, own.producer_epoch, own.base_sequence);
@@ -104,30 +110,37 @@ impl Producer {
                         });
                     }
                 }
-                self.on_refused(id, error, answer.log_start_offset, now, out);
+                self.on_batch_error(id, error, entry.log_start_offset, now, out);
             }
         }
     }
 
     /// Returns whether the batch's topic is known to have been re-created since the batch was sent.
-    fn is_replaced(&self, sent: &Sent) -> bool {
+    fn is_topic_recreated(&self, sent: &InFlightBatch) -> bool {
         let Some(batch) = self.accumulator.get(sent.batch) else { return false };
         let known = self.cluster.metadata().last_id(&batch.partition.topic);
         known.is_some_and(|known| known != sent.topic_id)
     }
 
-    fn on_lost(&mut self, id: BatchId, why: Lost, now: Instant, out: &mut Outputs) {
+    fn on_request_failed(&mut self, id: BatchId, reason: RequestFailure, now: Instant, out: &mut Outputs) {
         if let Some(batch) = self.accumulator.get_mut(id) {
             batch.is_uncertain = true;
         }
-        let error = match why {
-            Lost::TimedOut => ErrorCode::RequestTimedOut,
-            Lost::Disconnected | Lost::Unreadable => ErrorCode::NetworkException,
+        let error = match reason {
+            RequestFailure::TimedOut => ErrorCode::RequestTimedOut,
+            RequestFailure::Disconnected | RequestFailure::Malformed => ErrorCode::NetworkException,
         };
-        self.on_refused(id, error, -1, now, out);
+        self.on_batch_error(id, error, -1, now, out);
     }
 
-    fn on_refused(&mut self, id: BatchId, error: ErrorCode, log_start: i64, now: Instant, out: &mut Outputs) {
+    fn on_batch_error(
+        &mut self,
+        id: BatchId,
+        error: ErrorCode,
+        log_start: i64,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
         if means_stale_metadata(error) {
             self.cluster.request_update();
         }
@@ -146,21 +159,21 @@ impl Producer {
         let has_retries = batch.attempts <= self.config.retries;
         if is_in_time && has_retries && self.may_retry(id, error, log_start) {
             self.report_retry(id, error, out);
-            return self.try_again(id, now);
+            return self.reenqueue(id, now);
         }
         if error == ErrorCode::DuplicateSequenceNumber {
             // The broker appended it but no longer knows where.
             return self.acknowledge(id, None, out);
         }
         let setting = match (is_in_time, has_retries) {
-            (false, _) => Some(self.time_limit()),
+            (false, _) => Some(self.delivery_timeout_setting()),
             (true, false) if error.is_retriable() => Some(format!("retries={}", self.config.retries)),
             (true, _) => None,
         };
         self.fail_batch_with(id, error, setting, has_retries, out);
     }
 
-    fn time_limit(&self) -> String {
+    fn delivery_timeout_setting(&self) -> String {
         format!("delivery.timeout.ms={}", self.config.delivery_timeout.as_millis())
     }
 
@@ -175,7 +188,7 @@ impl Producer {
         };
         // A transaction with a sequence gap cannot be recovered.
         let is_broken =
-            self.transactions.is_some() && self.sequences.as_mut().is_some_and(Sequences::take_restart);
+            self.transactions.is_some() && self.sequences.as_mut().is_some_and(Sequences::take_reset_request);
         may_retry && !is_broken
     }
 
@@ -187,14 +200,14 @@ impl Producer {
         out.history.push(HistoryEvent::Retried { partition, records, error: error_name(error) });
     }
 
-    fn try_again(&mut self, id: BatchId, now: Instant) {
+    fn reenqueue(&mut self, id: BatchId, now: Instant) {
         let Some(batch) = self.accumulator.get(id) else { return };
         let known = self.cluster.metadata().leader(&batch.partition);
         // Retry without backoff if a newer leader is known (KIP-951).
-        let is_elsewhere = known.is_some_and(|(_, epoch)| epoch > batch.leader_epoch);
+        let has_new_leader = known.is_some_and(|(_, epoch)| epoch > batch.leader_epoch);
         let pause = self.retry.after(batch.attempts, &mut self.rng);
-        let retry_at = if is_elsewhere { now } else { now + pause };
-        self.accumulator.give_back(id, retry_at);
+        let retry_at = if has_new_leader { now } else { now + pause };
+        self.accumulator.reenqueue(id, retry_at);
     }
 
     /// Completes a batch as acknowledged. With acks=0 this happens as soon as it is sent.
@@ -224,7 +237,7 @@ impl Producer {
         if let Some(transactions) = &mut self.transactions {
             transactions.fail_batch();
             transactions.config_error =
-                transactions.config_error.or(Some(error).filter(|one| asks_for_other_settings(*one)));
+                transactions.config_error.or(Some(error).filter(|one| is_config_error(*one)));
         }
         if let Some(sequences) = &mut self.sequences {
             // If the retries ran out, the sequence may or may not have been used, so it must not be reused.
@@ -243,22 +256,22 @@ impl Producer {
             }
             if let Some(sequences) = &mut self.sequences {
                 sequences.on_failed(&batch, ErrorCode::RequestTimedOut, false);
-                if batch.was_given_back() {
+                if batch.is_in_retry() {
                     sequences.on_expired_in_retry(&batch);
                 }
             }
             let is_definite = batch.attempts == 0;
-            let setting = Some(self.time_limit());
+            let setting = Some(self.delivery_timeout_setting());
             report_failure(batch, is_definite, "TimeoutException".to_owned(), setting, out);
         }
     }
 
-    /// Fails all unfinished batches if `is_every`, otherwise only those never sent.
-    pub(super) fn drop_batches(&mut self, is_every: bool, why: &str, out: &mut Outputs) {
-        for id in self.accumulator.unfinished(is_every) {
+    /// Fails all unfinished batches if `includes_sent`, otherwise only those never sent.
+    pub(super) fn drop_batches(&mut self, includes_sent: bool, reason: &str, out: &mut Outputs) {
+        for id in self.accumulator.unfinished(includes_sent) {
             if let Some(batch) = self.accumulator.remove(id) {
                 let is_definite = batch.attempts == 0;
-                report_failure(batch, is_definite, why.to_owned(), None, out);
+                report_failure(batch, is_definite, reason.to_owned(), None, out);
             }
         }
     }

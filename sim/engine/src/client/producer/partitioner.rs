@@ -49,7 +49,7 @@ impl Partitioner {
         if let Some(sticky) = self.sticky.get(name) {
             return Some(sticky.partition);
         }
-        let partition = self.draw(topic);
+        let partition = self.random_partition(topic);
         self.sticky.insert(name.clone(), Sticky { partition, bytes: 0 });
         Some(partition)
     }
@@ -65,7 +65,7 @@ impl Partitioner {
         }
     }
 
-    fn draw(&mut self, topic: &TopicMetadata) -> i32 {
+    fn random_partition(&mut self, topic: &TopicMetadata) -> i32 {
         let available: Vec<i32> =
             topic.partitions.iter().filter(|(_, p)| p.leader.is_some()).map(|(n, _)| *n).collect();
         let all = || topic.partitions.keys().copied().collect();
@@ -78,13 +78,13 @@ impl Partitioner {
 pub fn murmur2(data: &[u8]) -> u32 {
     const M: u32 = 0x5bd1_e995;
     let mut h = 0x9747_b28c ^ data.len() as u32;
-    let mut words = data.chunks_exact(4);
-    for word in &mut words {
-        let mut k = u32::from_le_bytes([word[0], word[1], word[2], word[3]]).wrapping_mul(M);
+    let mut chunks = data.chunks_exact(4);
+    for chunk in &mut chunks {
+        let mut k = u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]).wrapping_mul(M);
         k ^= k >> 24;
         h = h.wrapping_mul(M) ^ k.wrapping_mul(M);
     }
-    let tail = words.remainder();
+    let tail = chunks.remainder();
     if !tail.is_empty() {
         for (i, byte) in tail.iter().enumerate() {
             h ^= u32::from(*byte) << (8 * i);

@@ -15,7 +15,7 @@ use super::accumulator::Accumulator;
 use super::batch::{BatchId, NewRecord};
 use super::partitioner::Partitioner;
 use super::sequences::Sequences;
-use super::transaction::{Asked, TransactionStage, Transactions};
+use super::transaction::{TransactionManager, TransactionStage, TransactionTag};
 use crate::client::cluster::{Cluster, ClusterSettings};
 use crate::client::network::NetworkSettings;
 use crate::config::Backoff;
@@ -46,7 +46,7 @@ pub enum SendError {
 
 impl SendError {
     /// Returns whether the same record may be accepted later (`KafkaProducer.send` would block).
-    pub fn is_worth_waiting(self) -> bool {
+    pub fn would_block(self) -> bool {
         matches!(self, SendError::NoMetadata | SendError::BufferFull)
     }
 }
@@ -57,7 +57,7 @@ pub(super) fn text(value: &str) -> StrBytes {
 
 /// One batch of a Produce request that is in flight.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Sent {
+pub(super) struct InFlightBatch {
     pub(super) to: NodeId,
     pub(super) topic_id: TopicId,
     pub(super) partition: i32,
@@ -65,17 +65,17 @@ pub(super) struct Sent {
 }
 
 #[derive(Debug)]
-pub(super) enum Ask {
+pub(super) enum RequestTag {
     InitProducerId,
-    Produce(Vec<Sent>),
+    Produce(Vec<InFlightBatch>),
     /// A request to a transaction or group coordinator.
-    Transaction(Asked),
+    Transaction(TransactionTag),
 }
 
 /// The state of the InitProducerId request of a non-transactional producer.
 #[derive(Debug, Default)]
-pub(super) struct IdRequest {
-    pub(super) is_asked: bool,
+pub(super) struct ProducerIdRequest {
+    pub(super) is_in_flight: bool,
     pub(super) failures: u32,
     pub(super) not_before: Instant,
 }
@@ -85,12 +85,12 @@ pub struct Producer {
     pub(super) config: ProducerConfig,
     /// The age at which a batch expires: `delivery.timeout.ms`.
     pub(super) batch_timeout: Duration,
-    pub(super) cluster: Cluster<Ask>,
+    pub(super) cluster: Cluster<RequestTag>,
     pub(super) accumulator: Accumulator,
     pub(super) sequences: Option<Sequences>,
-    pub(super) id_request: IdRequest,
+    pub(super) id_request: ProducerIdRequest,
     /// The transaction state, if the producer has a `transactional.id`.
-    pub(super) transactions: Option<Transactions>,
+    pub(super) transactions: Option<TransactionManager>,
     pub(super) retry: Backoff,
     pub(super) rng: ChaCha8Rng,
     partitioner: Partitioner,
@@ -119,14 +119,14 @@ impl Producer {
         let batch_size = config.batch_size as usize;
         let mut cluster = Cluster::new(settings, bootstrap, seed);
         if config.rebootstraps {
-            cluster.rebootstrap();
+            cluster.enable_rebootstrap();
         }
         Producer {
             batch_timeout: config.delivery_timeout,
             cluster,
             accumulator: Accumulator::new(batch_size, config.linger, config.buffer_memory),
             sequences: config.enable_idempotence.then(Sequences::default),
-            id_request: IdRequest::default(),
+            id_request: ProducerIdRequest::default(),
             transactions: None,
             retry,
             rng: Seed(seed).stream("producer/retry"),
@@ -141,7 +141,7 @@ impl Producer {
     }
 
     /// Enables the planted bugs of the producer. Call it before the first step.
-    pub fn plant(&mut self, defects: &DefectSet) {
+    pub fn enable_defects(&mut self, defects: &DefectSet) {
         if defects.has(Defect::ExpiryAtRequestTimeout) {
             self.batch_timeout = self.config.request_timeout;
         }
@@ -210,7 +210,7 @@ impl Producer {
         if self.transaction().is_some_and(|stage| stage != TransactionStage::Open) {
             return Err(SendError::NoTransaction);
         }
-        self.cluster.want(topic);
+        self.cluster.add_topic(topic);
         let known = self.cluster.metadata().topic(topic).ok_or(SendError::NoMetadata)?;
         let hashed = if self.config.partitioner_ignore_keys { None } else { key };
         let is_keyed = hashed.is_some();
@@ -222,7 +222,7 @@ impl Producer {
             self.partitioner.appended(topic, size, is_full);
         }
         if let Some(transactions) = &mut self.transactions {
-            transactions.want(&partition);
+            transactions.add_partition(&partition);
         }
         out.history.push(HistoryEvent::Sent { partition: partition.clone(), value: id });
         Ok(partition)
@@ -230,13 +230,13 @@ impl Producer {
 
     /// Sets the first connection id, so that several clients in one program use distinct ids. Call it before
     /// the first step.
-    pub fn number_connections_from(&mut self, first: u64) {
-        self.cluster.number_connections_from(first);
+    pub fn set_first_connection_id(&mut self, first: u64) {
+        self.cluster.set_first_connection_id(first);
     }
 
     /// Requests a topic's metadata ahead of the first record.
-    pub fn want(&mut self, topic: &Arc<str>) {
-        self.cluster.want(topic);
+    pub fn add_topic(&mut self, topic: &Arc<str>) {
+        self.cluster.add_topic(topic);
     }
 
     /// Stops accepting records and sends the queued ones without lingering.
@@ -268,11 +268,11 @@ impl Producer {
 
     /// Handles one input, then sends the batches that are ready.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
-        for answer in self.cluster.step(now, input, out) {
-            match answer.tag {
-                Ask::InitProducerId => self.on_producer_id(answer.result, now),
-                Ask::Produce(sent) => self.on_produced(&sent, answer.result, now, out),
-                Ask::Transaction(asked) => self.on_transaction(asked, answer.result, now, out),
+        for response in self.cluster.step(now, input, out) {
+            match response.tag {
+                RequestTag::InitProducerId => self.on_producer_id(response.result, now),
+                RequestTag::Produce(sent) => self.on_produce_response(&sent, response.result, now, out),
+                RequestTag::Transaction(tag) => self.on_transaction_response(tag, response.result, now, out),
             }
         }
         self.pump(now, out);
@@ -283,15 +283,15 @@ impl Producer {
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
         self.expire(now, out);
-        self.follow_leaders(now);
+        self.check_leader_changes(now);
         if let Some(sequences) = &mut self.sequences {
             sequences.resolve();
             if self.transactions.is_some() {
-                self.follow_transaction(now, out);
+                self.advance_transaction(now, out);
             } else {
-                sequences.raise_epoch(&mut self.accumulator);
+                sequences.bump_epoch(&mut self.accumulator);
                 if sequences.producer().is_none() {
-                    self.ask_producer_id(now, out);
+                    self.send_init_producer_id(now, out);
                 }
             }
         }
@@ -300,7 +300,7 @@ impl Producer {
     }
 
     /// Ends the retry backoff of batches for which new metadata names a newer leader.
-    fn follow_leaders(&mut self, now: Instant) {
+    fn check_leader_changes(&mut self, now: Instant) {
         let metadata = self.cluster.metadata();
         if metadata.version() != self.seen_metadata {
             self.seen_metadata = metadata.version();
@@ -309,8 +309,8 @@ impl Producer {
         }
     }
 
-    fn ask_producer_id(&mut self, now: Instant, out: &mut Outputs) {
-        if self.id_request.is_asked || self.id_request.not_before > now {
+    fn send_init_producer_id(&mut self, now: Instant, out: &mut Outputs) {
+        if self.id_request.is_in_flight || self.id_request.not_before > now {
             return;
         }
         if let Some(node) = self.cluster.any_ready(now, out) {
@@ -320,8 +320,8 @@ impl Producer {
                 .with_transaction_timeout_ms(i32::MAX)
                 .with_producer_id(ProducerId(-1))
                 .with_producer_epoch(-1);
-            self.id_request.is_asked = true;
-            self.cluster.ask(node, request, Ask::InitProducerId, now, out);
+            self.id_request.is_in_flight = true;
+            self.cluster.send(node, request, RequestTag::InitProducerId, now, out);
         }
     }
 
@@ -356,7 +356,7 @@ impl Producer {
     ) -> bool {
         let mut sent = Vec::new();
         let mut topics: VecMap<Arc<str>, TopicProduceData> = VecMap::new();
-        let transactional_id = self.transactions.as_ref().map(Transactions::id);
+        let transactional_id = self.transactions.as_ref().map(TransactionManager::id);
         let has_names = self.transactions.as_ref().is_some_and(|own| !own.is_added_by_leaders());
         let mut size = 0;
         for partition in partitions {
@@ -381,7 +381,7 @@ impl Producer {
             let data = PartitionProduceData::default()
                 .with_index(partition.partition)
                 .with_records(Some(batch.encode(transactional_id.is_some())));
-            sent.push(Sent { to: node, topic_id, partition: partition.partition, batch: batch.id });
+            sent.push(InFlightBatch { to: node, topic_id, partition: partition.partition, batch: batch.id });
             topics
                 .entry(partition.topic.clone())
                 .or_insert_with(|| match has_names {
@@ -407,12 +407,12 @@ impl Producer {
             .with_timeout_ms(timeout_ms)
             .with_topic_data(topics.into_values().collect());
         if self.config.acks == Acks::None {
-            self.cluster.tell(node, request, out);
+            self.cluster.send_without_response(node, request, out);
             for one in sent {
                 self.acknowledge(one.batch, None, out);
             }
         } else {
-            self.cluster.ask(node, request, Ask::Produce(sent), now, out);
+            self.cluster.send(node, request, RequestTag::Produce(sent), now, out);
         }
         true
     }
@@ -421,8 +421,8 @@ impl Producer {
     /// partition waits for its response even if the leader moves (`guaranteeMessageOrder`); with idempotence,
     /// sequences keep the order.
     fn may_send(&self, partition: &TopicPartition) -> bool {
-        let is_muted =
-            self.config.max_in_flight_requests_per_connection == 1 && self.accumulator.is_on_wire(partition);
+        let is_muted = self.config.max_in_flight_requests_per_connection == 1
+            && self.accumulator.is_in_flight(partition);
         let head = self.accumulator.head(partition);
         let is_in_order = match (&self.sequences, head) {
             (Some(sequences), Some(batch)) => sequences.may_send(batch),
@@ -437,11 +437,11 @@ impl Producer {
         let expiry = self.accumulator.oldest().map(|at| at + self.batch_timeout);
         let is_id_needed = self.sequences.as_ref().is_some_and(|sequences| sequences.producer().is_none());
         let id_at = self.id_request.not_before;
-        let id = (is_id_needed && !self.id_request.is_asked && id_at > self.now).then_some(id_at);
-        let question = self.transactions.as_ref().and_then(|own| own.next_deadline(self.now));
-        let offsets = self.transactions.as_ref().and_then(|own| own.gives_up_at(self.config.max_block));
+        let id = (is_id_needed && !self.id_request.is_in_flight && id_at > self.now).then_some(id_at);
+        let transaction_retry = self.transactions.as_ref().and_then(|own| own.next_deadline(self.now));
+        let offsets = self.transactions.as_ref().and_then(|own| own.offsets_deadline(self.config.max_block));
         let own = earliest(earliest(expiry, id), self.accumulator.next_ready(self.now));
-        let own = earliest(own, earliest(question, offsets));
+        let own = earliest(own, earliest(transaction_retry, offsets));
         earliest(own, self.cluster.next_deadline())
     }
 }

@@ -30,7 +30,7 @@ pub(super) struct Sequences {
     /// Partitions with a batch that expired after it was sent, each with the following sequence, which the
     /// broker may or may not accept.
     unresolved: VecMap<TopicPartition, i32>,
-    to_restart: VecSet<TopicPartition>,
+    to_reset: VecSet<TopicPartition>,
 }
 
 /// `sequence + n`, wrapping from the largest `i32` to 0 (KIP-98).
@@ -118,13 +118,13 @@ impl Sequences {
             return;
         }
         match error {
-            ErrorCode::OutOfOrderSequenceNumber => self.restart(&batch.partition),
+            ErrorCode::OutOfOrderSequenceNumber => self.request_reset(&batch.partition),
             ErrorCode::UnknownProducerId => {
                 if let Some(own) = self.partitions.get_mut(&batch.partition) {
                     (own.next, own.last_acked) = (0, NOTHING_ACKED);
                 }
             }
-            _ if is_sequence_lost => self.restart(&batch.partition),
+            _ if is_sequence_lost => self.request_reset(&batch.partition),
             _ => {}
         }
     }
@@ -152,7 +152,7 @@ impl Sequences {
         match error {
             ErrorCode::UnknownProducerId => {
                 if log_start_offset != -1 && !batch.is_sequence_reset {
-                    self.restart(&batch.partition);
+                    self.request_reset(&batch.partition);
                 }
                 true
             }
@@ -163,7 +163,7 @@ impl Sequences {
                     Some(after) => *after == base,
                 };
                 if is_gap {
-                    self.restart(&batch.partition);
+                    self.request_reset(&batch.partition);
                 }
                 true
             }
@@ -173,12 +173,12 @@ impl Sequences {
 
     /// Returns whether a partition needs a sequence reset, and clears that request. For producers that cannot
     /// bump their epoch locally.
-    pub(super) fn take_restart(&mut self) -> bool {
-        !std::mem::take(&mut self.to_restart).is_empty()
+    pub(super) fn take_reset_request(&mut self) -> bool {
+        !std::mem::take(&mut self.to_reset).is_empty()
     }
 
-    fn restart(&mut self, partition: &TopicPartition) {
-        self.to_restart.insert(partition.clone());
+    fn request_reset(&mut self, partition: &TopicPartition) {
+        self.to_reset.insert(partition.clone());
     }
 
     /// Resolves unresolved partitions that have no unfinished batches: either a later batch was acknowledged,
@@ -192,12 +192,12 @@ impl Sequences {
             .collect();
         for partition in settled {
             self.unresolved.remove(&partition);
-            let is_well = self
+            let has_no_gap = self
                 .partitions
                 .get(&partition)
                 .is_none_or(|own| i64::from(own.next) - i64::from(own.last_acked) == 1);
-            if !is_well {
-                self.restart(&partition);
+            if !has_no_gap {
+                self.request_reset(&partition);
             }
         }
     }
@@ -205,8 +205,8 @@ impl Sequences {
     /// Bumps the epoch if a partition needs it, and renumbers those partitions' unfinished batches from 0.
     /// When epochs are exhausted, the producer id is dropped and a new one must be requested. Source:
     /// KIP-360, `bumpIdempotentProducerEpoch`.
-    pub(super) fn raise_epoch(&mut self, batches: &mut Accumulator) {
-        if self.to_restart.is_empty() {
+    pub(super) fn bump_epoch(&mut self, batches: &mut Accumulator) {
+        if self.to_reset.is_empty() {
             return;
         }
         let Some((id, epoch)) = self.producer else { return };
@@ -217,7 +217,7 @@ impl Sequences {
         }
         let producer = if self.is_fresh() { (id, epoch) } else { (id, epoch + 1) };
         self.producer = Some(producer);
-        for partition in std::mem::take(&mut self.to_restart) {
+        for partition in std::mem::take(&mut self.to_reset) {
             self.unresolved.remove(&partition);
             let Some(own) = self.partitions.get_mut(&partition) else { continue };
             let mut next = 0;
@@ -264,8 +264,8 @@ mod tests {
             sequences.assign(batch);
             ids.push(batch.id);
         }
-        sequences.restart(&partition);
-        sequences.raise_epoch(&mut batches);
+        sequences.request_reset(&partition);
+        sequences.bump_epoch(&mut batches);
         sequences.on_acked(&batches.remove(ids[0]).unwrap());
         (sequences, batches, ids[1])
     }
@@ -276,11 +276,11 @@ mod tests {
         let partition = TopicPartition::new("orders", 0);
         let error = ErrorCode::OutOfOrderSequenceNumber;
         assert!(sequences.may_retry(batches.get(id).unwrap(), error, -1));
-        assert!(sequences.to_restart.is_empty(), "refused under the sequence that it had before");
-        batches.give_back(id, Instant::ZERO);
+        assert!(sequences.to_reset.is_empty(), "refused under the sequence that it had before");
+        batches.reenqueue(id, Instant::ZERO);
         assert!(batches.take(&partition).is_some());
         assert!(sequences.may_retry(batches.get(id).unwrap(), error, -1));
-        assert!(sequences.to_restart.contains(&partition), "else it is refused until delivery.timeout.ms");
+        assert!(sequences.to_reset.contains(&partition), "else it is refused until delivery.timeout.ms");
     }
 
     #[test]

@@ -9,7 +9,7 @@ use broker::wire::{ErrorCode, Request, StrBytes};
 
 use super::{Producer, SendError};
 use crate::client::ProducerConfig;
-use crate::client::testing::{Asked, FakeCluster, TOPIC_ID, bootstrap, topic, values};
+use crate::client::testing::{FakeCluster, ReceivedRequest, TOPIC_ID, bootstrap, topic, values};
 use crate::history::{Acks, HistoryEvent, Value};
 
 type Fake = FakeCluster<Producer>;
@@ -19,10 +19,10 @@ fn fake(configs: &[(&str, &str)]) -> Fake {
     let now = broker::time::Instant(1_000_000);
     let mut cluster = FakeCluster::new(Producer::new(config, "p-0", &bootstrap(), 7, now));
     cluster.act(|producer, now, out| {
-        producer.want(&topic());
+        producer.add_topic(&topic());
         producer.pump(now, out);
     });
-    cluster.pass_ms(300);
+    cluster.advance_ms(300);
     cluster
 }
 
@@ -41,26 +41,26 @@ fn send(cluster: &mut Fake, n: u64) {
     send_sized(cluster, n, 8).unwrap();
 }
 
-fn produce(asked: &Asked) -> &ProduceRequest {
-    match &asked.request {
+fn produce(received: &ReceivedRequest) -> &ProduceRequest {
+    match &received.request {
         Request::Produce(request) => request,
         other => panic!("expected a produce request, got {other:?}"),
     }
 }
 
-fn batch(asked: &Asked) -> Batch {
-    let records = produce(asked).topic_data[0].partition_data[0].records.clone().unwrap();
+fn batch(received: &ReceivedRequest) -> Batch {
+    let records = produce(received).topic_data[0].partition_data[0].records.clone().unwrap();
     let batch = batches(records).next().unwrap().unwrap();
     batch.validate().unwrap();
     batch
 }
 
-fn header(asked: &Asked) -> BatchHeader {
-    batch(asked).header
+fn header(received: &ReceivedRequest) -> BatchHeader {
+    batch(received).header
 }
 
-fn answer(cluster: &mut Fake, asked: &Asked, error: i16, base_offset: i64) {
-    let topics = produce(asked).topic_data.iter().map(|topic| {
+fn respond(cluster: &mut Fake, received: &ReceivedRequest, error: i16, base_offset: i64) {
+    let topics = produce(received).topic_data.iter().map(|topic| {
         let partitions = topic.partition_data.iter().map(|data| {
             PartitionProduceResponse::default()
                 .with_index(data.index)
@@ -70,24 +70,24 @@ fn answer(cluster: &mut Fake, asked: &Asked, error: i16, base_offset: i64) {
         TopicProduceResponse::default().with_topic_id(TOPIC_ID).with_partition_responses(partitions.collect())
     });
     let response = ProduceResponse::default().with_responses(topics.collect());
-    cluster.answer(asked, response);
+    cluster.respond(received, response);
 }
 
 /// Acknowledges a batch with a throttle time.
-fn accept_and_throttle(cluster: &mut Fake, asked: &Asked, throttle_time_ms: i32) {
+fn accept_and_throttle(cluster: &mut Fake, received: &ReceivedRequest, throttle_time_ms: i32) {
     let partition = PartitionProduceResponse::default().with_base_offset(0);
     let topic =
         TopicProduceResponse::default().with_topic_id(TOPIC_ID).with_partition_responses(vec![partition]);
     let response = ProduceResponse::default().with_responses(vec![topic]);
-    cluster.answer(asked, response.with_throttle_time_ms(throttle_time_ms));
+    cluster.respond(received, response.with_throttle_time_ms(throttle_time_ms));
 }
 
-fn accept(cluster: &mut Fake, asked: &Asked, base_offset: i64) {
-    answer(cluster, asked, 0, base_offset);
+fn accept(cluster: &mut Fake, received: &ReceivedRequest, base_offset: i64) {
+    respond(cluster, received, 0, base_offset);
 }
 
-fn refuse(cluster: &mut Fake, asked: &Asked, error: ErrorCode) {
-    answer(cluster, asked, error.code(), -1);
+fn refuse(cluster: &mut Fake, received: &ReceivedRequest, error: ErrorCode) {
+    respond(cluster, received, error.code(), -1);
 }
 
 fn acked(cluster: &Fake) -> Vec<(u64, Option<i64>)> {
@@ -118,13 +118,13 @@ fn kip_899_rebootstrap_discards_metadata_and_blocks_the_caller() {
         let mut cluster = fake(&[("metadata.recovery.strategy", strategy), ("linger.ms", "0")]);
         send(&mut cluster, 1);
         cluster.all_down();
-        cluster.pass_ms(5_000);
+        cluster.advance_ms(5_000);
         let sent = send_sized(&mut cluster, 2, 8);
         assert_eq!(sent, if blocks { Err(SendError::NoMetadata) } else { Ok(()) }, "{strategy}");
         cluster.down.clear();
-        cluster.pass_ms(5_000);
-        let asked = cluster.next();
-        assert_eq!(header(&asked).base_sequence, 0, "what was taken before is sent again");
+        cluster.advance_ms(5_000);
+        let received = cluster.next();
+        assert_eq!(header(&received).base_sequence, 0, "what was taken before is sent again");
         send(&mut cluster, 3);
     }
 }
@@ -135,18 +135,18 @@ fn records_linger_and_travel_as_one_batch() {
     for n in 1..=3 {
         send(&mut cluster, n);
     }
-    assert!(cluster.asked.is_empty(), "sent before linger.ms");
-    cluster.pass_ms(4);
-    assert!(cluster.asked.is_empty(), "sent before linger.ms");
-    cluster.pass_ms(1);
-    let asked = cluster.next();
-    assert_eq!(produce(&asked).acks, -1);
-    let header = header(&asked);
+    assert!(cluster.received.is_empty(), "sent before linger.ms");
+    cluster.advance_ms(4);
+    assert!(cluster.received.is_empty(), "sent before linger.ms");
+    cluster.advance_ms(1);
+    let received = cluster.next();
+    assert_eq!(produce(&received).acks, -1);
+    let header = header(&received);
     assert_eq!((header.record_count, header.producer_epoch, header.base_sequence), (3, 0, 0));
-    let batch = batch(&asked);
+    let batch = batch(&received);
     let ids: Vec<_> = batch.records().map(|r| r.unwrap().value.unwrap()).collect();
     assert_eq!(ids[2][..8], 3u64.to_be_bytes());
-    accept(&mut cluster, &asked, 40);
+    accept(&mut cluster, &received, 40);
     assert_eq!(acked(&cluster), [(1, Some(40)), (2, Some(41)), (3, Some(42))]);
     assert!(cluster.client.is_idle());
 }
@@ -158,12 +158,12 @@ fn a_full_batch_does_not_linger() {
         send_sized(&mut cluster, n, 100).unwrap();
     }
     // Two fit into a batch: the first is full, the second waits for more.
-    let asked = cluster.next();
-    assert_eq!(header(&asked).record_count, 1);
-    assert!(cluster.asked.len() <= 3);
-    accept(&mut cluster, &asked, 0);
-    cluster.pass_ms(1_000);
-    assert_eq!(cluster.asked.iter().map(|a| header(a).record_count).sum::<i32>(), 3);
+    let received = cluster.next();
+    assert_eq!(header(&received).record_count, 1);
+    assert!(cluster.received.len() <= 3);
+    accept(&mut cluster, &received, 0);
+    cluster.advance_ms(1_000);
+    assert_eq!(cluster.received.iter().map(|a| header(a).record_count).sum::<i32>(), 3);
 }
 
 /// Sends `n` batches of one record each.
@@ -171,7 +171,7 @@ fn fill(cluster: &mut Fake, n: u64) {
     for i in 1..=n {
         send_sized(cluster, i, 60).unwrap();
     }
-    cluster.pass_ms(5);
+    cluster.advance_ms(5);
 }
 
 const ONE_RECORD_EACH: (&str, &str) = ("batch.size", "1");
@@ -180,13 +180,13 @@ const ONE_RECORD_EACH: (&str, &str) = ("batch.size", "1");
 fn no_more_requests_are_in_flight_than_allowed() {
     let mut cluster = fake(&[ONE_RECORD_EACH]);
     fill(&mut cluster, 7);
-    assert_eq!(cluster.asked.len(), 5);
-    let sequences: Vec<_> = cluster.asked.iter().map(|a| header(a).base_sequence).collect();
+    assert_eq!(cluster.received.len(), 5);
+    let sequences: Vec<_> = cluster.received.iter().map(|a| header(a).base_sequence).collect();
     assert_eq!(sequences, [0, 1, 2, 3, 4]);
     let first = cluster.next();
     accept(&mut cluster, &first, 0);
-    assert_eq!(cluster.asked.len(), 5);
-    assert_eq!(header(&cluster.asked[4]).base_sequence, 5);
+    assert_eq!(cluster.received.len(), 5);
+    assert_eq!(header(&cluster.received[4]).base_sequence, 5);
 }
 
 #[test]
@@ -201,11 +201,11 @@ fn retries_keep_the_order_of_sequences() {
     }
     send_sized(&mut cluster, 4, 60).unwrap();
     for (sequence, offset) in [(0, 10), (1, 11), (2, 12), (3, 13)] {
-        cluster.pass_ms(2_000);
+        cluster.advance_ms(2_000);
         let again = cluster.next();
         let header = header(&again);
         assert_eq!((header.base_sequence, header.producer_epoch), (sequence, 0), "no new epoch is needed");
-        assert!(sequence >= 2 || cluster.asked.is_empty(), "one retry at a time");
+        assert!(sequence >= 2 || cluster.received.is_empty(), "one retry at a time");
         accept(&mut cluster, &again, offset);
     }
     assert_eq!(acked(&cluster).len(), 4);
@@ -224,7 +224,7 @@ fn a_record_that_never_arrived_raises_the_epoch() {
         refuse(&mut cluster, &behind, ErrorCode::OutOfOrderSequenceNumber);
     }
     for (sequence, n) in [(0, 2), (1, 3)] {
-        cluster.pass_ms(2_000);
+        cluster.advance_ms(2_000);
         let again = cluster.next();
         let header = header(&again);
         assert_eq!((header.producer_epoch, header.base_sequence), (1, sequence));
@@ -232,7 +232,10 @@ fn a_record_that_never_arrived_raises_the_epoch() {
         assert_eq!(acked(&cluster).last(), Some(&(n, Some(100 + i64::from(sequence)))));
     }
     fill(&mut cluster, 1);
-    assert_eq!((header(&cluster.asked[0]).producer_epoch, header(&cluster.asked[0]).base_sequence), (1, 2));
+    assert_eq!(
+        (header(&cluster.received[0]).producer_epoch, header(&cluster.received[0]).base_sequence),
+        (1, 2)
+    );
 }
 
 #[test]
@@ -245,13 +248,13 @@ fn a_gap_after_an_expired_batch_raises_the_epoch() {
     ]);
     fill(&mut cluster, 1);
     let lost = cluster.next();
-    cluster.hang_up(&lost);
+    cluster.disconnect(&lost);
     // The retry stays unanswered until the batch is too old; only then is its loss settled.
-    cluster.pass_ms(2_500);
+    cluster.advance_ms(2_500);
     assert_eq!(failed(&cluster), [(1, false)]);
-    cluster.asked.clear();
+    cluster.received.clear();
     send(&mut cluster, 2);
-    cluster.pass_ms(1_500);
+    cluster.advance_ms(1_500);
     let next = cluster.next();
     assert_eq!((header(&next).producer_epoch, header(&next).base_sequence), (1, 0));
 }
@@ -261,28 +264,28 @@ fn a_batch_that_was_never_sent_fails_definitely() {
     let mut cluster = fake(&[("delivery.timeout.ms", "31000")]);
     cluster.leaders.insert(0, (-1, 2));
     send(&mut cluster, 1);
-    cluster.pass_ms(5);
-    let asked = cluster.next();
-    refuse(&mut cluster, &asked, ErrorCode::NotLeaderOrFollower);
-    cluster.pass_ms(1_000);
+    cluster.advance_ms(5);
+    let received = cluster.next();
+    refuse(&mut cluster, &received, ErrorCode::NotLeaderOrFollower);
+    cluster.advance_ms(1_000);
     for n in 2..=4 {
         send(&mut cluster, n);
-        cluster.pass_ms(10);
+        cluster.advance_ms(10);
     }
-    cluster.pass_ms(40_000);
+    cluster.advance_ms(40_000);
     let outcomes = failed(&cluster);
     assert_eq!(outcomes, [(1, false), (2, true), (3, true), (4, true)]);
     assert!(cluster.client.is_idle());
 }
 
 #[test]
-fn an_unanswered_request_ends_its_connection_and_is_sent_again() {
+fn a_timed_out_request_closes_its_connection_and_is_retried() {
     let mut cluster = fake(&[("request.timeout.ms", "1000"), ("acks", "1")]);
     send(&mut cluster, 1);
-    cluster.pass_ms(5);
+    cluster.advance_ms(5);
     let first = cluster.next();
     assert_eq!((produce(&first).acks, header(&first).producer_id), (1, -1));
-    cluster.pass_ms(3_000);
+    cluster.advance_ms(3_000);
     let again = cluster.next();
     assert_ne!(again.connection, first.connection);
     accept(&mut cluster, &again, 5);
@@ -293,20 +296,20 @@ fn an_unanswered_request_ends_its_connection_and_is_sent_again() {
 fn a_moved_leader_is_followed_and_an_older_epoch_is_ignored() {
     let mut cluster = fake(&[]);
     send(&mut cluster, 1);
-    cluster.pass_ms(5);
-    let asked = cluster.next();
-    assert_eq!(asked.broker, 1);
+    cluster.advance_ms(5);
+    let received = cluster.next();
+    assert_eq!(received.broker, 1);
     cluster.leaders.insert(0, (2, 2));
     let before = cluster.metadata_requests;
-    refuse(&mut cluster, &asked, ErrorCode::NotLeaderOrFollower);
-    cluster.pass_ms(1_000);
+    refuse(&mut cluster, &received, ErrorCode::NotLeaderOrFollower);
+    cluster.advance_ms(1_000);
     assert!(cluster.metadata_requests > before);
     let again = cluster.next();
     assert_eq!(again.broker, 2);
     // A lagging broker still names the stale leader.
     cluster.leaders.insert(0, (1, 1));
     refuse(&mut cluster, &again, ErrorCode::NotLeaderOrFollower);
-    cluster.pass_ms(1_000);
+    cluster.advance_ms(1_000);
     assert_eq!(cluster.next().broker, 2);
 }
 
@@ -314,7 +317,7 @@ fn a_moved_leader_is_followed_and_an_older_epoch_is_ignored() {
 fn acks_zero_completes_without_a_response() {
     let mut cluster = fake(&[("acks", "0")]);
     send(&mut cluster, 9);
-    cluster.pass_ms(5);
+    cluster.advance_ms(5);
     assert_eq!(produce(&cluster.next()).acks, 0);
     let expected = |event: &HistoryEvent| matches!(event, HistoryEvent::Acked { acks: Acks::None, .. });
     assert!(cluster.history.iter().any(expected));
@@ -326,9 +329,9 @@ fn acks_zero_completes_without_a_response() {
 fn a_duplicate_sequence_is_a_success_without_an_offset() {
     let mut cluster = fake(&[]);
     send(&mut cluster, 1);
-    cluster.pass_ms(5);
-    let asked = cluster.next();
-    refuse(&mut cluster, &asked, ErrorCode::DuplicateSequenceNumber);
+    cluster.advance_ms(5);
+    let received = cluster.next();
+    refuse(&mut cluster, &received, ErrorCode::DuplicateSequenceNumber);
     assert_eq!(acked(&cluster), [(1, None)]);
 }
 
@@ -336,12 +339,12 @@ fn a_duplicate_sequence_is_a_success_without_an_offset() {
 fn an_error_after_the_append_is_not_definite() {
     let mut cluster = fake(&[("retries", "1"), ("enable.idempotence", "false")]);
     send(&mut cluster, 1);
-    cluster.pass_ms(5);
-    let asked = cluster.next();
-    refuse(&mut cluster, &asked, ErrorCode::NotEnoughReplicasAfterAppend);
-    cluster.pass_ms(1_000);
-    let asked = cluster.next();
-    refuse(&mut cluster, &asked, ErrorCode::NotEnoughReplicas);
+    cluster.advance_ms(5);
+    let received = cluster.next();
+    refuse(&mut cluster, &received, ErrorCode::NotEnoughReplicasAfterAppend);
+    cluster.advance_ms(1_000);
+    let received = cluster.next();
+    refuse(&mut cluster, &received, ErrorCode::NotEnoughReplicas);
     assert_eq!(failed(&cluster), [(1, false)]);
 }
 
@@ -356,9 +359,9 @@ fn a_full_buffer_refuses_and_recovers() {
         }
     };
     assert_eq!((taken, refusal), (4, SendError::BufferFull));
-    assert!(refusal.is_worth_waiting());
-    while let Some(asked) = cluster.asked.pop_front() {
-        accept(&mut cluster, &asked, 0);
+    assert!(refusal.would_block());
+    while let Some(received) = cluster.received.pop_front() {
+        accept(&mut cluster, &received, 0);
     }
     assert!(send_sized(&mut cluster, 9, 400).is_ok());
     assert!(matches!(send_sized(&mut cluster, 10, 5_000), Err(SendError::RecordTooLarge { .. })));
@@ -371,10 +374,10 @@ fn an_unknown_topic_is_refused_until_metadata_knows_it() {
     let config = ProducerConfig::default();
     cluster.client = Producer::new(config, "p-1", &bootstrap(), 8, cluster.now);
     assert_eq!(send_sized(&mut cluster, 1, 8), Err(SendError::NoMetadata));
-    cluster.pass_ms(3_000);
+    cluster.advance_ms(3_000);
     assert_eq!(send_sized(&mut cluster, 1, 8), Err(SendError::NoMetadata));
     cluster.is_topic_known = true;
-    cluster.pass_ms(3_000);
+    cluster.advance_ms(3_000);
     assert_eq!(send_sized(&mut cluster, 1, 8), Ok(()));
     let sent = cluster.history.iter().filter(|event| matches!(event, HistoryEvent::Sent { .. }));
     assert_eq!(sent.count(), 1, "refused records leave no trace");
@@ -384,31 +387,31 @@ fn an_unknown_topic_is_refused_until_metadata_knows_it() {
 fn closing_sends_what_lingers() {
     let mut cluster = fake(&[("linger.ms", "10000")]);
     send(&mut cluster, 1);
-    assert!(cluster.asked.is_empty());
+    assert!(cluster.received.is_empty());
     cluster.act(|producer, now, out| {
         producer.close();
         producer.pump(now, out);
     });
-    let asked = cluster.next();
-    accept(&mut cluster, &asked, 0);
+    let received = cluster.next();
+    accept(&mut cluster, &received, 0);
     assert!(cluster.client.is_idle());
     assert_eq!(send_sized(&mut cluster, 2, 8), Err(SendError::Closed));
 }
 
 /// Rejects a request with a hint that `leader` leads in `epoch`.
-fn redirect(cluster: &mut Fake, asked: &Asked, leader: i32, epoch: i32) {
-    let told = LeaderIdAndEpoch::default().with_leader_id(leader.into()).with_leader_epoch(epoch);
+fn redirect(cluster: &mut Fake, received: &ReceivedRequest, leader: i32, epoch: i32) {
+    let hint = LeaderIdAndEpoch::default().with_leader_id(leader.into()).with_leader_epoch(epoch);
     let data = PartitionProduceResponse::default()
         .with_error_code(ErrorCode::NotLeaderOrFollower.code())
         .with_base_offset(-1)
-        .with_current_leader(told);
+        .with_current_leader(hint);
     let topic = TopicProduceResponse::default().with_topic_id(TOPIC_ID).with_partition_responses(vec![data]);
     let endpoint = NodeEndpoint::default()
         .with_node_id(leader.into())
         .with_host(StrBytes::from_string(format!("b{leader}")))
         .with_port(9092);
     let response = ProduceResponse::default().with_responses(vec![topic]).with_node_endpoints(vec![endpoint]);
-    cluster.answer(asked, response);
+    cluster.respond(received, response);
 }
 
 #[test]
@@ -431,8 +434,8 @@ fn kip_951_a_hint_without_a_newer_epoch_keeps_the_backoff() {
         send(&mut cluster, 1);
         let first = cluster.next();
         redirect(&mut cluster, &first, leader, epoch);
-        assert!(cluster.asked.is_empty(), "{leader} in epoch {epoch}");
-        cluster.pass_ms(200);
+        assert!(cluster.received.is_empty(), "{leader} in epoch {epoch}");
+        cluster.advance_ms(200);
         assert_eq!(cluster.next().broker, 1);
     }
 }
@@ -442,13 +445,13 @@ fn kip_951_metadata_with_a_new_leader_ends_the_backoff() {
     let long_backoff = [("linger.ms", "0"), ("retry.backoff.ms", "5000"), ("retry.backoff.max.ms", "5000")];
     for (leader, epoch, is_retried) in [(3, 2, true), (1, 1, false)] {
         let mut cluster = fake(&long_backoff);
-        cluster.pass_ms(10_000);
+        cluster.advance_ms(10_000);
         send(&mut cluster, 1);
         let first = cluster.next();
         cluster.leaders.insert(0, (leader, epoch));
         refuse(&mut cluster, &first, ErrorCode::NotLeaderOrFollower);
-        cluster.pass_ms(100);
-        let brokers: Vec<i32> = cluster.asked.iter().map(|asked| asked.broker).collect();
+        cluster.advance_ms(100);
+        let brokers: Vec<i32> = cluster.received.iter().map(|received| received.broker).collect();
         assert_eq!(brokers, if is_retried { vec![leader] } else { vec![] });
     }
 }
@@ -461,11 +464,11 @@ fn kip_219_throttling_delays_requests_and_extends_in_flight_timeouts() {
     let (first, second) = (cluster.next(), cluster.next());
     accept_and_throttle(&mut cluster, &first, 5_000);
     send(&mut cluster, 3);
-    cluster.pass_ms(4_900);
-    assert!(cluster.asked.is_empty(), "nothing is sent before its time, and the second has not timed out");
+    cluster.advance_ms(4_900);
+    assert!(cluster.received.is_empty(), "nothing is sent before its time, and the second has not timed out");
     accept(&mut cluster, &second, 1);
-    assert!(cluster.asked.is_empty());
-    cluster.pass_ms(100);
+    assert!(cluster.received.is_empty());
+    cluster.advance_ms(100);
     let third = cluster.next();
     accept(&mut cluster, &third, 2);
     assert_eq!(acked(&cluster), [(1, Some(0)), (2, Some(1)), (3, Some(2))]);
@@ -478,8 +481,8 @@ fn a_batch_that_is_too_large_for_its_topic_is_split_until_it_fits() {
     for n in 1..=5 {
         send_sized(&mut cluster, n, 100).unwrap();
     }
-    cluster.pass_ms(5);
-    let counts = |asked: &Asked| (header(asked).base_sequence, header(asked).record_count);
+    cluster.advance_ms(5);
+    let counts = |received: &ReceivedRequest| (header(received).base_sequence, header(received).record_count);
     for _ in 0..2 {
         let whole = cluster.next();
         assert_eq!(counts(&whole), (0, 5));

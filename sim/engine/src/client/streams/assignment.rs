@@ -7,17 +7,17 @@ use std::collections::BTreeSet;
 use broker::time::{Duration, Instant};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use streams::assignor::{Assignor, InstanceTasks, Progress, RUNNING, TaskId};
+use streams::assignor::{Assignor, InstanceTasks, RUNNING, TaskId, TaskOffsetSums};
 
 use super::Application;
-use super::ends::Ends;
-use crate::client::group::{MemberPayload, Round};
+use super::end_offsets::EndOffsets;
+use crate::client::group::{AssignmentRound, MemberPayload};
 
 /// How long the leader waits for changelog end offsets (`default.api.timeout.ms`).
 const END_OFFSETS_TIMEOUT: Duration = Duration::from_secs(60);
 /// The substitute for an unknown end offset: so large that tasks stay where they are
 /// (`FallbackPriorTaskAssignor`).
-const FAR: i64 = RUNNING / 2;
+const UNKNOWN_END_OFFSET: i64 = RUNNING / 2;
 
 /// The user data of an instance's subscription: its name and its task offset sums (`SubscriptionInfo`).
 #[derive(Default, Serialize, Deserialize)]
@@ -37,37 +37,42 @@ pub(super) struct Assignment {
     pub error: Option<String>,
 }
 
-pub(super) fn seal(told: &impl Serialize) -> Bytes {
-    serde_json::to_vec(told).unwrap_or_default().into()
+pub(super) fn encode_user_data(value: &impl Serialize) -> Bytes {
+    serde_json::to_vec(value).unwrap_or_default().into()
 }
 
 /// Decodes user data; malformed data yields the default.
-pub(super) fn open<T: Default + for<'a> Deserialize<'a>>(payload: &MemberPayload) -> T {
+pub(super) fn decode_user_data<T: Default + for<'a> Deserialize<'a>>(payload: &MemberPayload) -> T {
     serde_json::from_slice(&payload.user_data).unwrap_or_default()
 }
 
 /// An assignment that the leader is still computing.
 pub(super) struct PendingAssignment {
-    pub round: Round,
+    pub round: AssignmentRound,
     pub until: Instant,
 }
 
 impl PendingAssignment {
     pub fn begin(
-        mut round: Round,
+        mut round: AssignmentRound,
         application: &Application,
-        ends: &mut Ends,
+        ends: &mut EndOffsets,
         now: Instant,
     ) -> PendingAssignment {
         let changelogs =
             application.tasks(&application.partitions).flat_map(|task| application.changelogs(task));
         changelogs.for_each(|(_, changelog)| ends.look_up(changelog));
-        round.members.sort_by_cached_key(|member| open::<Subscription>(member).instance);
+        round.members.sort_by_cached_key(|member| decode_user_data::<Subscription>(member).instance);
         PendingAssignment { round, until: now + END_OFFSETS_TIMEOUT }
     }
 
     /// Returns the assignments of all members; `None` while a changelog end offset is still awaited.
-    pub fn decide(&self, application: &Application, ends: &Ends, now: Instant) -> Option<Vec<MemberPayload>> {
+    pub fn compute(
+        &self,
+        application: &Application,
+        ends: &EndOffsets,
+        now: Instant,
+    ) -> Option<Vec<MemberPayload>> {
         let (members, config) = (&self.round.members, &application.config);
         let partitions = match self.partitions(application) {
             Ok(partitions) => partitions,
@@ -81,18 +86,20 @@ impl PendingAssignment {
         let tasks = application.tasks(&partitions).map(|task| {
             let end: Option<i64> =
                 application.changelogs(task).map(|(_, changelog)| Some(ends.get(&changelog)?.0)).sum();
-            let end = end.or((now >= self.until).then_some(FAR))?;
+            let end = end.or((now >= self.until).then_some(UNKNOWN_END_OFFSET))?;
             Some((task, application.changelogs(task).next().map(|_| end)))
         });
         let tasks = tasks.collect::<Option<_>>()?;
-        let progress: Vec<Progress> =
-            members.iter().map(|one| open::<Subscription>(one).progress.into_iter().collect()).collect();
+        let progress: Vec<TaskOffsetSums> = members
+            .iter()
+            .map(|one| decode_user_data::<Subscription>(one).progress.into_iter().collect())
+            .collect();
         let (standbys, warmups) = (config.standby_replicas, config.warmup_replicas);
-        let (shares, is_warming) =
+        let (assignments, is_warming) =
             Assignor { standbys, warmups, acceptable_lag: config.acceptable_recovery_lag }
                 .assign(&tasks, &progress);
-        let letters =
-            members.iter().zip(shares).map(|(member, InstanceTasks { mut active, mut standby })| {
+        let payloads =
+            members.iter().zip(assignments).map(|(member, InstanceTasks { mut active, mut standby })| {
                 // The current owner must revoke the task first, and then rejoins (KIP-429).
                 let others = members
                     .iter()
@@ -107,7 +114,7 @@ impl PendingAssignment {
                     &partitions,
                 )
             });
-        Some(letters.collect())
+        Some(payloads.collect())
     }
 
     fn partitions(&self, application: &Application) -> Result<Vec<u32>, String> {
@@ -119,8 +126,9 @@ impl PendingAssignment {
                 .filter(|id| topology.topics[*id].is_written)
                 .map(|id| application.partitions[id]),
         };
-        let unused = |name: &str| topology.find(name).filter(|id| topology.part_of(*id).is_none()).map(|_| 1);
-        topology.partitions(|name| existing(name).or_else(|| unused(name))).map_err(|(_, why)| why)
+        let unused =
+            |name: &str| topology.find(name).filter(|id| topology.subtopology_of(*id).is_none()).map(|_| 1);
+        topology.partitions(|name| existing(name).or_else(|| unused(name))).map_err(|(_, reason)| reason)
     }
 }
 
@@ -133,5 +141,9 @@ fn payload(
     let sources = assignment.active.iter().flat_map(|task| application.sources(*task));
     let partitions =
         sources.filter(|(topic, one)| (one.partition as u32) < counts[*topic]).map(|(_, one)| one);
-    MemberPayload { member: to.member.clone(), partitions: partitions.collect(), user_data: seal(assignment) }
+    MemberPayload {
+        member: to.member.clone(),
+        partitions: partitions.collect(),
+        user_data: encode_user_data(assignment),
+    }
 }

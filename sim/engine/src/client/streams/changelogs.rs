@@ -9,8 +9,8 @@ use broker::time::{Instant, earliest};
 use streams::topology::TopicId;
 
 use super::Application;
-use super::ends::Ends;
-use super::inputs::{Delivery, contents};
+use super::end_offsets::EndOffsets;
+use super::inputs::{Delivery, decode_polled};
 use crate::client::{Consumer, ConsumerConfig, OffsetReset};
 use crate::history::HistoryEvent;
 use crate::history::PositionReason::{Reset, TruncationDetected};
@@ -19,13 +19,13 @@ use crate::host::Outputs;
 /// The first connection id, distinct from those of the instance's other clients.
 const CONNECTIONS: u64 = 3 << 60;
 
-pub(super) struct Changelogs {
-    pub ends: Ends,
+pub(super) struct ChangelogReader {
+    pub ends: EndOffsets,
     readers: VecMap<TopicId, Consumer>,
 }
 
-impl Changelogs {
-    pub fn new(application: &Application, name: &str, seed: u64) -> Changelogs {
+impl ChangelogReader {
+    pub fn new(application: &Application, name: &str, seed: u64) -> ChangelogReader {
         let Application { topology, consumer, bootstrap, defects, .. } = application;
         let is_read_committed = consumer.is_read_committed && !defects.has(Defect::RestoresUncommitted);
         let config = ConsumerConfig {
@@ -33,22 +33,22 @@ impl Changelogs {
             auto_offset_reset: OffsetReset::Earliest,
             ..consumer.clone()
         };
-        let readers = topology.parts.iter().flat_map(|part| &part.stores).map(|&store| {
+        let readers = topology.subtopologies.iter().flat_map(|part| &part.stores).map(|&store| {
             let topic = topology.topics[store].name.clone();
             let mut reader = Consumer::new(config.clone(), name, bootstrap, topic, Some(Vec::new()), seed);
-            reader.number_connections_from(CONNECTIONS + ((store as u64) << 32));
-            reader.wait_for_polls();
+            reader.set_first_connection_id(CONNECTIONS + ((store as u64) << 32));
+            reader.deliver_on_poll();
             (store, reader)
         });
-        Changelogs { ends: Ends::new(application, name, seed), readers: readers.collect() }
+        ChangelogReader { ends: EndOffsets::new(application, name, seed), readers: readers.collect() }
     }
 
     /// Starts reading a changelog partition from an offset, or stops (`None`).
     pub fn follow(&mut self, store: TopicId, partition: i32, from: Option<Offset>) {
         let Some(reader) = self.readers.get_mut(&store) else { return };
-        reader.stop(partition);
+        reader.unassign(partition);
         if let Some(offset) = from {
-            reader.start(partition, Some((offset, NO_EPOCH)), &mut Outputs::default());
+            reader.assign(partition, Some((offset, NO_EPOCH)), &mut Outputs::default());
         }
     }
 
@@ -64,27 +64,27 @@ impl Changelogs {
         input: &Input,
         out: &mut Outputs,
     ) -> (Vec<Delivery>, Vec<TopicPartition>) {
-        let (told, mut polled) = (out.history.len(), Vec::new());
+        let (events, mut polled) = (out.history.len(), Vec::new());
         self.ends.step(now, input.clone(), out);
         for reader in self.readers.values_mut() {
             reader.step(now, input.clone(), out);
             polled.extend(reader.poll(usize::MAX, now, out));
         }
-        let told = out.history.split_off(told);
-        let moved = told.iter().filter_map(|event| match event {
+        let events = out.history.split_off(events);
+        let moved = events.iter().filter_map(|event| match event {
             HistoryEvent::Positioned { partition, reason: Reset | TruncationDetected, .. } => {
                 Some(partition.clone())
             }
             _ => None,
         });
-        (contents(polled, &told), moved.collect())
+        (decode_polled(polled, &events), moved.collect())
     }
 
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
-        let told = out.history.len();
+        let history_len = out.history.len();
         self.ends.pump(now, out);
         self.readers.values_mut().for_each(|reader| reader.fetch(now, out));
-        out.history.truncate(told);
+        out.history.truncate(history_len);
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {

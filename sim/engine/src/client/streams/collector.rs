@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use broker::time::Instant;
-use streams::format::{Codec, Raw, key_bytes};
+use streams::format::{Codec, RawRecord, key_bytes};
 use streams::topology::TopicId;
 use streams::value::Record;
 
@@ -15,24 +15,30 @@ use crate::host::Outputs;
 /// The first connection id, distinct from those of the instance's other clients.
 const CONNECTIONS: u64 = 1 << 60;
 
-pub(super) struct Collector {
+pub(super) struct RecordCollector {
     pub producer: Producer,
     /// The buffered records, each with its partition unless the producer chooses it.
-    pub waiting: VecDeque<(TopicId, Option<i32>, Raw)>,
+    pub waiting: VecDeque<(TopicId, Option<i32>, RawRecord)>,
     next_id: Value,
 }
 
-impl Collector {
+impl RecordCollector {
     /// Creates a collector. `name` is also the `transactional.id`; `number` identifies the producer in record
     /// ids.
-    pub fn new(application: &Application, name: &str, number: u32, seed: u64, now: Instant) -> Collector {
+    pub fn new(
+        application: &Application,
+        name: &str,
+        number: u32,
+        seed: u64,
+        now: Instant,
+    ) -> RecordCollector {
         let mut producer =
             Producer::new(application.producer.clone(), name, &application.bootstrap, seed, now);
         if application.config.is_exactly_once {
-            producer = producer.in_transactions(name, application.transaction_version);
+            producer = producer.transactional(name, application.transaction_version);
         }
-        producer.number_connections_from(CONNECTIONS);
-        Collector { producer, waiting: VecDeque::new(), next_id: Value::new(number, 0) }
+        producer.set_first_connection_id(CONNECTIONS);
+        RecordCollector { producer, waiting: VecDeque::new(), next_id: Value::new(number, 0) }
     }
 
     /// Buffers a record emitted by the task of this partition and returns its encoded form.
@@ -42,7 +48,7 @@ impl Collector {
         partition: u32,
         topic: TopicId,
         record: &Record,
-    ) -> &Raw {
+    ) -> &RawRecord {
         let codec = &application.topology.topics[topic].codec;
         let partition = match (codec, record.key.window) {
             (Codec::Changelog, _) => Some(partition),
@@ -65,7 +71,7 @@ impl Collector {
         now: Instant,
         out: &mut Outputs,
     ) -> Result<(), SendError> {
-        while let Some((topic, partition, Raw { key, value, timestamp })) = self.waiting.front() {
+        while let Some((topic, partition, RawRecord { key, value, timestamp })) = self.waiting.front() {
             self.producer.begin(out);
             let record = NewRecord {
                 id: self.next_id,

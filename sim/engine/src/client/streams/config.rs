@@ -30,12 +30,12 @@ pub struct Application {
 impl Application {
     /// Returns a task's stores, each with its changelog partition.
     pub(super) fn changelogs(&self, task: TaskId) -> impl Iterator<Item = (TopicId, TopicPartition)> {
-        self.of_task(&self.topology.parts[task.0 as usize].stores, task)
+        self.of_task(&self.topology.subtopologies[task.0 as usize].stores, task)
     }
 
     /// Returns a task's source partitions. A source topic with fewer partitions may lack the one returned.
     pub(super) fn sources(&self, task: TaskId) -> impl Iterator<Item = (TopicId, TopicPartition)> {
-        self.of_task(&self.topology.parts[task.0 as usize].sources, task)
+        self.of_task(&self.topology.subtopologies[task.0 as usize].sources, task)
     }
 
     fn of_task(&self, topics: &[TopicId], task: TaskId) -> impl Iterator<Item = (TopicId, TopicPartition)> {
@@ -47,13 +47,13 @@ impl Application {
     /// Returns the task that has this partition as a source or changelog.
     pub(super) fn task_of(&self, partition: &TopicPartition) -> Option<(TaskId, TopicId)> {
         let topic = self.topology.find(&partition.topic)?;
-        Some(((self.topology.part_of(topic)? as u32, partition.partition as u32), topic))
+        Some(((self.topology.subtopology_of(topic)? as u32, partition.partition as u32), topic))
     }
 
     /// Returns all tasks for the given partition counts.
     pub(super) fn tasks(&self, partitions: &[u32]) -> impl Iterator<Item = TaskId> {
         (0..)
-            .zip(&self.topology.parts)
+            .zip(&self.topology.subtopologies)
             .flat_map(|(n, part)| (0..part.tasks(partitions)).map(move |partition| (n, partition)))
     }
 }

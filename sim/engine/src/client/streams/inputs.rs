@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::log::batches;
-use streams::format::Raw;
+use streams::format::RawRecord;
 use streams::topology::TopicId;
 use streams::value::Record;
 
@@ -12,15 +12,15 @@ use crate::client::{GroupConsumer, Polled};
 use crate::history::{HistoryEvent, raw};
 
 /// The offset and leader epoch to commit once a record is processed.
-pub(super) type Place = (Offset, LeaderEpoch);
+pub(super) type OffsetAndEpoch = (Offset, LeaderEpoch);
 
 /// Polled records of one partition.
-pub(super) type Delivery = (TopicPartition, Vec<(Place, Raw)>);
+pub(super) type Delivery = (TopicPartition, Vec<(OffsetAndEpoch, RawRecord)>);
 
-/// Decodes the polled records. `told` is the poll's history, which says which records of the batches were
+/// Decodes the polled records. `events` is the poll's history, which says which records of the batches were
 /// delivered.
-pub(super) fn contents(polled: Vec<Polled>, told: &[HistoryEvent]) -> Vec<Delivery> {
-    let delivered = told.iter().filter_map(|event| {
+pub(super) fn decode_polled(polled: Vec<Polled>, events: &[HistoryEvent]) -> Vec<Delivery> {
+    let delivered = events.iter().filter_map(|event| {
         if let HistoryEvent::Polled { records, .. } = event { Some(records) } else { None }
     });
     let delivery = |(polled, delivered): (Polled, &Vec<_>)| {
@@ -39,26 +39,29 @@ pub(super) fn contents(polled: Vec<Polled>, told: &[HistoryEvent]) -> Vec<Delive
 }
 
 /// The buffer of one source partition of a task.
-pub(super) struct Queue {
+pub(super) struct RecordQueue {
     pub topic: TopicId,
     pub partition: TopicPartition,
     /// The buffered records; `None` for one that cannot be decoded and is skipped.
-    pub waiting: VecDeque<(Place, Option<Record>)>,
+    pub waiting: VecDeque<(OffsetAndEpoch, Option<Record>)>,
     /// The task's position, if it has not been committed.
-    pub uncommitted: Option<Place>,
+    pub uncommitted: Option<OffsetAndEpoch>,
 }
 
 /// Takes the record with the lowest timestamp. Returns `None` while an empty buffer's partition has unfetched
 /// records (`max.task.idle.ms=0`, KIP-695).
-pub(super) fn next(queues: &mut [Queue], consumer: &GroupConsumer) -> Option<(TopicId, Option<Record>)> {
-    let head = |(n, queue): (usize, &Queue)| {
+pub(super) fn next(
+    queues: &mut [RecordQueue],
+    consumer: &GroupConsumer,
+) -> Option<(TopicId, Option<Record>)> {
+    let head = |(n, queue): (usize, &RecordQueue)| {
         Some((queue.waiting.front()?.1.as_ref().map(|record| record.timestamp), n))
     };
     let (_, first) = queues.iter().enumerate().filter_map(head).min()?;
     if queues.iter().any(|queue| queue.waiting.is_empty() && !consumer.is_at_end(&queue.partition)) {
         return None;
     }
-    let (place, record) = queues[first].waiting.pop_front()?;
-    queues[first].uncommitted = Some(place);
+    let (position, record) = queues[first].waiting.pop_front()?;
+    queues[first].uncommitted = Some(position);
     Some((queues[first].topic, record))
 }

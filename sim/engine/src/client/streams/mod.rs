@@ -9,7 +9,7 @@
 //! | `inputs.rs` | input buffers, which tasks consume in timestamp order |
 //! | `collector.rs` | the output buffer in front of the producer |
 //! | `state.rs` | a task's state stores on local disk, and their checkpoint |
-//! | `changelogs.rs`, `ends.rs` | reading changelogs and looking up their end offsets |
+//! | `changelogs.rs`, `end_offsets.rs` | reading changelogs and looking up their end offsets |
 //! | `assignment.rs` | subscriptions, and task assignment by the group leader |
 //! | `protocol.rs` | the messages for assignment by the coordinator (`group.protocol=streams`) |
 //!
@@ -22,7 +22,7 @@ mod assignment;
 mod changelogs;
 mod collector;
 mod config;
-mod ends;
+mod end_offsets;
 mod inputs;
 mod protocol;
 mod state;

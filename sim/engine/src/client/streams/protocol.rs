@@ -8,11 +8,11 @@ use streams::topology::{SubTopology, TopicId};
 
 use super::Application;
 use super::assignment::Assignment;
-use crate::client::group::TaskShare;
+use crate::client::group::TaskAssignmentResult;
 
 /// Returns the topology that an instance sends to its coordinator when it joins.
 pub(super) fn topology(application: &Application) -> Topology {
-    let parts = application.topology.parts.iter().enumerate();
+    let parts = application.topology.subtopologies.iter().enumerate();
     Topology { epoch: 0, subtopologies: parts.map(|(n, part)| subtopology(application, n, part)).collect() }
 }
 
@@ -50,20 +50,23 @@ fn subtopology(application: &Application, n: usize, part: &SubTopology) -> Subto
 
 /// Converts an instance's task progress to task offsets, omitting tasks without local state.
 pub(super) fn offsets(progress: Vec<(TaskId, i64)>) -> Vec<TaskOffset> {
-    let told = progress.into_iter().filter(|(_, offset)| *offset > 0).map(|((part, partition), offset)| {
-        TaskOffset { subtopology_id: part.to_string().into(), partition: partition as i32, offset }
-    });
-    told.collect()
+    let offsets =
+        progress.into_iter().filter(|(_, offset)| *offset > 0).map(|((part, partition), offset)| {
+            TaskOffset { subtopology_id: part.to_string().into(), partition: partition as i32, offset }
+        });
+    offsets.collect()
 }
 
 /// Converts the coordinator's task assignment.
-pub(super) fn assignment(share: TaskShare) -> Assignment {
+pub(super) fn assignment(assigned: TaskAssignmentResult) -> Assignment {
     let ids =
         |tasks: &Tasks| tasks.iter().filter_map(|(part, n)| Some((part.parse().ok()?, *n as u32))).collect();
-    match share {
-        Ok(share) => {
-            Assignment { active: ids(&share.active), standby: ids(&share.standby), ..Assignment::default() }
-        }
-        Err(why) => Assignment { error: Some(why.to_string()), ..Assignment::default() },
+    match assigned {
+        Ok(assigned) => Assignment {
+            active: ids(&assigned.active),
+            standby: ids(&assigned.standby),
+            ..Assignment::default()
+        },
+        Err(reason) => Assignment { error: Some(reason.to_string()), ..Assignment::default() },
     }
 }

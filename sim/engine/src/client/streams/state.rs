@@ -14,7 +14,7 @@ use broker::ids::Offset;
 use broker::io::{Disk, FileId};
 use broker::log::{BatchBuilder, batches};
 use streams::assignor::TaskId;
-use streams::format::Raw;
+use streams::format::RawRecord;
 use streams::task::Task;
 use streams::topology::TopicId;
 
@@ -24,11 +24,11 @@ use crate::history::{raw, task_name};
 /// For each store the next offset of its changelog.
 type Offsets = BTreeMap<TopicId, Offset>;
 
-pub(super) struct State {
+pub(super) struct TaskState {
     pub task: Task,
     pub offsets: Offsets,
     /// Whether the stores contain only data read from their changelogs.
-    pub is_copy: bool,
+    pub is_restored_only: bool,
     /// The state file; `None` after a disk failure, which leaves the file as it was.
     file: Option<FileId>,
     /// Records not yet written to the file. A row names its store in a header; a record without a header is a
@@ -36,9 +36,9 @@ pub(super) struct State {
     unwritten: Option<BatchBuilder>,
 }
 
-impl State {
+impl TaskState {
     /// Loads a task's state from disk if it is valid; otherwise returns empty stores.
-    pub fn load(application: &Application, id: TaskId, disk: &mut dyn Disk) -> State {
+    pub fn load(application: &Application, id: TaskId, disk: &mut dyn Disk) -> TaskState {
         let (path, empty) = (task_name(id), Task::new(application.config.cache_bytes));
         let needs_checkpoint =
             application.config.is_exactly_once && !application.defects.has(Defect::StoreSurvivesCrash);
@@ -47,8 +47,8 @@ impl State {
         let is_usable = found.is_some() || disk.open(&path, true).and_then(|_| disk.remove(&path)).is_ok();
         let (task, checkpoint) = found.unwrap_or((empty, None));
         let file = disk.open(&path, true).ok().filter(|_| is_usable);
-        State {
-            is_copy: task.stores.is_empty(),
+        TaskState {
+            is_restored_only: task.stores.is_empty(),
             task,
             offsets: checkpoint.unwrap_or_default(),
             file,
@@ -61,13 +61,13 @@ impl State {
     }
 
     /// Applies a changelog record to its store.
-    pub fn restore(&mut self, application: &Application, store: TopicId, row: &Raw) {
+    pub fn restore(&mut self, application: &Application, store: TopicId, row: &RawRecord) {
         put(application, &mut self.task, store, row);
-        self.note(store, row);
+        self.buffer_update(store, row);
     }
 
     /// Buffers a store update for writing to disk.
-    pub fn note(&mut self, store: TopicId, row: &Raw) {
+    pub fn buffer_update(&mut self, store: TopicId, row: &RawRecord) {
         let header = [(&(store as u32).to_be_bytes()[..], None)];
         self.unwritten.get_or_insert_with(BatchBuilder::new).push(
             row.timestamp,
@@ -78,8 +78,8 @@ impl State {
     }
 
     /// Writes the checkpoint, or removes it.
-    pub fn checkpoint(&mut self, is_there: bool) {
-        let offsets = serde_json::to_vec(&self.offsets).ok().filter(|_| is_there);
+    pub fn checkpoint(&mut self, is_present: bool) {
+        let offsets = serde_json::to_vec(&self.offsets).ok().filter(|_| is_present);
         self.unwritten.get_or_insert_with(BatchBuilder::new).push(0, None, offsets.as_deref(), &[]);
     }
 
@@ -91,7 +91,7 @@ impl State {
     }
 }
 
-fn put(application: &Application, task: &mut Task, store: TopicId, row: &Raw) {
+fn put(application: &Application, task: &mut Task, store: TopicId, row: &RawRecord) {
     if let Some(record) = application.topology.topics[store].codec.decode(row) {
         task.stores.entry(store).or_default().put(&record);
     }

@@ -18,23 +18,23 @@ use streams::task::Task;
 
 use super::Application;
 use super::assignment::Assignment;
-use super::changelogs::Changelogs;
-use super::collector::Collector;
-use super::inputs::{self, Delivery, Place, Queue};
-use super::state::State;
+use super::changelogs::ChangelogReader;
+use super::collector::RecordCollector;
+use super::inputs::{self, Delivery, OffsetAndEpoch, RecordQueue};
+use super::state::TaskState;
 use crate::client::GroupConsumer;
 use crate::history::{HistoryEvent, StreamEvent};
 use crate::host::Outputs;
 
 /// The minimum interval between two reports of a standby's store contents. Source: ours.
-const TELL_EVERY: Duration = Duration::from_secs(1);
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Role {
     /// Not assigned to this instance; only its local state remains.
-    Resting,
+    Unassigned,
     Standby {
-        tell_at: Instant,
+        report_at: Instant,
     },
     Restoring {
         restored: u64,
@@ -42,38 +42,43 @@ enum Role {
     Running,
 }
 
-struct Local {
+struct LocalTask {
     id: TaskId,
     role: Role,
-    state: State,
-    queues: Vec<Queue>,
+    state: TaskState,
+    queues: Vec<RecordQueue>,
 }
 
-pub(super) struct Tasks {
+pub(super) struct TaskManager {
     application: Arc<Application>,
-    all: VecMap<TaskId, Local>,
-    pub changelogs: Changelogs,
+    all: VecMap<TaskId, LocalTask>,
+    pub changelogs: ChangelogReader,
 }
 
-pub(super) fn tell(event: StreamEvent, out: &mut Outputs) {
+pub(super) fn record_event(event: StreamEvent, out: &mut Outputs) {
     out.history.push(HistoryEvent::Stream(event));
 }
 
-impl Tasks {
+impl TaskManager {
     /// Loads all tasks from disk, unassigned.
-    pub fn new(application: Arc<Application>, changelogs: Changelogs, disk: &mut dyn Disk) -> Tasks {
+    pub fn new(
+        application: Arc<Application>,
+        changelogs: ChangelogReader,
+        disk: &mut dyn Disk,
+    ) -> TaskManager {
         let all = application
             .tasks(&application.partitions)
-            .map(|id| (id, Local::load(&application, id, disk)))
+            .map(|id| (id, LocalTask::load(&application, id, disk)))
             .collect();
-        Tasks { application, all, changelogs }
+        TaskManager { application, all, changelogs }
     }
 
     /// Returns each task's sum of changelog offsets, from which the assignor computes its lag; `RUNNING` for
     /// a running task.
     pub fn progress(&self) -> Vec<(TaskId, i64)> {
-        let of =
-            |one: &Local| if one.role == Role::Running { RUNNING } else { one.state.offsets.values().sum() };
+        let of = |one: &LocalTask| {
+            if one.role == Role::Running { RUNNING } else { one.state.offsets.values().sum() }
+        };
         self.all.values().map(|one| (one.id, of(one))).collect()
     }
 
@@ -85,57 +90,62 @@ impl Tasks {
     /// Applies an assignment. The work of the revoked tasks must already be committed.
     pub fn assign(
         &mut self,
-        given: &Assignment,
+        assignment: &Assignment,
         partitions: &VecSet<TopicPartition>,
         disk: &mut dyn Disk,
         out: &mut Outputs,
     ) {
         let application = &*self.application;
-        for id in &given.active {
-            self.all.entry(*id).or_insert_with(|| Local::load(application, *id, disk));
+        for id in &assignment.active {
+            self.all.entry(*id).or_insert_with(|| LocalTask::load(application, *id, disk));
         }
         for (&task, one) in &mut self.all {
-            if !given.active.contains(&task) {
+            if !assignment.active.contains(&task) {
                 if one.is_active() {
                     one.close(application);
-                    tell(StreamEvent::Closed { task, is_clean: true }, out);
+                    record_event(StreamEvent::Closed { task, is_clean: true }, out);
                 }
-                let role = if given.standby.contains(&task) {
-                    Role::Standby { tell_at: Instant::ZERO }
+                let role = if assignment.standby.contains(&task) {
+                    Role::Standby { report_at: Instant::ZERO }
                 } else {
-                    Role::Resting
+                    Role::Unassigned
                 };
-                one.take_role(role, application, &mut self.changelogs);
+                one.set_role(role, application, &mut self.changelogs);
                 continue;
             }
             if !one.is_active() {
-                one.take_role(Role::Restoring { restored: 0 }, application, &mut self.changelogs);
+                one.set_role(Role::Restoring { restored: 0 }, application, &mut self.changelogs);
                 application
                     .changelogs(task)
                     .for_each(|(_, changelog)| self.changelogs.ends.look_up(changelog));
-                tell(StreamEvent::Opened { task }, out);
+                record_event(StreamEvent::Opened { task }, out);
             }
             for (topic, partition) in
                 application.sources(task).filter(|(_, source)| partitions.contains(source))
             {
                 if one.queues.iter().all(|queue| queue.topic != topic) {
-                    one.queues.push(Queue { topic, partition, waiting: VecDeque::new(), uncommitted: None });
+                    one.queues.push(RecordQueue {
+                        topic,
+                        partition,
+                        waiting: VecDeque::new(),
+                        uncommitted: None,
+                    });
                 }
             }
         }
     }
 
     /// Closes all active tasks without committing (`handleLostAll`).
-    pub fn lose(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
+    pub fn handle_lost_all(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
         let application = &*self.application;
         for one in self.all.values_mut().filter(|one| one.is_active()) {
-            one.take_role(Role::Resting, application, &mut self.changelogs);
+            one.set_role(Role::Unassigned, application, &mut self.changelogs);
             if application.defects.has(Defect::MigratedStoreKept) {
                 one.state.checkpoint(true);
             }
             one.state.save(disk);
-            *one = Local::load(application, one.id, disk);
-            tell(StreamEvent::Closed { task: one.id, is_clean: false }, out);
+            *one = LocalTask::load(application, one.id, disk);
+            record_event(StreamEvent::Closed { task: one.id, is_clean: false }, out);
         }
     }
 
@@ -158,9 +168,9 @@ impl Tasks {
             one.state.checkpoint(true);
             match &mut one.role {
                 Role::Restoring { restored } => *restored += rows.len() as u64,
-                Role::Standby { tell_at } if *tell_at <= now => {
-                    *tell_at = now + TELL_EVERY;
-                    one.tell_stores(application, out);
+                Role::Standby { report_at } if *report_at <= now => {
+                    *report_at = now + REPORT_INTERVAL;
+                    one.record_store_digests(application, out);
                 }
                 _ => {}
             }
@@ -180,11 +190,11 @@ impl Tasks {
             if let Role::Restoring { restored } = one.role
                 && let Some(ends) = application.changelogs(one.id).map(reached).collect::<Option<Vec<_>>>()
             {
-                ends.into_iter().for_each(|end| tell(end, out));
-                one.take_role(Role::Running, application, &mut self.changelogs);
-                tell(StreamEvent::Running { task: one.id, restored }, out);
-                one.tell_stores(application, out);
-                one.state.is_copy = false;
+                ends.into_iter().for_each(|end| record_event(end, out));
+                one.set_role(Role::Running, application, &mut self.changelogs);
+                record_event(StreamEvent::Running { task: one.id, restored }, out);
+                one.record_store_digests(application, out);
+                one.state.is_restored_only = false;
                 one.state.checkpoint(
                     !application.config.is_exactly_once
                         || application.defects.has(Defect::CheckpointWhileRunning),
@@ -203,12 +213,17 @@ impl Tasks {
             self.all.values_mut().flat_map(|one| &mut one.queues).find(|queue| queue.partition == partition)
         {
             let codec = &self.application.topology.topics[queue.topic].codec;
-            queue.waiting.extend(records.iter().map(|(place, raw)| (*place, codec.decode(raw))));
+            queue.waiting.extend(records.iter().map(|(position, raw)| (*position, codec.decode(raw))));
         }
     }
 
     /// Processes all available records and returns whether there were any.
-    pub fn process(&mut self, consumer: &GroupConsumer, collector: &mut Collector, now: Instant) -> bool {
+    pub fn process(
+        &mut self,
+        consumer: &GroupConsumer,
+        collector: &mut RecordCollector,
+        now: Instant,
+    ) -> bool {
         let mut has_worked = false;
         for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
             while let Some((topic, record)) = inputs::next(&mut one.queues, consumer) {
@@ -223,7 +238,7 @@ impl Tasks {
     }
 
     /// Flushes the store caches.
-    pub fn flush(&mut self, collector: &mut Collector, now: Instant) {
+    pub fn flush(&mut self, collector: &mut RecordCollector, now: Instant) {
         for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
             one.state.task.flush(&self.application.topology, now.as_unix_ms());
             one.emit(&self.application, collector);
@@ -241,9 +256,9 @@ impl Tasks {
     }
 
     /// Returns the offsets for the next commit.
-    pub fn uncommitted(&self) -> impl Iterator<Item = (TopicPartition, Place)> {
+    pub fn uncommitted(&self) -> impl Iterator<Item = (TopicPartition, OffsetAndEpoch)> {
         let queues = self.all.values().flat_map(|one| &one.queues);
-        queues.filter_map(|queue| queue.uncommitted.map(|place| (queue.partition.clone(), place)))
+        queues.filter_map(|queue| queue.uncommitted.map(|position| (queue.partition.clone(), position)))
     }
 
     /// Completes a commit (`postCommit`).
@@ -258,7 +273,7 @@ impl Tasks {
 
     /// Returns whether anything is left to restore, process or commit.
     pub fn is_busy(&self) -> bool {
-        let has_work = |queue: &Queue| queue.uncommitted.is_some() || !queue.waiting.is_empty();
+        let has_work = |queue: &RecordQueue| queue.uncommitted.is_some() || !queue.waiting.is_empty();
         self.all
             .values()
             .any(|one| matches!(one.role, Role::Restoring { .. }) || one.queues.iter().any(has_work))
@@ -270,9 +285,14 @@ impl Tasks {
     }
 }
 
-impl Local {
-    fn load(application: &Application, id: TaskId, disk: &mut dyn Disk) -> Local {
-        Local { id, role: Role::Resting, state: State::load(application, id, disk), queues: Vec::new() }
+impl LocalTask {
+    fn load(application: &Application, id: TaskId, disk: &mut dyn Disk) -> LocalTask {
+        LocalTask {
+            id,
+            role: Role::Unassigned,
+            state: TaskState::load(application, id, disk),
+            queues: Vec::new(),
+        }
     }
 
     fn is_active(&self) -> bool {
@@ -280,7 +300,7 @@ impl Local {
     }
 
     /// Changes the task's role, and starts or stops reading its changelogs accordingly.
-    fn take_role(&mut self, role: Role, application: &Application, changelogs: &mut Changelogs) {
+    fn set_role(&mut self, role: Role, application: &Application, changelogs: &mut ChangelogReader) {
         let follows = |role: Role| matches!(role, Role::Standby { .. } | Role::Restoring { .. });
         for (store, changelog) in
             application.changelogs(self.id).filter(|_| follows(role) != follows(self.role))
@@ -295,13 +315,13 @@ impl Local {
 
     /// Restores the stores from the beginning because they no longer match their changelogs
     /// (`TaskCorruptedException`). They are wiped first only with exactly-once.
-    fn revive(&mut self, application: &Application, changelogs: &mut Changelogs, disk: &mut dyn Disk) {
+    fn revive(&mut self, application: &Application, changelogs: &mut ChangelogReader, disk: &mut dyn Disk) {
         let role = self.role;
-        self.take_role(Role::Resting, application, changelogs);
+        self.set_role(Role::Unassigned, application, changelogs);
         self.state.checkpoint(false);
         self.state.save(disk);
-        self.state = State::load(application, self.id, disk);
-        self.take_role(role, application, changelogs);
+        self.state = TaskState::load(application, self.id, disk);
+        self.set_role(role, application, changelogs);
         if self.is_active() {
             application.changelogs(self.id).for_each(|(_, changelog)| changelogs.ends.look_up(changelog));
         }
@@ -315,23 +335,26 @@ impl Local {
         self.queues.clear();
     }
 
-    fn emit(&mut self, application: &Application, collector: &mut Collector) {
+    fn emit(&mut self, application: &Application, collector: &mut RecordCollector) {
         for (topic, record) in std::mem::take(&mut self.state.task.output) {
             let raw = collector.collect(application, self.id.1, topic, &record);
             if application.topology.topics[topic].codec == Codec::Changelog {
-                self.state.note(topic, raw);
+                self.state.buffer_update(topic, raw);
             }
         }
     }
 
     /// Records the store digests in the history. Skipped with at-least-once after the task has run, because
     /// the stores may then have rows that never reached the changelog.
-    fn tell_stores(&mut self, application: &Application, out: &mut Outputs) {
+    fn record_store_digests(&mut self, application: &Application, out: &mut Outputs) {
         let (is_standby, claims) =
-            (!self.is_active(), application.config.is_exactly_once || self.state.is_copy);
+            (!self.is_active(), application.config.is_exactly_once || self.state.is_restored_only);
         for (store, changelog) in application.changelogs(self.id).filter(|_| claims) {
             let digest = self.state.task.stores.entry(store).or_default().digest();
-            tell(StreamEvent::Holds { changelog, offset: self.state.offset(store), digest, is_standby }, out);
+            record_event(
+                StreamEvent::Holds { changelog, offset: self.state.offset(store), digest, is_standby },
+                out,
+            );
         }
     }
 }

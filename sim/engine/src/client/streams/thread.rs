@@ -10,12 +10,12 @@ use broker::io::{Disk, Effect, Input};
 use broker::time::{Instant, earliest};
 
 use super::Application;
-use super::assignment::{Assignment, PendingAssignment, Subscription, open, seal};
-use super::changelogs::Changelogs;
-use super::collector::Collector;
-use super::inputs::contents;
+use super::assignment::{Assignment, PendingAssignment, Subscription, decode_user_data, encode_user_data};
+use super::changelogs::ChangelogReader;
+use super::collector::RecordCollector;
+use super::inputs::decode_polled;
 use super::protocol;
-use super::tasks::{Tasks, tell};
+use super::tasks::{TaskManager, record_event};
 use crate::client::{GroupConsumer, GroupMember, GroupMetadata, GroupProtocol, SendError, TransactionStage};
 use crate::history::{HistoryEvent, StreamEvent};
 use crate::host::{Boot, Machine, Outputs};
@@ -37,14 +37,14 @@ pub struct StreamThread {
     application: Arc<Application>,
     name: String,
     consumer: GroupConsumer,
-    collector: Collector,
-    tasks: Tasks,
+    collector: RecordCollector,
+    tasks: TaskManager,
     stage: Stage,
     pending_assignment: Option<PendingAssignment>,
     commit_at: Instant,
     probe_at: Option<Instant>,
     /// The reason for shutting down, once there is one.
-    end: Option<String>,
+    shutdown_reason: Option<String>,
     /// Whether the instance last reported that it has work to do: joining, restoring, processing or
     /// committing.
     is_busy: bool,
@@ -68,13 +68,17 @@ impl StreamThread {
                 GroupProtocol::Streams => consumer.with_tasks(protocol::topology(&application), &name),
                 _ => consumer.assigned_by_application("stream"),
             },
-            collector: Collector::new(&application, &name, number, seed, now),
-            tasks: Tasks::new(application.clone(), Changelogs::new(&application, &name, seed), disk),
+            collector: RecordCollector::new(&application, &name, number, seed, now),
+            tasks: TaskManager::new(
+                application.clone(),
+                ChangelogReader::new(&application, &name, seed),
+                disk,
+            ),
             stage: Stage::Starting,
             pending_assignment: None,
             commit_at: now,
             probe_at: None,
-            end: None,
+            shutdown_reason: None,
             is_busy: false,
             joined: None,
             now,
@@ -86,17 +90,18 @@ impl StreamThread {
     }
 
     /// Handles the producer's history events and returns whether anything has failed.
-    fn hear(&mut self, told: &[HistoryEvent]) -> bool {
+    fn handle_producer_events(&mut self, events: &[HistoryEvent]) -> bool {
         let stage = self.collector.producer.transaction();
         let mut has_failed = matches!(stage, Some(TransactionStage::Failed | TransactionStage::Fenced));
-        for event in told {
+        for event in events {
             match event {
                 HistoryEvent::Acked { partition, base_offset: Some(base), values, .. } => {
                     self.tasks.acknowledged(partition, base + values.len() as i64);
                 }
                 HistoryEvent::Failed { error, setting, .. } if stage.is_none() => {
                     has_failed = true;
-                    self.end = self.end.take().or(setting.is_none().then(|| error.clone()));
+                    self.shutdown_reason =
+                        self.shutdown_reason.take().or(setting.is_none().then(|| error.clone()));
                 }
                 HistoryEvent::TransactionEnded { is_committed } if self.stage == Stage::Committing => {
                     has_failed |= *is_committed != Some(true);
@@ -108,34 +113,34 @@ impl StreamThread {
     }
 
     /// Drops all active tasks and all uncommitted work.
-    fn lose(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
+    fn handle_lost_tasks(&mut self, disk: &mut dyn Disk, out: &mut Outputs) {
         if self.tasks.active().next().is_some() {
-            self.tasks.lose(disk, out);
+            self.tasks.handle_lost_all(disk, out);
             self.consumer.resubscribe(self.now, out);
             self.stage = Stage::Working;
         }
         self.collector.waiting.clear();
         let producer = &mut self.collector.producer;
-        self.end = producer.config_error().or(self.end.take());
+        self.shutdown_reason = producer.config_error().or(self.shutdown_reason.take());
         match producer.transaction() {
-            Some(TransactionStage::Fenced) => producer.start_over(self.now, out),
+            Some(TransactionStage::Fenced) => producer.restart(self.now, out),
             _ => producer.abort(self.now, out),
         }
     }
 
     /// Performs the next step of the loop and returns whether another may follow.
-    fn turn(&mut self, disk: &mut dyn Disk, out: &mut Outputs) -> bool {
+    fn run_once(&mut self, disk: &mut dyn Disk, out: &mut Outputs) -> bool {
         match self.collector.send(&self.application, self.now, out) {
             Ok(()) => {}
             Err(SendError::RecordTooLarge { .. }) => {
-                self.end = Some("RecordTooLargeException".to_owned());
-                self.lose(disk, out);
+                self.shutdown_reason = Some("RecordTooLargeException".to_owned());
+                self.handle_lost_tasks(disk, out);
             }
             Err(_) => return false,
         }
         let producer = &self.collector.producer;
         match self.stage.clone() {
-            Stage::Starting if self.consumer.knows_topics() || self.end.is_some() => {
+            Stage::Starting if self.consumer.knows_topics() || self.shutdown_reason.is_some() => {
                 self.stage = Stage::Working
             }
             Stage::Working => return self.work(disk, out),
@@ -162,17 +167,18 @@ impl StreamThread {
 
     fn work(&mut self, disk: &mut dyn Disk, out: &mut Outputs) -> bool {
         if self.consumer.is_lost() {
-            self.lose(disk, out);
+            self.handle_lost_tasks(disk, out);
         }
         let (now, has_work) = (self.now, self.tasks.uncommitted().next().is_some());
-        let share = self.next_share();
-        let gives_up = share
+        let assignment = self.next_assignment();
+        let revokes_tasks = assignment
             .as_ref()
             .is_some_and(|(given, _)| self.tasks.active().any(|task| !given.active.contains(&task)));
-        let member = self.consumer.standing();
+        let member = self.consumer.stable_metadata();
         if has_work
-            && let Some(member) =
-                member.clone().filter(|_| self.commit_at <= now || gives_up || self.end.is_some())
+            && let Some(member) = member
+                .clone()
+                .filter(|_| self.commit_at <= now || revokes_tasks || self.shutdown_reason.is_some())
         {
             if !self.flushes_late() {
                 self.tasks.flush(&mut self.collector, now);
@@ -184,14 +190,14 @@ impl StreamThread {
             self.commit_at = now + self.application.config.commit_interval;
         }
         if let Some(member) = &member {
-            self.tell_joined(member.generation, share.as_ref().map(|(given, _)| given), out);
+            self.record_joined(member.generation, assignment.as_ref().map(|(given, _)| given), out);
         }
-        if let Some((given, partitions)) = share.filter(|_| member.is_some()) {
+        if let Some((given, partitions)) = assignment.filter(|_| member.is_some()) {
             self.tasks.assign(&given, &partitions, disk, out);
             self.probe_at = given.is_warming.then(|| now + self.application.config.probing_interval);
-            self.end = given.error.or(self.end.take());
+            self.shutdown_reason = given.error.or(self.shutdown_reason.take());
         }
-        if !has_work && self.end.is_some() {
+        if !has_work && self.shutdown_reason.is_some() {
             self.tasks.assign(&Assignment::default(), &Default::default(), disk, out);
             if self.application.leaves_group {
                 self.consumer.close(now, out);
@@ -199,54 +205,60 @@ impl StreamThread {
             self.stage = Stage::Closing;
             return false;
         }
-        self.lead(out);
+        self.assign_if_leader(out);
         self.poll(out)
     }
 
     /// Returns the assignment that the next poll will apply, and its source partitions.
-    fn next_share(&self) -> Option<(Assignment, VecSet<TopicPartition>)> {
-        let of_leader = self.consumer.next_share().map(|payload| (open(&payload), payload.partitions));
-        of_leader
-            .or_else(|| self.consumer.next_tasks().map(|(share, read)| (protocol::assignment(share), read)))
+    fn next_assignment(&self) -> Option<(Assignment, VecSet<TopicPartition>)> {
+        let of_leader =
+            self.consumer.next_assignment().map(|payload| (decode_user_data(&payload), payload.partitions));
+        of_leader.or_else(|| {
+            self.consumer.next_tasks().map(|(assignment, read)| (protocol::assignment(assignment), read))
+        })
     }
 
     /// Records a new generation or assignment. With server-side assignment the epoch can change while the
     /// tasks stay the same.
-    fn tell_joined(&mut self, generation: i32, given: Option<&Assignment>, out: &mut Outputs) {
+    fn record_joined(&mut self, generation: i32, given: Option<&Assignment>, out: &mut Outputs) {
         let warms = given.map(|given| given.is_warming);
         let Some(is_warming) = self.consumer.is_assignment_delayed().or(warms) else { return };
         let joined = StreamEvent::Joined { generation, is_warming };
         if self.joined.replace(joined.clone()) != Some(joined.clone()) || given.is_some() {
-            tell(joined, out);
+            record_event(joined, out);
         }
     }
 
     /// Computes the task assignment, if this instance is the group leader.
-    fn lead(&mut self, out: &mut Outputs) {
+    fn assign_if_leader(&mut self, out: &mut Outputs) {
         let (now, ends) = (self.now, &mut self.tasks.changelogs.ends);
         if let Some(round) = self.consumer.take_round() {
             self.pending_assignment = Some(PendingAssignment::begin(round, &self.application, ends, now));
         }
         if let Some(pending_assignment) = &self.pending_assignment
-            && let Some(shares) = pending_assignment.decide(&self.application, ends, now)
+            && let Some(assignments) = pending_assignment.compute(&self.application, ends, now)
         {
-            self.consumer.decide(&pending_assignment.round, shares, now, out);
+            self.consumer.complete_round(&pending_assignment.round, assignments, now, out);
             self.pending_assignment = None;
         }
     }
 
     fn poll(&mut self, out: &mut Outputs) -> bool {
-        if self.probe_at.take_if(|at| *at <= self.now).is_some() && self.consumer.standing().is_some() {
+        if self.probe_at.take_if(|at| *at <= self.now).is_some() && self.consumer.stable_metadata().is_some()
+        {
             self.consumer.enforce_rebalance();
         }
         self.tasks.resume(&mut self.consumer, out);
-        self.consumer
-            .offer(|| seal(&Subscription { instance: self.name.clone(), progress: self.tasks.progress() }));
-        self.consumer.offer_offsets(|| protocol::offsets(self.tasks.progress()));
-        let told = out.history.len();
+        self.consumer.set_user_data(|| {
+            encode_user_data(&Subscription { instance: self.name.clone(), progress: self.tasks.progress() })
+        });
+        self.consumer.set_task_offsets(|| protocol::offsets(self.tasks.progress()));
+        let history_len = out.history.len();
         let polled = self.consumer.poll(self.now, out);
         let has_polled = !polled.is_empty();
-        contents(polled, &out.history[told..]).into_iter().for_each(|delivery| self.tasks.add(delivery));
+        decode_polled(polled, &out.history[history_len..])
+            .into_iter()
+            .for_each(|delivery| self.tasks.add(delivery));
         self.tasks.process(&self.consumer, &mut self.collector, self.now) || has_polled
     }
 
@@ -271,8 +283,8 @@ impl StreamThread {
 
     /// Records a change of the busy state. Becoming busy precedes the step's other events, so that the
     /// instance never appears idle between them.
-    fn tell_busy(&mut self, first: usize, out: &mut Outputs) {
-        let is_busy = self.tasks.is_busy() || self.consumer.standing().is_none();
+    fn record_busy(&mut self, first: usize, out: &mut Outputs) {
+        let is_busy = self.tasks.is_busy() || self.consumer.stable_metadata().is_none();
         if std::mem::replace(&mut self.is_busy, is_busy) != is_busy {
             let at = if is_busy { first } else { out.history.len() };
             out.history.insert(at, HistoryEvent::Stream(StreamEvent::Busy(is_busy)));
@@ -282,32 +294,32 @@ impl StreamThread {
 
 impl Machine for StreamThread {
     fn step(&mut self, now: Instant, input: Input, disk: &mut dyn Disk, out: &mut Outputs) {
-        let (first, mut heard) = (out.history.len(), out.history.len());
+        let (first, mut handled) = (out.history.len(), out.history.len());
         self.now = now;
         if matches!(input, Input::ShutdownRequested) {
-            self.end.get_or_insert("controlled shutdown".to_owned());
+            self.shutdown_reason.get_or_insert("controlled shutdown".to_owned());
         }
         self.tasks.restore(now, &input, disk, out);
         self.consumer.step(now, input.clone(), out);
         self.collector.producer.step(now, input, out);
         loop {
-            if self.hear(&out.history[heard..]) {
-                self.lose(disk, out);
+            if self.handle_producer_events(&out.history[handled..]) {
+                self.handle_lost_tasks(disk, out);
             }
-            heard = out.history.len();
-            if !self.turn(disk, out) {
+            handled = out.history.len();
+            if !self.run_once(disk, out) {
                 self.collector.producer.flush(matches!(self.stage, Stage::Flushing(_)), now, out);
-                if heard == out.history.len() {
+                if handled == out.history.len() {
                     break;
                 }
             }
         }
         self.tasks.changelogs.pump(now, out);
         self.tasks.save(disk);
-        self.tell_busy(first, out);
+        self.record_busy(first, out);
         let is_over =
             self.stage == Stage::Closing && (self.consumer.is_closed() || !self.application.leaves_group);
-        if let Some(reason) = self.end.take_if(|_| is_over) {
+        if let Some(reason) = self.shutdown_reason.take_if(|_| is_over) {
             out.effects.push(Effect::Halt { reason });
         }
     }

@@ -22,7 +22,7 @@ fn an_isolated_node_counts_as_down_for_random_faults() {
     let shape = PartitionShape::Isolate { isolate: Target::Broker(2), from: None };
     let mut injection = fault("c-1", at(11), crash(Target::Broker(0)));
     injection.is_chaos = true;
-    let cut = Verb::Partition { shape, one_way: None, links: Links::All, bind: None };
+    let cut = FaultAction::Partition { shape, one_way: None, links: Links::All, bind: None };
     let mut fixture = Fixture::new(vec![fault("cut", at(10), cut), injection]);
     fixture.wait(12);
     assert_eq!(fixture.fired().len(), 1);
@@ -31,8 +31,8 @@ fn an_isolated_node_counts_as_down_for_random_faults() {
 #[test]
 fn a_random_crash_spares_the_second_while_the_first_may_have_lost_something() {
     let crash = |id: &str, broker, mode, seconds| {
-        let verb = Verb::Crash { target: Target::Broker(broker), mode, bind: None };
-        PlannedFault { is_chaos: true, ..fault(id, at(seconds), verb) }
+        let action = FaultAction::Crash { target: Target::Broker(broker), mode, bind: None };
+        PlannedFault { is_chaos: true, ..fault(id, at(seconds), action) }
     };
     let fault_counts = |first, second| {
         let faults = vec![crash("one", 1, first, 10), crash("two", 2, second, 12)];
@@ -46,8 +46,8 @@ fn a_random_crash_spares_the_second_while_the_first_may_have_lost_something() {
             CrashMode::Process => crate::trace::CrashMode::Process,
             _ => crate::trace::CrashMode::Power,
         };
-        let stopped = WorldFact::Stopped { kind: StopKind::Crash(mode) };
-        fixture.tell(Some(HostId(1)), Fact::World(stopped));
+        let stopped = WorldEvent::Stopped { kind: StopKind::Crash(mode) };
+        fixture.observe(Some(HostId(1)), EventData::World(stopped));
         fixture.wait(2);
         (fixture.fired().len(), fixture.director.skipped())
     };
@@ -59,8 +59,8 @@ fn a_random_crash_spares_the_second_while_the_first_may_have_lost_something() {
 #[test]
 fn with_elr_random_crashes_overlap_while_a_complete_replica_survives() {
     let crash = |id: &str, broker, mode, seconds| {
-        let verb = Verb::Crash { target: Target::Broker(broker), mode, bind: None };
-        PlannedFault { is_chaos: true, ..fault(id, at(seconds), verb) }
+        let action = FaultAction::Crash { target: Target::Broker(broker), mode, bind: None };
+        PlannedFault { is_chaos: true, ..fault(id, at(seconds), action) }
     };
     let faults = vec![
         crash("loses", 1, CrashMode::Power, 10),
@@ -72,17 +72,18 @@ fn with_elr_random_crashes_overlap_while_a_complete_replica_survives() {
         plan.limits.max_down = 3;
     });
     let name = broker::metadata::ELIGIBLE_LEADER_REPLICAS.to_owned();
-    let fact = MetadataFact::FeatureChanged { name, level: 1 };
+    let data = MetadataEvent::FeatureChanged { name, level: 1 };
     fixture.offset += 1;
     let offset = fixture.offset;
-    fixture.tell(Some(HostId(0)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
+    fixture
+        .observe(Some(HostId(0)), EventData::Node(Observation::MetadataCommitted { offset, record: data }));
     for (seconds, host, mode) in
         [(11, 1, CrashMode::Power), (2, 2, CrashMode::Process), (2, 0, CrashMode::Process)]
     {
         fixture.wait(seconds);
         if fixture.world.states[host as usize] == HostState::Down {
-            let stopped = WorldFact::Stopped { kind: StopKind::Crash(mode) };
-            fixture.tell(Some(HostId(host)), Fact::World(stopped));
+            let stopped = WorldEvent::Stopped { kind: StopKind::Crash(mode) };
+            fixture.observe(Some(HostId(host)), EventData::World(stopped));
         }
     }
     let fired: Vec<&str> = fixture.fired().iter().map(|(id, _)| *id).collect();
@@ -91,7 +92,7 @@ fn with_elr_random_crashes_overlap_while_a_complete_replica_survives() {
 
 #[test]
 fn a_random_wipe_is_skipped_if_it_could_lose_data() {
-    let wipe = |target| Verb::Crash { target, mode: CrashMode::Wipe, bind: None };
+    let wipe = |target| FaultAction::Crash { target, mode: CrashMode::Wipe, bind: None };
     let fault_counts = |keep_quorum: bool, isr: &[i32]| {
         let mut random = fault("wipe", at(10), wipe(Target::Broker(1)));
         random.is_chaos = true;
@@ -118,7 +119,7 @@ fn phases_follow_each_other_and_settle_heals_everything() {
     fixture.wait(121);
     assert_eq!(fixture.phases(), ["start", "run", "settle"]);
     assert_eq!(fixture.world.states[0], HostState::Up);
-    assert_eq!(fixture.world.told, [HostId(4), HostId(5)], "producers stop");
+    assert_eq!(fixture.world.notified, [HostId(4), HostId(5)], "producers stop");
     assert!(!fixture.world.is_ended);
     fixture.take_over();
     fixture.has_controller();
@@ -132,20 +133,24 @@ fn a_cluster_settles_only_when_every_broker_is_registered_since_its_boot() {
     let mut fixture = Fixture::new(Vec::new());
     let registers = |fixture: &mut Fixture, broker_epoch| {
         let broker = NodeId(0);
-        for fact in
-            [MetadataFact::BrokerRegistered { broker, broker_epoch }, MetadataFact::BrokerUnfenced { broker }]
-        {
+        for data in [
+            MetadataEvent::BrokerRegistered { broker, broker_epoch },
+            MetadataEvent::BrokerUnfenced { broker },
+        ] {
             fixture.offset += 1;
             let offset = fixture.offset;
-            fixture.tell(Some(HostId(0)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
+            fixture.observe(
+                Some(HostId(0)),
+                EventData::Node(Observation::MetadataCommitted { offset, record: data }),
+            );
         }
     };
     registers(&mut fixture, 1);
     fixture.take_over();
     fixture.wait(120);
     let kind = StopKind::Crash(CrashMode::Power);
-    fixture.tell(Some(HostId(0)), Fact::World(WorldFact::Stopped { kind }));
-    fixture.tell(Some(HostId(0)), Fact::World(WorldFact::Started { incarnation: 1 }));
+    fixture.observe(Some(HostId(0)), EventData::World(WorldEvent::Stopped { kind }));
+    fixture.observe(Some(HostId(0)), EventData::World(WorldEvent::Started { incarnation: 1 }));
     fixture.wait(10);
     assert_eq!(fixture.phases().last(), Some(&"settle"));
     assert!(!fixture.world.is_ended, "the metadata describes its previous incarnation");
@@ -160,7 +165,7 @@ fn a_cluster_settles_only_when_every_broker_is_registered_since_its_boot() {
 fn a_cluster_settles_only_when_every_transaction_is_complete() {
     let mut fixture = Fixture::new(Vec::new());
     let stands_at = |fixture: &mut Fixture, state| {
-        let fact = Observation::TransactionChanged {
+        let data = Observation::TransactionChanged {
             transactional_id: "copy".into(),
             producer_id: 1,
             producer_epoch: 0,
@@ -168,7 +173,7 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
             coordinator_epoch: 0,
             partitions: Vec::new(),
         };
-        fixture.tell(Some(HostId(0)), Fact::Node(fact));
+        fixture.observe(Some(HostId(0)), EventData::Node(data));
     };
     fixture.take_over();
     stands_at(&mut fixture, TransactionState::PrepareCommit);
@@ -201,23 +206,23 @@ fn reads_of_a_former_member_do_not_count_for_settling() {
     let mut fixture = Fixture::planned(Vec::new(), |plan| plan.members = vec![planned]);
     let (log, leader) = (log(0), None);
     let grows = Observation::HighWatermark { log, from: 0, to: 5, log_start: 0, log_end: 5, leader };
-    fixture.tell(Some(HostId(0)), Fact::Node(grows));
+    fixture.observe(Some(HostId(0)), EventData::Node(grows));
     let unread = |fixture: &Fixture| {
         let lines = fixture.view.unsettled();
         lines.into_iter().filter(|line| line.starts_with("group billing: orders/0")).count()
     };
     let (group, partition): (std::sync::Arc<str>, _) = ("billing".into(), TopicPartition::new("orders", 0));
     let partitions = vec![partition.clone()];
-    for fact in [
+    for data in [
         HistoryEvent::GroupAssigned { group: group.clone(), generation: 1, partitions },
         HistoryEvent::CaughtUp { partition, offset: 5 },
     ] {
         assert_eq!(unread(&fixture), 1);
-        fixture.tell(Some(member), Fact::Client(fact));
+        fixture.observe(Some(member), EventData::Client(data));
     }
     assert_eq!(unread(&fixture), 0);
     let put_out = HistoryEvent::GroupRevoked { group, is_lost: true, is_saved: true };
-    fixture.tell(Some(member), Fact::Client(put_out));
+    fixture.observe(Some(member), EventData::Client(put_out));
     assert_eq!(unread(&fixture), 1);
 }
 
@@ -228,7 +233,7 @@ fn five_records_to_read() -> (Fixture, HostId, LogId) {
     let (log, leader) = (log(0), None);
     let grows =
         Observation::HighWatermark { log: log.clone(), from: 0, to: 5, log_start: 0, log_end: 5, leader };
-    fixture.tell(Some(HostId(0)), Fact::Node(grows));
+    fixture.observe(Some(HostId(0)), EventData::Node(grows));
     (fixture, reader, log)
 }
 
@@ -236,11 +241,11 @@ fn five_records_to_read() -> (Fixture, HostId, LogId) {
 fn reads_of_a_deleted_topic_do_not_count_for_settling() {
     let (mut fixture, reader, log) = five_records_to_read();
     for (topic_id, unread) in [(TopicId::from_u128(6), 1), (log.topic_id, 0)] {
-        for fact in [
+        for data in [
             HistoryEvent::TopicFound { topic: "orders".to_owned(), topic_id },
             HistoryEvent::CaughtUp { partition: log.partition.clone(), offset: 5 },
         ] {
-            fixture.tell(Some(reader), Fact::Client(fact));
+            fixture.observe(Some(reader), EventData::Client(data));
         }
         let lines = fixture.view.unsettled();
         assert_eq!(lines.iter().filter(|line| line.contains("orders/0 is read up to")).count(), unread);
@@ -254,7 +259,7 @@ fn a_position_beyond_the_log_end_does_not_count_as_read() {
     let (mut fixture, reader, log) = five_records_to_read();
     for (offset, unread) in [(7, 1), (5, 0), (4, 1)] {
         let caught_up = HistoryEvent::CaughtUp { partition: log.partition.clone(), offset };
-        fixture.tell(Some(reader), Fact::Client(caught_up));
+        fixture.observe(Some(reader), EventData::Client(caught_up));
         let lines = fixture.view.unsettled();
         assert_eq!(lines.iter().filter(|line| line.contains("orders/0 is read up to")).count(), unread);
     }
@@ -264,8 +269,10 @@ fn a_position_beyond_the_log_end_does_not_count_as_read() {
 fn a_cluster_that_does_not_settle_ends_unsettled() {
     let mut fixture = Fixture::new(Vec::new());
     fixture.wait(121);
-    fixture
-        .tell(Some(HostId(0)), Fact::World(WorldFact::Stopped { kind: StopKind::Crash(CrashMode::Power) }));
+    fixture.observe(
+        Some(HostId(0)),
+        EventData::World(WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Power) }),
+    );
     fixture.wait(70);
     assert!(fixture.world.is_ended && !fixture.director.is_settled());
 }
@@ -276,7 +283,7 @@ fn metadata_is_lost_only_with_a_leader_of_the_newest_epoch() {
     let mut fixture = Fixture::new(vec![]);
     let committed =
         Observation::HighWatermark { log: log(), from: 0, to: 5, log_start: 0, log_end: 5, leader: None };
-    fixture.tell(Some(HostId(0)), Fact::Node(committed));
+    fixture.observe(Some(HostId(0)), EventData::Node(committed));
     for (host, epoch, role, wanted) in [
         (0, 3, QuorumRole::Follower, false),
         (1, 2, QuorumRole::Leader, false),
@@ -284,7 +291,7 @@ fn metadata_is_lost_only_with_a_leader_of_the_newest_epoch() {
         (1, 5, QuorumRole::Leader, true),
     ] {
         let changed = Observation::QuorumRoleChanged { epoch, role, leader: None };
-        fixture.tell(Some(HostId(host)), Fact::Node(changed));
-        assert_eq!(fixture.view.is_lost(), wanted, "{epoch}");
+        fixture.observe(Some(HostId(host)), EventData::Node(changed));
+        assert_eq!(fixture.view.is_metadata_lost(), wanted, "{epoch}");
     }
 }

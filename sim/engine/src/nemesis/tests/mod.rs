@@ -4,19 +4,19 @@
 //! |---|---|
 //! | `targets.rs` | target resolution and the cluster view |
 //! | `triggers.rs` | when a fault fires |
-//! | `verbs.rs` | the effect of each fault type |
+//! | `actions.rs` | the effect of each fault type |
 //! | `operator.rs` | operator tasks, and how their results affect faults |
 //! | `bounds.rs` | the limits of random faults, and the phases of a run |
 
+mod actions;
 mod bounds;
 mod operator;
 mod targets;
 mod triggers;
-mod verbs;
 
 use broker::ids::{LogId, NodeId, TopicId, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{Election, MetadataFact, Observation, PartitionFact, QuorumRole, TransactionState};
+use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
 use reports::model::UnfiredReason;
 use scenarios::model::*;
 
@@ -28,7 +28,7 @@ use crate::plan::{
     tests::scenario,
 };
 use crate::seed::Seed;
-use crate::trace::{Fact, StopKind, WorldFact};
+use crate::trace::{EventData, StopKind, WorldEvent};
 use crate::world::{Control, HostState};
 
 const SECOND: u64 = 1_000_000;
@@ -45,11 +45,11 @@ fn log(partition: i32) -> LogId {
     LogId { partition: TopicPartition::new("orders", partition), topic_id: TopicId::from_u128(7) }
 }
 
-fn crash(target: Target) -> Verb {
-    Verb::Crash { target, mode: CrashMode::Process, bind: Some("victim".into()) }
+fn crash(target: Target) -> FaultAction {
+    FaultAction::Crash { target, mode: CrashMode::Process, bind: Some("victim".into()) }
 }
 
-fn fault(id: &str, trigger: PlannedTrigger, verb: Verb) -> PlannedFault {
+fn fault(id: &str, trigger: PlannedTrigger, action: FaultAction) -> PlannedFault {
     let stream = format!("fault/{id}");
     PlannedFault {
         id: id.into(),
@@ -57,7 +57,7 @@ fn fault(id: &str, trigger: PlannedTrigger, verb: Verb) -> PlannedFault {
         is_chaos: false,
         scope: FaultScope::Run,
         trigger,
-        verb,
+        action,
         hold_us: None,
     }
 }
@@ -80,7 +80,7 @@ struct Fixture {
     director: Director,
     view: ClusterView,
     world: FakeControl,
-    facts: Vec<WorldFact>,
+    events: Vec<WorldEvent>,
     offset: i64,
 }
 
@@ -109,8 +109,8 @@ impl Fixture {
         standby: Option<HostId>,
         change: impl FnOnce(&mut Plan),
     ) -> Fixture {
-        let mut plan = Plan::draw_scenario(&scenario(), "", Seed(1)).unwrap();
-        if faults.iter().any(|fault| matches!(fault.verb, Verb::Operate { .. })) {
+        let mut plan = Plan::from_scenario(&scenario(), "", Seed(1)).unwrap();
+        if faults.iter().any(|fault| matches!(fault.action, FaultAction::Operate { .. })) {
             let kind = HostKind::Client { name: "operator".into() };
             let operator = PlannedHost {
                 name: "operator".into(),
@@ -128,11 +128,11 @@ impl Fixture {
             director: Director::new(&plan, is_inert),
             view: ClusterView::new(&plan),
             world: FakeControl::new(plan.hosts.len()),
-            facts: Vec::new(),
+            events: Vec::new(),
             offset: 0,
         };
         for (host, _) in plan.hosts().filter(|(host, _)| Some(*host) != standby) {
-            fixture.tell(Some(host), Fact::World(WorldFact::Started { incarnation: 0 }));
+            fixture.observe(Some(host), EventData::World(WorldEvent::Started { incarnation: 0 }));
         }
         if let Some(standby) = standby {
             fixture.world.states[standby.0 as usize] = HostState::Down;
@@ -142,24 +142,24 @@ impl Fixture {
         fixture
     }
 
-    fn tell(&mut self, host: Option<HostId>, fact: Fact) {
-        self.view.observe(host, &fact);
-        self.director.observe(&self.view, host, &fact);
+    fn observe(&mut self, host: Option<HostId>, data: EventData) {
+        self.view.observe(host, &data);
+        self.director.observe(&self.view, host, &data);
         self.settle_down();
     }
 
     fn settle_down(&mut self) {
         loop {
             let change = self.view.take_change();
-            let facts = self.director.step(&self.view, change, &mut self.world);
-            for fact in &facts {
-                self.view.observe(None, &Fact::World(fact.clone()));
+            let events = self.director.step(&self.view, change, &mut self.world);
+            for data in &events {
+                self.view.observe(None, &EventData::World(data.clone()));
             }
-            if facts.is_empty() {
+            if events.is_empty() {
                 return;
             }
-            self.view.look_at_hosts(&self.world);
-            self.facts.extend(facts);
+            self.view.refresh_host_states(&self.world);
+            self.events.extend(events);
         }
     }
 
@@ -170,20 +170,23 @@ impl Fixture {
             let (log, leader_epoch, leader) =
                 (log(number), state.leader_epoch, state.leader.expect("it is led"));
             let leads = Observation::BecameLeader { log, leader_epoch, partition_epoch: 0, epoch_start: 0 };
-            self.tell(self.view.host_of(leader), Fact::Node(leads));
+            self.observe(self.view.host_of(leader), EventData::Node(leads));
         }
     }
 
     /// Makes broker 1 the active controller.
     fn has_controller(&mut self) {
-        self.tell(Some(HostId(1)), Fact::Node(Observation::ControllerActive { epoch: 1, active: true }));
+        self.observe(
+            Some(HostId(1)),
+            EventData::Node(Observation::ControllerActive { epoch: 1, active: true }),
+        );
     }
 
     fn lead(&mut self, partition: i32, leader: i32, isr: &[i32]) {
         self.offset += 1;
         let log =
             LogId { partition: TopicPartition::new("orders", partition), topic_id: TopicId::from_u128(7) };
-        let state = PartitionFact {
+        let state = PartitionSnapshot {
             leader: (leader >= 0).then_some(NodeId(leader)),
             leader_epoch: self.offset as i32,
             partition_epoch: 0,
@@ -196,9 +199,12 @@ impl Fixture {
             removing: vec![],
             is_recovering: false,
         };
-        let fact = MetadataFact::PartitionChanged { log, election: Election::Clean, state };
+        let data = MetadataEvent::PartitionChanged { log, election: Election::Clean, state };
         let offset = self.offset;
-        self.tell(Some(HostId(0)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
+        self.observe(
+            Some(HostId(0)),
+            EventData::Node(Observation::MetadataCommitted { offset, record: data }),
+        );
     }
 
     fn ack(&mut self, records: u64) {
@@ -211,7 +217,7 @@ impl Fixture {
             base_offset: Some(0),
             values,
         };
-        self.tell(Some(HostId(4)), Fact::Client(acked));
+        self.observe(Some(HostId(4)), EventData::Client(acked));
     }
 
     fn wait(&mut self, seconds: u64) {
@@ -228,8 +234,8 @@ impl Fixture {
     }
 
     fn fired(&self) -> Vec<(&str, &[HostId])> {
-        let fired = self.facts.iter().filter_map(|fact| match fact {
-            WorldFact::FaultFired { id, targets, .. } => Some((id.as_str(), targets.as_slice())),
+        let fired = self.events.iter().filter_map(|data| match data {
+            WorldEvent::FaultFired { id, targets, .. } => Some((id.as_str(), targets.as_slice())),
             _ => None,
         });
         fired.collect()

@@ -3,13 +3,13 @@
 use super::*;
 use crate::client::{AdminStep, AdminTask};
 
-fn operate(operation: Operation) -> Verb {
-    Verb::Operate { operation, refused: None }
+fn operate(operation: Operation) -> FaultAction {
+    FaultAction::Operate { operation, refused: None }
 }
 
-fn elect(refused: Option<&str>) -> Verb {
+fn elect(refused: Option<&str>) -> FaultAction {
     let operation = Operation::Elect { partition: orders(0), kind: ElectionKind::Preferred };
-    Verb::Operate { operation, refused: refused.map(str::to_owned) }
+    FaultAction::Operate { operation, refused: refused.map(str::to_owned) }
 }
 
 fn after(id: &str) -> PlannedTrigger {
@@ -18,16 +18,16 @@ fn after(id: &str) -> PlannedTrigger {
 
 fn report(fixture: &mut Fixture, fault: &str, refused: Option<&str>) {
     let refused = refused.map(str::to_owned);
-    let event = HistoryEvent::Operated { fault: fault.to_owned(), n: 1, refused, words: None };
-    fixture.tell(Some(HostId(0)), Fact::Client(event));
+    let event = HistoryEvent::Operated { fault: fault.to_owned(), n: 1, refused, message: None };
+    fixture.observe(Some(HostId(0)), EventData::Client(event));
 }
 
 #[test]
 fn operator_tasks_have_resolved_roles_and_complete_their_fault() {
     let to = Target::Random { count: 1, of: Box::new(Target::Follower(orders(0))) };
-    let verb = operate(Operation::MoveLeader { partition: orders(0), to });
-    let next = Verb::Pause { target: Target::Broker(1), bind: None };
-    let mut fixture = Fixture::new(vec![fault("move", at(10), verb), fault("next", after("move"), next)]);
+    let action = operate(Operation::MoveLeader { partition: orders(0), to });
+    let next = FaultAction::Pause { target: Target::Broker(1), bind: None };
+    let mut fixture = Fixture::new(vec![fault("move", at(10), action), fault("next", after("move"), next)]);
     fixture.wait(20);
     assert_eq!(fixture.fired(), [("move", &[HostId(0)][..])], "the old leader's machine");
     let [AdminTask { fault, n: 1, steps }] = &fixture.world.tasks[..] else {
@@ -47,8 +47,8 @@ fn operator_tasks_have_resolved_roles_and_complete_their_fault() {
 
 #[test]
 fn a_broker_that_holds_no_replica_takes_the_place_of_the_preferred_leader() {
-    let verb = operate(Operation::MoveLeader { partition: orders(0), to: Target::Broker(0) });
-    let mut fixture = Fixture::new(vec![fault("move", at(10), verb)]);
+    let action = operate(Operation::MoveLeader { partition: orders(0), to: Target::Broker(0) });
+    let mut fixture = Fixture::new(vec![fault("move", at(10), action)]);
     fixture.lead(0, 0, &[0, 1, 2]);
     fixture.wait(11);
     let steps = &fixture.world.tasks[0].steps;
@@ -71,11 +71,12 @@ fn a_refusal_leaves_the_fault_without_effect_unless_it_was_expected() {
     report(&mut fixture, "accepted", None);
     report(&mut fixture, "other", Some("NOT_CONTROLLER"));
     let unfired = fixture.director.unfired(&fixture.view);
-    let said: Vec<(&str, UnfiredReason)> = unfired.iter().map(|one| (one.id.as_str(), one.reason)).collect();
+    let message: Vec<(&str, UnfiredReason)> =
+        unfired.iter().map(|one| (one.id.as_str(), one.reason)).collect();
     let refused = UnfiredReason::Rejected;
     let wanted =
         [("plain", refused), ("accepted", refused), ("other", refused), ("slow", UnfiredReason::Unfinished)];
-    assert_eq!(said, wanted);
+    assert_eq!(message, wanted);
     assert!(unfired[1].detail.contains("operation succeeded"), "{}", unfired[1].detail);
 }
 
@@ -94,15 +95,15 @@ fn a_run_does_not_settle_while_an_operator_task_is_pending() {
 
 #[test]
 fn a_standby_broker_stays_down_until_a_fault_starts_it() {
-    let back = Verb::Restart { target: Target::Broker(2) };
+    let back = FaultAction::Restart { target: Target::Broker(2) };
     for (faults, state) in [(vec![], HostState::Down), (vec![fault("grow", at(10), back)], HostState::Up)] {
         let mut fixture = Fixture::with_standby(faults, HostId(2));
         fixture.wait(125);
         assert_eq!(fixture.world.state(HostId(2)), state);
-        fixture.view.look_at_hosts(&fixture.world);
+        fixture.view.refresh_host_states(&fixture.world);
         let is_new = if state == HostState::Up { NodeState::Fenced } else { NodeState::Down };
         assert_eq!(fixture.view.state(HostId(2)), is_new, "in the very event of its start");
-        fixture.tell(Some(HostId(2)), Fact::World(WorldFact::Started { incarnation: 0 }));
+        fixture.observe(Some(HostId(2)), EventData::World(WorldEvent::Started { incarnation: 0 }));
         assert_eq!(fixture.view.state(HostId(2)), NodeState::Fenced);
     }
 }
@@ -128,9 +129,9 @@ fn records_are_deleted_from_each_matching_partition() {
 fn a_rejection_is_reported_with_the_error_message() {
     let mut fixture = Fixture::new(vec![fault("plain", at(10), elect(None))]);
     fixture.wait(11);
-    let (refused, words) = (Some("INVALID_REQUEST".to_owned()), Some("Not that one.".to_owned()));
-    let event = HistoryEvent::Operated { fault: "plain".to_owned(), n: 1, refused, words };
-    fixture.tell(Some(HostId(0)), Fact::Client(event));
+    let (refused, description) = (Some("INVALID_REQUEST".to_owned()), Some("Not that one.".to_owned()));
+    let event = HistoryEvent::Operated { fault: "plain".to_owned(), n: 1, refused, message: description };
+    fixture.observe(Some(HostId(0)), EventData::Client(event));
     let unfired = fixture.director.unfired(&fixture.view);
     assert_eq!(unfired[0].detail, "the cluster rejected the operation: INVALID_REQUEST (Not that one.)");
 }
@@ -157,14 +158,14 @@ fn node_operations_use_node_ids() {
 /// If it were restarted earlier, the operator's retry would unregister it again.
 #[test]
 fn an_unregistered_broker_is_restarted_after_the_operator_has_the_response() {
-    let verb = operate(Operation::Unregister { target: Target::Broker(1) });
-    let mut fixture = Fixture::new(vec![fault("gone", at(119), verb)]);
+    let action = operate(Operation::Unregister { target: Target::Broker(1) });
+    let mut fixture = Fixture::new(vec![fault("gone", at(119), action)]);
     fixture.wait(121);
     assert_eq!(fixture.phases().last(), Some(&"settle"));
-    fixture.tell(Some(HostId(1)), Fact::Node(Observation::BrokerReplaced));
+    fixture.observe(Some(HostId(1)), EventData::Node(Observation::BrokerReplaced));
     assert_eq!(fixture.world.crashed, []);
     report(&mut fixture, "gone", None);
     assert_eq!(fixture.world.crashed.first(), Some(&HostId(1)));
-    let is_back = WorldFact::FaultHealed { id: "gone".to_owned(), n: 1 };
-    assert!(fixture.facts.contains(&is_back), "the restart is recorded as a heal");
+    let is_back = WorldEvent::FaultHealed { id: "gone".to_owned(), n: 1 };
+    assert!(fixture.events.contains(&is_back), "the restart is recorded as a heal");
 }

@@ -6,7 +6,7 @@ use super::*;
 fn roles_are_resolved_when_the_fault_fires_and_pinned() {
     let mut fixture = Fixture::new(vec![
         fault("kill", at(10), crash(Target::Leader(orders(0)))),
-        fault("back", at(20), Verb::Restart { target: Target::Bound("victim".into()) }),
+        fault("back", at(20), FaultAction::Restart { target: Target::Bound("victim".into()) }),
     ]);
     fixture.lead(0, 2, &[0, 1, 2]);
     fixture.wait(11);
@@ -22,7 +22,7 @@ fn roles_are_resolved_when_the_fault_fires_and_pinned() {
 fn faults_without_target_or_effect_are_reported() {
     let mut fixture = Fixture::new(vec![
         fault("headless", at(10), crash(Target::ActiveController)),
-        fault("idle", at(10), Verb::Restart { target: Target::Broker(0) }),
+        fault("idle", at(10), FaultAction::Restart { target: Target::Broker(0) }),
     ]);
     fixture.wait(20);
     let reasons: Vec<_> =
@@ -32,34 +32,37 @@ fn faults_without_target_or_effect_are_reported() {
 
 #[test]
 fn set_and_random_targets_resolve_to_the_right_hosts() {
-    let plan = Plan::draw_scenario(&scenario(), "", Seed(1)).unwrap();
+    let plan = Plan::from_scenario(&scenario(), "", Seed(1)).unwrap();
     let fixture = Fixture::new(Vec::new());
-    let who = |target: Target| {
+    let hosts_of = |target: Target| {
         let mut rng = Seed(1).stream("test");
         resolve(&target, &plan, &fixture.view, &Bindings::new(), &mut rng)
     };
     let hosts = |ids: &[u32]| ids.iter().map(|id| HostId(*id)).collect::<Vec<_>>();
     let boxed = Box::new;
-    assert_eq!(who(Target::Follower(orders(0))), hosts(&[1, 2]));
-    assert_eq!(who(Target::Replica(orders(1), 2)), hosts(&[0]));
-    assert_eq!(who(Target::PreferredLeader(orders(1))), hosts(&[1]));
-    assert_eq!(who(Target::NonIsr(orders(0))), hosts(&[]));
-    assert_eq!(who(Target::Leader(all_orders())), hosts(&[0, 1]));
-    assert_eq!(who(Target::Minus(boxed(Target::Brokers), boxed(Target::Leader(orders(0))))), hosts(&[1, 2]));
+    assert_eq!(hosts_of(Target::Follower(orders(0))), hosts(&[1, 2]));
+    assert_eq!(hosts_of(Target::Replica(orders(1), 2)), hosts(&[0]));
+    assert_eq!(hosts_of(Target::PreferredLeader(orders(1))), hosts(&[1]));
+    assert_eq!(hosts_of(Target::NonIsr(orders(0))), hosts(&[]));
+    assert_eq!(hosts_of(Target::Leader(all_orders())), hosts(&[0, 1]));
     assert_eq!(
-        who(Target::Intersection(boxed(Target::Rack("a".into())), boxed(Target::Broker(1)))),
+        hosts_of(Target::Minus(boxed(Target::Brokers), boxed(Target::Leader(orders(0))))),
+        hosts(&[1, 2])
+    );
+    assert_eq!(
+        hosts_of(Target::Intersection(boxed(Target::Rack("a".into())), boxed(Target::Broker(1)))),
         hosts(&[1])
     );
-    assert_eq!(who(Target::Clients), hosts(&[4, 5, 6]));
-    assert_eq!(who(Target::ActiveController), hosts(&[]));
-    let drawn = who(Target::Random { count: 2, of: boxed(Target::Brokers) });
+    assert_eq!(hosts_of(Target::Clients), hosts(&[4, 5, 6]));
+    assert_eq!(hosts_of(Target::ActiveController), hosts(&[]));
+    let drawn = hosts_of(Target::Random { count: 2, of: boxed(Target::Brokers) });
     assert_eq!(drawn.len(), 2);
-    assert_eq!(who(Target::Random { count: 9, of: boxed(Target::Brokers) }), hosts(&[0, 1, 2]));
+    assert_eq!(hosts_of(Target::Random { count: 9, of: boxed(Target::Brokers) }), hosts(&[0, 1, 2]));
 }
 
 #[test]
 fn conditions_read_the_committed_state() {
-    let plan = Plan::draw_scenario(&scenario(), "", Seed(1)).unwrap();
+    let plan = Plan::from_scenario(&scenario(), "", Seed(1)).unwrap();
     let mut fixture = Fixture::new(Vec::new());
     fixture.lead(0, 0, &[0, 2]);
     fixture.lead(1, -1, &[1]);
@@ -91,7 +94,7 @@ fn a_stale_controller_does_not_turn_the_view_back() {
     fixture.lead(0, 2, &[2]);
     let stale = fixture.offset - 1;
     let log = LogId { partition: TopicPartition::new("orders", 0), topic_id: TopicId::from_u128(7) };
-    let state = PartitionFact {
+    let state = PartitionSnapshot {
         leader: Some(NodeId(1)),
         leader_epoch: 1,
         partition_epoch: 0,
@@ -104,8 +107,11 @@ fn a_stale_controller_does_not_turn_the_view_back() {
         removing: vec![],
         is_recovering: false,
     };
-    let fact = MetadataFact::PartitionChanged { log, election: Election::Clean, state };
-    fixture.tell(Some(HostId(1)), Fact::Node(Observation::MetadataCommitted { offset: stale, fact }));
+    let data = MetadataEvent::PartitionChanged { log, election: Election::Clean, state };
+    fixture.observe(
+        Some(HostId(1)),
+        EventData::Node(Observation::MetadataCommitted { offset: stale, record: data }),
+    );
     assert_eq!(fixture.view.partition(&TopicPartition::new("orders", 0)).unwrap().leader, Some(NodeId(2)));
 }
 
@@ -113,10 +119,10 @@ fn a_stale_controller_does_not_turn_the_view_back() {
 /// committed.
 fn voters_named(fixture: &mut Fixture, offset: i64, voters: &[i32], committed: i64) {
     let voters = voters.iter().map(|id| NodeId(*id)).collect();
-    fixture.tell(Some(HostId(0)), Fact::Node(Observation::VotersChanged { offset, voters }));
+    fixture.observe(Some(HostId(0)), EventData::Node(Observation::VotersChanged { offset, voters }));
     let (log, to) = (LogId::metadata(), committed);
     let moved = Observation::HighWatermark { log, from: 0, to, log_start: 0, log_end: to, leader: None };
-    fixture.tell(Some(HostId(0)), Fact::Node(moved));
+    fixture.observe(Some(HostId(0)), EventData::Node(moved));
 }
 
 #[test]

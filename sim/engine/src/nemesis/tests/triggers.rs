@@ -32,11 +32,11 @@ fn kip_98_the_last_stable_offset_lies_where_the_first_open_transaction_begins() 
         log_end: 9,
         leader: None,
     };
-    for fact in [moves(0, 4), undecided(Some(4)), undecided(None), moves(4, 6), undecided(Some(6))] {
-        fixture.tell(Some(HostId(0)), Fact::Node(fact));
+    for data in [moves(0, 4), undecided(Some(4)), undecided(None), moves(4, 6), undecided(Some(6))] {
+        fixture.observe(Some(HostId(0)), EventData::Node(data));
         assert_eq!(fixture.fired(), [], "nothing of a transaction is below the high watermark");
     }
-    fixture.tell(Some(HostId(0)), Fact::Node(moves(6, 7)));
+    fixture.observe(Some(HostId(0)), EventData::Node(moves(6, 7)));
     assert_eq!(fixture.fired(), [("kill", &[HostId(1)][..])]);
 }
 
@@ -68,7 +68,7 @@ fn after_waits_for_the_hold_to_be_over_and_then_for_its_condition() {
     fixture.wait(4);
     assert_eq!(fixture.world.states[0], HostState::Up, "restarted by itself");
     assert_eq!(fixture.fired().len(), 2);
-    assert!(fixture.facts.contains(&WorldFact::FaultHealed { id: "first".into(), n: 1 }));
+    assert!(fixture.events.contains(&WorldEvent::FaultHealed { id: "first".into(), n: 1 }));
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn a_leader_that_was_just_killed_does_not_run_in_the_same_event() {
 #[test]
 fn every_fires_each_period_up_to_its_count() {
     let trigger = PlannedTrigger::Every { every_us: 10 * SECOND, jitter_us: SECOND, count: Some(3) };
-    let mut pause = fault("doze", trigger, Verb::Pause { target: Target::Broker(0), bind: None });
+    let mut pause = fault("doze", trigger, FaultAction::Pause { target: Target::Broker(0), bind: None });
     pause.hold_us = Some(2 * SECOND);
     let mut fixture = Fixture::new(vec![pause]);
     fixture.wait(9);
@@ -102,11 +102,11 @@ fn every_fires_each_period_up_to_its_count() {
     assert_eq!(fixture.world.states[0], HostState::Up);
 }
 
-fn proposes(host: u32, partition: i32, from: &[i32], to: &[i32]) -> (Option<HostId>, Fact) {
+fn proposes(host: u32, partition: i32, from: &[i32], to: &[i32]) -> (Option<HostId>, EventData) {
     let nodes = |ids: &[i32]| ids.iter().map(|id| NodeId(*id)).collect();
     let log = LogId { partition: TopicPartition::new("orders", partition), topic_id: TopicId::from_u128(7) };
-    let fact = Observation::IsrProposed { log, leader_epoch: 1, from: nodes(from), to: nodes(to) };
-    (Some(HostId(host)), Fact::Node(fact))
+    let data = Observation::IsrProposed { log, leader_epoch: 1, from: nodes(from), to: nodes(to) };
+    (Some(HostId(host)), EventData::Node(data))
 }
 
 #[test]
@@ -121,18 +121,18 @@ fn a_fault_fires_at_the_awaited_event() {
     let mut fixture = Fixture::new(vec![fault("kill", on, crash(Target::Leader(orders(0))))]);
     fixture.wait(1);
     let shrink = proposes(0, 0, &[0, 1, 2], &[0, 1]);
-    fixture.tell(shrink.0, shrink.1.clone());
+    fixture.observe(shrink.0, shrink.1.clone());
     for other in [
         proposes(1, 0, &[0, 1, 2], &[0, 1]),
         proposes(0, 1, &[0, 1, 2], &[0, 1]),
         proposes(0, 0, &[0, 1], &[0, 1, 2]),
     ] {
-        fixture.tell(other.0, other.1);
+        fixture.observe(other.0, other.1);
         assert_eq!(fixture.fired(), [], "another node, another partition, another point");
     }
-    fixture.tell(shrink.0, shrink.1.clone());
+    fixture.observe(shrink.0, shrink.1.clone());
     assert_eq!(fixture.fired(), [("kill", &[HostId(0)][..])]);
-    fixture.tell(shrink.0, shrink.1);
+    fixture.observe(shrink.0, shrink.1);
     assert_eq!(fixture.fired().len(), 1, "once");
 }
 
@@ -150,19 +150,19 @@ fn an_event_condition_holds_only_during_the_event() {
     let when = |condition, once| PlannedTrigger::When { condition, once, within_us: None };
     let mut fixture = Fixture::new(vec![
         fault("both", when(Condition::And(vec![event(), shrunk]), true), crash(Target::Broker(1))),
-        fault("each", when(event(), false), Verb::Pause { target: Target::Broker(2), bind: None }),
-        fault("on", at(3), Verb::Heal { heal: Heal::All }),
+        fault("each", when(event(), false), FaultAction::Pause { target: Target::Broker(2), bind: None }),
+        fault("on", at(3), FaultAction::Heal { heal: Heal::All }),
     ]);
-    let (host, fact) = proposes(0, 1, &[0, 1, 2], &[0, 1]);
+    let (host, data) = proposes(0, 1, &[0, 1, 2], &[0, 1]);
     fixture.wait(1);
-    fixture.tell(host, proposes(0, 0, &[0, 1, 2], &[0, 1]).1);
+    fixture.observe(host, proposes(0, 0, &[0, 1, 2], &[0, 1]).1);
     assert_eq!(fixture.fired(), [], "another partition");
-    fixture.tell(host, fact.clone());
+    fixture.observe(host, data.clone());
     assert_eq!(fixture.fired(), [("each", &[HostId(2)][..])]);
     fixture.lead(0, 0, &[0, 1]);
     fixture.wait(4);
     assert_eq!(fixture.fired().len(), 2, "the event is over when the ISR is smaller");
-    fixture.tell(host, fact);
+    fixture.observe(host, data);
     let fired: Vec<&str> = fixture.fired().iter().map(|(id, _)| *id).collect();
     assert_eq!(fired, ["each", "on", "both", "each"]);
 }
@@ -172,20 +172,23 @@ fn an_injection_point_before_the_start_time_is_ignored() {
     let point = Point { point: "isr.proposed".into(), node: None, partition: None, nth: 1 };
     let on = PlannedTrigger::On { point, after: None, from_us: Some(5_000_000), within_us: None };
     let mut fixture = Fixture::new(vec![fault("kill", on, crash(Target::Broker(1)))]);
-    let (host, fact) = proposes(0, 0, &[0, 1, 2], &[0, 1]);
+    let (host, data) = proposes(0, 0, &[0, 1, 2], &[0, 1]);
     fixture.wait(4);
-    fixture.tell(host, fact.clone());
+    fixture.observe(host, data.clone());
     assert_eq!(fixture.fired(), []);
     fixture.wait(2);
     assert_eq!(fixture.fired(), [], "its time alone is not enough");
-    fixture.tell(host, fact);
+    fixture.observe(host, data);
     assert_eq!(fixture.fired(), [("kill", &[HostId(1)][..])]);
 }
 
 /// A controller has committed that broker 1 is fenced.
 fn fenced(fixture: &mut Fixture, host: u32, offset: i64) {
-    let fact = MetadataFact::BrokerFenced { broker: NodeId(1) };
-    fixture.tell(Some(HostId(host)), Fact::Node(Observation::MetadataCommitted { offset, fact }));
+    let data = MetadataEvent::BrokerFenced { broker: NodeId(1) };
+    fixture.observe(
+        Some(HostId(host)),
+        EventData::Node(Observation::MetadataCommitted { offset, record: data }),
+    );
 }
 
 #[test]

@@ -17,7 +17,7 @@ use crate::trace::Blocked;
 /// The first item that failed each check last time (ISR, high watermark, consumers, each group), to be
 /// checked first next time.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Late {
+pub(super) struct LastUnsettled {
     /// The index of the condition of [`ClusterView::drained`] that was false at the last evaluation.
     part: Cell<usize>,
     isr: RefCell<Option<TopicPartition>>,
@@ -26,24 +26,24 @@ pub(super) struct Late {
     groups: Vec<RefCell<Option<TopicPartition>>>,
 }
 
-impl Late {
+impl LastUnsettled {
     /// Creates an empty cache for this many consumer groups.
-    pub(super) fn new(groups: usize) -> Late {
-        Late { groups: vec![RefCell::default(); groups], ..Late::default() }
+    pub(super) fn new(groups: usize) -> LastUnsettled {
+        LastUnsettled { groups: vec![RefCell::default(); groups], ..LastUnsettled::default() }
     }
 }
 
 /// Returns whether every expected partition is ready, starting with the one that was not ready last time.
 fn all_ready(
     late: &RefCell<Option<TopicPartition>>,
-    wanted: &VecMap<TopicPartition, usize>,
+    expected: &VecMap<TopicPartition, usize>,
     is_ready: impl Fn(&TopicPartition, usize) -> bool,
 ) -> bool {
     let is_late = |(partition, replicas): &(&TopicPartition, &usize)| !is_ready(partition, **replicas);
     let last = late.take();
     let next = match &last {
-        Some(last) => wanted.range(last..).chain(wanted.range(..last)).find(is_late),
-        None => wanted.iter().find(is_late),
+        Some(last) => expected.range(last..).chain(expected.range(..last)).find(is_late),
+        None => expected.iter().find(is_late),
     };
     let is_ready = next.is_none();
     *late.borrow_mut() = next.map(|(partition, _)| partition.clone());
@@ -53,8 +53,8 @@ fn all_ready(
 impl ClusterView {
     /// Returns whether every expected partition has a leader and all its replicas in the committed ISR.
     pub fn all_isr_full(&self) -> bool {
-        self.is_lost
-            || all_ready(&self.late.isr, &self.wanted, |partition, replicas| {
+        self.is_metadata_lost
+            || all_ready(&self.last_unsettled.isr, &self.expected, |partition, replicas| {
                 self.partition(partition)
                     .is_some_and(|state| state.leader.is_some() && state.isr.len() >= replicas)
             })
@@ -68,7 +68,7 @@ impl ClusterView {
 
     /// Like [`ClusterView::drained`], but also ignores what is only temporarily blocked, such as a throttled
     /// client.
-    pub fn drained_at_last(&self) -> bool {
+    pub fn drained_except_blocked(&self) -> bool {
         self.is_drained(&self.blocked[1])
     }
 
@@ -77,45 +77,46 @@ impl ClusterView {
     pub fn set_blocked(&mut self, blocked: [Blocked; 2]) {
         if self.blocked != blocked {
             self.blocked = blocked;
-            self.change = self.change.and(Change::CLIENTS);
+            self.change = self.change.union(Change::CLIENTS);
         }
     }
 
     fn is_drained(&self, blocked: &Blocked) -> bool {
         let is_read = |(reader, partition): &(HostId, TopicPartition)| {
             let end = self.readable_end(partition, blocked);
-            end.is_some_and(|end| self.is_read_to(end, self.read_by(*reader, partition), partition))
+            end.is_some_and(|end| self.is_read_to(end, self.caught_up_offset(*reader, partition), partition))
                 || blocked.clients.contains(reader)
         };
         let is_committed = |partition: &TopicPartition, _| {
-            let led = self.led(partition).filter(|replica| replica.log_end == replica.high_watermark);
+            let led =
+                self.leader_replica(partition).filter(|replica| replica.log_end == replica.high_watermark);
             led.is_some_and(|leader| !self.has_pending_truncation(partition, leader.log_end))
         };
         let all_read = || {
-            let last = self.late.reader.get().min(self.readers.len());
+            let last = self.last_unsettled.reader.get().min(self.readers.len());
             let late = (last..self.readers.len()).chain(0..last).find(|n| !is_read(&self.readers[*n]));
-            self.late.reader.set(late.unwrap_or(0));
+            self.last_unsettled.reader.set(late.unwrap_or(0));
             late.is_none()
         };
         let have_groups_read = || {
-            self.groups.iter().zip(&self.late.groups).all(|(group, late)| {
+            self.groups.iter().zip(&self.last_unsettled.groups).all(|(group, late)| {
                 blocked.groups.contains(&group.name)
-                    || self.is_coordinated()
-                        && all_ready(late, &self.wanted, |partition, _| {
+                    || self.has_offsets_topic()
+                        && all_ready(late, &self.expected, |partition, _| {
                             self.has_read(group, partition, blocked)
                         })
             })
         };
         let parts: [&dyn Fn() -> bool; 5] = [
             &|| self.busy_clients(blocked).next().is_none(),
-            &|| self.incomplete(blocked).next().is_none(),
-            &|| all_ready(&self.late.committed, &self.wanted, is_committed),
+            &|| self.incomplete_transactions(blocked).next().is_none(),
+            &|| all_ready(&self.last_unsettled.committed, &self.expected, is_committed),
             &all_read,
             &have_groups_read,
         ];
-        let last = self.late.part.get();
-        let late = (last..parts.len()).chain(0..last).find(|part| !self.is_lost && !parts[*part]());
-        self.late.part.set(late.unwrap_or(last));
+        let last = self.last_unsettled.part.get();
+        let late = (last..parts.len()).chain(0..last).find(|part| !self.is_metadata_lost && !parts[*part]());
+        self.last_unsettled.part.set(late.unwrap_or(last));
         late.is_none()
     }
 
@@ -154,7 +155,7 @@ impl ClusterView {
     }
 
     /// Returns whether `__consumer_offsets` exists. Until then groups have no coordinator and read nothing.
-    fn is_coordinated(&self) -> bool {
+    fn has_offsets_topic(&self) -> bool {
         self.partitions.keys().any(|partition| *partition.topic == *OFFSETS_TOPIC)
     }
 
@@ -171,7 +172,7 @@ impl ClusterView {
     }
 
     /// Returns the transactions that will complete and have not yet.
-    fn incomplete(&self, blocked: &Blocked) -> impl Iterator<Item = &Arc<str>> {
+    fn incomplete_transactions(&self, blocked: &Blocked) -> impl Iterator<Item = &Arc<str>> {
         self.transactions
             .iter()
             .filter(|id| !self.writer(id).is_some_and(|host| blocked.clients.contains(&host)))
@@ -184,7 +185,7 @@ impl ClusterView {
     /// Returns the reasons why the cluster is not drained and healthy, one line each.
     pub fn unsettled(&self) -> Vec<String> {
         let (mut lines, blocked) = (Vec::new(), &self.blocked[0]);
-        for (partition, replicas) in &self.wanted {
+        for (partition, replicas) in &self.expected {
             let ends = (self.high_watermark(partition, None), self.log_end(partition, None));
             match self.partition(partition) {
                 None => lines.push(format!("{partition} does not exist")),
@@ -195,7 +196,7 @@ impl ClusterView {
                         state.isr.len()
                     ));
                 }
-                Some(_) if self.led(partition).is_none() => {
+                Some(_) if self.leader_replica(partition).is_none() => {
                     lines.push(format!("the elected leader of {partition} has not become leader yet"));
                 }
                 Some(_) if ends.0 != ends.1 => {
@@ -213,26 +214,29 @@ impl ClusterView {
         for host in self.busy_clients(blocked) {
             lines.push(format!("{} still has writes in flight", self.name(host)));
         }
-        lines.extend(self.incomplete(blocked).map(|id| format!("transaction {id} is not complete")));
+        lines.extend(
+            self.incomplete_transactions(blocked).map(|id| format!("transaction {id} is not complete")),
+        );
         for (host, partition) in self.readers.iter().filter(|(host, _)| !blocked.clients.contains(host)) {
             let end = self.high_watermark(partition, None).unwrap_or(0);
-            let read = self.read_by(*host, partition);
+            let read = self.caught_up_offset(*host, partition);
             if !self.is_read_to(end, read, partition) {
                 lines.push(format!("{}: {partition} is read up to {read} of {end}", self.name(*host)));
             }
         }
-        if !self.is_coordinated() && self.groups.iter().any(|group| !blocked.groups.contains(&group.name)) {
+        if !self.has_offsets_topic() && self.groups.iter().any(|group| !blocked.groups.contains(&group.name))
+        {
             lines.push(format!("{OFFSETS_TOPIC} does not exist"));
         }
         for group in self.groups.iter().filter(|group| !blocked.groups.contains(&group.name)) {
-            let unread = self.wanted.keys().filter(|partition| !self.has_read(group, partition, blocked));
+            let unread = self.expected.keys().filter(|partition| !self.has_read(group, partition, blocked));
             lines.extend(unread.map(|one| format!("group {}: {one} is not read to its end", group.name)));
         }
-        for (node, host) in self.cluster.nodes().filter(|(_, host)| !self.is_idle(*host)) {
+        for (node, host) in self.cluster.nodes().filter(|(_, host)| !self.is_standby(*host)) {
             let state = self.state(host);
             if state != NodeState::Running {
-                lines.push(format!("node {node} is {}", state.word()));
-            } else if !self.is_at_work(host) {
+                lines.push(format!("node {node} is {}", state.name()));
+            } else if !self.is_in_service(host) {
                 lines.push(format!("node {node} has not registered since it booted"));
             }
         }

@@ -40,7 +40,7 @@ impl ClusterView {
     }
 
     /// Returns whether a read-process-write application writes this topic.
-    pub(super) fn is_written_in_transactions(&self, topic: &str) -> bool {
+    pub(super) fn is_application_output(&self, topic: &str) -> bool {
         self.writers.iter().any(|one| one.topic == topic)
     }
 

@@ -32,7 +32,7 @@ pub trait DiskBackend: Send {
 }
 
 /// The files that a backend has at the start, by path.
-pub enum Kept {
+pub enum StoredFiles {
     /// The file lengths. Appended data is stored only in the backend, so this machine must never lose power.
     Lengths(Vec<(String, u64)>),
     /// The file contents. All data is also kept in memory, where power loss is simulated.
@@ -43,7 +43,7 @@ pub enum Kept {
 pub(super) struct BackendFiles {
     backend: Box<dyn DiskBackend>,
     paths: VecMap<FileId, String>,
-    /// See [`Kept::Lengths`].
+    /// See [`StoredFiles::Lengths`].
     pub(super) has_only_copy: bool,
 }
 

@@ -11,14 +11,14 @@ use rand::seq::SliceRandom;
 use scenarios::model::DiskMode;
 
 use crate::seed::ChaCha8Rng;
-use crate::trace::WorldFact;
+use crate::trace::WorldEvent;
 
 /// The first byte of a batch that its checksum covers. Corruption of its offset or epoch would be
 /// undetectable.
 const CHECKED_FROM: usize = 21;
 
 /// The location of a batch on disk.
-struct Place {
+struct BatchLocation {
     log: LogId,
     path: String,
     position: usize,
@@ -32,12 +32,13 @@ pub(super) fn damage(
     only: Option<LogDir>,
     mode: DiskMode,
     rng: &mut ChaCha8Rng,
-) -> Option<WorldFact> {
+) -> Option<WorldEvent> {
     let logs = find_logs(disk)
         .into_iter()
-        .filter(|(log, home)| !log.is_metadata() && only.is_none_or(|only| only == home.log_dir));
-    let places: Vec<Place> = logs.flat_map(|(log, home)| places(disk, &log, home.log_dir)).collect();
-    let (place, other) = (places.choose(rng)?, places.choose(rng)?);
+        .filter(|(log, location)| !log.is_metadata() && only.is_none_or(|only| only == location.log_dir));
+    let batch_locations: Vec<BatchLocation> =
+        logs.flat_map(|(log, location)| batch_locations(disk, &log, location.log_dir)).collect();
+    let (place, other) = (batch_locations.choose(rng)?, batch_locations.choose(rng)?);
     let mut file = BytesMut::from(disk.files().find(|(path, _)| *path == place.path)?.1);
     let bytes = &mut file[place.position..][CHECKED_FROM..place.batch.bytes.len()];
     let at = rng.gen_range(0..=bytes.iter().rposition(|byte| *byte != 0)?);
@@ -48,19 +49,19 @@ pub(super) fn damage(
         }
         _ => bytes[at] ^= 1 << rng.gen_range(0..8),
     }
-    disk.hold(place.path.clone(), file.freeze());
-    let (log, batch) = (place.log.clone(), place.batch.header.fact());
+    disk.preload(place.path.clone(), file.freeze());
+    let (log, batch) = (place.log.clone(), place.batch.header.summary());
     // After a clean shutdown Kafka validates nothing. Remove the marker, so that recovery truncates the
     // corruption in this case too.
     let marker = LogDir::of(&place.path).path(CLEAN_SHUTDOWN);
-    let is_in_open_segment = place.is_in_last_segment && !disk.has(&marker);
+    let is_in_open_segment = place.is_in_last_segment && !disk.exists(&marker);
     disk.wipe(|path| path == marker);
-    Some(WorldFact::BatchDamaged { log, batch, is_in_open_segment })
+    Some(WorldEvent::BatchDamaged { log, batch, is_in_open_segment })
 }
 
 /// Returns the batches that occur only once in a log's directory; with two copies, recovery might use the
 /// intact one.
-fn places(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<Place> {
+fn batch_locations(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<BatchLocation> {
     let dir = directory(log_dir, &log.partition) + "/";
     let files: Vec<_> = disk
         .files()
@@ -70,7 +71,8 @@ fn places(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<Place> {
     for (number, (path, bytes)) in files.iter().enumerate() {
         let (mut position, is_in_last_segment) = (0, number + 1 == files.len());
         for batch in batches(bytes.clone()).flatten() {
-            let place = Place { log: log.clone(), path: path.clone(), position, batch, is_in_last_segment };
+            let place =
+                BatchLocation { log: log.clone(), path: path.clone(), position, batch, is_in_last_segment };
             position += place.batch.bytes.len();
             by_offset
                 .entry(place.batch.header.base_offset)

@@ -10,5 +10,5 @@ mod backend;
 mod damage;
 mod sim_disk;
 
-pub use backend::{DiskBackend, Kept};
+pub use backend::{DiskBackend, StoredFiles};
 pub(crate) use sim_disk::SimDisk;

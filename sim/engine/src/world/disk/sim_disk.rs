@@ -4,18 +4,18 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::disk::{Lost, MemoryDisk, Remains};
+use broker::disk::{LostData, MemoryDisk, UnsyncedData};
 use broker::ids::{LogId, METADATA_TOPIC};
 use broker::io::{Disk, DiskError, FileId, SyncToken};
 use broker::log::{LogDir, find_logs};
 use bytes::Bytes;
 use scenarios::model::DiskMode;
 
-use super::backend::{BackendFiles, DiskBackend, Kept};
+use super::backend::{BackendFiles, DiskBackend, StoredFiles};
 use crate::seed::{ChaCha8Rng, Seed};
-use crate::trace::WorldFact;
+use crate::trace::WorldEvent;
 use crate::world::latency::Sampler;
-use crate::world::{CutId, DiskImpairment};
+use crate::world::{DiskImpairment, EffectId};
 
 /// One machine's disk: a [`MemoryDisk`] with sync latency and injectable faults.
 pub(crate) struct SimDisk {
@@ -29,7 +29,7 @@ pub(crate) struct SimDisk {
     /// The backend to which all changes are mirrored.
     backend: Option<BackendFiles>,
     /// The active faults, each with the log directory that it is limited to, if any.
-    impairments: VecMap<CutId, (Option<LogDir>, DiskImpairment)>,
+    impairments: VecMap<EffectId, (Option<LogDir>, DiskImpairment)>,
 }
 
 impl SimDisk {
@@ -52,15 +52,15 @@ impl SimDisk {
         (self.latency_rng, self.loss_rng) = (fresh.latency_rng, fresh.loss_rng);
     }
 
-    /// Attaches a backend whose existing files are `held`. Call it before the first boot.
-    pub(crate) fn keep(&mut self, backend: Box<dyn DiskBackend>, held: Kept) {
-        self.backend = Some(BackendFiles::new(backend, matches!(held, Kept::Lengths(_))));
-        match held {
-            Kept::Lengths(files) => {
-                files.into_iter().for_each(|(path, len)| self.memory.hold_elsewhere(path, len))
+    /// Attaches a backend whose existing files are `stored`. Call it before the first boot.
+    pub(crate) fn attach_backend(&mut self, backend: Box<dyn DiskBackend>, stored: StoredFiles) {
+        self.backend = Some(BackendFiles::new(backend, matches!(stored, StoredFiles::Lengths(_))));
+        match stored {
+            StoredFiles::Lengths(files) => {
+                files.into_iter().for_each(|(path, len)| self.memory.preload_external(path, len))
             }
-            Kept::Contents(files) => {
-                files.into_iter().for_each(|(path, bytes)| self.memory.hold(path, bytes))
+            StoredFiles::Contents(files) => {
+                files.into_iter().for_each(|(path, bytes)| self.memory.preload(path, bytes))
             }
         }
     }
@@ -71,7 +71,7 @@ impl SimDisk {
     }
 
     /// Injects a lasting fault.
-    pub(crate) fn impairment(&mut self, id: CutId, dir: Option<LogDir>, mut impairment: DiskImpairment) {
+    pub(crate) fn impairment(&mut self, id: EffectId, dir: Option<LogDir>, mut impairment: DiskImpairment) {
         if let DiskImpairment::Full { bytes } = &mut impairment {
             bytes.get_or_insert(self.used(dir));
         }
@@ -80,52 +80,55 @@ impl SimDisk {
 
     /// Heals a fault; returns `false` if it does not apply to this disk. A disk that ignored syncs writes its
     /// data back.
-    pub(crate) fn heal_fault(&mut self, id: CutId) -> bool {
+    pub(crate) fn heal_fault(&mut self, id: EffectId) -> bool {
         let impairment = self.impairments.remove(&id);
-        if matches!(impairment, Some((_, DiskImpairment::Lying))) {
+        if matches!(impairment, Some((_, DiskImpairment::IgnoresSyncs))) {
             self.memory.write_back();
         }
         impairment.is_some()
     }
 
     /// Returns the lost-sync events that a power loss would cause now.
-    pub(crate) fn lies(&self) -> Vec<WorldFact> {
-        let lying = self.impairments.values().filter(|(_, impairment)| *impairment == DiskImpairment::Lying);
+    pub(crate) fn lost_sync_events(&self) -> Vec<WorldEvent> {
+        let lying =
+            self.impairments.values().filter(|(_, impairment)| *impairment == DiskImpairment::IgnoresSyncs);
         lying
             .map(|(dir, _)| {
-                dir.map_or(WorldFact::SyncsLost, |dir| WorldFact::SyncsLostOf { logs: self.logs_in(dir) })
+                dir.map_or(WorldEvent::SyncsLost, |dir| WorldEvent::SyncsLostOf { logs: self.logs_in(dir) })
             })
             .collect()
     }
 
     /// Corrupts a batch or wipes a log directory while the machine is off.
-    pub(crate) fn damage(&mut self, dir: Option<LogDir>, mode: DiskMode) -> Option<WorldFact> {
-        let fact = match dir.filter(|_| mode == DiskMode::Wipe) {
+    pub(crate) fn damage(&mut self, dir: Option<LogDir>, mode: DiskMode) -> Option<WorldEvent> {
+        let data = match dir.filter(|_| mode == DiskMode::Wipe) {
             Some(dir) => {
                 let logs = self.logs_in(dir);
                 self.memory.wipe(|path| LogDir::of(path) == dir);
-                Some(WorldFact::LogDirWiped { logs })
+                Some(WorldEvent::LogDirWiped { logs })
             }
             None => super::damage::damage(&mut self.memory, dir, mode, &mut self.loss_rng),
         };
-        self.tell_loss();
-        fact
+        self.rewrite_backend();
+        data
     }
 
     fn logs_in(&self, dir: LogDir) -> Vec<LogId> {
-        let own = find_logs(self).into_iter().filter(|(log, home)| home.log_dir == dir && !log.is_metadata());
+        let own = find_logs(self)
+            .into_iter()
+            .filter(|(log, location)| location.log_dir == dir && !log.is_metadata());
         own.map(|(log, _)| log).collect()
     }
 
     fn used(&self, dir: Option<LogDir>) -> u64 {
-        self.memory.used(|path| dir.is_none_or(|dir| dir == LogDir::of(path)))
+        self.memory.used_bytes(|path| dir.is_none_or(|dir| dir == LogDir::of(path)))
     }
 
     fn impairments_of(&self, dir: LogDir) -> impl Iterator<Item = (Option<LogDir>, DiskImpairment)> {
         self.impairments.values().copied().filter(move |(only, _)| only.is_none_or(|only| only == dir))
     }
 
-    fn is(&self, dir: LogDir, impairment: DiskImpairment) -> bool {
+    fn has_impairment(&self, dir: LogDir, impairment: DiskImpairment) -> bool {
         self.impairments_of(dir).any(|(_, own)| own == impairment)
     }
 
@@ -137,7 +140,7 @@ impl SimDisk {
     }
 
     /// Checks whether the active faults allow writing this many bytes to a log directory.
-    fn admit(&self, dir: LogDir, more: usize) -> Result<(), DiskError> {
+    fn check_write(&self, dir: LogDir, more: usize) -> Result<(), DiskError> {
         self.impairments_of(dir).try_for_each(|(only, impairment)| match impairment {
             DiskImpairment::Failing => Err(DiskError::Io("the disk".to_owned())),
             DiskImpairment::Full { bytes } if Some(self.used(only) + more as u64) > bytes => {
@@ -148,7 +151,7 @@ impl SimDisk {
     }
 
     /// Rewrites the backend's files after data loss.
-    fn tell_loss(&mut self) {
+    fn rewrite_backend(&mut self) {
         if let Some(backend) = &mut self.backend {
             // If this fails the next write fails too, which the node notices.
             let _ = backend.reset_files(self.memory.files());
@@ -157,12 +160,15 @@ impl SimDisk {
 
     /// Takes the oldest unscheduled sync that is not stalled, with its latency in microseconds.
     pub(crate) fn take_requested(&mut self) -> Option<(SyncToken, u64)> {
-        let first = self.requested.iter().position(|(.., dir)| !self.is(*dir, DiskImpairment::Stalled))?;
+        let first = self
+            .requested
+            .iter()
+            .position(|(.., dir)| !self.has_impairment(*dir, DiskImpairment::Stalled))?;
         self.requested.remove(first).map(|(token, latency, _)| (token, latency))
     }
 
     /// Completes a sync with the backend's result. Returns `None` if it is no longer awaited.
-    pub(crate) fn kept(
+    pub(crate) fn on_backend_synced(
         &mut self,
         token: SyncToken,
         result: Result<(), DiskError>,
@@ -185,28 +191,28 @@ impl SimDisk {
     }
 
     /// Handles a power loss and returns what was lost.
-    pub(crate) fn power_lost(&mut self) -> Lost {
+    pub(crate) fn power_lost(&mut self) -> LostData {
         assert!(self.only_copy().is_none(), "power loss on a disk that keeps no copy of its data in memory");
         self.process_stopped();
-        let lost = self.memory.power_loss(Remains::Drawn(&mut self.loss_rng));
-        self.tell_loss();
+        let lost = self.memory.power_loss(UnsyncedData::Random(&mut self.loss_rng));
+        self.rewrite_backend();
         lost
     }
 
     /// Replaces the disk with an empty one.
     pub(crate) fn replaced(&mut self) {
         self.process_stopped();
-        self.memory.replaced();
-        self.tell_loss();
+        self.memory.replace_with_empty();
+        self.rewrite_backend();
     }
 
-    /// Registers a sync. `keep` forwards it to the backend, if there is one, which then determines when it
+    /// Registers a sync. `forward` forwards it to the backend, if there is one, which then determines when it
     /// completes.
-    fn asked(
+    fn request_sync(
         &mut self,
         token: SyncToken,
         dir: LogDir,
-        keep: impl FnOnce(&mut BackendFiles, SyncToken) -> Result<(), DiskError>,
+        forward: impl FnOnce(&mut BackendFiles, SyncToken) -> Result<(), DiskError>,
     ) -> SyncToken {
         let write = self.write.sample(&mut self.latency_rng);
         let latency = write.saturating_add(self.fsync.sample(&mut self.latency_rng));
@@ -215,9 +221,9 @@ impl SimDisk {
             _ => latency,
         });
         // While a fault is active it determines when the sync completes, and the backend's result is ignored.
-        let kept = if self.impairments.is_empty() { token } else { SyncToken(u64::MAX) };
-        match self.backend.as_mut().map(|backend| keep(backend, kept)) {
-            Some(Ok(())) if kept == token => return token,
+        let backend_token = if self.impairments.is_empty() { token } else { SyncToken(u64::MAX) };
+        match self.backend.as_mut().map(|backend| forward(backend, backend_token)) {
+            Some(Ok(())) if backend_token == token => return token,
             Some(Err(error)) => self.memory.fail_sync(token, error),
             _ => {}
         }
@@ -226,26 +232,26 @@ impl SimDisk {
     }
 
     /// Applies an operation to the backend first, so that it does not happen in memory if the backend fails.
-    fn told(
+    fn with_backend(
         &mut self,
-        tell: impl FnOnce(&mut BackendFiles) -> Result<(), DiskError>,
+        operation: impl FnOnce(&mut BackendFiles) -> Result<(), DiskError>,
     ) -> Result<(), DiskError> {
-        self.backend.as_mut().map_or(Ok(()), tell)
+        self.backend.as_mut().map_or(Ok(()), operation)
     }
 }
 
 impl Disk for SimDisk {
     fn open(&mut self, path: &str, create: bool) -> Result<FileId, DiskError> {
         let file = self.memory.open(path, create)?;
-        self.told(|backend| backend.opened(file, path))?;
+        self.with_backend(|backend| backend.opened(file, path))?;
         Ok(file)
     }
 
     fn append(&mut self, file: FileId, bytes: Bytes) -> Result<u64, DiskError> {
-        self.admit(self.dir_of(file), bytes.len())?;
-        self.told(|backend| backend.append(file, &bytes))?;
+        self.check_write(self.dir_of(file), bytes.len())?;
+        self.with_backend(|backend| backend.append(file, &bytes))?;
         match self.only_copy() {
-            Some(_) => self.memory.append_elsewhere(file, bytes.len() as u64),
+            Some(_) => self.memory.append_external(file, bytes.len() as u64),
             None => self.memory.append(file, bytes),
         }
     }
@@ -263,14 +269,14 @@ impl Disk for SimDisk {
 
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
         if len < self.memory.len(file) {
-            self.told(|backend| backend.truncate(file, len))?;
+            self.with_backend(|backend| backend.truncate(file, len))?;
         }
         self.memory.truncate(file, len)
     }
 
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
-        if self.memory.has(path) {
-            self.told(|backend| backend.remove(path))?;
+        if self.memory.exists(path) {
+            self.with_backend(|backend| backend.remove(path))?;
         }
         self.memory.remove(path)
     }
@@ -279,14 +285,14 @@ impl Disk for SimDisk {
         // A backend removes one file at a time, and the process can be killed in between. In this order
         // `partition.metadata` is removed before the segments, which are then not treated as a log.
         for name in self.memory.list(dir).iter().rev() {
-            self.told(|backend| backend.remove(&format!("{dir}/{name}")))?;
+            self.with_backend(|backend| backend.remove(&format!("{dir}/{name}")))?;
         }
         self.memory.remove_dir(dir)
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        if from != to && self.memory.has(from) {
-            self.told(|backend| backend.rename(from, to))?;
+        if from != to && self.memory.exists(from) {
+            self.with_backend(|backend| backend.rename(from, to))?;
         }
         self.memory.rename(from, to)
     }
@@ -297,27 +303,27 @@ impl Disk for SimDisk {
 
     fn sync(&mut self, file: FileId) -> SyncToken {
         let dir = self.dir_of(file);
-        let is_lie = self.is(dir, DiskImpairment::Lying)
+        let is_ignored = self.has_impairment(dir, DiskImpairment::IgnoresSyncs)
             && self.memory.path_of(file).is_some_and(|path| !path.starts_with(METADATA_TOPIC));
-        let token = if is_lie { self.memory.feign_sync() } else { self.memory.sync(file) };
-        self.asked(token, dir, |backend, token| backend.sync(file, token))
+        let token = if is_ignored { self.memory.fake_sync() } else { self.memory.sync(file) };
+        self.request_sync(token, dir, |backend, token| backend.sync(file, token))
     }
 
     fn sync_dir(&mut self, dir: &str) -> SyncToken {
         let token = self.memory.sync_dir(dir);
-        self.asked(token, LogDir::of(dir), |backend, token| backend.sync_dir(dir, token))
+        self.request_sync(token, LogDir::of(dir), |backend, token| backend.sync_dir(dir, token))
     }
 
     fn replace(&mut self, path: &str, bytes: Bytes) -> Result<SyncToken, DiskError> {
-        self.admit(LogDir::of(path), bytes.len())?;
-        self.told(|backend| backend.replace(path, bytes.clone()))?;
+        self.check_write(LogDir::of(path), bytes.len())?;
+        self.with_backend(|backend| backend.replace(path, bytes.clone()))?;
         let token = self.memory.replace(path, bytes)?;
         let dir = path.rsplit_once('/').map_or("", |(dir, _)| dir);
-        Ok(self.asked(token, LogDir::of(dir), |backend, token| backend.sync_dir(dir, token)))
+        Ok(self.request_sync(token, LogDir::of(dir), |backend, token| backend.sync_dir(dir, token)))
     }
 
     fn read_file(&self, path: &str) -> Result<Option<Bytes>, DiskError> {
-        match self.only_copy().and_then(|backend| Some((backend, self.memory.len_elsewhere(path)?))) {
+        match self.only_copy().and_then(|backend| Some((backend, self.memory.external_len(path)?))) {
             Some((backend, len)) => backend.read_file(path, len).map(Some),
             None => self.memory.read_file(path),
         }

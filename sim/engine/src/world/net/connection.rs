@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use broker::io::{ConnectionId, Listener};
 use bytes::Bytes;
 
-use super::intercept::Unanswered;
-use crate::world::control::{CutId, TrafficClass};
+use super::intercept::PendingRequests;
+use crate::world::control::{EffectId, TrafficClass};
 
 /// The state of one end of a connection, as its kernel sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,8 +31,8 @@ pub(super) struct End {
 pub(super) enum Segment {
     /// The end of the handshake: the acceptor learns of the connection.
     Open,
-    /// A Kafka frame. `ruled` is the id of the newest interception rule that has seen it.
-    Frame { frame: Bytes, ruled: u64 },
+    /// A Kafka frame. `last_rule_id` is the id of the newest interception rule that has seen it.
+    Frame { frame: Bytes, last_rule_id: u64 },
     /// Orderly end of this direction.
     Fin,
     /// The sender's process died.
@@ -66,12 +66,12 @@ pub(super) struct Flow {
     /// The time since which no segment has been delivered.
     pub(super) blocked_since: Option<u64>,
     /// The message faults that hold back the oldest TCP segment, and with it all later ones.
-    pub(super) held_by: Vec<CutId>,
+    pub(super) held_by: Vec<EffectId>,
     /// The number of TCP segments already sent when a fault began to hold them back. They are delivered even
     /// if the sender crashes.
     pub(super) held_len: usize,
     /// Whether the sender is gone, so that lost segments are not retransmitted.
-    pub(super) is_abandoned: bool,
+    pub(super) is_orphaned: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,7 +91,7 @@ pub(super) struct Connection {
     /// The two ends: opener, then acceptor.
     pub(super) ends: [End; 2],
     /// The opener's requests that have no response yet.
-    pub(super) unanswered: Unanswered,
+    pub(super) pending_requests: PendingRequests,
     /// The two directions: from the opener, then from the acceptor.
     pub(super) flows: [Flow; 2],
     /// The next SYN retransmission timeout, in microseconds.

@@ -10,7 +10,7 @@ use crate::world::event_queue::{Event, NetEvent};
 /// The sender closes the connection when nothing was delivered for this long. Source: ours (`tcp_retries2`
 /// gives about 15 minutes; a run is shorter, and Kafka's `request.timeout.ms` of 30 s acts long before
 /// either).
-const GIVE_UP_US: u64 = 60_000_000;
+const RETRANSMIT_LIMIT_US: u64 = 60_000_000;
 
 impl SimNet {
     /// Transmits the queued segments, up to the first loss.
@@ -25,15 +25,21 @@ impl SimNet {
         {
             let flow = &self.connections[slot as usize].flows[from];
             let bytes = flow.fifo[flow.in_flight].bytes();
-            match self.links.carry(ctx.now, (source, target, class), bytes) {
-                Some(latency) => self.launch(ctx, slot, from, latency),
+            match self.links.transmit_bytes(ctx.now, (source, target, class), bytes) {
+                Some(latency) => self.schedule_arrival(ctx, slot, from, latency),
                 None => return self.retry_later(ctx, slot, from),
             }
         }
     }
 
     /// Transmits the first queued segment with this latency.
-    pub(super) fn launch(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize, latency: u64) {
+    pub(super) fn schedule_arrival(
+        &mut self,
+        ctx: &mut NetContext<'_>,
+        slot: u32,
+        from: usize,
+        latency: u64,
+    ) {
         let handle = self.handle(slot);
         let flow = &mut self.connections[slot as usize].flows[from];
         flow.last_arrival = flow.last_arrival.max(ctx.now + latency);
@@ -50,7 +56,7 @@ impl SimNet {
         if flow.window != window || flow.in_flight == 0 {
             return;
         }
-        if self.links.is_cut(source, target, class) || !ctx.hosts[target as usize].is_powered {
+        if self.links.is_partitioned(source, target, class) || !ctx.hosts[target as usize].is_powered {
             return self.lose_window(ctx, slot, from);
         }
         if connection.ends[1 - from].state == EndState::Closed {
@@ -69,10 +75,10 @@ impl SimNet {
         match segment {
             Some(Segment::Frame { frame, .. }) => {
                 if from == 1 {
-                    connection.unanswered.answered(&frame);
+                    connection.pending_requests.on_response(&frame);
                 }
                 *self.received[target as usize].entry(source).or_default() += frame.len() as u64;
-                ctx.hosts[target as usize].give(Input::FrameReceived { connection: id, frame });
+                ctx.hosts[target as usize].enqueue(Input::FrameReceived { connection: id, frame });
             }
             Some(Segment::Open) => self.accept(ctx, slot),
             Some(Segment::Fin | Segment::Rst) => self.end_closed(ctx, slot, 1 - from),
@@ -89,7 +95,7 @@ impl SimNet {
         connection.ends[1].id = id;
         connection.ends[1].state = EndState::Open;
         self.remember_port(host, id, slot);
-        ctx.hosts[host as usize].give(Input::ConnectionAccepted { connection: id, listener });
+        ctx.hosts[host as usize].enqueue(Input::ConnectionAccepted { connection: id, listener });
     }
 
     /// Handles a segment that reaches a running machine whose end of the connection is closed.
@@ -97,9 +103,9 @@ impl SimNet {
         let handle = self.handle(slot);
         let connection = &mut self.connections[slot as usize];
         let (source, target, class) = connection.route(from);
-        let is_goodbye = !connection.flows[1 - from].fifo.is_empty();
+        let is_closing = !connection.flows[1 - from].fifo.is_empty();
         let flow = &mut connection.flows[from];
-        if is_goodbye {
+        if is_closing {
             // The other direction carries the end of the connection; this segment comes too late to matter.
             flow.fifo.pop_front();
             flow.in_flight -= 1;
@@ -118,7 +124,7 @@ impl SimNet {
     /// Handles the arrival of a reset (RST).
     pub(super) fn reset(&mut self, ctx: &mut NetContext<'_>, slot: u32, at: usize) {
         let (to, from, class) = self.connections[slot as usize].route(at);
-        if self.links.is_cut(from, to, class) {
+        if self.links.is_partitioned(from, to, class) {
             return self.lose_window(ctx, slot, at);
         }
         self.end_closed(ctx, slot, at);
@@ -129,7 +135,7 @@ impl SimNet {
         let flow = &mut self.connections[slot as usize].flows[from];
         flow.window += 1;
         flow.in_flight = 0;
-        if flow.is_abandoned {
+        if flow.is_orphaned {
             flow.fifo.clear();
         } else {
             self.retry_later(ctx, slot, from);
@@ -152,15 +158,15 @@ impl SimNet {
     pub(super) fn retransmit(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) {
         let flow = &mut self.connections[slot as usize].flows[from];
         flow.will_retry = false;
-        let gave_up = flow.blocked_since.is_some_and(|since| ctx.now >= since + GIVE_UP_US);
-        if flow.is_abandoned || flow.in_flight == flow.fifo.len() {
+        let has_timed_out = flow.blocked_since.is_some_and(|since| ctx.now >= since + RETRANSMIT_LIMIT_US);
+        if flow.is_orphaned || flow.in_flight == flow.fifo.len() {
             return;
         }
-        if gave_up {
+        if has_timed_out {
             flow.window += 1;
             flow.in_flight = 0;
             flow.fifo.clear();
-            flow.is_abandoned = true;
+            flow.is_orphaned = true;
             return self.end_closed(ctx, slot, from);
         }
         self.transmit(ctx, slot, from);

@@ -29,12 +29,12 @@ impl SimNet {
         }
         let (target, listener) = match self.advertised.get(to) {
             Some(host) => (Some(*host), Some(Listener::Client)),
-            None => (self.names.get(&to.host).copied(), Listener::of_port(to.port)),
+            None => (self.names.get(&to.host).copied(), Listener::from_port(to.port)),
         };
         let class = listener.map_or(TrafficClass::Client, class_of);
         let flow = || Flow { rto_us: RTO_MIN_US, ..Flow::default() };
         let syn_rto_us = self.timing.syn_rto_us;
-        let handle = self.lease(|generation| Connection {
+        let handle = self.allocate(|generation| Connection {
             generation,
             phase: Phase::Connecting,
             class,
@@ -43,7 +43,7 @@ impl SimNet {
                 End { host, id, state: EndState::Open },
                 End { host: target.unwrap_or(host), id: ConnectionId::incoming(0), state: EndState::Closed },
             ],
-            unanswered: Default::default(),
+            pending_requests: Default::default(),
             flows: [flow(), flow()],
             syn_rto_us,
         });
@@ -73,23 +73,26 @@ impl SimNet {
         let connection = &self.connections[slot as usize];
         let (opener, target, class) = connection.route(0);
         let host = &ctx.hosts[target as usize];
-        if self.links.is_cut(opener, target, class) || !host.is_powered || host.state == HostState::Paused {
+        if self.links.is_partitioned(opener, target, class)
+            || !host.is_powered
+            || host.state == HostState::Paused
+        {
             return;
         }
         let accepts = host.state == HostState::Up && host.is_node && connection.listener.is_some();
-        let answer = match accepts {
+        let reply = match accepts {
             true => NetEvent::SynAck { incarnation: host.incarnation },
             false => NetEvent::Refused,
         };
         if let Some(latency) = self.links.transmit(target, opener, class) {
-            ctx.event_queue.schedule(ctx.now + latency, Event::Net(self.handle(slot), answer));
+            ctx.event_queue.schedule(ctx.now + latency, Event::Net(self.handle(slot), reply));
         }
     }
 
     pub(super) fn syn_ack(&mut self, ctx: &mut NetContext<'_>, slot: u32, incarnation: u32) {
         let connection = &mut self.connections[slot as usize];
         let (opener, target, class) = connection.route(0);
-        if self.links.is_cut(target, opener, class) {
+        if self.links.is_partitioned(target, opener, class) {
             return;
         }
         connection.phase = Phase::Established;
@@ -99,18 +102,18 @@ impl SimNet {
         }
         connection.flows[0].fifo.push_front(Segment::Open);
         let id = connection.ends[0].id;
-        ctx.hosts[opener as usize].give(Input::ConnectionOpened { connection: id });
+        ctx.hosts[opener as usize].enqueue(Input::ConnectionOpened { connection: id });
         self.transmit(ctx, slot, 0);
     }
 
     pub(super) fn refused(&mut self, ctx: &mut NetContext<'_>, slot: u32) {
         let (opener, target, class) = self.connections[slot as usize].route(0);
-        if !self.links.is_cut(target, opener, class) {
-            self.give_up_connecting(ctx, slot);
+        if !self.links.is_partitioned(target, opener, class) {
+            self.fail_connect(ctx, slot);
         }
     }
 
-    pub(super) fn give_up_connecting(&mut self, ctx: &mut NetContext<'_>, slot: u32) {
+    pub(super) fn fail_connect(&mut self, ctx: &mut NetContext<'_>, slot: u32) {
         self.end_closed(ctx, slot, 0);
     }
 }

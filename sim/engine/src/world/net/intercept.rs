@@ -9,19 +9,19 @@ use std::collections::VecDeque;
 use super::connection::{Connection, Phase, Segment};
 use super::sim_net::{NetContext, SimNet};
 use crate::plan::HostId;
-use crate::trace::{Fact, WorldFact};
-use crate::world::control::{CutId, InFlightMessage, Intercept, InterceptAction};
+use crate::trace::{EventData, WorldEvent};
+use crate::world::control::{EffectId, InFlightMessage, Intercept, InterceptAction};
 use broker::collections::{VecMap, sort};
 
 /// The requests of one connection without a response, oldest first. Needed because a response does not carry
 /// its API key.
 #[derive(Debug, Default)]
-pub(super) struct Unanswered {
-    asked: VecDeque<(i32, i16)>,
+pub(super) struct PendingRequests {
+    pending: VecDeque<(i32, i16)>,
 }
 
 /// The maximum number of tracked requests (`acks=0` gets no response); the oldest are forgotten.
-const UNANSWERED_MAX: usize = 1_024;
+const MAX_PENDING_REQUESTS: usize = 1_024;
 
 fn be_i16(frame: &[u8], at: usize) -> Option<i16> {
     Some(i16::from_be_bytes(frame.get(at..at + 2)?.try_into().ok()?))
@@ -36,27 +36,27 @@ fn request_head(frame: &[u8]) -> Option<(i16, i32)> {
     Some((be_i16(frame, 4)?, be_i32(frame, 8)?))
 }
 
-impl Unanswered {
+impl PendingRequests {
     /// Records the correlation id and API key of a request sent on this connection.
-    pub(super) fn ask(&mut self, frame: &[u8]) {
+    pub(super) fn on_request(&mut self, frame: &[u8]) {
         let Some((api_key, correlation_id)) = request_head(frame) else { return };
-        if self.asked.len() == UNANSWERED_MAX {
-            self.asked.pop_front();
+        if self.pending.len() == MAX_PENDING_REQUESTS {
+            self.pending.pop_front();
         }
-        self.asked.push_back((correlation_id, api_key));
+        self.pending.push_back((correlation_id, api_key));
     }
 
     /// Returns the API key of a response.
     fn api_of(&self, frame: &[u8]) -> Option<i16> {
         let id = be_i32(frame, 4)?;
-        self.asked.iter().find(|(asked, _)| *asked == id).map(|(_, api_key)| *api_key)
+        self.pending.iter().find(|(pending, _)| *pending == id).map(|(_, api_key)| *api_key)
     }
 
     /// Records a response. Kafka responds in order, so earlier requests will get none.
-    pub(super) fn answered(&mut self, frame: &[u8]) {
+    pub(super) fn on_response(&mut self, frame: &[u8]) {
         let Some(id) = be_i32(frame, 4) else { return };
-        if let Some(place) = self.asked.iter().position(|(asked, _)| *asked == id) {
-            self.asked.drain(..=place);
+        if let Some(place) = self.pending.iter().position(|(pending, _)| *pending == id) {
+            self.pending.drain(..=place);
         }
     }
 }
@@ -70,7 +70,7 @@ struct Rule {
 
 impl Rule {
     /// Counts a message and returns whether the rule intercepts it.
-    fn catches(&mut self, message: &InFlightMessage) -> bool {
+    fn intercepts(&mut self, message: &InFlightMessage) -> bool {
         let is_one = |list: &Option<Vec<HostId>>, host| list.as_ref().is_none_or(|list| list.contains(&host));
         let is_match = self.what.api_key == message.api_key
             && self.what.is_response == message.is_response
@@ -90,7 +90,7 @@ impl Connection {
     fn message(&self, from: usize, segment: &Segment) -> Option<InFlightMessage> {
         let Segment::Frame { frame, .. } = segment else { return None };
         let ((source, target, class), is_response) = (self.route(from), from == 1);
-        let api_key = if is_response { self.unanswered.api_of(frame)? } else { request_head(frame)?.0 };
+        let api_key = if is_response { self.pending_requests.api_of(frame)? } else { request_head(frame)?.0 };
         Some(InFlightMessage { from: HostId(source), to: HostId(target), class, api_key, is_response })
     }
 }
@@ -98,20 +98,20 @@ impl Connection {
 /// All active interception rules.
 #[derive(Debug, Default)]
 pub(super) struct Intercepts {
-    rules: VecMap<CutId, Rule>,
+    rules: VecMap<EffectId, Rule>,
 }
 
 /// What the active message faults do to an arriving frame.
-enum Ruling {
+enum InterceptDecision {
     Pass,
-    Hold(Vec<CutId>),
+    Hold(Vec<EffectId>),
     Reset,
-    Swallow,
+    Drop,
 }
 
 impl SimNet {
     /// Returns all messages in flight, sorted.
-    pub(crate) fn passing(&self) -> Vec<InFlightMessage> {
+    pub(crate) fn in_flight_messages(&self) -> Vec<InFlightMessage> {
         let mut all = Vec::new();
         for connection in self.connections.iter().filter(|one| one.phase != Phase::Free) {
             for (from, flow) in connection.flows.iter().enumerate() {
@@ -123,14 +123,14 @@ impl SimNet {
     }
 
     /// Installs an interception rule.
-    pub(crate) fn intercept(&mut self, what: Intercept) -> CutId {
+    pub(crate) fn intercept(&mut self, what: Intercept) -> EffectId {
         let id = self.links.next_id();
         self.intercepts.rules.insert(id, Rule { what, seen: 0 });
         id
     }
 
     /// Removes a rule and releases the messages that it held. Returns `false` if there is no such rule.
-    pub(crate) fn heal_intercept(&mut self, ctx: &mut NetContext<'_>, id: CutId) -> bool {
+    pub(crate) fn heal_intercept(&mut self, ctx: &mut NetContext<'_>, id: EffectId) -> bool {
         if self.intercepts.rules.remove(&id).is_none() {
             return false;
         }
@@ -151,13 +151,13 @@ impl SimNet {
     fn release_held(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) {
         let flow = &mut self.connections[slot as usize].flows[from];
         flow.held_len = 0;
-        if !flow.is_abandoned {
+        if !flow.is_orphaned {
             return self.transmit(ctx, slot, from);
         }
         let (source, target, class) = self.connections[slot as usize].route(from);
         for _ in 0..self.connections[slot as usize].flows[from].fifo.len() {
             match self.links.transmit(source, target, class) {
-                Some(latency) => self.launch(ctx, slot, from, latency),
+                Some(latency) => self.schedule_arrival(ctx, slot, from, latency),
                 None => {
                     let flow = &mut self.connections[slot as usize].flows[from];
                     flow.fifo.truncate(flow.in_flight);
@@ -173,8 +173,8 @@ impl SimNet {
             return false;
         }
         match self.rule(ctx, slot, from) {
-            Ruling::Pass => return false,
-            Ruling::Hold(holders) => {
+            InterceptDecision::Pass => return false,
+            InterceptDecision::Hold(holders) => {
                 let flow = &mut self.connections[slot as usize].flows[from];
                 flow.held_by = holders;
                 flow.held_len = flow.in_flight;
@@ -182,8 +182,8 @@ impl SimNet {
                 flow.window += 1;
                 flow.in_flight = 0;
             }
-            Ruling::Reset => self.reset_both(ctx, slot, 1 - from),
-            Ruling::Swallow => {
+            InterceptDecision::Reset => self.reset_both(ctx, slot, 1 - from),
+            InterceptDecision::Drop => {
                 let flow = &mut self.connections[slot as usize].flows[from];
                 flow.fifo.pop_front();
                 flow.in_flight -= 1;
@@ -192,36 +192,36 @@ impl SimNet {
         true
     }
 
-    fn rule(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) -> Ruling {
+    fn rule(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) -> InterceptDecision {
         let connection = &mut self.connections[slot as usize];
         let message = connection.flows[from].fifo.front().and_then(|first| connection.message(from, first));
-        let (Some(message), Some(Segment::Frame { ruled, .. })) =
+        let (Some(message), Some(Segment::Frame { last_rule_id, .. })) =
             (message, connection.flows[from].fifo.front_mut())
         else {
-            return Ruling::Pass;
+            return InterceptDecision::Pass;
         };
         let InFlightMessage { from, to, .. } = message;
         let mut holders = Vec::new();
-        for (id, rule) in self.intercepts.rules.range_mut(CutId(*ruled + 1)..) {
-            if !rule.catches(&message) {
+        for (id, rule) in self.intercepts.rules.range_mut(EffectId(*last_rule_id + 1)..) {
+            if !rule.intercepts(&message) {
                 continue;
             }
             let (fault, message) = (rule.what.fault.to_string(), rule.what.message.to_string());
-            let fact = match rule.what.fate {
-                InterceptAction::Held => WorldFact::MessageHeld { fault, message, from, to },
-                InterceptAction::Reset | InterceptAction::Swallowed => {
-                    WorldFact::MessageDropped { fault, message, from, to }
+            let data = match rule.what.action {
+                InterceptAction::Hold => WorldEvent::MessageHeld { fault, message, from, to },
+                InterceptAction::Reset | InterceptAction::Drop => {
+                    WorldEvent::MessageDropped { fault, message, from, to }
                 }
             };
-            ctx.facts.push((Some(to), Fact::World(fact)));
-            match rule.what.fate {
-                InterceptAction::Held => holders.push(*id),
-                InterceptAction::Reset => return Ruling::Reset,
-                InterceptAction::Swallowed => return Ruling::Swallow,
+            ctx.events.push((Some(to), EventData::World(data)));
+            match rule.what.action {
+                InterceptAction::Hold => holders.push(*id),
+                InterceptAction::Reset => return InterceptDecision::Reset,
+                InterceptAction::Drop => return InterceptDecision::Drop,
             }
         }
-        *ruled = self.links.last_id();
-        if holders.is_empty() { Ruling::Pass } else { Ruling::Hold(holders) }
+        *last_rule_id = self.links.last_id();
+        if holders.is_empty() { InterceptDecision::Pass } else { InterceptDecision::Hold(holders) }
     }
 }
 
@@ -245,22 +245,22 @@ mod tests {
 
     #[test]
     fn a_response_is_identified_by_its_request() {
-        let mut unanswered = Unanswered::default();
+        let mut pending_requests = PendingRequests::default();
         for (key, id) in [(0, 1), (1, 2), (63, 3)] {
-            unanswered.ask(&request(key, id));
+            pending_requests.on_request(&request(key, id));
         }
-        assert_eq!(unanswered.api_of(&response(2)), Some(1));
-        unanswered.answered(&response(2));
-        assert_eq!(unanswered.api_of(&response(1)), None, "acks=0 gets no response");
-        assert_eq!(unanswered.api_of(&response(3)), Some(63));
-        assert_eq!(unanswered.api_of(&[1, 2]), None, "not a Kafka frame");
+        assert_eq!(pending_requests.api_of(&response(2)), Some(1));
+        pending_requests.on_response(&response(2));
+        assert_eq!(pending_requests.api_of(&response(1)), None, "acks=0 gets no response");
+        assert_eq!(pending_requests.api_of(&response(3)), Some(63));
+        assert_eq!(pending_requests.api_of(&[1, 2]), None, "not a Kafka frame");
     }
 
     #[test]
     fn requests_without_responses_do_not_pile_up() {
-        let mut unanswered = Unanswered::default();
-        (0..5_000).for_each(|id| unanswered.ask(&request(0, id)));
-        assert_eq!(unanswered.asked.len(), UNANSWERED_MAX);
-        assert_eq!(unanswered.api_of(&response(4_999)), Some(0));
+        let mut pending_requests = PendingRequests::default();
+        (0..5_000).for_each(|id| pending_requests.on_request(&request(0, id)));
+        assert_eq!(pending_requests.pending.len(), MAX_PENDING_REQUESTS);
+        assert_eq!(pending_requests.api_of(&response(4_999)), Some(0));
     }
 }

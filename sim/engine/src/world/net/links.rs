@@ -6,7 +6,7 @@ use broker::collections::VecMap;
 use rand::RngCore;
 
 use crate::seed::{ChaCha8Rng, Seed};
-use crate::world::control::{Cut, CutId, LinkEffect, TrafficClass};
+use crate::world::control::{EffectId, LinkEffect, NetworkPartition, TrafficClass};
 use crate::world::event_queue::EventQueue;
 use crate::world::latency::Sampler;
 use crate::world::spec::NetSpec;
@@ -23,7 +23,7 @@ struct Link {
     /// Created on first use, because most pairs of machines never communicate.
     rng: Option<Box<ChaCha8Rng>>,
     /// The number of active network partitions that block each traffic class.
-    cuts: [u16; CLASSES],
+    partitions: [u16; CLASSES],
     /// The extra latencies that active link faults add to every transmission.
     delays: Vec<Arc<Sampler>>,
     /// A separate stream for the added delays, so that they do not shift the link's own samples.
@@ -39,8 +39,8 @@ pub(crate) struct Links {
     seed: Seed,
     hosts: usize,
     links: Vec<Link>,
-    cuts: VecMap<CutId, Cut>,
-    effects: VecMap<CutId, LinkEffect>,
+    partitions: VecMap<EffectId, NetworkPartition>,
+    effects: VecMap<EffectId, LinkEffect>,
     last_id: u64,
 }
 
@@ -57,7 +57,7 @@ impl Links {
                     sampler,
                     base_loss_ppm: loss_ppm,
                     rng: None,
-                    cuts: [0; CLASSES],
+                    partitions: [0; CLASSES],
                     delays: Vec::new(),
                     delay_rng: None,
                     bandwidth_bps: None,
@@ -77,7 +77,7 @@ impl Links {
                 link.loss_ppm = link.base_loss_ppm;
             }
         }
-        Links { seed, hosts, links, cuts: VecMap::new(), effects: VecMap::new(), last_id: 0 }
+        Links { seed, hosts, links, partitions: VecMap::new(), effects: VecMap::new(), last_id: 0 }
     }
 
     /// Switches every link to the random streams of this seed.
@@ -90,7 +90,7 @@ impl Links {
     pub(crate) fn transmit(&mut self, from: u32, to: u32, class: TrafficClass) -> Option<u64> {
         let seed = self.seed;
         let link = &mut self.links[from as usize * self.hosts + to as usize];
-        if link.cuts[class as usize] > 0 {
+        if link.partitions[class as usize] > 0 {
             return None;
         }
         let rng = link.rng.get_or_insert_with(|| Box::new(seed.stream(&format!("net/link/{from}-{to}"))));
@@ -109,7 +109,7 @@ impl Links {
 
     /// Like `transmit`, adding the time to send this many bytes after earlier transmissions on a
     /// bandwidth-limited link.
-    pub(crate) fn carry(
+    pub(crate) fn transmit_bytes(
         &mut self,
         now: u64,
         (from, to, class): (u32, u32, TrafficClass),
@@ -125,27 +125,27 @@ impl Links {
     }
 
     /// Returns whether this traffic class is partitioned in this direction.
-    pub(crate) fn is_cut(&self, from: u32, to: u32, class: TrafficClass) -> bool {
-        self.links[from as usize * self.hosts + to as usize].cuts[class as usize] > 0
+    pub(crate) fn is_partitioned(&self, from: u32, to: u32, class: TrafficClass) -> bool {
+        self.links[from as usize * self.hosts + to as usize].partitions[class as usize] > 0
     }
 
-    pub(crate) fn cut(&mut self, cut: Cut) -> CutId {
-        self.count_cut(&cut, 1);
+    pub(crate) fn partition(&mut self, partition: NetworkPartition) -> EffectId {
+        self.count_partition(&partition, 1);
         let id = self.next_id();
-        self.cuts.insert(id, cut);
+        self.partitions.insert(id, partition);
         id
     }
 
-    pub(crate) fn degrade(&mut self, effect: LinkEffect) -> CutId {
+    pub(crate) fn degrade(&mut self, effect: LinkEffect) -> EffectId {
         let id = self.next_id();
         self.effects.insert(id, effect);
         self.recompute_effects();
         id
     }
 
-    pub(crate) fn heal(&mut self, id: CutId) -> bool {
-        if let Some(cut) = self.cuts.remove(&id) {
-            self.count_cut(&cut, -1);
+    pub(crate) fn heal(&mut self, id: EffectId) -> bool {
+        if let Some(partition) = self.partitions.remove(&id) {
+            self.count_partition(&partition, -1);
             return true;
         }
         let was_there = self.effects.remove(&id).is_some();
@@ -160,18 +160,20 @@ impl Links {
         self.last_id
     }
 
-    pub(crate) fn next_id(&mut self) -> CutId {
+    pub(crate) fn next_id(&mut self) -> EffectId {
         self.last_id += 1;
-        CutId(self.last_id)
+        EffectId(self.last_id)
     }
 
-    fn count_cut(&mut self, cut: &Cut, by: i16) {
+    fn count_partition(&mut self, partition: &NetworkPartition, by: i16) {
         const ALL: [TrafficClass; CLASSES] =
             [TrafficClass::Client, TrafficClass::Replication, TrafficClass::Controller];
-        for (from, to) in pairs(&cut.from, &cut.to, self.hosts).filter(|(from, to)| from != to) {
-            for class in ALL.into_iter().filter(|class| cut.classes.is_empty() || cut.classes.contains(class))
+        for (from, to) in pairs(&partition.from, &partition.to, self.hosts).filter(|(from, to)| from != to) {
+            for class in ALL
+                .into_iter()
+                .filter(|class| partition.classes.is_empty() || partition.classes.contains(class))
             {
-                let count = &mut self.links[from * self.hosts + to].cuts[class as usize];
+                let count = &mut self.links[from * self.hosts + to].partitions[class as usize];
                 *count = count.saturating_add_signed(by);
             }
         }
@@ -221,17 +223,26 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_has_one_direction_and_its_classes_and_overlapping_cuts_count() {
+    fn partitions_are_directed_per_class_and_may_overlap() {
         let mut links = links();
-        let cut =
-            Cut { from: vec![HostId(0)], to: vec![HostId(1)], classes: vec![TrafficClass::Replication] };
-        let all = Cut { classes: vec![], ..cut.clone() };
-        let (a, b) = (links.cut(cut), links.cut(all));
-        assert!(links.is_cut(0, 1, TrafficClass::Replication) && links.is_cut(0, 1, TrafficClass::Client));
-        assert!(!links.is_cut(1, 0, TrafficClass::Replication));
+        let partition = NetworkPartition {
+            from: vec![HostId(0)],
+            to: vec![HostId(1)],
+            classes: vec![TrafficClass::Replication],
+        };
+        let all = NetworkPartition { classes: vec![], ..partition.clone() };
+        let (a, b) = (links.partition(partition), links.partition(all));
+        assert!(
+            links.is_partitioned(0, 1, TrafficClass::Replication)
+                && links.is_partitioned(0, 1, TrafficClass::Client)
+        );
+        assert!(!links.is_partitioned(1, 0, TrafficClass::Replication));
         assert!(links.heal(b) && !links.heal(b));
-        assert!(links.is_cut(0, 1, TrafficClass::Replication) && !links.is_cut(0, 1, TrafficClass::Client));
-        assert!(links.heal(a) && !links.is_cut(0, 1, TrafficClass::Replication));
+        assert!(
+            links.is_partitioned(0, 1, TrafficClass::Replication)
+                && !links.is_partitioned(0, 1, TrafficClass::Client)
+        );
+        assert!(links.heal(a) && !links.is_partitioned(0, 1, TrafficClass::Replication));
     }
 
     #[test]
@@ -266,15 +277,15 @@ mod tests {
         let id = links.degrade(narrow(8_000));
         links.degrade(narrow(8_000_000));
         let way = (0, 1, TrafficClass::Client);
-        assert_eq!(links.carry(0, way, 100), Some(100_100), "a byte takes a millisecond");
-        assert_eq!(links.carry(50_000, way, 100), Some(150_100), "after the one before");
+        assert_eq!(links.transmit_bytes(0, way, 100), Some(100_100), "a byte takes a millisecond");
+        assert_eq!(links.transmit_bytes(50_000, way, 100), Some(150_100), "after the one before");
         assert_eq!(
-            links.carry(0, (1, 0, TrafficClass::Client), 100),
+            links.transmit_bytes(0, (1, 0, TrafficClass::Client), 100),
             Some(100),
             "the other direction has no bandwidth limit"
         );
         links.heal(id);
-        assert_eq!(links.carry(1_000_000, way, 100), Some(200));
+        assert_eq!(links.transmit_bytes(1_000_000, way, 100), Some(200));
     }
 
     #[test]

@@ -26,4 +26,4 @@ mod sim_net;
 
 pub(crate) use links::Links;
 pub use sim_net::Traffic;
-pub(crate) use sim_net::{Leaving, NetContext, SimNet};
+pub(crate) use sim_net::{NetContext, SimNet, Termination};

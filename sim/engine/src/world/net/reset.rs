@@ -12,7 +12,7 @@ impl SimNet {
         ctx: &mut NetContext<'_>,
         from: &[HostId],
         to: &[HostId],
-        is_told: bool,
+        notifies_peer: bool,
     ) -> usize {
         let mut count = 0;
         for slot in 0..self.connections.len() as u32 {
@@ -26,7 +26,7 @@ impl SimNet {
             let end = (0..2).find(is_it).filter(|_| connection.phase == Phase::Established);
             let Some(end) = end else { continue };
             count += 1;
-            if is_told {
+            if notifies_peer {
                 self.reset_both(ctx, slot, end);
             } else {
                 self.forget_segments(slot);

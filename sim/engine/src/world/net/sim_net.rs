@@ -10,7 +10,7 @@ use super::connection::{Connection, EndState, Flow, Phase, Segment};
 use super::intercept::Intercepts;
 use super::links::Links;
 use crate::plan::HostId;
-use crate::trace::Fact;
+use crate::trace::EventData;
 use crate::world::Timing;
 use crate::world::event_queue::{ConnectionHandle, EventQueue, NetEvent};
 use crate::world::host_slot::HostSlot;
@@ -24,16 +24,16 @@ pub(crate) struct NetContext<'a> {
     pub(crate) event_queue: &'a mut EventQueue,
     pub(crate) hosts: &'a mut [HostSlot],
     /// The events to report to the observer.
-    pub(crate) facts: &'a mut Vec<(Option<HostId>, Fact)>,
+    pub(crate) events: &'a mut Vec<(Option<HostId>, EventData)>,
 }
 
 /// The way in which a process ended, which determines what happens to its connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Leaving {
+pub(crate) enum Termination {
     /// The process exited: the data that it wrote is delivered, followed by a FIN.
     Exit,
     /// The process died: the kernel resets its connections.
-    Death,
+    Crash,
     /// The machine lost power: nothing more is sent.
     PowerLoss,
 }
@@ -108,11 +108,11 @@ impl SimNet {
         let connection = &mut self.connections[slot as usize];
         let from = usize::from(!id.is_outgoing());
         if from == 0 {
-            connection.unanswered.ask(&frame);
+            connection.pending_requests.on_request(&frame);
         }
         let flow = &mut connection.flows[from];
         let is_blocked = flow.in_flight < flow.fifo.len();
-        flow.fifo.push_back(Segment::Frame { frame, ruled: 0 });
+        flow.fifo.push_back(Segment::Frame { frame, last_rule_id: 0 });
         if !is_blocked && connection.phase == Phase::Established {
             self.transmit(ctx, slot, from);
         }
@@ -126,7 +126,7 @@ impl SimNet {
     }
 
     /// Handles the connections of a process or machine that has stopped.
-    pub(crate) fn host_stopped(&mut self, ctx: &mut NetContext<'_>, host: u32, leaving: Leaving) {
+    pub(crate) fn host_stopped(&mut self, ctx: &mut NetContext<'_>, host: u32, termination: Termination) {
         self.ports[host as usize].clear();
         for slot in 0..self.connections.len() as u32 {
             for end in 0..2 {
@@ -138,7 +138,7 @@ impl SimNet {
                     Phase::Free => {}
                     Phase::Connecting if end == 0 => self.release(slot),
                     Phase::Connecting => {}
-                    Phase::Established => self.end_stopped(ctx, slot, end, leaving),
+                    Phase::Established => self.end_stopped(ctx, slot, end, termination),
                 }
             }
         }
@@ -163,7 +163,7 @@ impl SimNet {
             (Phase::Connecting, NetEvent::SynRetry) => self.send_syn(ctx, slot),
             (Phase::Connecting, NetEvent::SynAck { incarnation }) => self.syn_ack(ctx, slot, incarnation),
             (Phase::Connecting, NetEvent::Refused) => self.refused(ctx, slot),
-            (Phase::Connecting, NetEvent::ConnectTimeout) => self.give_up_connecting(ctx, slot),
+            (Phase::Connecting, NetEvent::ConnectTimeout) => self.fail_connect(ctx, slot),
             _ => {}
         }
     }
@@ -187,30 +187,30 @@ impl SimNet {
         }
     }
 
-    fn end_stopped(&mut self, ctx: &mut NetContext<'_>, slot: u32, end: usize, leaving: Leaving) {
+    fn end_stopped(&mut self, ctx: &mut NetContext<'_>, slot: u32, end: usize, termination: Termination) {
         let connection = &mut self.connections[slot as usize];
         let state = connection.ends[end].state;
-        if leaving == Leaving::Exit && state == EndState::Open {
+        if termination == Termination::Exit && state == EndState::Open {
             return self.end_orderly(ctx, slot, end);
         }
-        if leaving != Leaving::PowerLoss && state == EndState::Closed {
+        if termination != Termination::PowerLoss && state == EndState::Closed {
             return; // the kernel is still running and completes the close
         }
         connection.ends[end].state = EndState::Closed;
         let (from, to, class) = connection.route(end);
         let flow = &mut connection.flows[end];
         flow.fifo.truncate(flow.in_flight.max(flow.held_len));
-        flow.is_abandoned = true;
+        flow.is_orphaned = true;
         let is_held = !flow.held_by.is_empty();
         if connection.is_over() {
             self.release(slot);
-        } else if leaving != Leaving::PowerLoss && is_held {
+        } else if termination != Termination::PowerLoss && is_held {
             self.connections[slot as usize].flows[end].fifo.push_back(Segment::Rst);
-        } else if leaving != Leaving::PowerLoss
+        } else if termination != Termination::PowerLoss
             && let Some(latency) = self.links.transmit(from, to, class)
         {
             self.connections[slot as usize].flows[end].fifo.push_back(Segment::Rst);
-            self.launch(ctx, slot, end, latency);
+            self.schedule_arrival(ctx, slot, end, latency);
         }
     }
 
@@ -222,7 +222,7 @@ impl SimNet {
         connection.ends[end].state = EndState::Closed;
         if state == EndState::Open {
             self.forget_port(host, id);
-            ctx.hosts[host as usize].give(Input::ConnectionClosed { connection: id });
+            ctx.hosts[host as usize].enqueue(Input::ConnectionClosed { connection: id });
         }
         if self.connections[slot as usize].is_over() {
             self.release(slot);
@@ -230,7 +230,7 @@ impl SimNet {
     }
 
     /// Takes a free slot for a new connection.
-    pub(super) fn lease(&mut self, make: impl FnOnce(u32) -> Connection) -> ConnectionHandle {
+    pub(super) fn allocate(&mut self, make: impl FnOnce(u32) -> Connection) -> ConnectionHandle {
         let slot = self.free.pop().unwrap_or(self.connections.len() as u32);
         if (slot as usize) < self.connections.len() {
             let generation = self.connections[slot as usize].generation + 1;

@@ -4,7 +4,7 @@ use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::time::Instant;
 
 use super::state::{Coordinator, PendingOffsets};
-use super::{TransactionStage, Transactions};
+use super::{TransactionManager, TransactionStage};
 use crate::client::errors::error_name;
 use crate::client::group::GroupMetadata;
 use crate::client::producer::Producer;
@@ -15,9 +15,9 @@ use crate::host::Outputs;
 impl Producer {
     /// Makes the producer transactional, with this `transactional.id` and the cluster's
     /// `transaction.version`. Call it before the first step.
-    pub fn in_transactions(mut self, transactional_id: &str, version: i16) -> Self {
-        self.transactions = Some(Transactions::new(transactional_id, version));
-        self.cluster.speak_transactions(version);
+    pub fn transactional(mut self, transactional_id: &str, version: i16) -> Self {
+        self.transactions = Some(TransactionManager::new(transactional_id, version));
+        self.cluster.set_transaction_version(version);
         // Kafka requires idempotence for transactions.
         self.sequences = Some(Sequences::default());
         self
@@ -37,7 +37,7 @@ impl Producer {
     /// Begins a transaction (`beginTransaction`), if it is [`TransactionStage::Ready`].
     pub fn begin(&mut self, out: &mut Outputs) {
         if self.transaction() == Some(TransactionStage::Ready) {
-            self.move_on(TransactionStage::Ready, TransactionStage::Open);
+            self.transition(TransactionStage::Ready, TransactionStage::Open);
             out.history.push(HistoryEvent::TransactionBegun);
         }
     }
@@ -50,7 +50,7 @@ impl Producer {
     pub fn send_offsets(
         &mut self,
         now: Instant,
-        places: impl IntoIterator<Item = (TopicPartition, (Offset, LeaderEpoch))>,
+        positions: impl IntoIterator<Item = (TopicPartition, (Offset, LeaderEpoch))>,
         member: GroupMetadata,
     ) {
         let Some(transactions) = &mut self.transactions else { return };
@@ -60,8 +60,8 @@ impl Producer {
             transactions.offsets = Some(PendingOffsets {
                 coordinator: Coordinator { key: member.group.clone(), node: None },
                 member,
-                places: places.into_iter().collect(),
-                is_group_asked: is_added,
+                positions: positions.into_iter().collect(),
+                is_group_requested: is_added,
                 is_group_added: is_added,
                 since: now,
             });
@@ -70,7 +70,7 @@ impl Producer {
 
     /// Commits the open transaction once all its records are sent (`commitTransaction`).
     pub fn commit(&mut self, now: Instant, out: &mut Outputs) {
-        self.move_on(TransactionStage::Open, TransactionStage::Committing);
+        self.transition(TransactionStage::Open, TransactionStage::Committing);
         self.pump(now, out);
     }
 
@@ -87,25 +87,25 @@ impl Producer {
     /// [`TransactionStage::Fenced`].
     ///
     /// Differs from Kafka: the connections are kept, whereas a new `KafkaProducer` opens new ones.
-    pub fn start_over(&mut self, now: Instant, out: &mut Outputs) {
-        self.transactions = self.transactions.as_ref().map(Transactions::restarted);
+    pub fn restart(&mut self, now: Instant, out: &mut Outputs) {
+        self.transactions = self.transactions.as_ref().map(TransactionManager::restarted);
         self.sequences = Some(Sequences::default());
         self.drop_batches(true, "KafkaException", out);
         self.pump(now, out);
     }
 
-    fn move_on(&mut self, from: TransactionStage, to: TransactionStage) {
+    fn transition(&mut self, from: TransactionStage, to: TransactionStage) {
         if let Some(transactions) = self.transactions.as_mut().filter(|own| own.stage == from) {
             transactions.stage = to;
         }
     }
 
     /// Advances the transaction as far as possible without a response.
-    pub(in crate::client::producer) fn follow_transaction(&mut self, now: Instant, out: &mut Outputs) {
+    pub(in crate::client::producer) fn advance_transaction(&mut self, now: Instant, out: &mut Outputs) {
         let (Some(transactions), Some(sequences)) = (&mut self.transactions, &mut self.sequences) else {
             return;
         };
-        if sequences.take_restart() {
+        if sequences.take_reset_request() {
             // An idempotent producer would bump its epoch locally; a transactional one needs its coordinator
             // for that.
             transactions.fail_batch();
@@ -113,13 +113,13 @@ impl Producer {
         let is_ending =
             matches!(transactions.stage, TransactionStage::Committing | TransactionStage::Aborting);
         self.accumulator.flush(is_ending || self.is_flushing);
-        if transactions.gives_up_at(self.config.max_block).is_some_and(|at| at <= now) {
-            return self.end_for_good("TimeoutException", out);
+        if transactions.offsets_deadline(self.config.max_block).is_some_and(|at| at <= now) {
+            return self.fail_fatally("TimeoutException", out);
         }
         if transactions.drops_unsent() {
             self.drop_batches(false, "TransactionAbortedException", out);
         }
-        self.ask_coordinators(now, out);
+        self.send_transaction_request(now, out);
     }
 
     /// Ends the transaction and records its outcome, which is `None` if the producer cannot know it.

@@ -2,9 +2,9 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `state.rs` | [`Transactions`]: the state, and the choice of the next request |
+//! | `state.rs` | [`TransactionManager`]: the state, and the choice of the next request |
 //! | `requests.rs` | building and sending requests |
-//! | `answers.rs` | handling of responses and errors |
+//! | `responses.rs` | handling of responses and errors |
 //! | `api.rs` | the application API: begin, send offsets, commit, abort |
 //!
 //! One coordinator request is in flight at a time. A partition is added to the transaction before its first
@@ -14,12 +14,12 @@
 //! Differs from Kafka: no call blocks; the application checks [`TransactionStage`] instead. Only sending
 //! offsets times out after `max.block.ms`.
 
-mod answers;
 mod api;
 mod requests;
+mod responses;
 mod state;
 #[cfg(test)]
 mod tests;
 
 pub use state::TransactionStage;
-pub(super) use state::{Asked, Transactions};
+pub(super) use state::{TransactionManager, TransactionTag};

@@ -15,9 +15,9 @@ use broker::wire::messages::{
     InitProducerIdRequest, ProducerId, TopicName, TransactionalId, TxnOffsetCommitRequest,
 };
 
-use super::state::{Asked, PendingOffsets, Step, Transactions};
+use super::state::{PendingOffsets, Step, TransactionManager, TransactionTag};
 use crate::client::producer::Producer;
-use crate::client::producer::sender::{Ask, text};
+use crate::client::producer::sender::{RequestTag, text};
 use crate::host::Outputs;
 
 /// `CoordinatorType` of a group, and of a transactional id.
@@ -29,10 +29,10 @@ type Identity = (i64, ProducerEpoch);
 
 impl Producer {
     /// Sends the next coordinator request, if one can be sent now.
-    pub(super) fn ask_coordinators(&mut self, now: Instant, out: &mut Outputs) {
+    pub(super) fn send_transaction_request(&mut self, now: Instant, out: &mut Outputs) {
         let is_flushed = self.accumulator.is_empty();
         let Some(transactions) = &mut self.transactions else { return };
-        if transactions.is_asking || transactions.not_before > now {
+        if transactions.is_in_flight || transactions.not_before > now {
             return;
         }
         let Some(step) = transactions.next_step(is_flushed) else { return };
@@ -42,7 +42,7 @@ impl Producer {
             return self.finish(Some(is_committed), out);
         }
         let node = match step {
-            Step::FindOwn | Step::FindGroup => self.cluster.any_ready(now, out),
+            Step::FindTransactionCoordinator | Step::FindGroupCoordinator => self.cluster.any_ready(now, out),
             _ => transactions.coordinator(step).filter(|node| self.cluster.ready(*node, now, out)),
         };
         let Some(node) = node else {
@@ -57,19 +57,19 @@ impl Producer {
         let identity = self.sequences.as_ref().and_then(|sequences| sequences.producer());
         let timeout_ms = i32::try_from(self.config.transaction_timeout.as_millis()).unwrap_or(i32::MAX);
         let request = transactions.request(step, identity.unwrap_or((-1, -1)), timeout_ms);
-        transactions.is_asking = true;
-        let asked = Asked { step, incarnation: transactions.incarnation };
-        self.cluster.ask(node, request, Ask::Transaction(asked), now, out);
+        transactions.is_in_flight = true;
+        let tag = TransactionTag { step, incarnation: transactions.incarnation };
+        self.cluster.send(node, request, RequestTag::Transaction(tag), now, out);
     }
 }
 
-impl Transactions {
+impl TransactionManager {
     /// Returns the coordinator that this step's request goes to, if known.
     fn coordinator(&self, step: Step) -> Option<NodeId> {
         match step {
-            Step::FindOwn | Step::FindGroup => None,
+            Step::FindTransactionCoordinator | Step::FindGroupCoordinator => None,
             Step::CommitOffsets => self.offsets.as_ref().and_then(|offsets| offsets.coordinator.node),
-            _ => self.own.node,
+            _ => self.coordinator.node,
         }
     }
 
@@ -77,16 +77,16 @@ impl Transactions {
     pub(super) fn forget_coordinator(&mut self, step: Step) {
         match (step, &mut self.offsets) {
             (Step::CommitOffsets, Some(offsets)) => offsets.coordinator.node = None,
-            _ => self.own.node = None,
+            _ => self.coordinator.node = None,
         }
     }
 
     fn request(&mut self, step: Step, (id, epoch): Identity, timeout_ms: i32) -> Request {
         let (own, id) = (self.id(), ProducerId(id));
         match (step, &mut self.offsets) {
-            (Step::FindGroup, Some(offsets)) => find(&offsets.coordinator.key, GROUP),
+            (Step::FindGroupCoordinator, Some(offsets)) => find(&offsets.coordinator.key, GROUP),
             (Step::AddOffsets, Some(offsets)) => {
-                offsets.is_group_asked = true;
+                offsets.is_group_requested = true;
                 AddOffsetsToTxnRequest::default()
                     .with_transactional_id(own)
                     .with_producer_id(id)
@@ -102,8 +102,8 @@ impl Transactions {
                 .with_producer_epoch(epoch)
                 .into(),
             (Step::AddPartitions, _) => {
-                self.wanted.values_mut().for_each(|is_asked| *is_asked = true);
-                let topics = by_topic(self.wanted.keys().map(|one| (one, one.partition)));
+                self.pending_partitions.values_mut().for_each(|is_requested| *is_requested = true);
+                let topics = by_topic(self.pending_partitions.keys().map(|one| (one, one.partition)));
                 let topics = topics.into_iter().map(|(topic, partitions)| {
                     AddPartitionsToTxnTopic::default()
                         .with_name(TopicName(text(topic)))
@@ -117,7 +117,7 @@ impl Transactions {
                     .into()
             }
             (Step::End { is_committed }, _) => {
-                self.is_commit_asked |= is_committed;
+                self.is_commit_sent |= is_committed;
                 EndTxnRequest::default()
                     .with_transactional_id(own)
                     .with_producer_id(id)
@@ -125,7 +125,7 @@ impl Transactions {
                     .with_committed(is_committed)
                     .into()
             }
-            _ => find(&self.own.key, TRANSACTION),
+            _ => find(&self.coordinator.key, TRANSACTION),
         }
     }
 }
@@ -154,7 +154,7 @@ fn commit_request(
             .with_committed_leader_epoch((*leader_epoch).max(NO_EPOCH))
             .with_committed_metadata(Some(text("")))
     };
-    let topics = by_topic(offsets.places.iter().map(|place| (place.0, one(place))));
+    let topics = by_topic(offsets.positions.iter().map(|place| (place.0, one(place))));
     let topics = topics.into_iter().map(|(topic, partitions)| {
         TxnOffsetCommitRequestTopic::default().with_name(TopicName(text(topic))).with_partitions(partitions)
     });

@@ -51,9 +51,9 @@ type GroupOffsets = (Arc<str>, Vec<(TopicPartition, Offset)>);
 pub(super) struct PendingOffsets {
     pub coordinator: Coordinator,
     pub member: GroupMetadata,
-    pub places: VecMap<TopicPartition, (Offset, LeaderEpoch)>,
+    pub positions: VecMap<TopicPartition, (Offset, LeaderEpoch)>,
     /// Whether AddOffsetsToTxn was sent; the coordinator may not have received it.
-    pub is_group_asked: bool,
+    pub is_group_requested: bool,
     /// Whether the group has been added to the transaction.
     pub is_group_added: bool,
     /// When the application submitted the offsets; it blocks until they are accepted.
@@ -64,9 +64,9 @@ pub(super) struct PendingOffsets {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
     /// Find the transaction coordinator.
-    FindOwn,
+    FindTransactionCoordinator,
     /// Find the coordinator of the group whose offsets are to be committed.
-    FindGroup,
+    FindGroupCoordinator,
     InitProducerId,
     AddPartitions,
     AddOffsets,
@@ -79,20 +79,20 @@ pub(super) enum Step {
 /// The tag of a request in flight. Responses for an earlier incarnation (`incarnation`) of the producer are
 /// ignored.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::client::producer) struct Asked {
+pub(in crate::client::producer) struct TransactionTag {
     pub(super) step: Step,
     pub(super) incarnation: u32,
 }
 
 /// The transactions of one producer.
 #[derive(Debug)]
-pub(in crate::client::producer) struct Transactions {
+pub(in crate::client::producer) struct TransactionManager {
     /// The cluster's `transaction.version`.
     version: i16,
     pub(super) stage: TransactionStage,
-    pub(super) own: Coordinator,
+    pub(super) coordinator: Coordinator,
     /// Partitions that are not in the transaction yet; `true` once AddPartitionsToTxn was sent for them.
-    pub(super) wanted: VecMap<TopicPartition, bool>,
+    pub(super) pending_partitions: VecMap<TopicPartition, bool>,
     /// Partitions that are in the transaction.
     pub(super) added: Vec<TopicPartition>,
     pub(super) offsets: Option<PendingOffsets>,
@@ -101,33 +101,33 @@ pub(in crate::client::producer) struct Transactions {
     /// Whether the coordinator may know of the transaction, so that it needs EndTxn.
     pub(super) is_begun: bool,
     /// Whether EndTxn(commit) was sent, after which only its response reveals the outcome.
-    pub(super) is_commit_asked: bool,
+    pub(super) is_commit_sent: bool,
     /// Whether a partition has a sequence gap, so that the next transaction needs a new epoch (KIP-360).
     pub(super) needs_epoch: bool,
     /// The error of a batch that will be rejected until a config changes.
     pub config_error: Option<ErrorCode>,
-    pub(super) is_asking: bool,
+    pub(super) is_in_flight: bool,
     pub(super) incarnation: u32,
     pub(super) failures: u32,
     pub(super) not_before: Instant,
 }
 
-impl Transactions {
+impl TransactionManager {
     /// Creates the state for this `transactional.id` and the cluster's `transaction.version`.
     pub fn new(id: &str, version: i16) -> Self {
-        Transactions {
+        TransactionManager {
             version,
             stage: TransactionStage::Starting,
-            own: Coordinator { key: Arc::from(id), node: None },
-            wanted: VecMap::new(),
+            coordinator: Coordinator { key: Arc::from(id), node: None },
+            pending_partitions: VecMap::new(),
             added: Vec::new(),
             offsets: None,
             accepted: None,
             is_begun: false,
-            is_commit_asked: false,
+            is_commit_sent: false,
             needs_epoch: false,
             config_error: None,
-            is_asking: false,
+            is_in_flight: false,
             incarnation: 0,
             failures: 0,
             not_before: Instant::ZERO,
@@ -136,12 +136,15 @@ impl Transactions {
 
     /// Returns the `transactional.id`.
     pub fn id(&self) -> TransactionalId {
-        TransactionalId(text(&self.own.key))
+        TransactionalId(text(&self.coordinator.key))
     }
 
     /// Returns the initial state of a new producer with the same transactional id.
     pub(super) fn restarted(&self) -> Self {
-        Transactions { incarnation: self.incarnation + 1, ..Transactions::new(&self.own.key, self.version) }
+        TransactionManager {
+            incarnation: self.incarnation + 1,
+            ..TransactionManager::new(&self.coordinator.key, self.version)
+        }
     }
 
     /// Returns whether partition leaders add partitions to the transaction (KIP-890).
@@ -150,11 +153,11 @@ impl Transactions {
     }
 
     /// Records that the transaction writes to this partition.
-    pub fn want(&mut self, partition: &TopicPartition) {
+    pub fn add_partition(&mut self, partition: &TopicPartition) {
         if self.is_added_by_leaders() {
             self.is_begun = true;
-        } else if !self.added.contains(partition) && !self.wanted.contains_key(partition) {
-            self.wanted.insert(partition.clone(), false);
+        } else if !self.added.contains(partition) && !self.pending_partitions.contains_key(partition) {
+            self.pending_partitions.insert(partition.clone(), false);
         }
     }
 
@@ -176,7 +179,7 @@ impl Transactions {
         }
     }
 
-    /// Like [`Transactions::fail`], for a failed batch whose sequence may or may not have been used.
+    /// Like [`TransactionManager::fail`], for a failed batch whose sequence may or may not have been used.
     pub fn fail_batch(&mut self) {
         self.needs_epoch = true;
         self.fail();
@@ -184,24 +187,26 @@ impl Transactions {
 
     /// Returns the next request to send. `is_flushed`: all batches have completed.
     pub(super) fn next_step(&self, is_flushed: bool) -> Option<Step> {
-        let step = self.next_wish(is_flushed)?;
+        let step = self.next_required_step(is_flushed)?;
         let group = self.offsets.as_ref().map(|offsets| &offsets.coordinator);
         match step {
-            Step::CommitOffsets if group.is_some_and(|group| group.node.is_none()) => Some(Step::FindGroup),
+            Step::CommitOffsets if group.is_some_and(|group| group.node.is_none()) => {
+                Some(Step::FindGroupCoordinator)
+            }
             Step::CommitOffsets => Some(step),
-            _ if self.own.node.is_none() => Some(Step::FindOwn),
+            _ if self.coordinator.node.is_none() => Some(Step::FindTransactionCoordinator),
             _ => Some(step),
         }
     }
 
-    fn next_wish(&self, is_flushed: bool) -> Option<Step> {
+    fn next_required_step(&self, is_flushed: bool) -> Option<Step> {
         use TransactionStage::*;
         match self.stage {
             Starting => return Some(Step::InitProducerId),
             Ready | Failed | Fenced => return None,
             Open | Committing | Aborting => {}
         }
-        if !self.wanted.is_empty() {
+        if !self.pending_partitions.is_empty() {
             return Some(Step::AddPartitions);
         }
         match &self.offsets {
@@ -215,12 +220,12 @@ impl Transactions {
 
     /// Returns the outcome to assume without a response: aborted, or unknown if a commit was requested.
     pub(super) fn likely_outcome(&self) -> Option<bool> {
-        (!self.is_commit_asked).then_some(false)
+        (!self.is_commit_sent).then_some(false)
     }
 
     /// Handles an abortable rejection: drops the pending partitions and offsets and fails the transaction.
-    pub(super) fn refused(&mut self) {
-        self.wanted.clear();
+    pub(super) fn on_abortable_error(&mut self) {
+        self.pending_partitions.clear();
         self.offsets = None;
         self.fail();
     }
@@ -232,30 +237,30 @@ impl Transactions {
     }
 
     /// Returns when sending the pending offsets times out.
-    pub fn gives_up_at(&self, max_block: Duration) -> Option<Instant> {
+    pub fn offsets_deadline(&self, max_block: Duration) -> Option<Instant> {
         let is_waiting = matches!(self.stage, TransactionStage::Open | TransactionStage::Committing);
         self.offsets.as_ref().filter(|_| is_waiting).map(|offsets| offsets.since + max_block)
     }
 
     /// Returns the end of the current backoff, if any.
     pub fn next_deadline(&self, now: Instant) -> Option<Instant> {
-        Some(self.not_before).filter(|at| !self.is_asking && *at > now)
+        Some(self.not_before).filter(|at| !self.is_in_flight && *at > now)
     }
 
     /// Starts aborting; nothing more is added to the transaction. Additions that were already requested are
     /// retried, because otherwise it is unknown whether there is anything to abort.
     pub(super) fn begin_abort(&mut self) {
         self.stage = TransactionStage::Aborting;
-        self.wanted.retain(|_, is_asked| *is_asked);
-        self.offsets.take_if(|offsets| offsets.is_group_added || !offsets.is_group_asked);
+        self.pending_partitions.retain(|_, is_requested| *is_requested);
+        self.offsets.take_if(|offsets| offsets.is_group_added || !offsets.is_group_requested);
     }
 
     /// Ends the transaction and returns the group and offsets that were part of it.
     pub(super) fn finish(&mut self) -> Option<GroupOffsets> {
         self.stage = if self.needs_epoch { TransactionStage::Starting } else { TransactionStage::Ready };
-        self.wanted.clear();
+        self.pending_partitions.clear();
         self.added.clear();
-        (self.is_begun, self.is_commit_asked) = (false, false);
+        (self.is_begun, self.is_commit_sent) = (false, false);
         self.offsets = None;
         self.accepted.take()
     }

@@ -20,7 +20,7 @@ use broker::wire::messages::{
 use broker::wire::{ErrorCode, NO_ERROR, Request, StrBytes};
 
 use super::TransactionStage;
-use crate::client::testing::{Asked, FakeCluster, TOPIC, bootstrap, topic, values};
+use crate::client::testing::{FakeCluster, ReceivedRequest, TOPIC, bootstrap, topic, values};
 use crate::client::{GroupMetadata, Producer, ProducerConfig, SendError};
 use crate::history::{HistoryEvent, Value};
 
@@ -36,13 +36,13 @@ fn ready(configs: &[(&str, &str)]) -> Fake {
 fn ready_in(transaction_version: i16, configs: &[(&str, &str)]) -> Fake {
     let config = ProducerConfig::from_map(&values(configs)).unwrap();
     let producer = Producer::new(config, "copy-0", &bootstrap(), 7, Instant(1_000_000));
-    let producer = producer.in_transactions("tx", transaction_version);
+    let producer = producer.transactional("tx", transaction_version);
     let mut cluster = FakeCluster::new(producer);
     cluster.act(|producer, now, out| {
-        producer.want(&topic());
+        producer.add_topic(&topic());
         producer.pump(now, out);
     });
-    cluster.pass_ms(300);
+    cluster.advance_ms(300);
     found(&mut cluster, "tx", 1, 2);
     given_epoch(&mut cluster, (-1, -1), EPOCH);
     assert_eq!(cluster.client.transaction(), Some(TransactionStage::Ready));
@@ -51,23 +51,23 @@ fn ready_in(transaction_version: i16, configs: &[(&str, &str)]) -> Fake {
 
 /// Responds to FindCoordinator with this broker.
 fn found(cluster: &mut Fake, key: &str, key_type: i8, broker: i32) {
-    let asked = cluster.next();
-    let Request::FindCoordinator(request) = &asked.request else { panic!("{asked:?}") };
+    let received = cluster.next();
+    let Request::FindCoordinator(request) = &received.request else { panic!("{received:?}") };
     assert_eq!((request.coordinator_keys[0].as_str(), request.key_type), (key, key_type));
     let coordinator = Coordinator::default()
         .with_node_id(BrokerId(broker))
         .with_host(StrBytes::from_string(format!("b{broker}")))
         .with_port(9092);
-    cluster.answer(&asked, FindCoordinatorResponse::default().with_coordinators(vec![coordinator]));
+    cluster.respond(&received, FindCoordinatorResponse::default().with_coordinators(vec![coordinator]));
 }
 
 fn given_epoch(cluster: &mut Fake, before: (i64, i16), epoch: i16) {
-    let asked = cluster.next();
-    let Request::InitProducerId(request) = &asked.request else { panic!("{asked:?}") };
+    let received = cluster.next();
+    let Request::InitProducerId(request) = &received.request else { panic!("{received:?}") };
     assert_eq!(request.transactional_id.as_ref().map(|id| id.as_str()), Some("tx"));
     assert_eq!((request.producer_id.0, request.producer_epoch), before);
     let given = InitProducerIdResponse::default().with_producer_id(ProducerId(9)).with_producer_epoch(epoch);
-    cluster.answer(&asked, given);
+    cluster.respond(&received, given);
 }
 
 fn begin_and_send(cluster: &mut Fake, n: u64) {
@@ -79,42 +79,42 @@ fn begin_and_send(cluster: &mut Fake, n: u64) {
 }
 
 fn added(cluster: &mut Fake, error: i16) {
-    let asked = cluster.next();
-    let Request::AddPartitionsToTxn(request) = &asked.request else { panic!("{asked:?}") };
-    assert_eq!((request.v3_and_below_producer_id.0, asked.head.api_version, asked.broker), (9, 3, 2));
+    let received = cluster.next();
+    let Request::AddPartitionsToTxn(request) = &received.request else { panic!("{received:?}") };
+    assert_eq!((request.v3_and_below_producer_id.0, received.head.api_version, received.broker), (9, 3, 2));
     let partition = AddPartitionsToTxnPartitionResult::default().with_partition_error_code(error);
-    let answer = AddPartitionsToTxnTopicResult::default()
+    let response = AddPartitionsToTxnTopicResult::default()
         .with_name(TopicName(StrBytes::from_static_str(TOPIC)))
         .with_results_by_partition(vec![partition]);
-    cluster.answer(
-        &asked,
-        AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(vec![answer]),
+    cluster.respond(
+        &received,
+        AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(vec![response]),
     );
 }
 
 /// Responds to a batch and returns its epoch and base sequence.
 fn produced(cluster: &mut Fake, error: i16) -> (i16, i32) {
-    let asked = cluster.next();
-    let Request::Produce(request) = &asked.request else { panic!("{asked:?}") };
+    let received = cluster.next();
+    let Request::Produce(request) = &received.request else { panic!("{received:?}") };
     assert_eq!(request.transactional_id.as_ref().map(|id| id.as_str()), Some("tx"));
     let records = request.topic_data[0].partition_data[0].records.clone().unwrap();
     let header = batches(records).next().unwrap().unwrap().header;
     assert!(header.is_transactional() && header.producer_epoch >= EPOCH);
     let partition = PartitionProduceResponse::default().with_error_code(error).with_base_offset(0);
-    let answer = TopicProduceResponse::default()
+    let response = TopicProduceResponse::default()
         .with_name(request.topic_data[0].name.clone())
         .with_topic_id(request.topic_data[0].topic_id)
         .with_partition_responses(vec![partition]);
-    cluster.answer(&asked, ProduceResponse::default().with_responses(vec![answer]));
+    cluster.respond(&received, ProduceResponse::default().with_responses(vec![response]));
     (header.producer_epoch, header.base_sequence)
 }
 
 /// Responds to EndTxn and returns whether it requested a commit.
 fn ended(cluster: &mut Fake, error: i16) -> bool {
-    let asked = cluster.next();
-    let Request::EndTxn(request) = &asked.request else { panic!("{asked:?}") };
+    let received = cluster.next();
+    let Request::EndTxn(request) = &received.request else { panic!("{received:?}") };
     let is_committed = request.committed;
-    cluster.answer(&asked, EndTxnResponse::default().with_error_code(error));
+    cluster.respond(&received, EndTxnResponse::default().with_error_code(error));
     is_committed
 }
 
@@ -130,18 +130,20 @@ fn send_offsets_and_commit(cluster: &mut Fake) {
 }
 
 /// Runs the protocol up to the TxnOffsetCommit request and returns that request.
-fn asked_for_offsets(cluster: &mut Fake) -> Asked {
-    let asked = cluster.next();
-    assert!(matches!(&asked.request, Request::AddOffsetsToTxn(request) if request.group_id.as_str() == "g"));
-    cluster.answer(&asked, AddOffsetsToTxnResponse::default());
+fn offset_commit_request(cluster: &mut Fake) -> ReceivedRequest {
+    let received = cluster.next();
+    assert!(
+        matches!(&received.request, Request::AddOffsetsToTxn(request) if request.group_id.as_str() == "g")
+    );
+    cluster.respond(&received, AddOffsetsToTxnResponse::default());
     found(cluster, "g", 0, 3);
     cluster.next()
 }
 
-fn answer_offsets(cluster: &mut Fake, asked: &Asked, error: i16) {
+fn respond_to_offset_commit(cluster: &mut Fake, received: &ReceivedRequest, error: i16) {
     let partition = TxnOffsetCommitResponsePartition::default().with_error_code(error);
     let topic = TxnOffsetCommitResponseTopic::default().with_partitions(vec![partition]);
-    cluster.answer(asked, TxnOffsetCommitResponse::default().with_topics(vec![topic]));
+    cluster.respond(received, TxnOffsetCommitResponse::default().with_topics(vec![topic]));
 }
 
 fn outcomes(cluster: &Fake) -> Vec<Option<bool>> {
@@ -156,17 +158,17 @@ fn outcomes(cluster: &Fake) -> Vec<Option<bool>> {
 fn records_and_offsets_are_committed_together() {
     let mut cluster = ready(&[]);
     begin_and_send(&mut cluster, 1);
-    cluster.pass_ms(50);
-    assert_eq!(cluster.asked.len(), 1, "nothing is sent before its partition is in the transaction");
+    cluster.advance_ms(50);
+    assert_eq!(cluster.received.len(), 1, "nothing is sent before its partition is in the transaction");
     added(&mut cluster, NO_ERROR);
     send_offsets_and_commit(&mut cluster);
     produced(&mut cluster, NO_ERROR);
-    let asked = asked_for_offsets(&mut cluster);
-    let Request::TxnOffsetCommit(request) = &asked.request else { panic!("{asked:?}") };
-    assert_eq!((request.generation_id, request.member_id.as_str(), asked.broker), (6, "m", 3));
+    let received = offset_commit_request(&mut cluster);
+    let Request::TxnOffsetCommit(request) = &received.request else { panic!("{received:?}") };
+    assert_eq!((request.generation_id, request.member_id.as_str(), received.broker), (6, "m", 3));
     assert_eq!(request.topics[0].partitions[0].committed_offset, 17);
     assert!(outcomes(&cluster).is_empty());
-    answer_offsets(&mut cluster, &asked, NO_ERROR);
+    respond_to_offset_commit(&mut cluster, &received, NO_ERROR);
     assert!(ended(&mut cluster, NO_ERROR));
     assert_eq!(outcomes(&cluster), [Some(true)]);
     let offsets = vec![(TopicPartition::new("in", 0), 17)];
@@ -178,22 +180,22 @@ fn records_and_offsets_are_committed_together() {
 fn from_version_2_on_leaders_add_partitions_and_each_end_brings_another_epoch() {
     let mut cluster = ready_in(2, &[]);
     begin_and_send(&mut cluster, 1);
-    cluster.pass_ms(10);
+    cluster.advance_ms(10);
     produced(&mut cluster, ErrorCode::ConcurrentTransactions.code());
-    cluster.pass_ms(400);
+    cluster.advance_ms(400);
     assert_eq!(produced(&mut cluster, NO_ERROR), (EPOCH, 0));
     send_offsets_and_commit(&mut cluster);
     found(&mut cluster, "g", 0, 3);
-    let asked = cluster.next();
-    assert!(matches!(&asked.request, Request::TxnOffsetCommit(_)), "{asked:?}");
-    answer_offsets(&mut cluster, &asked, NO_ERROR);
-    let asked = cluster.next();
-    assert!(matches!(&asked.request, Request::EndTxn(_)), "{asked:?}");
+    let received = cluster.next();
+    assert!(matches!(&received.request, Request::TxnOffsetCommit(_)), "{received:?}");
+    respond_to_offset_commit(&mut cluster, &received, NO_ERROR);
+    let received = cluster.next();
+    assert!(matches!(&received.request, Request::EndTxn(_)), "{received:?}");
     let ended = EndTxnResponse::default().with_producer_id(ProducerId(9)).with_producer_epoch(EPOCH + 1);
-    cluster.answer(&asked, ended);
+    cluster.respond(&received, ended);
     assert_eq!(outcomes(&cluster), [Some(true)]);
     begin_and_send(&mut cluster, 2);
-    cluster.pass_ms(10);
+    cluster.advance_ms(10);
     assert_eq!(produced(&mut cluster, NO_ERROR), (EPOCH + 1, 0));
 }
 
@@ -202,18 +204,18 @@ fn retriable_errors_are_retried_with_the_right_coordinator() {
     let mut cluster = ready(&[]);
     begin_and_send(&mut cluster, 1);
     added(&mut cluster, ErrorCode::ConcurrentTransactions.code());
-    assert!(cluster.asked.is_empty(), "not at once");
-    cluster.pass_ms(200);
+    assert!(cluster.received.is_empty(), "not at once");
+    cluster.advance_ms(200);
     added(&mut cluster, ErrorCode::NotCoordinator.code());
-    cluster.pass_ms(400);
+    cluster.advance_ms(400);
     found(&mut cluster, "tx", 1, 2);
     added(&mut cluster, NO_ERROR);
-    cluster.pass_ms(10);
+    cluster.advance_ms(10);
     produced(&mut cluster, NO_ERROR);
     cluster.act(|producer, now, out| producer.commit(now, out));
     let lost = cluster.next();
-    cluster.hang_up(&lost);
-    cluster.pass_ms(2_000);
+    cluster.disconnect(&lost);
+    cluster.advance_ms(2_000);
     found(&mut cluster, "tx", 1, 2);
     assert!(ended(&mut cluster, NO_ERROR));
     assert_eq!(outcomes(&cluster), [Some(true)]);
@@ -224,13 +226,13 @@ fn a_zombie_aborts() {
     let mut cluster = ready(&[]);
     begin_and_send(&mut cluster, 1);
     added(&mut cluster, NO_ERROR);
-    cluster.pass_ms(10);
+    cluster.advance_ms(10);
     produced(&mut cluster, NO_ERROR);
     send_offsets_and_commit(&mut cluster);
-    let asked = asked_for_offsets(&mut cluster);
-    answer_offsets(&mut cluster, &asked, ErrorCode::IllegalGeneration.code());
+    let received = offset_commit_request(&mut cluster);
+    respond_to_offset_commit(&mut cluster, &received, ErrorCode::IllegalGeneration.code());
     assert_eq!(cluster.client.transaction(), Some(TransactionStage::Failed));
-    assert!(cluster.asked.is_empty(), "the application decides whether to abort");
+    assert!(cluster.received.is_empty(), "the application decides whether to abort");
     cluster.act(|producer, now, out| producer.abort(now, out));
     assert!(!ended(&mut cluster, NO_ERROR));
     assert_eq!(outcomes(&cluster), [Some(false)]);
@@ -242,21 +244,21 @@ fn offsets_of_a_deleted_topic_time_out_after_max_block() {
     let mut cluster = ready(&[("max.block.ms", "1000")]);
     begin_and_send(&mut cluster, 1);
     added(&mut cluster, NO_ERROR);
-    cluster.pass_ms(10);
+    cluster.advance_ms(10);
     produced(&mut cluster, NO_ERROR);
     send_offsets_and_commit(&mut cluster);
-    let mut asked = asked_for_offsets(&mut cluster);
+    let mut received = offset_commit_request(&mut cluster);
     for _ in 0..2 {
-        answer_offsets(&mut cluster, &asked, ErrorCode::UnknownTopicOrPartition.code());
+        respond_to_offset_commit(&mut cluster, &received, ErrorCode::UnknownTopicOrPartition.code());
         assert_eq!(
             cluster.client.transaction(),
             Some(TransactionStage::Committing),
             "the request is retried"
         );
-        cluster.pass_ms(400);
-        asked = cluster.next();
+        cluster.advance_ms(400);
+        received = cluster.next();
     }
-    cluster.pass_ms(1_000);
+    cluster.advance_ms(1_000);
     assert_eq!(cluster.client.transaction(), Some(TransactionStage::Fenced));
     assert_eq!(outcomes(&cluster), [Some(false)]);
 }
@@ -276,7 +278,7 @@ fn a_fenced_producer_restarts_with_a_new_epoch() {
         producer.send(now, &topic(), None, b"12345678", Value(2), out)
     });
     assert_eq!(refused, Err(SendError::NoTransaction));
-    cluster.act(|producer, now, out| producer.start_over(now, out));
+    cluster.act(|producer, now, out| producer.restart(now, out));
     found(&mut cluster, "tx", 1, 2);
     given_epoch(&mut cluster, (-1, -1), EPOCH + 1);
     assert_eq!(cluster.client.transaction(), Some(TransactionStage::Ready));
@@ -287,7 +289,7 @@ fn a_lost_batch_costs_the_transaction_and_the_epoch() {
     let mut cluster = ready(&[]);
     begin_and_send(&mut cluster, 1);
     added(&mut cluster, NO_ERROR);
-    cluster.pass_ms(10);
+    cluster.advance_ms(10);
     produced(&mut cluster, ErrorCode::MessageTooLarge.code());
     assert_eq!(cluster.client.transaction(), Some(TransactionStage::Failed));
     cluster.act(|producer, now, out| producer.abort(now, out));
@@ -305,7 +307,7 @@ fn unsent_batches_are_dropped_on_abort() {
         producer.begin(out);
         producer.abort(now, out);
     });
-    assert!(cluster.asked.is_empty());
+    assert!(cluster.received.is_empty());
     assert_eq!(outcomes(&cluster), [Some(false)]);
     begin_and_send(&mut cluster, 1);
     cluster.act(|producer, now, out| producer.abort(now, out));

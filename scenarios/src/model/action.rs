@@ -1,0 +1,544 @@
+//! Fault types and their parameters. `CONTRIBUTING.md` says how to add one.
+
+use serde::{Deserialize, Serialize};
+
+use super::hardware::{CLOCK_FAULT, DISK_FAULT};
+use super::message::{DROP, HOLD};
+use super::operation::{ELECT, MOVE_LEADER, REASSIGN};
+use super::{ClockFault, DiskFault, Distribution, MessageFilter, Micros, Operation, Ppm, Target};
+use crate::spec::{ADMIN, ALTER, KeySpec, Kind, TableSpec, action, not_yet, optional, required};
+use crate::table::table;
+
+/// The action of a fault: its type and parameters.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FaultAction {
+    /// `crash = "TARGET"` or `crash = { target, mode, as }`: the process dies.
+    Crash { target: Target, mode: CrashMode, bind: Option<String> },
+    /// `restart = "TARGET"`: starts nodes that are down.
+    Restart { target: Target },
+    /// `shutdown = "TARGET"` or `{ target, as }`: a controlled shutdown. With `for`, the nodes restart
+    /// afterwards.
+    Shutdown { target: Target, bind: Option<String> },
+    /// `rolling_restart = { target, mode, gap, down }`: restarts the nodes one by one, each once the previous
+    /// one is back in service and `gap` has passed.
+    RollingRestart { target: Target, mode: RollingMode, gap: Micros, down: Micros },
+    /// `pause = "TARGET"` or `pause = { target, as }`: the process is suspended and keeps its memory (a GC
+    /// pause).
+    Pause { target: Target, bind: Option<String> },
+    /// `partition = { ... }`: partitions the network.
+    Partition { shape: PartitionShape, one_way: Option<Direction>, links: Links, bind: Option<String> },
+    /// `link = { ... }`: makes links slow or lossy. `delay` is added to every message, `loss` is the
+    /// probability that a message is lost, and `bandwidth` is in bits per second for each direction of each
+    /// link. At least one is given.
+    Link { scope: LinkScope, delay: Option<Distribution>, loss: Ppm, bandwidth: Option<u64> },
+    /// `reset = "TARGET"` or `{ between = [A, B] }`: resets their connections, and both ends are notified.
+    Reset { scope: LinkScope },
+    /// `half_open = ...`, with the syntax of `reset`: the target (or the first side) drops its connections
+    /// silently. The other end notices only when it sends something.
+    HalfOpen { scope: LinkScope },
+    /// `hold = { message, from, to, nth, as }`: holds matching messages, and those behind them on the same
+    /// connection, until the fault ends, then delivers them in order. A hold that never held a message counts
+    /// as unfired.
+    Hold { what: MessageFilter, bind: Option<String> },
+    /// `drop = { message, from, to, nth, as }`: the connection is reset instead of delivering a message of a kind.
+    Drop { what: MessageFilter, bind: Option<String> },
+    /// `metadata_lag = "TARGET"` or `{ target, as }`: holds the controllers' responses to these brokers'
+    /// metadata fetches. Heartbeats continue.
+    MetadataLag { target: Target, bind: Option<String> },
+    /// `fence = "TARGET"` or `{ target, as }`: blocks only the heartbeats of these brokers.
+    Fence { target: Target, bind: Option<String> },
+    /// `disk = { target, mode, delay, bytes, as }`: a disk failure.
+    Disk(DiskFault),
+    /// `clock = { target, jump, drift, freeze, as }`: a clock fault.
+    Clock(ClockFault),
+    /// `heal = "all"`, `heal = "id"` or a list of ids: undoes faults that are still in effect.
+    Heal { heal: Heal },
+    /// `elect`, `move_leader`, `reassign`, `alter`, `admin`: an admin operation, which is retried until it
+    /// succeeds or is rejected. `refused` is the Kafka error with which it must be rejected.
+    Operate { operation: Operation, refused: Option<String> },
+}
+
+/// The fault types, each with its key, value type, description and reader.
+pub(crate) const ACTIONS: &[KeySpec] = &[
+    action(
+        "crash",
+        Kind::TargetOr(&CRASH.spec),
+        "Action: the process dies, the machine loses power, or its disk is replaced.",
+        |walk, node| walk.target_or_table(node, &CRASH),
+    ),
+    action("restart", Kind::Target, "Action: machines that are down boot.", |walk, node| {
+        walk.target(node).map(|target| FaultAction::Restart { target })
+    }),
+    action(
+        "shutdown",
+        Kind::TargetOr(&SHUTDOWN.spec),
+        "Action: a controlled shutdown: leaders move away first.",
+        |walk, node| walk.target_or_table(node, &SHUTDOWN),
+    ),
+    action(
+        "rolling_restart",
+        Kind::Table(&ROLLING_RESTART.spec),
+        "Action: nodes stop and boot again, one after another.",
+        |walk, node| walk.table(node, &ROLLING_RESTART),
+    ),
+    action(
+        "pause",
+        Kind::TargetOr(&PAUSE.spec),
+        "Action: the process is suspended and keeps its memory.",
+        |walk, node| walk.target_or_table(node, &PAUSE),
+    ),
+    action(
+        "partition",
+        Kind::Table(&PARTITION),
+        "Action: the network is partitioned, in one or both directions, for all traffic or one class.",
+        |walk, node| walk.partition_action(node),
+    ),
+    action(
+        "link",
+        Kind::Table(&LINK),
+        "Action: links get extra latency, loss or a bandwidth limit.",
+        |walk, node| walk.link(node),
+    ),
+    action(
+        "reset",
+        Kind::TargetOr(&RESET),
+        "Action: connections are reset; both ends are notified.",
+        |walk, node| walk.reset_scope(&RESET, node).map(|scope| FaultAction::Reset { scope }),
+    ),
+    action(
+        "half_open",
+        Kind::TargetOr(&HALF_OPEN),
+        "Action: one end drops its connections and the other is not notified.",
+        |walk, node| walk.reset_scope(&HALF_OPEN, node).map(|scope| FaultAction::HalfOpen { scope }),
+    ),
+    action(
+        "hold",
+        Kind::Table(&HOLD.spec),
+        "Action: matching messages and those behind them are held, then delivered in order.",
+        |walk, node| walk.messages(node, &HOLD).map(|(what, bind)| FaultAction::Hold { what, bind }),
+    ),
+    action(
+        "drop",
+        Kind::Table(&DROP.spec),
+        "Action: the connection is reset instead of delivering a message of a kind.",
+        |walk, node| walk.messages(node, &DROP).map(|(what, bind)| FaultAction::Drop { what, bind }),
+    ),
+    action(
+        "metadata_lag",
+        Kind::TargetOr(&METADATA_LAG.spec),
+        "Action: brokers keep running but receive no metadata updates.",
+        |walk, node| walk.target_or_table(node, &METADATA_LAG),
+    ),
+    action(
+        "fence",
+        Kind::TargetOr(&FENCE.spec),
+        "Action: heartbeats are blocked, so the controller fences brokers that still run and fetch.",
+        |walk, node| walk.target_or_table(node, &FENCE),
+    ),
+    action(
+        "heal",
+        Kind::Ids,
+        "Action: active faults are undone: \"all\", or those with the given ids.",
+        |walk, node| walk.heal(node).map(|heal| FaultAction::Heal { heal }),
+    ),
+    action(
+        "elect",
+        Kind::Table(&ELECT.spec),
+        "Action: an operator requests a leader election.",
+        |walk, node| walk.operate(node, &ELECT),
+    ),
+    action(
+        "move_leader",
+        Kind::Table(&MOVE_LEADER.spec),
+        "Action: an operator makes a broker the leader of a partition.",
+        |walk, node| walk.operate(node, &MOVE_LEADER),
+    ),
+    action("reassign", Kind::Table(&REASSIGN.spec), "Action: an operator moves replicas.", |walk, node| {
+        walk.operate(node, &REASSIGN)
+    }),
+    action("alter", Kind::Table(&ALTER), "Action: an operator changes configs.", |walk, node| {
+        walk.alter(node)
+    }),
+    action(
+        "admin",
+        Kind::Table(&ADMIN),
+        "Action: an operator changes topics, quotas, features or voters, or deletes records.",
+        |walk, node| walk.admin(node),
+    ),
+    action(
+        "disk",
+        Kind::Table(&DISK_FAULT.spec),
+        "Action: a disk is slow, stalls, is full, fails, ignores syncs or is corrupted.",
+        |walk, node| walk.table(node, &DISK_FAULT).map(FaultAction::Disk),
+    ),
+    action(
+        "clock",
+        Kind::Table(&CLOCK_FAULT.spec),
+        "Action: a clock jumps, drifts or freezes.",
+        |walk, node| walk.table(node, &CLOCK_FAULT).map(FaultAction::Clock),
+    ),
+    not_yet("kill_client"),
+    not_yet("pause_client"),
+];
+
+const CRASH_MODES: &[&str] = &["process", "power", "wipe"];
+
+table! {
+    /// The process dies.
+    CRASH "crash" => make FaultAction::Crash {
+        /// The target of the fault.
+        target = target() as Target;
+        /// What is lost: process keeps the page cache, power loses unsynced data, wipe the whole disk.
+        mode = one_of(CRASH_MODES) as Word(CRASH_MODES), "process", CrashMode::Process;
+        /// A name by which later faults can refer to the affected nodes: $name.
+        bind "as" = name() as Text, "none";
+    }
+}
+
+table! {
+    /// A controlled shutdown: leaders move away first.
+    SHUTDOWN "shutdown" => make FaultAction::Shutdown {
+        /// The target of the fault.
+        target = target() as Target;
+        /// A name by which later faults can refer to the affected nodes: $name.
+        bind "as" = name() as Text, "none";
+    }
+}
+
+const ROLLING_MODES: &[&str] = &["shutdown", "process", "power"];
+
+table! {
+    /// Nodes stop and boot again, one after another.
+    ROLLING_RESTART "rolling_restart" => make FaultAction::RollingRestart {
+        /// The nodes to restart, in order of id.
+        target = target() as Target;
+        /// How each node stops.
+        mode = one_of(ROLLING_MODES) as Word(ROLLING_MODES), "shutdown", RollingMode::Shutdown;
+        /// How long each node is back in service before the next one stops.
+        gap = duration() as Duration, "5s", Micros::from_secs(5);
+        /// How long each node is down.
+        down = duration() as Duration, "1s", Micros::from_secs(1);
+    }
+}
+
+table! {
+    /// The process is suspended and keeps its memory.
+    PAUSE "pause" => make FaultAction::Pause {
+        /// The target of the fault.
+        target = target() as Target;
+        /// A name by which later faults can refer to the affected nodes: $name.
+        bind "as" = name() as Text, "none";
+    }
+}
+
+table! {
+    /// Brokers keep running but get no metadata updates: their metadata fetch responses are held.
+    METADATA_LAG "metadata_lag" => make FaultAction::MetadataLag {
+        /// The target of the fault.
+        target = target() as Target;
+        /// A name by which later faults can refer to the affected nodes: $name.
+        bind "as" = name() as Text, "none";
+    }
+}
+
+table! {
+    /// Heartbeats of brokers are blocked: the controller fences them while they still run and fetch.
+    FENCE "fence" => make FaultAction::Fence {
+        /// The target of the fault.
+        target = target() as Target;
+        /// A name by which later faults can refer to the affected nodes: $name.
+        bind "as" = name() as Text, "none";
+    }
+}
+
+pub(crate) const DIRECTIONS: &[&str] = &["inbound", "outbound"];
+pub(crate) const LINKS: &[&str] = &["all", "replication", "controller", "client", "group"];
+
+/// The keys of `partition = { ... }`.
+pub(crate) static PARTITION: TableSpec = TableSpec {
+    name: "partition",
+    about: "Partitions the network: isolate, halves, groups, bridge or ring.",
+    keys: &[
+        optional("isolate", Kind::Target, "none", "The hosts to isolate."),
+        optional("from", Kind::Target, "all other hosts", "The hosts from which they are isolated."),
+        optional("halves", Kind::TargetOrTwo, "none", "Nodes that are split at random, or two given sides."),
+        optional(
+            "one_way",
+            Kind::Word(DIRECTIONS),
+            "both ways",
+            "Blocks only traffic into or out of the isolated (or first) side.",
+        ),
+        optional("links", Kind::Word(LINKS), "all", "The class of traffic to block."),
+        optional(
+            "as",
+            Kind::Text,
+            "none",
+            "A name by which later faults can refer to the isolated (or first) side: $name.",
+        ),
+        optional("groups", Kind::Targets, "none", "Groups that do not reach each other."),
+        optional(
+            "bridge",
+            Kind::Target,
+            "none",
+            "The nodes that still reach both random halves of the rest.",
+        ),
+        optional(
+            "ring",
+            Kind::Target,
+            "none",
+            "The nodes of a ring, each of which reaches only its two neighbours.",
+        ),
+    ],
+};
+
+/// The keys of `reset = { ... }`.
+pub(crate) static RESET: TableSpec = TableSpec {
+    name: "reset",
+    about: "Connections are reset; both ends are notified.",
+    keys: &[required("between", Kind::TwoTargets, "The two ends.")],
+};
+
+/// The keys of `half_open = { ... }`.
+pub(crate) static HALF_OPEN: TableSpec = TableSpec {
+    name: "half_open",
+    about: "The first end drops its connections; the other notices when it sends something.",
+    keys: &[required("between", Kind::TwoTargets, "The end that drops its connections, and the other end.")],
+};
+
+/// The keys of `link = { ... }`.
+pub(crate) static LINK: TableSpec = TableSpec {
+    name: "link",
+    about: "Makes links slow or lossy, both ways.",
+    keys: &[
+        optional("between", Kind::TwoTargets, "none", "The two ends."),
+        optional("target", Kind::Target, "none", "Every link of these nodes."),
+        optional("delay", Kind::Distribution, "nothing", "Added to the latency of each message."),
+        optional("loss", Kind::Probability, "0", "Probability that a message is lost."),
+        optional("bandwidth", Kind::Bandwidth, "no limit", "Bits per second of each direction of each link."),
+        not_yet("duplicate"),
+        not_yet("reorder"),
+        not_yet("corrupt"),
+    ],
+};
+
+impl FaultAction {
+    /// Returns the key that names the fault type in a file.
+    pub fn keyword(&self) -> &'static str {
+        match self {
+            FaultAction::Crash { .. } => "crash",
+            FaultAction::Restart { .. } => "restart",
+            FaultAction::Shutdown { .. } => "shutdown",
+            FaultAction::RollingRestart { .. } => "rolling_restart",
+            FaultAction::Pause { .. } => "pause",
+            FaultAction::Partition { .. } => "partition",
+            FaultAction::Link { .. } => "link",
+            FaultAction::Reset { .. } => "reset",
+            FaultAction::HalfOpen { .. } => "half_open",
+            FaultAction::Hold { .. } => "hold",
+            FaultAction::Drop { .. } => "drop",
+            FaultAction::MetadataLag { .. } => "metadata_lag",
+            FaultAction::Fence { .. } => "fence",
+            FaultAction::Disk(_) => "disk",
+            FaultAction::Clock(_) => "clock",
+            FaultAction::Heal { .. } => "heal",
+            FaultAction::Operate { operation, .. } => operation.keyword(),
+        }
+    }
+
+    /// Returns every target expression of the action, in file order.
+    pub fn targets(&self) -> Vec<&Target> {
+        match self {
+            FaultAction::Crash { target, .. }
+            | FaultAction::Restart { target }
+            | FaultAction::Shutdown { target, .. }
+            | FaultAction::RollingRestart { target, .. }
+            | FaultAction::Pause { target, .. }
+            | FaultAction::Disk(DiskFault { target, .. })
+            | FaultAction::Clock(ClockFault { target, .. })
+            | FaultAction::MetadataLag { target, .. }
+            | FaultAction::Fence { target, .. } => vec![target],
+            FaultAction::Hold { what, .. } | FaultAction::Drop { what, .. } => {
+                what.from.iter().chain(&what.to).collect()
+            }
+            FaultAction::Partition { shape: PartitionShape::Isolate { isolate, from }, .. } => {
+                std::iter::once(isolate).chain(from).collect()
+            }
+            FaultAction::Partition { shape: PartitionShape::Halves(Halves::Drawn { of }), .. } => vec![of],
+            FaultAction::Partition {
+                shape: PartitionShape::Halves(Halves::Given { one, other }), ..
+            } => {
+                vec![one, other]
+            }
+            FaultAction::Partition { shape: PartitionShape::Groups(groups), .. } => groups.iter().collect(),
+            FaultAction::Partition { shape: PartitionShape::Bridge { bridge }, .. } => vec![bridge],
+            FaultAction::Partition { shape: PartitionShape::Ring { ring }, .. } => vec![ring],
+            FaultAction::Link { scope, .. }
+            | FaultAction::Reset { scope }
+            | FaultAction::HalfOpen { scope } => match scope {
+                LinkScope::Between { one, other } => vec![one, other],
+                LinkScope::Node { target } => vec![target],
+            },
+            FaultAction::Heal { .. } => Vec::new(),
+            FaultAction::Operate { operation, .. } => operation.target().into_iter().collect(),
+        }
+    }
+
+    /// Returns the target of an action on hosts; `None` for network faults, heals and admin operations.
+    pub fn host_target_mut(&mut self) -> Option<&mut Target> {
+        match self {
+            FaultAction::Crash { target, .. }
+            | FaultAction::Restart { target }
+            | FaultAction::Shutdown { target, .. }
+            | FaultAction::RollingRestart { target, .. }
+            | FaultAction::Pause { target, .. }
+            | FaultAction::Disk(DiskFault { target, .. })
+            | FaultAction::Clock(ClockFault { target, .. })
+            | FaultAction::MetadataLag { target, .. }
+            | FaultAction::Fence { target, .. } => Some(target),
+            FaultAction::Partition { .. }
+            | FaultAction::Link { .. }
+            | FaultAction::Reset { .. }
+            | FaultAction::HalfOpen { .. }
+            | FaultAction::Hold { .. }
+            | FaultAction::Drop { .. }
+            | FaultAction::Heal { .. }
+            | FaultAction::Operate { .. } => None,
+        }
+    }
+
+    /// Returns whether the action stays in effect until it is undone, so that it needs a duration or a heal.
+    pub fn lasts(&self) -> bool {
+        match self {
+            FaultAction::Restart { .. }
+            | FaultAction::RollingRestart { .. }
+            | FaultAction::Reset { .. }
+            | FaultAction::HalfOpen { .. }
+            | FaultAction::Heal { .. }
+            | FaultAction::Operate { .. } => false,
+            FaultAction::Clock(clock) => clock.speed().is_some(),
+            _ => true,
+        }
+    }
+
+    /// Returns the name to which `as` binds the affected nodes.
+    pub fn binding(&self) -> Option<&str> {
+        match self {
+            FaultAction::Crash { bind, .. }
+            | FaultAction::Shutdown { bind, .. }
+            | FaultAction::Pause { bind, .. }
+            | FaultAction::Disk(DiskFault { bind, .. })
+            | FaultAction::Clock(ClockFault { bind, .. })
+            | FaultAction::Partition { bind, .. }
+            | FaultAction::Hold { bind, .. }
+            | FaultAction::Drop { bind, .. }
+            | FaultAction::MetadataLag { bind, .. }
+            | FaultAction::Fence { bind, .. } => bind.as_deref(),
+            FaultAction::Restart { .. }
+            | FaultAction::RollingRestart { .. }
+            | FaultAction::Link { .. }
+            | FaultAction::Reset { .. }
+            | FaultAction::HalfOpen { .. }
+            | FaultAction::Heal { .. }
+            | FaultAction::Operate { .. } => None,
+        }
+    }
+}
+
+/// The kind of crash, which determines what data survives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CrashMode {
+    /// The process dies. The page cache survives: everything written is still there. Peers get a reset. The default.
+    Process,
+    /// The machine loses power: unsynced bytes and directory entries are lost or torn. Peers get no reset.
+    Power,
+    /// The disk is replaced: nothing survives, and the machine loses power as well.
+    Wipe,
+}
+
+/// How each machine of a rolling restart stops.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RollingMode {
+    /// A controlled shutdown. The default.
+    Shutdown,
+    /// The process is killed.
+    Process,
+    /// The machine loses power.
+    Power,
+}
+
+/// The shape of a network partition: which links are blocked.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PartitionShape {
+    /// `isolate = "TARGET"`, optionally with `from = "TARGET"` (default: all other nodes and clients): blocks
+    /// every link between the two sets. They may overlap: `isolate = "brokers"` with `from = "brokers"`
+    /// separates every pair of brokers.
+    Isolate { isolate: Target, from: Option<Target> },
+    /// `halves = ...`: two sides that cannot reach each other.
+    Halves(Halves),
+    /// `groups = ["T", "T", ...]`: members of different groups cannot reach each other. Hosts in no group
+    /// reach all hosts.
+    Groups(Vec<Target>),
+    /// `bridge = "TARGET"`: all other nodes are split at random into two halves that do not reach each other; the target
+    /// reaches both.
+    Bridge { bridge: Target },
+    /// `ring = "TARGET"`: in order of id, each member reaches only its two neighbours.
+    Ring { ring: Target },
+}
+
+/// The two sides of a network partition that splits the hosts in two.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Halves {
+    /// `halves = "TARGET"`: its members are split at random into two sides whose sizes differ by at most one.
+    Drawn { of: Target },
+    /// `halves = ["TARGET", "TARGET"]`: these two sides.
+    Given { one: Target, other: Target },
+}
+
+/// The direction that a one-way partition blocks, relative to the isolated side (or the first of two halves).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Direction {
+    /// The isolated side receives nothing, but its own messages arrive.
+    Inbound,
+    /// The isolated side's messages are blocked, but it still receives.
+    Outbound,
+}
+
+/// The class of traffic that a network partition blocks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Links {
+    /// All traffic. The default.
+    All,
+    /// Fetches of followers from leaders.
+    Replication,
+    /// Traffic from brokers to controllers and among voters: heartbeats, AlterPartition and the metadata log.
+    Controller,
+    /// Traffic between clients and brokers.
+    Client,
+}
+
+/// The links to which a link fault applies, in both directions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LinkScope {
+    /// `between = ["TARGET", "TARGET"]`: the links between two sets of hosts.
+    Between { one: Target, other: Target },
+    /// `target = "TARGET"`: every link of these nodes.
+    Node { target: Target },
+}
+
+/// The active faults to undo, in a `heal` action or at the start of a phase.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Heal {
+    /// Every fault; crashed nodes restart, paused ones resume.
+    All,
+    /// The faults with these ids. A link that another fault also blocks stays blocked.
+    Faults(Vec<String>),
+}

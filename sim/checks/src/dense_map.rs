@@ -1,0 +1,82 @@
+//! A compact map for nearly dense integer keys.
+
+use broker::collections::VecMap;
+
+const PAGE_SIZE: u64 = 256;
+const VACANT: u64 = u64::MAX;
+
+type Page = Box<[u64]>;
+
+/// A map from offsets or counters to 64-bit values other than [`u64::MAX`], at eight bytes per entry.
+#[derive(Debug, Clone, Default)]
+pub struct DenseMap {
+    /// The most recently used page, cached because keys come in consecutive runs.
+    open: Option<(u64, Page)>,
+    /// The other pages.
+    closed: VecMap<u64, Page>,
+}
+
+impl DenseMap {
+    /// Sets an entry and returns its previous value.
+    pub fn set(&mut self, key: u64, value: u64) -> Option<u64> {
+        let old = std::mem::replace(&mut self.page(key / PAGE_SIZE)[(key % PAGE_SIZE) as usize], value);
+        (old != VACANT).then_some(old)
+    }
+
+    /// Returns an entry.
+    pub fn get(&self, key: u64) -> Option<u64> {
+        let open = self.open.as_ref().filter(|(number, _)| *number == key / PAGE_SIZE).map(|(_, page)| page);
+        let page = open.or_else(|| self.closed.get(&(key / PAGE_SIZE)))?;
+        Some(page[(key % PAGE_SIZE) as usize]).filter(|value| *value != VACANT)
+    }
+
+    /// Frees the pages of which every entry is old, and passes each of their keys to `removed`.
+    pub fn remove(&mut self, is_old: impl Fn(u64, u64) -> bool, mut removed: impl FnMut(u64)) {
+        self.closed.retain(|number, page| {
+            let entries =
+                || (number * PAGE_SIZE..).zip(page.iter().copied()).filter(|(_, value)| *value != VACANT);
+            let is_needed = entries().any(|(key, value)| !is_old(key, value));
+            if !is_needed {
+                entries().for_each(|(key, _)| removed(key));
+            }
+            is_needed
+        });
+    }
+
+    fn page(&mut self, number: u64) -> &mut Page {
+        if let Some((last, page)) = self.open.take_if(|(open, _)| *open != number) {
+            self.closed.insert(last, page);
+        }
+        let closed = &mut self.closed;
+        let open = || {
+            let page = closed.remove(&number);
+            (number, page.unwrap_or_else(|| vec![VACANT; PAGE_SIZE as usize].into()))
+        };
+        &mut self.open.get_or_insert_with(open).1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn far_keys_do_not_disturb_near_ones() {
+        let mut table = DenseMap::default();
+        assert_eq!(table.set(3, 7), None);
+        assert_eq!(table.set(3_000_000_000, 8), None);
+        assert_eq!(table.set(3, 9), Some(7));
+        assert_eq!(table.set(3_000_000_000, 10), Some(8));
+        assert_eq!([3, 4, 3_000_000_000].map(|key| table.get(key)), [Some(9), None, Some(10)]);
+        assert_eq!((table.open.is_some(), table.closed.len()), (true, 1));
+    }
+
+    #[test]
+    fn a_page_is_freed_when_all_its_entries_are_old() {
+        let (mut table, mut removed) = (DenseMap::default(), Vec::new());
+        [1, 2, PAGE_SIZE, PAGE_SIZE + 1, 2 * PAGE_SIZE].into_iter().for_each(|key| _ = table.set(key, key));
+        table.remove(|_, value| value <= PAGE_SIZE, |key| removed.push(key));
+        assert_eq!((removed, table.closed.len()), (vec![1, 2], 1));
+        assert_eq!([2, PAGE_SIZE].map(|key| table.get(key)), [None, Some(PAGE_SIZE)]);
+    }
+}

@@ -1,0 +1,232 @@
+//! Measures the availability of one partition: time without a leader, and time during which writes or reads
+//! wait.
+
+use broker::collections::VecMap;
+use broker::ids::{LeaderEpoch, NO_EPOCH, Offset};
+use broker::time::{Duration, Instant};
+use broker::trace::PartitionSnapshot;
+use engine::history::{Acks, InFlightRecords, Value};
+use engine::plan::HostId;
+use reports::model::{Availability, Window};
+
+use super::micros;
+
+/// An event that may delay writes, lasting until the next successful write.
+#[derive(Debug, Clone, Copy)]
+struct Interruption {
+    since: Instant,
+    reason: &'static str,
+}
+
+/// The availability of one partition, as its clients experience it.
+#[derive(Debug, Clone)]
+pub(super) struct AvailabilityTracker {
+    /// The totals so far.
+    pub availability: Availability,
+    /// The time since which the partition has had no running leader.
+    leaderless: Option<Instant>,
+    interrupted: Option<Interruption>,
+    /// The newest leader epoch that the controller has committed.
+    registered_epoch: LeaderEpoch,
+    /// The newest epoch in which a leader has taken over.
+    active_epoch: LeaderEpoch,
+    /// The first offset of `active_epoch`.
+    epoch_start: Offset,
+    /// Whether there was no running leader when the newest one took over, so that every response since comes
+    /// from it.
+    is_sole_leader: bool,
+    has_min_isr: bool,
+    /// Whether any producer uses `acks=all`, in which case an `acks=1` response does not prove availability.
+    needs_isr: bool,
+    /// The records that await a response, by producer.
+    waiting: VecMap<HostId, InFlightRecords>,
+    /// The send time of the first record that failed since the last successful write.
+    failed: Option<Instant>,
+    /// The time of the last successful write.
+    succeeded_at: Option<Instant>,
+    /// The time of the last delivery to a consumer.
+    read_at: Option<Instant>,
+    /// The send time of the first record since the last delivery to a consumer.
+    unread_since: Option<Instant>,
+    /// The first offset of an open transaction, and since when it has been the oldest.
+    first_unstable: Option<(Offset, Instant)>,
+    /// How long transactions were open since the last delivery to a consumer.
+    open_transaction_time: Duration,
+}
+
+/// The reason for an interruption during which the leader must reject `acks=all` writes.
+const BELOW_MIN_ISR: &str = "ISR below min.insync.replicas";
+
+/// A write that waits this long counts as a stall, whatever the reason. Source: ours.
+const STALL_THRESHOLD: Duration = Duration::from_secs(1);
+
+impl Default for AvailabilityTracker {
+    fn default() -> AvailabilityTracker {
+        AvailabilityTracker {
+            availability: Availability::default(),
+            leaderless: None,
+            interrupted: None,
+            registered_epoch: NO_EPOCH,
+            active_epoch: NO_EPOCH,
+            epoch_start: 0,
+            is_sole_leader: false,
+            has_min_isr: true,
+            needs_isr: false,
+            waiting: VecMap::new(),
+            failed: None,
+            succeeded_at: None,
+            read_at: None,
+            unread_since: None,
+            first_unstable: None,
+            open_transaction_time: Duration::ZERO,
+        }
+    }
+}
+
+impl AvailabilityTracker {
+    /// Starts an interruption of writes. An earlier one that is still open keeps its start and reason.
+    pub fn interrupt(&mut self, since: Instant, reason: &'static str) {
+        self.interrupted.get_or_insert(Interruption { since, reason });
+    }
+
+    /// Records that the leader stopped or paused, or that there is none.
+    pub fn on_leader_lost(&mut self, at: Instant) {
+        self.leaderless.get_or_insert(at);
+        self.interrupt(at, "leader down");
+    }
+
+    /// Records that the partition has a running leader.
+    pub fn on_leader_available(&mut self, at: Instant) {
+        if let Some(since) = self.leaderless.take() {
+            self.availability.leaderless_us += micros(at - since);
+        }
+    }
+
+    /// Records a committed change of the partition's state. A replica that leaves the ISR may have delayed
+    /// every write until now, because its acknowledgement was needed.
+    pub fn on_partition_changed(&mut self, at: Instant, state: &PartitionSnapshot, has_shrunk: bool) {
+        self.registered_epoch = state.leader_epoch;
+        let wanted = usize::try_from(state.min_isr).unwrap_or(0).min(state.replicas.len());
+        self.has_min_isr = state.isr.len() >= wanted;
+        let since = if has_shrunk { self.oldest_pending_send().unwrap_or(at) } else { at };
+        if state.leader.is_none() {
+            self.on_leader_lost(at);
+        } else if !self.has_min_isr {
+            self.interrupt(since, BELOW_MIN_ISR);
+            self.interrupted.iter_mut().for_each(|now| now.reason = BELOW_MIN_ISR);
+        } else if has_shrunk {
+            self.interrupt(since, "replica lost from the ISR");
+        }
+    }
+
+    /// Records that the leader of this epoch has taken over.
+    pub fn on_become_leader(&mut self, at: Instant, epoch: LeaderEpoch, start: Offset) {
+        (self.active_epoch, self.epoch_start, self.is_sole_leader) =
+            (epoch, start, self.leaderless.is_some());
+        self.on_leader_available(at);
+    }
+
+    /// Returns the leader epoch that a response with `offset` proves to be serving clients. Returns `None` if
+    /// it may be a late response from a running stale leader about one of its own records.
+    pub fn serving_epoch(&self, offset: Offset) -> Option<LeaderEpoch> {
+        let is_from_current_leader = self.is_sole_leader || offset >= self.epoch_start;
+        (self.active_epoch > NO_EPOCH && is_from_current_leader).then_some(self.active_epoch)
+    }
+
+    /// Returns whether an acknowledgement proves that writes succeed again. One with `acks=1` does only if no
+    /// producer uses `acks=all` and no stale leader can have sent it.
+    pub fn proves_availability(&mut self, acks: Acks) -> bool {
+        self.needs_isr |= acks == Acks::All;
+        acks == Acks::All || (acks == Acks::Leader && !self.needs_isr && self.is_sole_leader)
+    }
+
+    /// Records that an application sent a record, and has been waiting since `at`.
+    pub fn sent(&mut self, producer: HostId, value: Value, at: Instant) {
+        self.waiting.entry(producer).or_default().insert(value, at);
+        self.unread_since.get_or_insert(at);
+    }
+
+    /// Records that these sends failed.
+    pub fn failed(&mut self, producer: HostId, values: &[Value]) {
+        let first = self.complete(producer, values);
+        self.failed = self.failed.into_iter().chain(first).min();
+        if self.waiting.values().all(InFlightRecords::is_empty) {
+            self.unread_since = None;
+        }
+    }
+
+    /// Records the first offset of the oldest open transaction in the leader's log, or `None` if there is
+    /// none.
+    pub fn set_first_unstable_offset(&mut self, at: Instant, first: Option<Offset>) {
+        if self.first_unstable.map(|(offset, _)| offset) == first {
+            return;
+        }
+        let before = std::mem::replace(&mut self.first_unstable, first.map(|offset| (offset, at)));
+        self.open_transaction_time +=
+            before.map_or(Duration::ZERO, |(_, since)| at - since.max(self.read_at.unwrap_or(since)));
+    }
+
+    /// Records a delivery to a consumer that takes no processing time. `transactions` describes the setting
+    /// that lets this topic's transactions stay open.
+    pub fn read(&mut self, at: Instant, transactions: impl FnOnce() -> Option<String>) {
+        let last = self.read_at.replace(at);
+        let open_transaction_time = std::mem::take(&mut self.open_transaction_time);
+        let Some((last, since)) = last.zip(self.unread_since.take()) else { return };
+        let pause = at - since.max(last);
+        if micros(pause) > self.availability.unreadable_us {
+            self.availability.unreadable_us = micros(pause);
+            let is_due_to_transaction = pause >= STALL_THRESHOLD && open_transaction_time >= pause / 2;
+            self.availability.unreadable_reason = is_due_to_transaction.then(transactions).flatten();
+        }
+    }
+
+    /// Stops waiting for these records. Returns the send time of the earliest.
+    pub fn complete(&mut self, producer: HostId, values: &[Value]) -> Option<Instant> {
+        let waiting = self.waiting.get_mut(&producer)?;
+        values.iter().filter_map(|value| waiting.remove(*value)).min()
+    }
+
+    /// Forgets the pending records of a producer that has stopped.
+    pub fn on_producer_stopped(&mut self, producer: HostId) {
+        self.waiting.remove(&producer);
+    }
+
+    /// Returns the send time of the oldest record that has not succeeded yet.
+    pub fn oldest_pending_send(&self) -> Option<Instant> {
+        self.waiting.values().filter_map(InFlightRecords::oldest).chain(self.failed).min()
+    }
+
+    /// Records a successful write that [proves availability](Self::proves_availability). Records had been
+    /// waiting since `waited_since`.
+    pub fn succeeded(&mut self, at: Instant, waited_since: Option<Instant>) {
+        self.failed = None;
+        let has_isr = self.has_min_isr || !self.needs_isr;
+        let is_served = self.leaderless.is_none() && self.active_epoch == self.registered_epoch && has_isr;
+        let last = self.succeeded_at.replace(at);
+        if self.interrupted.is_none()
+            && let (Some(last), Some(waited)) = (last, waited_since)
+            && at - waited.max(last) >= STALL_THRESHOLD
+        {
+            self.interrupt(last, "no answer");
+        }
+        if is_served {
+            self.close(at, waited_since);
+        }
+    }
+
+    fn close(&mut self, to: Instant, waited_since: Option<Instant>) {
+        let Some(Interruption { since, reason }) = self.interrupted.take() else { return };
+        let last = self.availability.windows.last().map_or(Instant::ZERO, |window| Instant(window.to_us));
+        let from = waited_since.map(|waited| waited.max(since).max(last));
+        let Some(from) = from.filter(|from| *from < to) else { return };
+        self.availability.unwritable_us += micros(to - from);
+        self.availability.windows.push(Window { from_us: from.0, to_us: to.0, reason: reason.to_owned() });
+    }
+
+    /// Closes any open interruption, when the topic is deleted or the run ends.
+    pub fn finish(&mut self, at: Instant) {
+        self.on_leader_available(at);
+        self.close(at, self.oldest_pending_send());
+        (self.waiting, self.failed) = (VecMap::new(), None);
+    }
+}

@@ -1,0 +1,347 @@
+//! Updates fetch positions from responses (`OffsetFetcher`, `FetchCollector`).
+
+use broker::collections::{VecMap, VecSet};
+use broker::defects::Defect;
+use broker::ids::{LeaderEpoch, NO_EPOCH, NodeId, Offset};
+use broker::time::Instant;
+use broker::wire::messages::FetchResponse;
+use broker::wire::messages::fetch_response::PartitionData;
+use broker::wire::{ErrorCode, NO_ERROR, Response};
+
+use super::aborted::aborted_in;
+use super::fetcher::{Consumer, RequestedPosition};
+use super::position::{Position, Stage};
+use super::reader::CompletedFetch;
+use crate::client::errors::means_stale_metadata;
+use crate::client::metadata::LeaderHint;
+use crate::client::network::RequestFailure;
+use crate::config::OffsetReset;
+use crate::history::{HistoryEvent, PositionReason};
+use crate::host::Outputs;
+
+impl Consumer {
+    pub(super) fn on_list_offsets_response(
+        &mut self,
+        requested: &[RequestedPosition],
+        result: Result<Response, RequestFailure>,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        let is_by_duration = matches!(self.config.auto_offset_reset, OffsetReset::ByDuration(_));
+        let mut by_partition = VecMap::new();
+        if let Ok(Response::ListOffsets(response)) = &result {
+            by_partition
+                .extend(response.topics.iter().flat_map(|t| &t.partitions).map(|p| (p.partition_index, p)));
+        }
+        for one in requested {
+            let Some(position) = self.complete_request(one.partition) else { continue };
+            let Stage::Reset(reason) = position.stage else { continue };
+            match by_partition.get(&one.partition) {
+                Some(entry) if entry.error_code == NO_ERROR && position.is_all_too_old => {
+                    self.wait_for_recent_record(one.partition, entry.offset, reason, now, out);
+                }
+                Some(entry) if entry.error_code == NO_ERROR && entry.offset < 0 && is_by_duration => {
+                    position.is_all_too_old = true
+                }
+                Some(entry) if entry.error_code == NO_ERROR && entry.offset >= 0 => {
+                    position.failures = 0;
+                    // No epoch: nothing has been read, so there is nothing to validate (KIP-320).
+                    position.move_to(entry.offset, NO_EPOCH, Some(one.leader));
+                    if self.config.auto_offset_reset == OffsetReset::Latest {
+                        let partition = self.topic_partition(one.partition);
+                        out.history.push(HistoryEvent::EndOffset { partition, offset: entry.offset });
+                    }
+                    self.record_position(one.partition, reason, out);
+                }
+                entry => self.on_offset_error(one.partition, entry.map_or(NO_ERROR, |a| a.error_code), now),
+            }
+            self.recheck_leader(one.partition);
+        }
+    }
+
+    /// Handles a `by_duration` reset that found no recent enough record below `offset`. The partition has no
+    /// position until `request.timeout.ms` has passed, and records written meanwhile may be too old by then.
+    /// Source: `OffsetFetcher.resetPositionsAsync`; seen with both protocols of 4.4.0.
+    ///
+    /// Differs from Kafka: the consumer also requested the end offset, only to record the skipped records in
+    /// the history.
+    fn wait_for_recent_record(
+        &mut self,
+        number: i32,
+        offset: Offset,
+        reason: PositionReason,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        let partition = self.topic_partition(number);
+        let Some(position) = self.positions.get_mut(&number) else { return };
+        (position.is_all_too_old, position.retry_at) = (false, now + self.config.request_timeout);
+        self.retries.insert((position.retry_at, number));
+        out.history.push(HistoryEvent::Positioned { partition: partition.clone(), offset, reason });
+        out.history.push(HistoryEvent::CaughtUp { partition, offset });
+    }
+
+    /// Rechecks the leader, which may have changed while a request was in flight; the response is not valid
+    /// for the new leader.
+    fn recheck_leader(&mut self, number: i32) {
+        let leader = self.cluster.metadata().leader(&self.topic_partition(number));
+        if let (Some(leader), Some(position)) = (leader, self.positions.get_mut(&number)) {
+            position.on_leader(leader);
+        }
+    }
+
+    pub(super) fn on_epoch_end_offsets_response(
+        &mut self,
+        requested: &[RequestedPosition],
+        result: Result<Response, RequestFailure>,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        let mut by_partition = VecMap::new();
+        if let Ok(Response::OffsetForLeaderEpoch(response)) = &result {
+            by_partition.extend(response.topics.iter().flat_map(|t| &t.partitions).map(|p| (p.partition, p)));
+        }
+        for one in requested {
+            let Some(position) = self.complete_request(one.partition) else { continue };
+            // Ignore a response about an earlier position.
+            if position.stage != Stage::Validate || position.offset != one.offset {
+                continue;
+            }
+            match by_partition.get(&one.partition) {
+                Some(entry) if entry.error_code == NO_ERROR => {
+                    position.failures = 0;
+                    if entry.end_offset < 0 || entry.leader_epoch < 0 {
+                        // The leader has no epoch as old as the position's.
+                        self.reset(one.partition);
+                    } else if entry.end_offset < position.offset {
+                        self.handle_truncation(one, entry.leader_epoch, entry.end_offset, out);
+                    } else {
+                        position.leader = Some(one.leader);
+                        position.stage = Stage::Fetch;
+                    }
+                }
+                entry => self.on_offset_error(one.partition, entry.map_or(NO_ERROR, |a| a.error_code), now),
+            }
+            self.recheck_leader(one.partition);
+        }
+    }
+
+    pub(super) fn on_fetch_response(
+        &mut self,
+        node: NodeId,
+        result: Result<Response, RequestFailure>,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        let Some(fetch_state) = self.fetch_states.get_mut(&node) else { return };
+        fetch_state.is_fetching = false;
+        // A failed fetch needs no backoff of its own: the connection has one.
+        let Ok(Response::Fetch(response)) = result else {
+            fetch_state.session.handle_error();
+            let partitions: Vec<i32> = fetch_state.requested.keys().copied().collect();
+            for number in partitions {
+                self.clear_preferred_replica(number);
+            }
+            return;
+        };
+        if !fetch_state.session.handle_response(&response) {
+            // The session is lost, so the next fetch is a full one.
+            return;
+        }
+        let topic_id = self.topic_id();
+        let redirected = self.apply_leader_hints(&response);
+        for topic in &response.responses {
+            for data in &topic.partitions {
+                let key = (topic.topic_id, data.partition_index);
+                let Some(fetch_state) = self.fetch_states.get_mut(&node) else { continue };
+                let Some(requested) = fetch_state.on_partition_response(&key) else { continue };
+                if data.error_code == NO_ERROR {
+                    let is_committed = self.config.is_read_committed;
+                    let end = if is_committed { data.last_stable_offset } else { data.high_watermark };
+                    fetch_state.ends.insert(requested.partition, end);
+                }
+                self.changed.insert(requested.partition);
+                if Some(topic.topic_id) != topic_id || !self.is_current(&requested) {
+                    continue;
+                }
+                match data.error_code {
+                    NO_ERROR => self.on_data(&requested, data, now, out),
+                    code if code == ErrorCode::OffsetOutOfRange.code() => {
+                        // A follower may lag behind, or have a higher log start offset than its leader.
+                        if !self.clear_preferred_replica(requested.partition) {
+                            self.reset(requested.partition);
+                        }
+                    }
+                    _ if redirected.contains(&requested.partition) => self.cluster.request_update(),
+                    code => self.on_error(requested.partition, code, now),
+                }
+            }
+        }
+        self.handle_omitted(node, out);
+        redirected.into_iter().for_each(|number| self.recheck_leader(number));
+    }
+
+    /// Clears the preferred read replica, so that the partition is read from its leader. Returns whether
+    /// there was one.
+    fn clear_preferred_replica(&mut self, number: i32) -> bool {
+        let was_preferred = self.positions.get_mut(&number).and_then(|position| position.preferred.take());
+        if was_preferred.is_some() {
+            self.changed.insert(number);
+        }
+        was_preferred.is_some()
+    }
+
+    /// Handles requested partitions that the Fetch response omits: their end offsets are unchanged.
+    fn handle_omitted(&mut self, node: NodeId, out: &mut Outputs) {
+        let Some(fetch_state) = self.fetch_states.get_mut(&node) else { return };
+        for number in std::mem::take(&mut fetch_state.awaiting_response) {
+            let Some(fetch_state) = self.fetch_states.get(&node) else { return };
+            let end = fetch_state.ends.get(&number).copied();
+            if fetch_state.requested.get(&number).is_some_and(|(_, requested)| self.is_current(requested)) {
+                // The position may be newer than the last reported end offset.
+                let position = self.positions.get_mut(&number);
+                position.into_iter().for_each(|position| position.end = end.unwrap_or(position.end));
+                self.record_caught_up(number, out);
+            }
+        }
+    }
+
+    /// Returns whether the position and leader are unchanged since the request was sent.
+    fn is_current(&self, requested: &RequestedPosition) -> bool {
+        self.positions.get(&requested.partition).is_some_and(|position| {
+            position.stage == Stage::Fetch
+                && position.offset == requested.offset
+                && position.leader == Some(requested.leader)
+        })
+    }
+
+    /// Applies the leader hints of a Fetch response (KIP-951) and returns the partitions whose leader
+    /// changed. They are fetched from the new leader without backoff.
+    fn apply_leader_hints(&mut self, response: &FetchResponse) -> VecSet<i32> {
+        let mut redirected = VecSet::new();
+        for topic in &response.responses {
+            for data in &topic.partitions {
+                let (leader, epoch) = (data.current_leader.leader_id, data.current_leader.leader_epoch);
+                let endpoint = response.node_endpoints.iter().find(|known| known.node_id == leader);
+                let endpoint = endpoint.map(|known| (known.host.as_str(), known.port));
+                let Some(hint) = LeaderHint::from_response(leader.0, epoch, endpoint) else { continue };
+                let partition = self.topic_partition(data.partition_index);
+                if self.cluster.apply_leader_hint(&partition, topic.topic_id, &hint) {
+                    redirected.insert(data.partition_index);
+                }
+            }
+        }
+        redirected
+    }
+
+    fn on_data(&mut self, one: &RequestedPosition, data: &PartitionData, now: Instant, out: &mut Outputs) {
+        if data.diverging_epoch.end_offset >= 0 {
+            return self.handle_truncation(
+                one,
+                data.diverging_epoch.epoch,
+                data.diverging_epoch.end_offset,
+                out,
+            );
+        }
+        let preferred = NodeId(data.preferred_read_replica.0);
+        let until = now + self.config.metadata_max_age;
+        let (partition, topic_id) = (self.topic_partition(one.partition), self.topic_id());
+        let Some(position) = self.positions.get_mut(&one.partition) else { return };
+        let records = data.records.clone().unwrap_or_default();
+        if preferred.0 >= 0 {
+            position.preferred = Some((preferred, until));
+            self.retries.insert((until, one.partition));
+            out.history.push(HistoryEvent::Referred { partition: partition.clone(), replica: preferred });
+        }
+        position.failures = 0;
+        position.end =
+            if self.config.is_read_committed { data.last_stable_offset } else { data.high_watermark };
+        if records.is_empty() {
+            return self.record_caught_up(one.partition, out);
+        }
+        position.fetched = Some(CompletedFetch { records, aborted: aborted_in(data), topic_id });
+        self.fetched.push_back(one.partition);
+        let limit = self.config.max_poll_records as usize;
+        while !self.is_polled && !self.poll(limit, now, out).is_empty() {}
+    }
+
+    pub(super) fn record_caught_up(&mut self, number: i32, out: &mut Outputs) {
+        let partition = self.topic_partition(number);
+        let Some(position) = self.positions.get_mut(&number) else { return };
+        let is_at_end = position.end >= 0 && position.offset >= position.end;
+        if is_at_end && position.caught_up_at.replace(position.offset) != Some(position.offset) {
+            out.history.push(HistoryEvent::CaughtUp { partition, offset: position.offset });
+        }
+    }
+
+    fn complete_request(&mut self, number: i32) -> Option<&mut Position> {
+        self.changed.insert(number);
+        let position = self.positions.get_mut(&number)?;
+        position.is_in_flight = false;
+        Some(position)
+    }
+
+    /// Handles log truncation below the position (KIP-320) by moving the position back to the divergence
+    /// offset.
+    fn handle_truncation(
+        &mut self,
+        one: &RequestedPosition,
+        epoch: LeaderEpoch,
+        end: Offset,
+        out: &mut Outputs,
+    ) {
+        if self.defects.has(Defect::ResetOnTruncation) {
+            return self.reset(one.partition);
+        }
+        let Some(position) = self.positions.get_mut(&one.partition) else { return };
+        let is_moved = end < position.offset;
+        position.move_to(end.min(position.offset), epoch, Some(one.leader));
+        if is_moved {
+            self.record_position(one.partition, PositionReason::TruncationDetected, out);
+        }
+    }
+
+    fn reset(&mut self, number: i32) {
+        let is_left_to_application = self.config.auto_offset_reset == OffsetReset::None;
+        if let Some(position) = self.positions.get_mut(&number) {
+            let reason = PositionReason::Reset;
+            position.transition_to(if is_left_to_application {
+                Stage::Stopped
+            } else {
+                Stage::Reset(reason)
+            });
+        }
+    }
+
+    fn record_position(&self, number: i32, reason: PositionReason, out: &mut Outputs) {
+        if let Some(position) = self.positions.get(&number) {
+            let partition = self.topic_partition(number);
+            out.history.push(HistoryEvent::Positioned { partition, offset: position.offset, reason });
+        }
+    }
+
+    /// Handles a response without an offset. Metadata is refreshed whatever the error (`OffsetFetcherUtils`):
+    /// a leader that does not know the epoch may belong to an earlier topic of the same name.
+    fn on_offset_error(&mut self, number: i32, code: i16, now: Instant) {
+        self.cluster.request_update();
+        self.on_error(number, code, now);
+    }
+
+    /// Handles an error or a missing response ([`NO_ERROR`]): retries after the backoff, and refreshes
+    /// metadata if the error means that it is stale.
+    fn on_error(&mut self, number: i32, code: i16, now: Instant) {
+        if ErrorCode::try_from_code(code).is_some_and(means_stale_metadata) {
+            self.clear_preferred_replica(number);
+            self.cluster.request_update();
+        }
+        self.back_off(number, now);
+    }
+
+    pub(super) fn back_off(&mut self, number: i32, now: Instant) {
+        if let Some(position) = self.positions.get_mut(&number) {
+            position.failures = position.failures.saturating_add(1);
+            position.retry_at = now + self.retry.after(position.failures, &mut self.rng);
+            self.retries.insert((position.retry_at, number));
+        }
+    }
+}

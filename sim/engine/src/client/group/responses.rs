@@ -1,0 +1,216 @@
+//! Handles the group coordinator's responses to a member.
+
+use std::sync::Arc;
+
+use broker::defects::Defect;
+use broker::time::Instant;
+use broker::wire::messages::{JoinGroupResponse, SyncGroupResponse};
+use broker::wire::{ErrorCode, NO_ERROR, Response};
+
+use super::Assignor;
+use super::assignor::MemberAssignments;
+use super::coordinator::{Coordinator, RequestTag};
+use super::membership::{Membership, Stage};
+use super::subscription::{MemberAssignment, assigned, assignment, subscriber};
+use crate::client::cluster::ClientResponse;
+use crate::host::Outputs;
+
+/// A JoinGroup response that made this member the leader while it lacked the metadata of a subscribed topic.
+/// It waits for one metadata update before it assigns. Source: `ConsumerCoordinator.updateGroupSubscription`.
+#[derive(Debug)]
+pub(super) struct DeferredAssignment {
+    response: JoinGroupResponse,
+    attempt: u64,
+    metadata_version: u64,
+}
+
+impl Membership {
+    /// Handles the response to one of the member's requests.
+    pub fn on_response(
+        &mut self,
+        completed: ClientResponse<RequestTag>,
+        coordinator: &mut Coordinator,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        let attempt = self.attempt;
+        match (completed.tag, completed.result) {
+            (RequestTag::JoinGroup { attempt: of }, Ok(Response::JoinGroup(response))) if of == attempt => {
+                self.on_join_response(&response, coordinator, now, out);
+            }
+            (RequestTag::SyncGroup { attempt: of }, Ok(Response::SyncGroup(response))) if of == attempt => {
+                self.on_sync_response(&response, coordinator, now);
+            }
+            // A member that is waiting for its assignment already knows about the rebalance.
+            (RequestTag::Heartbeat { attempt: of }, Ok(Response::Heartbeat(response)))
+                if of == attempt
+                    && self.stage == Stage::Syncing
+                    && response.error_code == ErrorCode::RebalanceInProgress.code() =>
+            {
+                coordinator.on_success(now);
+            }
+            (RequestTag::Heartbeat { attempt: of }, Ok(Response::Heartbeat(response))) if of == attempt => {
+                self.on_error_code(response.error_code, coordinator, now);
+            }
+            (RequestTag::GroupHeartbeat { attempt: of }, result) if of == attempt => {
+                self.on_heartbeat_response(result, coordinator, now);
+            }
+            (RequestTag::LeaveGroup, _) if self.stage == Stage::Leaving => self.stage = Stage::Closed,
+            // No response: restart the join.
+            (RequestTag::JoinGroup { attempt: of } | RequestTag::SyncGroup { attempt: of }, Err(_))
+                if of == attempt =>
+            {
+                self.stage = Stage::Unjoined;
+                coordinator.back_off(now);
+            }
+            // Responses to earlier attempts are obsolete, and a lost heartbeat is followed by another.
+            _ => {}
+        }
+    }
+
+    fn on_join_response(
+        &mut self,
+        response: &JoinGroupResponse,
+        coordinator: &mut Coordinator,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        if response.error_code == ErrorCode::MemberIdRequired.code() {
+            self.member_id = Arc::from(response.member_id.as_str());
+            self.stage = Stage::Unjoined;
+            return;
+        }
+        if response.error_code != NO_ERROR {
+            return self.on_error_code(response.error_code, coordinator, now);
+        }
+        coordinator.on_success(now);
+        self.member_id = Arc::from(response.member_id.as_str());
+        self.generation = response.generation_id;
+        if *response.leader == *response.member_id && !coordinator.knows_topics() {
+            coordinator.request_update();
+            self.deferred_assignment = Some(DeferredAssignment {
+                response: response.clone(),
+                attempt: self.attempt,
+                metadata_version: coordinator.metadata_version(),
+            });
+            self.stage = Stage::Syncing;
+            self.heartbeat_at = now + self.config.heartbeat_interval;
+            return;
+        }
+        self.assign(response, coordinator, now, out);
+    }
+
+    /// Continues a rebalance once the leader has received the metadata that it was waiting for.
+    pub fn resume_deferred_assignment(
+        &mut self,
+        coordinator: &mut Coordinator,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        let (attempt, is_syncing) = (self.attempt, self.stage == Stage::Syncing);
+        self.deferred_assignment.take_if(|deferred| deferred.attempt != attempt || !is_syncing);
+        let is_due = |deferred: &mut DeferredAssignment| {
+            deferred.metadata_version < coordinator.metadata_version() && coordinator.ready(now, out)
+        };
+        if let Some(deferred) = self.deferred_assignment.take_if(is_due) {
+            self.assign(&deferred.response, coordinator, now, out);
+        }
+    }
+
+    /// Sends SyncGroup, with the assignment if this member is the leader.
+    fn assign(
+        &mut self,
+        response: &JoinGroupResponse,
+        coordinator: &mut Coordinator,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        let protocol = response.protocol_name.clone();
+        // A leader that is told to skip the assignment sends none (KIP-814).
+        let leads = *response.leader == *response.member_id;
+        self.assigned_partition_counts = leads.then(|| coordinator.partition_counts());
+        if leads && self.custom.is_some() {
+            return self.start_custom_assignment(response);
+        }
+        let assignor = protocol.as_deref().and_then(Assignor::find);
+        let assignments = match assignor.filter(|_| leads && !response.skip_assignment) {
+            Some(assignor) => self.compute_assignment(assignor, response, coordinator),
+            None => MemberAssignments::new(),
+        };
+        let assignments =
+            assignments.into_iter().map(|(id, partitions)| (id, assignment(&partitions))).collect();
+        self.sync(assignments, protocol, coordinator, now, out);
+    }
+
+    /// Computes the assignment of all members, as the group leader.
+    ///
+    /// Differs from Kafka: the leader assigns only the topics that it subscribes to itself.
+    fn compute_assignment(
+        &self,
+        assignor: Assignor,
+        response: &JoinGroupResponse,
+        coordinator: &Coordinator,
+    ) -> MemberAssignments {
+        let members: Vec<_> = response.members.iter().map(|member| subscriber(assignor, member)).collect();
+        let accepts_stale_claims = self.member.defects.has(Defect::OldClaimsBelieved);
+        assignor.assign(&members, &coordinator.partition_counts(), accepts_stale_claims)
+    }
+
+    fn on_sync_response(
+        &mut self,
+        response: &SyncGroupResponse,
+        coordinator: &mut Coordinator,
+        now: Instant,
+    ) {
+        if response.error_code != NO_ERROR {
+            return self.on_error_code(response.error_code, coordinator, now);
+        }
+        coordinator.on_success(now);
+        self.persisted_id = self.member_id.clone();
+        self.last_assignment =
+            MemberAssignment { generation: self.generation, partitions: assigned(&response.assignment) };
+        self.custom.iter_mut().for_each(|custom| custom.encoded_assignment = response.assignment.clone());
+        self.has_new_assignment = true;
+        self.heartbeat_at = now + self.config.heartbeat_interval;
+        self.stage = Stage::Stable;
+    }
+
+    /// Handles an error code from the coordinator, or [`NO_ERROR`] in response to a heartbeat or a commit.
+    pub fn on_error_code(&mut self, code: i16, coordinator: &mut Coordinator, now: Instant) {
+        use ErrorCode::*;
+        if code == NO_ERROR {
+            return coordinator.on_success(now);
+        }
+        let was_stable = self.stage == Stage::Stable;
+        let is_joining = matches!(self.stage, Stage::Joining | Stage::Syncing);
+        if !was_stable && !is_joining {
+            return;
+        }
+        match ErrorCode::try_from_code(code) {
+            Some(RebalanceInProgress) => {
+                coordinator.on_success(now);
+                self.must_join = true;
+            }
+            Some(error @ (UnknownMemberId | IllegalGeneration | FencedMemberEpoch | GroupIdNotFound)) => {
+                // Kafka's consumer treats its partitions as lost only if it is not joining; otherwise it
+                // keeps reading and claims them until it gets a new assignment (KAFKA-12984). A stateful
+                // application is notified immediately.
+                self.is_lost |= was_stable || self.custom.is_some();
+                let id = self.member_id.clone();
+                self.reset_generation();
+                if error == IllegalGeneration {
+                    self.member_id = id;
+                }
+                self.stage = Stage::Unjoined;
+            }
+            Some(FencedInstanceId) => {
+                (self.is_lost, self.is_fenced) = (true, true);
+                self.stage = Stage::Closed;
+            }
+            _ => coordinator.on_retriable_error(code, now),
+        }
+        if matches!(self.stage, Stage::Joining | Stage::Syncing) {
+            self.stage = Stage::Unjoined;
+        }
+    }
+}

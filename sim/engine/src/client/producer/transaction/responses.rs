@@ -1,0 +1,200 @@
+//! Handles coordinator responses for a transactional producer (`TxnRequestHandler`).
+
+use broker::ids::TopicPartition;
+use broker::io::Address;
+use broker::time::Instant;
+use broker::wire::messages::{AddPartitionsToTxnResponse, FindCoordinatorResponse, TxnOffsetCommitResponse};
+use broker::wire::{ErrorCode, NO_ERROR, Response};
+
+use super::TransactionStage;
+use super::state::{PendingOffsets, Step, TransactionTag};
+use crate::client::network::RequestFailure;
+use crate::client::producer::Producer;
+use crate::client::producer::sequences::Sequences;
+use crate::host::Outputs;
+
+/// The producer's reaction to an error.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ErrorAction {
+    /// Retry; with `must_rediscover`, rediscover the coordinator first.
+    Retry { must_rediscover: bool },
+    /// Abort the transaction.
+    Abort,
+    /// Fail permanently: the producer no longer owns its transactional id.
+    Fatal,
+}
+
+/// Classifies the error of a request. Source: the request handlers of `TransactionManager`.
+fn classify(step: Step, error: ErrorCode) -> ErrorAction {
+    use ErrorCode::*;
+    match error {
+        NotCoordinator | CoordinatorNotAvailable => ErrorAction::Retry { must_rediscover: true },
+        RequestTimedOut if step == Step::CommitOffsets => ErrorAction::Retry { must_rediscover: true },
+        ConcurrentTransactions => ErrorAction::Retry { must_rediscover: false },
+        InvalidProducerEpoch | ProducerFenced | InvalidTxnState => ErrorAction::Fatal,
+        _ if error.is_retriable() => ErrorAction::Retry { must_rediscover: false },
+        // Without a producer id there is nothing that could be aborted.
+        _ if step == Step::InitProducerId => ErrorAction::Fatal,
+        _ => ErrorAction::Abort,
+    }
+}
+
+impl Producer {
+    /// Handles the response, or its loss, for a request sent by [`Producer::send_transaction_request`].
+    pub(in crate::client::producer) fn on_transaction_response(
+        &mut self,
+        tag: TransactionTag,
+        result: Result<Response, RequestFailure>,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
+        let Some(transactions) = self.transactions.as_mut().filter(|own| own.incarnation == tag.incarnation)
+        else {
+            return;
+        };
+        transactions.is_in_flight = false;
+        let Ok(response) = result else {
+            transactions.forget_coordinator(tag.step);
+            return self.schedule_retry(now);
+        };
+        match error_of(&response).map(|error| classify(tag.step, error)) {
+            None => {
+                transactions.failures = 0;
+                self.on_success(tag.step, &response, out);
+            }
+            Some(ErrorAction::Retry { must_rediscover }) => {
+                if must_rediscover {
+                    transactions.forget_coordinator(tag.step);
+                }
+                self.schedule_retry(now);
+            }
+            Some(ErrorAction::Abort) => {
+                transactions.on_abortable_error();
+                if tag.step == (Step::End { is_committed: false }) {
+                    // The coordinator has no transaction to abort. Continue with a new epoch.
+                    transactions.needs_epoch = true;
+                    let outcome = transactions.likely_outcome();
+                    self.finish(outcome, out);
+                }
+            }
+            Some(ErrorAction::Fatal) => self.fail_fatally("ProducerFencedException", out),
+        }
+    }
+
+    fn schedule_retry(&mut self, now: Instant) {
+        if let Some(transactions) = &mut self.transactions {
+            transactions.back_off(self.retry, now, &mut self.rng);
+        }
+    }
+
+    fn on_success(&mut self, step: Step, response: &Response, out: &mut Outputs) {
+        let Some(transactions) = &mut self.transactions else { return };
+        match (step, response) {
+            (
+                Step::FindTransactionCoordinator | Step::FindGroupCoordinator,
+                Response::FindCoordinator(found),
+            ) => {
+                let Some(found) = found.coordinators.first() else { return };
+                let Ok(port) = u16::try_from(found.port) else { return };
+                let node = broker::ids::NodeId(found.node_id.0);
+                self.cluster.set_address(node, Address::new(found.host.as_str(), port));
+                match (step, &mut transactions.offsets) {
+                    (Step::FindGroupCoordinator, Some(offsets)) => offsets.coordinator.node = Some(node),
+                    (Step::FindGroupCoordinator, None) => {}
+                    _ => transactions.coordinator.node = Some(node),
+                }
+            }
+            (Step::InitProducerId, Response::InitProducerId(given)) => {
+                transactions.needs_epoch = false;
+                self.sequences = Some(Sequences::of(given.producer_id.0, given.producer_epoch));
+                transactions.stage = TransactionStage::Ready;
+            }
+            (Step::AddPartitions, _) => {
+                transactions.is_begun = true;
+                let added = |(partition, is_requested): (&TopicPartition, &bool)| {
+                    is_requested.then(|| partition.clone())
+                };
+                transactions.added.extend(transactions.pending_partitions.iter().filter_map(added));
+                transactions.pending_partitions.retain(|_, is_requested| !*is_requested);
+            }
+            (Step::AddOffsets, _) => {
+                transactions.is_begun = true;
+                if transactions.stage == TransactionStage::Aborting {
+                    transactions.offsets = None;
+                }
+                transactions.offsets.iter_mut().for_each(|offsets| offsets.is_group_added = true);
+            }
+            (Step::CommitOffsets, _) => {
+                let accepted = |offsets: PendingOffsets| {
+                    let positions = offsets.positions.into_iter().map(|(one, (offset, _))| (one, offset));
+                    (offsets.member.group, positions.collect())
+                };
+                transactions.accepted = transactions.offsets.take().map(accepted);
+            }
+            (Step::End { is_committed }, Response::EndTxn(ended)) => {
+                if transactions.is_added_by_leaders() {
+                    transactions.needs_epoch = false;
+                    self.sequences = Some(Sequences::of(ended.producer_id.0, ended.producer_epoch));
+                }
+                self.finish(Some(is_committed), out);
+            }
+            _ => {}
+        }
+    }
+
+    /// Fails the producer permanently: [`TransactionStage::Fenced`].
+    pub(super) fn fail_fatally(&mut self, error: &str, out: &mut Outputs) {
+        let Some(transactions) = &mut self.transactions else { return };
+        let was_open = !matches!(transactions.stage, TransactionStage::Starting | TransactionStage::Ready);
+        let outcome = transactions.likely_outcome();
+        self.drop_batches(true, error, out);
+        if was_open {
+            self.finish(outcome, out);
+        }
+        if let Some(transactions) = &mut self.transactions {
+            transactions.stage = TransactionStage::Fenced;
+        }
+    }
+}
+
+/// Returns the first error in a response.
+fn error_of(response: &Response) -> Option<ErrorCode> {
+    let code = match response {
+        Response::FindCoordinator(found) => first_of_found(found),
+        Response::InitProducerId(given) => given.error_code,
+        Response::AddPartitionsToTxn(added) => first_of_added(added),
+        Response::AddOffsetsToTxn(added) => added.error_code,
+        Response::TxnOffsetCommit(committed) => first_of_committed(committed),
+        Response::EndTxn(ended) => ended.error_code,
+        _ => NO_ERROR,
+    };
+    ErrorCode::try_from_code(code)
+}
+
+fn first(codes: impl Iterator<Item = i16>) -> i16 {
+    codes.into_iter().find(|code| *code != NO_ERROR).unwrap_or(NO_ERROR)
+}
+
+fn first_of_found(response: &FindCoordinatorResponse) -> i16 {
+    match response.coordinators.first() {
+        Some(found) => found.error_code,
+        None => ErrorCode::CoordinatorNotAvailable.code(),
+    }
+}
+
+/// Returns the first error, preferring others to OPERATION_NOT_ATTEMPTED, which only means that another
+/// partition failed.
+fn first_of_added(response: &AddPartitionsToTxnResponse) -> i16 {
+    let partitions =
+        response.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
+    let codes = partitions.map(|partition| partition.partition_error_code);
+    let not_attempted = ErrorCode::OperationNotAttempted.code();
+    match first(codes.clone().filter(|code| *code != not_attempted)) {
+        NO_ERROR => first(codes),
+        code => code,
+    }
+}
+
+fn first_of_committed(response: &TxnOffsetCommitResponse) -> i16 {
+    first(response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code))
+}

@@ -1,0 +1,174 @@
+//! The active fault effects, and how to undo them.
+
+use broker::collections::VecMap;
+use broker::time::Instant;
+
+use crate::plan::HostId;
+use crate::trace::WorldEvent;
+use crate::world::{Control, EffectId, HostState};
+
+/// The action that undoes one effect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Undo {
+    /// Boot a machine that was crashed.
+    Start(HostId),
+    /// Boot a machine that was told to shut down, as soon as it has.
+    StartWhenDown(HostId),
+    /// Boot a machine if it has halted on its own.
+    StartIfHalted(HostId),
+    /// Resume a paused machine.
+    Resume(HostId),
+    /// Remove a network partition or another lasting effect.
+    Heal(EffectId),
+}
+
+#[derive(Debug, Clone)]
+struct ActiveEffect {
+    fault: String,
+    n: u32,
+    undo: Vec<Undo>,
+    /// Running machines that this effect isolates from the cluster.
+    isolated: Vec<HostId>,
+}
+
+/// All active fault effects, in the order of injection.
+#[derive(Debug, Clone, Default)]
+pub struct ActiveFaults {
+    active_effects: Vec<ActiveEffect>,
+    healed: Vec<(String, u32)>,
+    /// Standby machines that have never run and stay down until a fault starts them.
+    standby: Vec<HostId>,
+    /// Machines that are shutting down and will be restarted once they are down.
+    pending_restarts: Vec<HostId>,
+    /// Running brokers that the operator unregisters, each with the fault and firing responsible.
+    brokers_to_restart: VecMap<HostId, (String, u32)>,
+    /// When unregistered brokers were last restarted. The view does not reflect the restart at that instant.
+    restarted_at: Option<Instant>,
+}
+
+impl ActiveFaults {
+    /// Creates a state without active faults, with these machines in standby.
+    pub(super) fn with_standby(standby: &[HostId]) -> ActiveFaults {
+        ActiveFaults { standby: standby.to_vec(), ..ActiveFaults::default() }
+    }
+
+    /// Returns whether the machine is still in standby. Healing does not start such a machine.
+    pub(super) fn is_standby(&self, host: HostId) -> bool {
+        self.standby.contains(&host)
+    }
+
+    /// Records the effects of the `n`-th firing of a fault.
+    pub(super) fn add(&mut self, fault: &str, n: u32, undo: Vec<Undo>, isolated: Vec<HostId>) {
+        if !undo.is_empty() {
+            self.active_effects.push(ActiveEffect { fault: fault.to_owned(), n, undo, isolated });
+        }
+    }
+
+    /// Records that the `n`-th firing of a fault unregisters these brokers.
+    pub(super) fn record_unregistered(&mut self, fault: &str, n: u32, brokers: &[HostId]) {
+        self.brokers_to_restart.extend(brokers.iter().map(|host| (*host, (fault.to_owned(), n))));
+    }
+
+    /// Records that an unregistered broker was restarted, so that it registers again.
+    pub(super) fn record_restart(&mut self, broker: HostId, now: Instant) {
+        self.restarted_at = Some(now);
+        self.healed.extend(self.brokers_to_restart.remove(&broker));
+    }
+
+    /// Returns whether unregistered brokers were restarted at this very instant.
+    pub(super) fn has_restarted_at(&self, now: Instant) -> bool {
+        self.restarted_at == Some(now)
+    }
+
+    /// Undoes the active effects of the `n`-th injection of a fault. Returns whether there were any.
+    pub(super) fn release(&mut self, fault: &str, n: u32, control: &mut dyn Control) -> bool {
+        self.release_where(control, |effect| effect.fault == fault && effect.n == n)
+    }
+
+    /// Undoes the active effects of these faults. Returns whether there were any.
+    pub(super) fn release_faults(&mut self, faults: &[String], control: &mut dyn Control) -> bool {
+        self.release_where(control, |effect| faults.contains(&effect.fault))
+    }
+
+    /// Undoes all active effects. Returns whether there were any.
+    pub(super) fn release_all(&mut self, control: &mut dyn Control) -> bool {
+        self.release_where(control, |_| true)
+    }
+
+    fn release_where(
+        &mut self,
+        control: &mut dyn Control,
+        mut choose: impl FnMut(&ActiveEffect) -> bool,
+    ) -> bool {
+        let (chosen, rest): (Vec<ActiveEffect>, Vec<ActiveEffect>) =
+            std::mem::take(&mut self.active_effects).into_iter().partition(|effect| choose(effect));
+        self.active_effects = rest;
+        for effect in &chosen {
+            for undo in &effect.undo {
+                match undo {
+                    Undo::Start(host) => control.start(*host),
+                    Undo::StartIfHalted(host) => {
+                        let others = [Undo::Start, Undo::StartWhenDown, Undo::StartIfHalted];
+                        !self.is_standby(*host)
+                            && !others.iter().any(|undo| self.has_undo(undo(*host)))
+                            && control.start(*host)
+                    }
+                    Undo::StartWhenDown(host) => self.start_when_down(*host, control),
+                    // Another fault may still keep the machine paused.
+                    Undo::Resume(host) => !self.has_undo(Undo::Resume(*host)) && control.resume(*host),
+                    Undo::Heal(id) => control.heal(*id),
+                };
+            }
+            self.healed.push((effect.fault.clone(), effect.n));
+        }
+        !chosen.is_empty()
+    }
+
+    fn has_undo(&self, undo: Undo) -> bool {
+        self.active_effects.iter().any(|effect| effect.undo.contains(&undo))
+    }
+
+    /// Starts a machine now if it is down, otherwise as soon as it is.
+    pub(super) fn start_when_down(&mut self, host: HostId, control: &mut dyn Control) -> bool {
+        let is_down = control.state(host) == HostState::Down;
+        if !is_down && !self.pending_restarts.contains(&host) {
+            self.pending_restarts.push(host);
+        }
+        is_down && control.start(host)
+    }
+
+    /// Starts the machines that were shutting down and are now down.
+    pub(super) fn start_pending(&mut self, control: &mut dyn Control) {
+        self.pending_restarts.retain(|host| control.state(*host) != HostState::Down || !control.start(*host));
+    }
+
+    /// Returns whether a machine is waiting to be restarted after its shutdown.
+    pub(super) fn has_pending_restart(&self) -> bool {
+        !self.pending_restarts.is_empty()
+    }
+
+    /// Records that a machine was started by other means, so that no fault keeps it down any more.
+    pub(super) fn started(&mut self, host: HostId) {
+        self.standby.retain(|standby| *standby != host);
+        self.pending_restarts.retain(|pending_restarts| *pending_restarts != host);
+        for effect in &mut self.active_effects {
+            effect.undo.retain(|undo| ![Undo::Start(host), Undo::StartWhenDown(host)].contains(undo));
+            if effect.undo.is_empty() {
+                self.healed.push((effect.fault.clone(), effect.n));
+            }
+        }
+        self.active_effects.retain(|effect| !effect.undo.is_empty());
+    }
+
+    /// Takes the events for the faults healed since the last call.
+    pub(super) fn take_healed(&mut self) -> Vec<WorldEvent> {
+        let healed = std::mem::take(&mut self.healed);
+        healed.into_iter().map(|(id, n)| WorldEvent::FaultHealed { id, n }).collect()
+    }
+
+    /// Returns whether this machine is down, paused or isolated.
+    pub(super) fn is_impaired(&self, host: HostId, control: &dyn Control) -> bool {
+        (control.state(host) != HostState::Up && !self.is_standby(host))
+            || self.active_effects.iter().any(|effect| effect.isolated.contains(&host))
+    }
+}

@@ -1,0 +1,197 @@
+//! Queries of the cluster view.
+
+use broker::collections::VecMap;
+use broker::group::{OFFSETS_TOPIC, partition_of};
+use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::trace::PartitionSnapshot;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+use scenarios::model::NodeState;
+
+use super::{ClusterView, Replica};
+use crate::plan::HostId;
+use crate::trace::HostState;
+
+impl ClusterView {
+    /// Returns the node on a host, if it is not a client.
+    pub fn node_of(&self, host: HostId) -> Option<NodeId> {
+        self.cluster.node_of(host)
+    }
+
+    /// Returns the host of a node.
+    pub fn host_of(&self, node: NodeId) -> Option<HostId> {
+        self.cluster.host_of(node)
+    }
+
+    /// Returns the partitions of a topic that exist or that the plan expects.
+    pub fn partitions_of(&self, topic: &str) -> Vec<TopicPartition> {
+        let all = self
+            .expected
+            .keys()
+            .chain(&self.no_eligible_leader)
+            .filter(|partition| *partition.topic == *topic);
+        let mut all: Vec<TopicPartition> = all.cloned().collect();
+        broker::collections::sort(&mut all);
+        all
+    }
+
+    /// Returns the committed state of a partition.
+    pub fn partition(&self, partition: &TopicPartition) -> Option<&PartitionSnapshot> {
+        self.partitions.get(partition).map(|partition| &partition.state)
+    }
+
+    /// Returns the committed state of every partition.
+    pub fn partitions(&self) -> impl Iterator<Item = &PartitionSnapshot> {
+        self.partitions.values().map(|partition| &partition.state)
+    }
+
+    /// Returns the brokers that crashed and are not yet back in the ISR of all their partitions; `true` if
+    /// they may have lost data.
+    pub fn recovering(&self) -> &VecMap<NodeId, bool> {
+        &self.recovering
+    }
+
+    /// Returns whether eligible leader replicas are enabled (KIP-966).
+    pub fn has_eligible_replicas(&self) -> bool {
+        self.cluster.has_elr()
+    }
+
+    /// Returns the committed voters of the metadata quorum.
+    pub fn voters(&self) -> &[NodeId] {
+        &self.voters.1
+    }
+
+    /// Returns the active controller.
+    pub fn active_controller(&self) -> Option<NodeId> {
+        self.cluster.controller().and_then(|host| self.node_of(host))
+    }
+
+    /// Returns a group's coordinator: the leader of its `__consumer_offsets` partition.
+    pub fn coordinator(&self, group: &str) -> Option<NodeId> {
+        self.leader_for(OFFSETS_TOPIC, group)
+    }
+
+    /// Returns the transaction coordinator of this `transactional.id`.
+    pub fn transaction_coordinator(&self, id: &str) -> Option<NodeId> {
+        self.leader_for(TRANSACTION_STATE_TOPIC, id)
+    }
+
+    /// Returns the leader of the internal topic's partition that this key maps to.
+    fn leader_for(&self, topic: &str, key: &str) -> Option<NodeId> {
+        let count = self.partitions.keys().filter(|partition| *partition.topic == *topic).count();
+        let number = partition_of(key, i32::try_from(count).ok()?);
+        self.partition(&TopicPartition::new(topic, number))?.leader
+    }
+
+    /// Returns whether a partition has no eligible leader, so that operations on it cannot complete.
+    pub fn has_partition_without_eligible_leader(&self) -> bool {
+        !self.no_eligible_leader.is_empty()
+    }
+
+    fn replica_at(&self, partition: &TopicPartition, host: HostId) -> Option<Replica> {
+        self.replicas.get(partition)?.get(host.0 as usize).copied()
+    }
+
+    fn leader_host(&self, partition: &TopicPartition) -> Option<HostId> {
+        self.host_of(self.partition(partition)?.leader?)
+    }
+
+    /// Returns the leader's log state, once the broker has become leader in the committed epoch. Until then
+    /// its log contents are unknown.
+    pub(super) fn leader_replica(&self, partition: &TopicPartition) -> Option<Replica> {
+        let epoch = self.partition(partition)?.leader_epoch;
+        self.replica_at(partition, self.leader_host(partition)?)
+            .filter(|replica| replica.leads == Some(epoch))
+    }
+
+    /// Returns the high watermark at a host, or at the leader.
+    pub fn high_watermark(&self, partition: &TopicPartition, host: Option<HostId>) -> Option<Offset> {
+        let host = host.or_else(|| self.leader_host(partition))?;
+        Some(self.replica_at(partition, host)?.high_watermark)
+    }
+
+    /// Returns the last stable offset (KIP-98) at a host, or at the leader.
+    pub fn last_stable_offset(&self, partition: &TopicPartition, host: Option<HostId>) -> Option<Offset> {
+        let host = host.or_else(|| self.leader_host(partition))?;
+        let replica = self.replica_at(partition, host)?;
+        Some(
+            replica
+                .first_unstable_offset
+                .map_or(replica.high_watermark, |first| first.min(replica.high_watermark)),
+        )
+    }
+
+    /// Returns the log end offset at a host, or at the leader.
+    pub fn log_end(&self, partition: &TopicPartition, host: Option<HostId>) -> Option<Offset> {
+        let host = host.or_else(|| self.leader_host(partition))?;
+        Some(self.replica_at(partition, host)?.log_end)
+    }
+
+    /// Returns a machine's state as the world and the controller see it. A running broker that is not
+    /// registered, because it was in standby or was unregistered, counts as fenced.
+    pub fn state(&self, host: HostId) -> NodeState {
+        match self.cluster.state(host) {
+            HostState::Down | HostState::Starting => NodeState::Down,
+            HostState::Paused => NodeState::Paused,
+            HostState::Up => {
+                let is_fenced = |node| self.cluster.is_fenced(node).unwrap_or(self.standby.contains(&host));
+                let is_fenced = self.node_of(host).is_some_and(is_fenced);
+                if is_fenced { NodeState::Fenced } else { NodeState::Running }
+            }
+        }
+    }
+
+    /// Returns the running brokers that know that their registration is invalid or have a failed log
+    /// directory. Both last until a restart.
+    pub fn brokers_to_restart(&self) -> impl Iterator<Item = HostId> {
+        let hosts = self.cluster.nodes().map(|(_, host)| host);
+        hosts.filter(|host| self.cluster.needs_restart(*host) && self.cluster.state(*host) == HostState::Up)
+    }
+
+    /// Returns whether committed metadata was lost, which makes the cluster unrecoverable.
+    pub fn is_metadata_lost(&self) -> bool {
+        self.is_metadata_lost
+    }
+
+    /// Returns whether any broker is requesting controlled shutdown.
+    pub fn has_broker_shutting_down(&self) -> bool {
+        !self.shutting_down.is_empty()
+    }
+
+    /// Returns whether the machine is in standby and has never booted.
+    pub(super) fn is_standby(&self, host: HostId) -> bool {
+        self.standby.contains(&host) && !self.cluster.has_booted(host)
+    }
+
+    /// Returns whether a machine is in service: running, not fenced, and not waiting to register after a
+    /// boot.
+    pub fn is_in_service(&self, host: HostId) -> bool {
+        let is_returning = self.node_of(host).is_some_and(|node| self.cluster.has_stale_registration(node));
+        self.state(host) == NodeState::Running && !is_returning
+    }
+
+    /// Returns the number of acknowledged records of a topic.
+    pub fn acked(&self, topic: &str) -> u64 {
+        self.acked.get(topic).copied().unwrap_or(0)
+    }
+
+    /// Returns the number of records acknowledged since this fault first fired; 0 until then.
+    pub fn acked_since(&self, fault: &str) -> u64 {
+        self.acked_at_fault.get(fault).map_or(0, |mark| self.acked_total - mark)
+    }
+
+    /// Returns the level of a feature; 0 if it is disabled.
+    pub fn feature_level(&self, name: &str) -> i16 {
+        self.cluster.feature(name).unwrap_or(0)
+    }
+
+    /// Returns a progress counter that increases when records are newly processed, written, read or
+    /// replicated.
+    pub fn progress_count(&self) -> u64 {
+        self.progress_count
+    }
+
+    /// Returns the number of messages that this fault has held or dropped.
+    pub fn intercepted(&self, fault: &str) -> u64 {
+        self.intercepted.get(fault).copied().unwrap_or(0)
+    }
+}

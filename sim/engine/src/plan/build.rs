@@ -1,0 +1,642 @@
+//! Builds a plan from a scenario and a seed.
+
+use std::collections::BTreeMap;
+
+use broker::collections::{btree_map, sort};
+use broker::config::{ConfigError, TopicConfig};
+use broker::defects::Defect;
+use broker::ids::NodeId;
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use scenarios::Parsed;
+use scenarios::model::{
+    Bound, ConfigMap, CrashMode, FaultAction, Level, Micros, Mode, Operation, Phase, PhaseEnd, PhaseKind,
+    Producer, RollingMode, Scenario, Topic, Trigger, default_controller_count,
+};
+
+use super::sample::{below, sample_value};
+use super::stream::{StreamPlanner, commits_us};
+use super::transform::transforms;
+use super::{
+    FaultScope, HostId, HostKind, Plan, PlannedConsumer, PlannedDisk, PlannedFault, PlannedHost, PlannedLink,
+    PlannedMember, PlannedNetwork, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger, chaos,
+};
+use crate::config::{Configs, FromConfigMap};
+use crate::seed::{ChaCha8Rng, Seed};
+
+/// The node id of the first dedicated controller. Source: ours.
+const FIRST_CONTROLLER_ID: i32 = 3_000;
+/// The default time that a cluster gets to recover at the end of a run, in microseconds. Source: ours.
+const SETTLE_WITHIN_US: u64 = 60_000_000;
+
+/// The config for a client's metadata age, and its default. A refresh reveals new partitions.
+const MAX_AGE: (&str, u64) = ("metadata.max.age.ms", 300_000);
+/// The config for a producer's delivery timeout, and its default. It also expires records for deleted
+/// partitions.
+const DELIVERY_TIMEOUT: (&str, u64) = ("delivery.timeout.ms", 120_000);
+/// The config for a classic group's rebalance timeout, and its default. A member waits that long for a
+/// JoinGroup response.
+const MAX_POLL_INTERVAL: (&str, u64) = ("max.poll.interval.ms", 300_000);
+/// The config for how long a coordinator keeps a dead member, and its default.
+const SESSION: (&str, u64) = ("session.timeout.ms", 45_000);
+/// The metadata age of the verifying consumers that the plan adds, if partitions are added. Source: ours.
+const VERIFIER_MAX_AGE_MS: u64 = 1_000;
+
+/// The reason why no plan can be built from a scenario and a seed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PlanError {
+    /// A cluster needs brokers and voters.
+    #[error("the cluster has {brokers} brokers and {controllers} controllers: it needs at least one of each")]
+    EmptyCluster { brokers: u32, controllers: u32 },
+    /// There are more combined controllers than brokers to host them.
+    #[error("{controllers} combined controllers do not fit on {brokers} brokers: use mode = \"isolated\"")]
+    TooManyControllers { brokers: u32, controllers: u32 },
+    /// More replicas than brokers.
+    #[error("topic {topic} has replication factor {wanted}, but there are {brokers} brokers")]
+    ReplicationFactor { topic: String, wanted: u32, brokers: u32 },
+    /// More replicas than brokers that take new logs.
+    #[error(
+        "topic {topic} has replication factor {wanted}, but cordoned.log.dirs leaves only {open} brokers a usable log directory: lower the factor or cordon less"
+    )]
+    Cordoned { topic: String, wanted: u32, open: usize },
+    /// An assignment names a broker that the cluster does not have.
+    #[error("topic {topic} is assigned to broker {broker}, which this seed's cluster does not have")]
+    Assignment { topic: String, broker: u32 },
+    /// A client uses a topic that the scenario does not declare.
+    #[error("client {client} uses the topic {topic}, which the scenario does not have")]
+    UnknownTopic { client: String, topic: String },
+    /// The scenario names an unknown defect.
+    #[error("there is no defect called {0}")]
+    UnknownDefect(String),
+    /// A streams application is incompatible with the sampled topics.
+    #[error("stream {name}: {reason}")]
+    Stream {
+        /// The application's name.
+        name: String,
+        /// A description of the problem.
+        reason: String,
+    },
+    /// A config value is invalid.
+    #[error("{place}: {source}")]
+    Config {
+        /// The host or topic that has the config.
+        place: String,
+        /// The config error.
+        source: ConfigError,
+    },
+}
+
+/// Samples an index below `n`; `None` if `n` is 0.
+pub(super) fn random_index(n: usize, rng: &mut ChaCha8Rng) -> Option<usize> {
+    (n > 0).then(|| below(n as u64, rng) as usize)
+}
+
+impl Plan {
+    /// Builds the plan of this scenario for this seed. The same inputs give the same plan.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the sampled values are inconsistent or a config is invalid.
+    pub fn build(parsed: &Parsed, seed: Seed) -> Result<Plan, PlanError> {
+        let mut plan = Plan::from_scenario(&parsed.scenario, &parsed.source_digest, seed)?;
+        let every = parsed.language.checks.iter();
+        plan.checks =
+            btree_map(every.map(|check| (check.id.to_owned(), parsed.scenario.checks.level(check.id))));
+        Ok(plan)
+    }
+
+    /// Like [`Plan::build`], without the parsed source: only the checks that the scenario lists get a level.
+    ///
+    /// # Errors
+    ///
+    /// See `build`.
+    pub fn from_scenario(scenario: &Scenario, source_digest: &str, seed: Seed) -> Result<Plan, PlanError> {
+        let Nodes { mut hosts, standby, observers } = nodes(scenario, seed)?;
+        let brokers =
+            hosts.iter().filter(|h| matches!(h.kind, HostKind::Node { is_broker: true, .. })).count();
+        let brokers = (brokers - standby.len()) as u32;
+        let mut topics = topics(scenario, brokers, seed)?;
+        let setup = push_client(&mut hosts, "setup".into());
+        let producers = producers(scenario, seed, &mut hosts)?;
+        let consumers = consumers(scenario, seed, &mut hosts)?;
+        let mut members = members(scenario, seed, &mut hosts)?;
+        members.extend(transforms(scenario, seed, producers.len() as u32, &mut hosts)?);
+        StreamPlanner {
+            hosts: &mut hosts,
+            topics: &mut topics,
+            members: &mut members,
+            producers: producers.len() as u32,
+            brokers,
+        }
+        .add(scenario, seed)?;
+        let limits = chaos::limits(scenario, &topics, seed);
+        let clients_lag_us =
+            clients_lag_us(scenario, &producers, &consumers, &members).saturating_add(commits_us(&members));
+        let mut plan = Plan {
+            seed,
+            scenario: scenario.name.clone(),
+            variant: scenario.variant.clone(),
+            source_digest: source_digest.to_owned(),
+            defects: defects(scenario)?,
+            hosts,
+            racks: BTreeMap::new(),
+            topics,
+            machine: scenario.cluster.machine,
+            network: PlannedNetwork {
+                latency: scenario.network.latency.clone(),
+                loss_ppm: scenario.network.loss.0,
+                links: Vec::new(),
+            },
+            disk: PlannedDisk { write: scenario.disk.write.clone(), fsync: scenario.disk.fsync.clone() },
+            setup,
+            operator: None,
+            standby,
+            observers,
+            features: scenario.cluster.features.clone(),
+            producers,
+            consumers,
+            members,
+            phases: scenario.phases.iter().map(phase).collect(),
+            faults: scenario.faults.iter().map(|fault| scripted(fault, seed)).collect(),
+            limits,
+            checks: levels(scenario),
+            named_checks: named_checks(scenario),
+            bounds: bounds(scenario),
+            expect: scenario.expect.clone(),
+            time_limit_us: scenario.time_limit.0.saturating_add(clients_lag_us),
+            event_budget: Plan::EVENT_BUDGET,
+            settle_within_us: settle_within(scenario).saturating_add(clients_lag_us),
+        };
+        plan.check_cordons()?;
+        if needs_operator(scenario) {
+            plan.add_operator();
+        }
+        for (name, brokers) in &scenario.cluster.racks {
+            let members = brokers.iter().filter_map(|id| plan.node(NodeId(*id as i32))).collect();
+            plan.racks.insert(name.clone(), members);
+        }
+        plan.network.links = links(scenario, &plan);
+        let random_faults = chaos::random_faults(scenario, &plan, horizon_us(scenario));
+        plan.faults.extend(random_faults);
+        Ok(plan)
+    }
+}
+
+impl Plan {
+    /// Checks that the topics can be created: a broker whose directories are all cordoned gets no replica
+    /// (KIP-1066).
+    fn check_cordons(&self) -> Result<(), PlanError> {
+        let is_closed = |host: &&PlannedHost| {
+            let Some(cordoned) = host.config.get("cordoned.log.dirs") else { return false };
+            let config = host.config.typed();
+            cordoned == "*"
+                || config.effective_log_dirs().iter().all(|dir| config.cordoned_log_dirs.contains(dir))
+        };
+        let brokers = self.brokers();
+        let open =
+            brokers.len() - brokers.iter().map(|id| &self.hosts[id.0 as usize]).filter(is_closed).count();
+        match self.topics.iter().find(|topic| topic.replication_factor as usize > open) {
+            Some(topic) => {
+                Err(PlanError::Cordoned { topic: topic.name.clone(), wanted: topic.replication_factor, open })
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Adds an operator host for administrative actions. It comes last, so that other host ids do not change.
+    fn add_operator(&mut self) {
+        if self.operator.is_none() {
+            self.operator = Some(push_client(&mut self.hosts, "operator".into()));
+        }
+    }
+}
+
+/// Returns whether the scenario has an administrative action.
+fn needs_operator(scenario: &Scenario) -> bool {
+    scenario.faults.iter().any(|fault| matches!(fault.action, FaultAction::Operate { .. }))
+}
+
+/// All nodes, the standby brokers among them, and the controllers that start as observers.
+struct Nodes {
+    hosts: Vec<PlannedHost>,
+    standby: Vec<HostId>,
+    observers: Vec<HostId>,
+}
+
+fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
+    let cluster = &scenario.cluster;
+    let brokers = sample_value(&cluster.brokers, &mut seed.stream("plan/cluster/brokers"));
+    let controllers = match &cluster.controllers {
+        Some(value) => sample_value(value, &mut seed.stream("plan/cluster/controllers")),
+        None => default_controller_count(brokers),
+    };
+    let mode = sample_value(&cluster.mode, &mut seed.stream("plan/cluster/mode"));
+    if brokers == 0 || controllers == 0 {
+        return Err(PlanError::EmptyCluster { brokers, controllers });
+    }
+    if mode == Mode::Combined && controllers > brokers {
+        return Err(PlanError::TooManyControllers { brokers, controllers });
+    }
+    let standby = sample_value(&cluster.standby, &mut seed.stream("plan/cluster/standby"));
+    let mut hosts = Vec::new();
+    for id in 0..brokers + standby {
+        let is_controller = mode == Mode::Combined && id < controllers;
+        let mut config = scenario.broker_config.clone();
+        if is_controller {
+            config.extend(scenario.controller_config.clone());
+        }
+        for own in scenario.broker_overrides.iter().filter(|own| own.brokers.contains(&id)) {
+            config.extend(own.config.clone());
+        }
+        let rack =
+            cluster.racks.iter().find(|(_, members)| members.contains(&id)).map(|(name, _)| name.clone());
+        let kind = HostKind::Node { node_id: NodeId(id as i32), is_broker: true, is_controller };
+        let name = format!("broker-{id}");
+        hosts.push(PlannedHost { config: parse_configs(&name, config)?, name, kind, rack });
+    }
+    let observers = sample_value(&cluster.observers, &mut seed.stream("plan/cluster/observers"));
+    let dedicated = if mode == Mode::Isolated { 0 } else { controllers }..controllers + observers;
+    for k in dedicated {
+        let node_id = NodeId(FIRST_CONTROLLER_ID + k as i32);
+        let kind = HostKind::Node { node_id, is_broker: false, is_controller: true };
+        let name = format!("controller-{k}");
+        let config = parse_configs(&name, scenario.controller_config.clone())?;
+        hosts.push(PlannedHost { name, kind, rack: None, config });
+    }
+    if scenario.cluster.features.get(ELIGIBLE_LEADER_REPLICAS).is_none_or(|level| *level > 0) {
+        apply_cluster_min_isr(&mut hosts)?;
+    }
+    let count = hosts.len() as u32;
+    Ok(Nodes {
+        hosts,
+        standby: (brokers..brokers + standby).map(HostId).collect(),
+        observers: (count - observers..count).map(HostId).collect(),
+    })
+}
+
+/// With eligible leader replicas, the cluster is formatted with a cluster-wide `min.insync.replicas` taken
+/// from its controller's config, which overrides the configs of other nodes (KIP-966).
+fn apply_cluster_min_isr(hosts: &mut [PlannedHost]) -> Result<(), PlanError> {
+    let name = "min.insync.replicas";
+    let is_controller = |host: &&PlannedHost| matches!(host.kind, HostKind::Node { is_controller: true, .. });
+    let shared = hosts.iter().find(is_controller).and_then(|host| host.config.get(name)).cloned();
+    for host in hosts.iter_mut().filter(|host| host.config.get(name) != shared.as_ref()) {
+        let mut values = ConfigMap::clone(&host.config);
+        match &shared {
+            Some(value) => values.insert(name.to_owned(), value.clone()),
+            None => values.remove(name),
+        };
+        host.config = parse_configs(&host.name, values)?;
+    }
+    Ok(())
+}
+
+/// Parses the configs of the node or client with this name.
+pub(super) fn parse_configs<T: FromConfigMap>(
+    name: &str,
+    values: ConfigMap,
+) -> Result<Configs<T>, PlanError> {
+    Configs::parse(values).map_err(|source| PlanError::Config { place: name.to_owned(), source })
+}
+
+fn topics(scenario: &Scenario, brokers: u32, seed: Seed) -> Result<Vec<PlannedTopic>, PlanError> {
+    scenario.topics.iter().map(|topic| planned_topic(topic, brokers, seed)).collect()
+}
+
+fn planned_topic(topic: &Topic, brokers: u32, seed: Seed) -> Result<PlannedTopic, PlanError> {
+    let name = &topic.name;
+    let stream = |what: &str| seed.stream(&format!("plan/topic/{name}/{what}"));
+    let planned = PlannedTopic {
+        name: name.clone(),
+        partitions: sample_value(&topic.partitions, &mut stream("partitions")),
+        replication_factor: sample_value(&topic.replication_factor, &mut stream("replication_factor")),
+        assignment: topic.assignment.clone(),
+        config: topic.config.clone(),
+    };
+    let wanted = planned.replication_factor;
+    if wanted == 0 || wanted > brokers {
+        return Err(PlanError::ReplicationFactor { topic: name.clone(), wanted, brokers });
+    }
+    if let Some(&broker) = topic.assignment.iter().flatten().flatten().find(|id| **id >= brokers) {
+        return Err(PlanError::Assignment { topic: name.clone(), broker });
+    }
+    TopicConfig::from_map(&topic.config)
+        .map_err(|source| PlanError::Config { place: format!("topic {name}"), source })?;
+    Ok(planned)
+}
+
+pub(super) fn push_client(hosts: &mut Vec<PlannedHost>, name: String) -> HostId {
+    let kind = HostKind::Client { name: name.clone() };
+    hosts.push(PlannedHost { name, kind, rack: None, config: Configs::defaults().clone() });
+    HostId(hosts.len() as u32 - 1)
+}
+
+pub(super) fn known_topic(scenario: &Scenario, client: &str, topic: &str) -> Result<(), PlanError> {
+    match scenario.topic(topic) {
+        Some(_) => Ok(()),
+        None if scenario.stream_topics.contains_key(topic) => Ok(()),
+        None => Err(PlanError::UnknownTopic { client: client.into(), topic: topic.into() }),
+    }
+}
+
+fn producers(
+    scenario: &Scenario,
+    seed: Seed,
+    hosts: &mut Vec<PlannedHost>,
+) -> Result<Vec<PlannedProducer>, PlanError> {
+    let mut all = Vec::new();
+    for table in &scenario.producers {
+        known_topic(scenario, &table.name, &table.topic)?;
+        let count =
+            sample_value(&table.count, &mut seed.stream(&format!("plan/client/{}/count", table.name)));
+        for n in 0..count {
+            let name = format!("{}-{n}", table.name);
+            let host = push_client(hosts, name.clone());
+            all.push(producer(table, &name, host, all.len() as u32 + 1, seed)?);
+        }
+    }
+    Ok(all)
+}
+
+fn producer(
+    table: &Producer,
+    name: &str,
+    host: HostId,
+    number: u32,
+    seed: Seed,
+) -> Result<PlannedProducer, PlanError> {
+    // The rate is in thousandths of a record per second.
+    let rate = sample_value(&table.rate, &mut seed.stream(&format!("plan/client/{name}/rate"))).0;
+    Ok(PlannedProducer {
+        host,
+        number,
+        topic: table.topic.clone(),
+        interval_us: (1_000_000_000 / rate.max(1)).max(1),
+        keys: table.keys,
+        value_bytes: table.value_bytes,
+        values: table.values.clone(),
+        records: table.records,
+        resends: table.resends,
+        tombstones: table.tombstones,
+        timestamps: table.timestamps.clone(),
+        config: parse_configs(name, table.client.producer_config(&table.config))?,
+    })
+}
+
+fn consumers(
+    scenario: &Scenario,
+    seed: Seed,
+    hosts: &mut Vec<PlannedHost>,
+) -> Result<Vec<PlannedConsumer>, PlanError> {
+    let mut all = Vec::new();
+    for table in &scenario.consumers {
+        known_topic(scenario, &table.name, &table.topic)?;
+        let count =
+            sample_value(&table.count, &mut seed.stream(&format!("plan/client/{}/count", table.name)));
+        for n in 0..count {
+            all.push(PlannedConsumer {
+                host: push_client(hosts, format!("{}-{n}", table.name)),
+                topic: table.topic.clone(),
+                partitions: table.partitions.clone(),
+                config: parse_configs(&table.name, table.config.clone())?,
+                is_verifier: false,
+            });
+        }
+    }
+    for topic in &scenario.topics {
+        let is_copied_to = scenario.transforms.iter().any(|transform| transform.to == topic.name);
+        // `exactly-once` needs a consumer that receives all committed output.
+        let sees_all = |consumer: &PlannedConsumer| {
+            let has = |name: &str, value: &str| consumer.config.get(name).is_some_and(|set| set == value);
+            consumer.partitions.is_none()
+                && has("isolation.level", "read_committed")
+                && has("auto.offset.reset", "earliest")
+        };
+        let is_read = all.iter().any(|one| one.topic == topic.name && (!is_copied_to || sees_all(one)));
+        if !is_read {
+            let mut config = ConfigMap::from([("auto.offset.reset".to_string(), "earliest".to_string())]);
+            if adds_partitions(scenario) {
+                config.insert(MAX_AGE.0.to_string(), VERIFIER_MAX_AGE_MS.to_string());
+            }
+            if is_copied_to || scenario.stream_topics.contains_key(&topic.name) {
+                config.insert("isolation.level".to_string(), "read_committed".to_string());
+            }
+            all.push(PlannedConsumer {
+                host: push_client(hosts, format!("verifier-{}", topic.name)),
+                topic: topic.name.clone(),
+                partitions: None,
+                config: parse_configs("verifier", config)?,
+                is_verifier: true,
+            });
+        }
+    }
+    Ok(all)
+}
+
+fn members(
+    scenario: &Scenario,
+    seed: Seed,
+    hosts: &mut Vec<PlannedHost>,
+) -> Result<Vec<PlannedMember>, PlanError> {
+    let mut all = Vec::new();
+    for group in &scenario.groups {
+        for topic in &group.topics {
+            known_topic(scenario, &group.id, topic)?;
+        }
+        let count =
+            sample_value(&group.members, &mut seed.stream(&format!("plan/client/{}/count", group.id)));
+        for n in 0..count {
+            let is_classic = n < group.classic_members;
+            let mut config = group.client.member_config(&group.config);
+            if is_classic {
+                config.insert("group.protocol".to_owned(), "classic".to_owned());
+            }
+            all.push(PlannedMember {
+                host: push_client(hosts, format!("{}-{n}", group.id)),
+                group: group.id.clone(),
+                topics: group.subscriptions.get(n as usize).unwrap_or(&group.topics).clone(),
+                pattern: group.pattern.clone().filter(|_| !is_classic),
+                client: group.client,
+                is_static: group.is_static,
+                processing: group.processing(),
+                transform: None,
+                stream: None,
+                config: parse_configs(&group.id, config)?,
+            });
+        }
+    }
+    Ok(all)
+}
+
+fn defects(scenario: &Scenario) -> Result<Vec<String>, PlanError> {
+    let find = |name: &String| Defect::find(name).ok_or_else(|| PlanError::UnknownDefect(name.clone()));
+    let mut found = scenario.defects.iter().map(find).collect::<Result<Vec<Defect>, PlanError>>()?;
+    sort(&mut found);
+    found.dedup();
+    Ok(found.into_iter().map(|defect| defect.name().to_owned()).collect())
+}
+
+fn links(scenario: &Scenario, plan: &Plan) -> Vec<PlannedLink> {
+    let link = |link: &scenarios::model::NetworkLink| PlannedLink {
+        one: plan.static_members(&link.between.0),
+        other: plan.static_members(&link.between.1),
+        latency: link.latency.clone(),
+        loss_ppm: link.loss.map(|loss| loss.0),
+    };
+    scenario.network.links.iter().map(link).collect()
+}
+
+fn phase(phase: &Phase) -> PlannedPhase {
+    PlannedPhase {
+        name: phase.name.clone(),
+        kind: phase.kind,
+        end: phase.end.clone(),
+        heal: phase.heal.clone(),
+    }
+}
+
+fn scripted(fault: &scenarios::model::Fault, seed: Seed) -> PlannedFault {
+    let stream = format!("fault/{}", fault.id);
+    let micros = |what: &str, value: &scenarios::model::Value<Micros>| {
+        sample_value(value, &mut seed.stream(&format!("{stream}/{what}"))).0
+    };
+    let trigger = match &fault.trigger {
+        Trigger::At { at } => PlannedTrigger::At { at_us: micros("at", at) },
+        Trigger::Every { every, jitter, count } => PlannedTrigger::Every {
+            every_us: micros("every", every).max(1),
+            jitter_us: jitter.0,
+            count: *count,
+        },
+        Trigger::When { condition, once, within } => PlannedTrigger::When {
+            condition: condition.clone(),
+            once: *once,
+            within_us: within.map(|within| within.0),
+        },
+        Trigger::On { point, after, within } => PlannedTrigger::On {
+            point: point.clone(),
+            after: after.clone(),
+            from_us: None,
+            within_us: within.map(|within| within.0),
+        },
+        Trigger::After { fault, condition, within } => PlannedTrigger::After {
+            fault: fault.clone(),
+            condition: condition.clone(),
+            within_us: within.map(|within| within.0),
+        },
+    };
+    PlannedFault {
+        id: fault.id.clone(),
+        is_chaos: false,
+        scope: match &fault.phase {
+            Some(phase) => FaultScope::Phase(phase.clone()),
+            None => FaultScope::Run,
+        },
+        trigger,
+        action: fault.action.clone(),
+        hold_us: fault.duration.as_ref().map(|duration| micros("for", duration)),
+        stream,
+    }
+}
+
+fn levels(scenario: &Scenario) -> BTreeMap<String, Level> {
+    btree_map(scenario.checks.checks.iter().map(|(name, check)| (name.clone(), check.level)))
+}
+
+fn named_checks(scenario: &Scenario) -> Vec<String> {
+    let listed = scenario.checks.checks.iter().filter(|(_, check)| check.level != Level::Off);
+    let mut named: Vec<String> = listed.map(|(name, _)| name.clone()).collect();
+    named.extend(scenario.expect.check.clone());
+    sort(&mut named);
+    named.dedup();
+    named
+}
+
+fn bounds(scenario: &Scenario) -> BTreeMap<String, BTreeMap<String, Bound>> {
+    let listed = scenario.checks.checks.iter().filter(|(_, check)| !check.bounds.is_empty());
+    btree_map(listed.map(|(name, check)| (name.clone(), check.bounds.clone())))
+}
+
+/// Returns the time that the cluster gets to recover at the end of a run, in microseconds. The `liveness`
+/// check's `settle_within` takes precedence over the settle phase's own limit.
+fn settle_within(scenario: &Scenario) -> u64 {
+    if let Some(Bound::Duration(bound)) = scenario.checks.bound("liveness", "settle_within") {
+        return bound.0;
+    }
+    let settle = scenario.phases.iter().find(|phase| phase.kind == PhaseKind::Settle);
+    match settle.map(|phase| &phase.end) {
+        Some(PhaseEnd::Until { within: Some(within), .. }) => within.0,
+        Some(PhaseEnd::For { length }) => length.0,
+        _ => SETTLE_WITHIN_US,
+    }
+}
+
+/// Returns the scenario's administrative operations.
+fn operations(scenario: &Scenario) -> impl Iterator<Item = &Operation> {
+    scenario.faults.iter().filter_map(|fault| match &fault.action {
+        FaultAction::Operate { operation, .. } => Some(operation),
+        _ => None,
+    })
+}
+
+fn adds_partitions(scenario: &Scenario) -> bool {
+    operations(scenario).any(|operation| matches!(operation, Operation::AddPartitions { .. }))
+}
+
+/// Returns whether a machine can disappear without closing its connections, so that pending requests never
+/// get a response.
+fn may_lose_responses(scenario: &Scenario) -> bool {
+    let is_silent = |mode: &CrashMode| *mode != CrashMode::Process;
+    let chaos = &scenario.chaos;
+    chaos.wipe.is_some()
+        || chaos.disk.is_some()
+        || chaos.partition.is_some()
+        || chaos.crash.iter().any(|crash| crash.mode.iter().any(|(mode, _)| is_silent(mode)))
+        || scenario.faults.iter().any(|fault| match &fault.action {
+            FaultAction::Crash { mode, .. } => is_silent(mode),
+            FaultAction::Disk(disk) => disk.mode.is_damage(),
+            FaultAction::RollingRestart { mode, .. } => *mode == RollingMode::Power,
+            FaultAction::HalfOpen { .. } | FaultAction::Partition { .. } => true,
+            _ => false,
+        })
+}
+
+/// Returns how long clients may take to notice the operator's topic changes or to time out a lost request, in
+/// microseconds. The settle timeout and the time limit are extended by it.
+fn clients_lag_us(
+    scenario: &Scenario,
+    producers: &[PlannedProducer],
+    consumers: &[PlannedConsumer],
+    members: &[PlannedMember],
+) -> u64 {
+    let readers = consumers.iter().map(|one| &*one.config).chain(members.iter().map(|one| &*one.config));
+    let writers = producers.iter().map(|one| &*one.config);
+    let writers = writers.chain(scenario.transforms.iter().map(|table| &table.config));
+    let noticed = adds_partitions(scenario).then(|| longest_ms(readers, MAX_AGE));
+    let is_deleted = operations(scenario).any(|operation| operation.deleted_topic().is_some());
+    let expired = is_deleted.then(|| longest_ms(writers, DELIVERY_TIMEOUT));
+    let is_classic = |config: &&ConfigMap| config.get("group.protocol").is_none_or(|name| name == "classic");
+    let joining = members.iter().map(|one| &*one.config).filter(is_classic);
+    let joined = may_lose_responses(scenario).then(|| longest_ms(joining, MAX_POLL_INTERVAL));
+    // A member that dies while joining is waited for in addition to its previous incarnation.
+    let forgotten = 2 * longest_ms(members.iter().map(|one| &*one.config), SESSION);
+    noticed.max(expired).max(joined).unwrap_or(0).max(forgotten).saturating_mul(1_000)
+}
+
+/// Returns the largest value of a setting (name, default) in these configs, in milliseconds.
+fn longest_ms<'a>(configs: impl Iterator<Item = &'a ConfigMap>, (name, default): (&str, u64)) -> u64 {
+    let given = |config: &ConfigMap| config.get(name).and_then(|value| value.trim().parse().ok());
+    configs.map(|config| given(config).unwrap_or(default)).max().unwrap_or(0)
+}
+
+/// Returns the maximum total length of the phases between `start` and `settle`, in microseconds.
+fn horizon_us(scenario: &Scenario) -> u64 {
+    let limit = scenario.time_limit.0;
+    let run = scenario.phases.iter().filter(|phase| phase.kind == PhaseKind::Run);
+    let length = run.fold(0_u64, |sum, phase| {
+        sum.saturating_add(match &phase.end {
+            PhaseEnd::For { length } => length.0,
+            PhaseEnd::Until { within, .. } => within.map_or(limit, |within| within.0),
+            PhaseEnd::AfterFaults { quiet, at_most } => at_most.0.max(quiet.0),
+        })
+    });
+    length.min(limit)
+}

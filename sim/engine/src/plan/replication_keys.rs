@@ -1,0 +1,28 @@
+//! The configs that determine a topic's durability.
+
+use broker::group::OFFSETS_TOPIC;
+use broker::transaction::TRANSACTION_STATE_TOPIC;
+
+/// The names of the configs that determine a topic's replication. Internal topics use dedicated broker
+/// configs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReplicationKeys {
+    /// The config for the replication factor.
+    pub factor: &'static str,
+    /// The config for the minimum number of in-sync replicas.
+    pub min_isr: &'static str,
+}
+
+impl ReplicationKeys {
+    /// Returns the config names that apply to a topic.
+    pub fn of(topic: &str) -> ReplicationKeys {
+        let (factor, min_isr) = match topic {
+            OFFSETS_TOPIC => ("offsets.topic.replication.factor", "the brokers' min.insync.replicas"),
+            TRANSACTION_STATE_TOPIC => {
+                ("transaction.state.log.replication.factor", "transaction.state.log.min.isr")
+            }
+            _ => ("replication.factor", "min.insync.replicas"),
+        };
+        ReplicationKeys { factor, min_isr }
+    }
+}

@@ -1,0 +1,88 @@
+//! The types of event in a run.
+
+use broker::ids::LogId;
+use broker::time::Instant;
+use broker::trace::{BatchSummary, Observation};
+use scenarios::model::CrashMode;
+
+use crate::history::HistoryEvent;
+use crate::plan::HostId;
+
+/// The reason why a machine stopped.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum StopKind {
+    /// A fault crashed the machine.
+    Crash(CrashMode),
+    /// The process exited on its own.
+    Halt { reason: String },
+    /// The process panicked: a bug in the system under test.
+    Panic { message: String },
+    /// The run is over.
+    End,
+}
+
+impl StopKind {
+    /// Returns whether the machine stopped through a controlled shutdown.
+    pub fn is_controlled_shutdown(&self) -> bool {
+        matches!(self, StopKind::Halt { reason } if reason == "controlled shutdown")
+    }
+}
+
+/// An event of the simulated world.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum WorldEvent {
+    /// A machine booted; incarnations count from 0.
+    Started { incarnation: u32 },
+    /// A machine stopped.
+    Stopped { kind: StopKind },
+    /// A power loss discarded this many unsynced bytes and directory entries on the machine's disk.
+    DiskLost { bytes: u64, entries: u64 },
+    /// The machine was paused, as in a long garbage collection.
+    Paused,
+    /// The paused machine was resumed.
+    Resumed,
+    /// The fault with this id fired for the `n`-th time, counting from 1.
+    FaultFired { id: String, n: u32, kind: String, what: String, targets: Vec<HostId> },
+    /// A fault is holding back a message.
+    MessageHeld { fault: String, message: String, from: HostId, to: HostId },
+    /// A fault dropped a message, or reset its connection instead of delivering it.
+    MessageDropped { fault: String, message: String, from: HostId, to: HostId },
+    /// A fault was healed.
+    FaultHealed { id: String, n: u32 },
+    /// A phase began.
+    PhaseStarted { name: String },
+    /// The machine lost power while its disk was acknowledging syncs without performing them.
+    SyncsLost,
+    /// The machine lost power and this batch was corrupted on disk. `is_in_open_segment`: the batch is in the
+    /// active segment of a broker that had not shut down cleanly.
+    BatchDamaged { log: LogId, batch: BatchSummary, is_in_open_segment: bool },
+    /// The machine lost power while one log directory, which held these logs, was acknowledging syncs without
+    /// performing them.
+    SyncsLostOf { logs: Vec<LogId> },
+    /// One log directory, which held these logs, was replaced by an empty disk.
+    LogDirWiped { logs: Vec<LogId> },
+}
+
+/// One event of a run.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum EventData {
+    /// An event reported by a Kafka node.
+    Node(Observation),
+    /// An event of a client's history.
+    Client(HistoryEvent),
+    /// An event of the simulated world.
+    World(WorldEvent),
+}
+
+/// An event with its number, time and host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TraceEvent {
+    /// The number of the event in the run, as used by `replay --until`.
+    pub event: u64,
+    /// The simulated time at which the event occurred.
+    pub at: Instant,
+    /// The host on which the event occurred; `None` if it concerns the whole world.
+    pub host: Option<HostId>,
+    /// The event itself.
+    pub data: EventData,
+}

@@ -1,0 +1,226 @@
+//! Detects configs with which a group can never process a record.
+
+use broker::config::BrokerConfig;
+use broker::time::Duration;
+
+use super::timeouts::consumer_misconfiguration;
+use crate::client::{ConsumerConfig, OffsetReset};
+use crate::plan::{Plan, PlannedMember, usual_range};
+
+/// Returns the config that keeps a group from ever getting past its first records, and a remedy. Returns
+/// `None` if at least one member can make progress.
+pub fn group_misconfiguration(plan: &Plan, group: &str) -> Option<(String, String)> {
+    let (members, broker) =
+        (plan.members.iter().filter(|member| member.group == group), plan.first_broker_config());
+    let brokers = plan.initial_broker_count();
+    let all: Option<Vec<(String, String)>> = members
+        .map(|member| {
+            missing_coordinator(member, &broker, brokers)
+                .or_else(|| member_misconfiguration(member, &broker))
+                .or_else(|| consumer_misconfiguration(plan, member.host, &member.config.typed().consumer))
+        })
+        .collect();
+    all?.into_iter().next()
+}
+
+/// Detects an internal topic that cannot be created because its replication factor exceeds the broker count,
+/// so that there is no coordinator.
+fn missing_coordinator(
+    member: &PlannedMember,
+    broker: &BrokerConfig,
+    brokers: usize,
+) -> Option<(String, String)> {
+    let offsets = ("offsets.topic.replication.factor", broker.offsets_topic_replication_factor);
+    let transactions =
+        ("transaction.state.log.replication.factor", broker.transaction_topic_replication_factor);
+    let used = [Some(offsets), member.transactional_id().map(|_| transactions)];
+    let (name, replicas) = used.into_iter().flatten().find(|(_, replicas)| *replicas as usize > brokers)?;
+    let plural = if brokers == 1 { "" } else { "s" };
+    Some((format!("{name}={replicas} with {brokers} broker{plural}"), format!("{name}={brokers}")))
+}
+
+fn member_misconfiguration(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, String)> {
+    let config = &member.config.typed().consumer;
+    // No other client commits offsets for this group.
+    if config.auto_offset_reset == OffsetReset::None {
+        return Some(("auto.offset.reset=none".to_owned(), "auto.offset.reset=earliest".to_owned()));
+    }
+    // With the new protocol the coordinator sets the session timeout.
+    if let Some(refused) =
+        invalid_session_timeout(&config, broker).filter(|_| !config.is_assigned_by_broker())
+    {
+        return Some(refused);
+    }
+    if let Some(refused) = member.transactional_id().and_then(|_| invalid_transaction_timeout(member, broker))
+    {
+        return Some(refused);
+    }
+    if let Some(outlasted) = member.transactional_id().and_then(|_| transaction_timeout_too_short(member)) {
+        return Some(outlasted);
+    }
+    // An application that processes in the background keeps polling.
+    let processing = member.processing.as_ref().filter(|processing| !processing.in_background)?;
+    let (least, most) = usual_range(&processing.time);
+    let limit = config.max_poll_interval.as_millis();
+    let is_too_long = Duration::from_micros(least) > config.max_poll_interval;
+    is_too_long.then(|| {
+        let reason = format!(
+            "max.poll.interval.ms={limit} is less than the work on one poll ({}s)",
+            format_seconds(least)
+        );
+        (reason, format!("max.poll.interval.ms > {}", most.div_ceil(1_000)))
+    })
+}
+
+/// Detects a session timeout outside the brokers' bounds, with which a member never joins
+/// (INVALID_SESSION_TIMEOUT).
+fn invalid_session_timeout(config: &ConsumerConfig, broker: &BrokerConfig) -> Option<(String, String)> {
+    let (least, most) = (broker.group_min_session_timeout, broker.group_max_session_timeout);
+    let (side, name, bound) = match config.session_timeout {
+        short if short < least => ("below", "group.min.session.timeout.ms", least),
+        long if long > most => ("above", "group.max.session.timeout.ms", most),
+        _ => return None,
+    };
+    let (session, bound) = (config.session_timeout.as_millis(), bound.as_millis());
+    let reason = format!("session.timeout.ms={session} is {side} {name}={bound}");
+    Some((reason, format!("session.timeout.ms={bound}")))
+}
+
+/// Detects a transaction timeout above the brokers' maximum, with which no transaction begins
+/// (INVALID_TRANSACTION_TIMEOUT).
+fn invalid_transaction_timeout(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, String)> {
+    let requested = member.config.typed().producer.transaction_timeout.as_millis();
+    let allowed = broker.transaction_max_timeout_ms;
+    (requested > allowed as u128).then(|| {
+        let reason =
+            format!("transaction.timeout.ms={requested} is above transaction.max.timeout.ms={allowed}");
+        (reason, format!("transaction.timeout.ms={allowed}"))
+    })
+}
+
+/// Detects processing that outlasts the transaction timeout. The transaction is open from the first output
+/// record to the last, so the coordinator aborts it and the same records are read again indefinitely. Polls
+/// of a single record still succeed.
+fn transaction_timeout_too_short(member: &PlannedMember) -> Option<(String, String)> {
+    let (least, most) = usual_range(&member.processing.as_ref()?.time);
+    let timeout = member.config.typed().producer.transaction_timeout;
+    let is_alone = member.config.typed().consumer.max_poll_records == 1;
+    (Duration::from_micros(least) > timeout && !is_alone).then(|| {
+        let (limit, work) = (timeout.as_millis(), format_seconds(least));
+        let reason = format!("transaction.timeout.ms={limit} is less than the work on one poll ({work}s)");
+        (reason, format!("transaction.timeout.ms > {}", most.div_ceil(1_000)))
+    })
+}
+
+/// Formats microseconds as seconds, without trailing zeros.
+fn format_seconds(us: u64) -> String {
+    let seconds = reports::time::seconds(us);
+    seconds.trim_end_matches('s').trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use scenarios::model::{Distribution, Micros, Ppm, Processing};
+
+    use super::*;
+    use crate::plan::{HostId, PlannedTransform};
+
+    fn member(reset: &str, interval_ms: u64, work_s: u64, in_background: bool) -> PlannedMember {
+        let time = Distribution::constant(Micros(work_s * 1_000_000));
+        let config = [
+            ("auto.offset.reset".to_owned(), reset.to_owned()),
+            ("max.poll.interval.ms".to_owned(), interval_ms.to_string()),
+        ];
+        PlannedMember {
+            client: Default::default(),
+            host: HostId(0),
+            group: "g".to_owned(),
+            topics: vec!["t".to_owned()],
+            pattern: None,
+            is_static: false,
+            processing: Some(Processing { time, in_background, backlog: None, failures: Ppm(0) }),
+            transform: None,
+            stream: None,
+            config: crate::config::Configs::parse(config.into()).unwrap(),
+        }
+    }
+
+    #[test]
+    fn only_slow_processing_and_a_missing_reset_policy_block_a_member() {
+        let reason =
+            |member| member_misconfiguration(&member, &BrokerConfig::default()).map(|(reason, _)| reason);
+        assert_eq!(reason(member("earliest", 900_000, 420, false)), None);
+        assert_eq!(reason(member("earliest", 300_000, 420, true)), None);
+        assert_eq!(
+            reason(member("earliest", 300_000, 420, false)).as_deref(),
+            Some("max.poll.interval.ms=300000 is less than the work on one poll (420s)")
+        );
+        assert_eq!(reason(member("none", 300_000, 1, false)).as_deref(), Some("auto.offset.reset=none"));
+    }
+
+    #[test]
+    fn there_is_no_coordinator_with_fewer_brokers_than_offsets_replicas() {
+        let member = member("earliest", 300_000, 1, false);
+        let reason = |brokers| missing_coordinator(&member, &BrokerConfig::default(), brokers);
+        assert_eq!(reason(3), None);
+        let history_len = reason(1).map(|(reason, _)| reason);
+        assert_eq!(history_len.as_deref(), Some("offsets.topic.replication.factor=3 with 1 broker"));
+    }
+
+    #[test]
+    fn a_transform_with_too_long_a_transaction_timeout_never_begins() {
+        let mut copy = member("earliest", 300_000, 1, false);
+        let reason = |copy: &PlannedMember| {
+            let broker = BrokerConfig { transaction_max_timeout_ms: 10_000, ..BrokerConfig::default() };
+            member_misconfiguration(copy, &broker).map(|(reason, _)| reason)
+        };
+        assert_eq!(reason(&copy), None, "it has no transactions");
+        let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
+        copy.transform = Some(PlannedTransform { keys: None, number: 0, to, transactional_id });
+        let wanted = "transaction.timeout.ms=60000 is above transaction.max.timeout.ms=10000";
+        assert_eq!(reason(&copy).as_deref(), Some(wanted));
+        copy.config = copy.config.with("transaction.timeout.ms", "10000").unwrap();
+        assert_eq!(reason(&copy), None);
+    }
+
+    #[test]
+    fn processing_that_outlasts_the_transaction_blocks_only_transforms() {
+        let reason = |member: &PlannedMember| {
+            member_misconfiguration(member, &BrokerConfig::default()).map(|(reason, _)| reason)
+        };
+        let mut copy = member("earliest", 300_000, 90, false);
+        assert_eq!(reason(&copy), None, "it has no transactions");
+        let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
+        copy.transform = Some(PlannedTransform { keys: None, number: 0, to, transactional_id });
+        let wanted = "transaction.timeout.ms=60000 is less than the work on one poll (90s)";
+        assert_eq!(reason(&copy).as_deref(), Some(wanted));
+        let with = |name: &str, value: &str| {
+            let mut copy = copy.clone();
+            copy.config = copy.config.with(name, value).unwrap();
+            reason(&copy)
+        };
+        assert_eq!(with("transaction.timeout.ms", "100000"), None);
+        assert_eq!(with("max.poll.records", "1"), None, "nothing is open while it works");
+    }
+
+    #[test]
+    fn a_session_outside_of_the_brokers_bounds_keeps_a_classic_member_out() {
+        for (protocol, session_ms, wanted) in [
+            ("classic", 5_999, Some("session.timeout.ms=5999 is below group.min.session.timeout.ms=6000")),
+            ("classic", 6_000, None),
+            (
+                "classic",
+                1_800_001,
+                Some("session.timeout.ms=1800001 is above group.max.session.timeout.ms=1800000"),
+            ),
+            ("consumer", 5_999, None),
+        ] {
+            let mut member = member("earliest", 300_000, 1, false);
+            member.config = member.config.with("group.protocol", protocol).unwrap();
+            member.config = member.config.with("session.timeout.ms", &session_ms.to_string()).unwrap();
+            let history_len =
+                member_misconfiguration(&member, &BrokerConfig::default()).map(|(reason, _)| reason);
+            assert_eq!(history_len.as_deref(), wanted, "{protocol} {session_ms}");
+        }
+    }
+}

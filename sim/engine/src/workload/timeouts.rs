@@ -1,0 +1,126 @@
+//! Detects timeouts that expire before any response can arrive.
+
+use broker::time::Duration;
+
+use crate::client::ConsumerConfig;
+use crate::plan::{HostId, Plan, PlannedLink, usual_range};
+
+/// The description of a config that prevents progress, and the suggested fix.
+type Misconfiguration = (String, String);
+
+/// Returns the config that keeps a consumer from ever making progress, and a remedy: its request timeout is
+/// below the round trip to the nearest broker, or below the time that it lets brokers wait for more records.
+pub fn consumer_misconfiguration(
+    plan: &Plan,
+    reader: HostId,
+    config: &ConsumerConfig,
+) -> Option<Misconfiguration> {
+    let (timeout, wait) = (config.request_timeout, config.fetch_max_wait);
+    let round_trip = min_latency(plan, reader, &plan.brokers()) * 2;
+    if timeout <= round_trip {
+        let (timeout, round_trip) = (timeout.as_millis(), round_trip.as_millis());
+        let reason =
+            format!("request.timeout.ms={timeout} expires before a response can arrive ({round_trip} ms)");
+        return Some((reason, format!("request.timeout.ms > {round_trip}")));
+    }
+    // With fetch.min.bytes=1 a fetch returns at once unless there is nothing to read.
+    (timeout <= wait && config.fetch_min_bytes > 1).then(|| {
+        let (timeout, wait) = (timeout.as_millis(), wait.as_millis());
+        let reason = format!("fetch.max.wait.ms={wait} is not below request.timeout.ms={timeout}");
+        (reason, format!("fetch.max.wait.ms < {timeout}"))
+    })
+}
+
+/// Returns the config that may keep controllers from ever electing a leader, and a remedy: vote requests time
+/// out before the connection and round trip complete, or before the voter has persisted its vote.
+pub fn quorum_misconfiguration(plan: &Plan) -> Option<Misconfiguration> {
+    let voters = plan.voters();
+    let others = |one: &HostId| voters.iter().copied().filter(|other| other != one).collect::<Vec<HostId>>();
+    // A voter with nearby peers can be elected by them.
+    let farthest =
+        voters.iter().filter(|_| voters.len() > 1).map(|one| min_latency(plan, *one, &others(one))).min()?;
+    let timeout = plan.first_controller_config().quorum_request_timeout;
+    let describe =
+        |what: String| format!("controller.quorum.request.timeout.ms={} with {what}", timeout.as_millis());
+    let sync = Duration::from_micros(usual_range(&plan.disk.fsync).0);
+    if timeout < farthest * TRIPS {
+        let reason = describe(format!("{} ms from controller to controller", farthest.as_millis()));
+        return Some((
+            reason,
+            format!("a one-way latency of {} ms", timeout.as_millis() / u128::from(TRIPS)),
+        ));
+    }
+    (timeout < sync * SYNCS).then(|| {
+        let reason = describe(format!("disks that sync in {} ms", sync.as_millis()));
+        (reason, format!("a disk that syncs in {} ms", timeout.as_millis() / u128::from(SYNCS)))
+    })
+}
+
+/// The syncs needed to persist a vote: the file and its directory.
+const SYNCS: u32 = 2;
+
+/// The one-way trips needed to open a connection, send a request and receive the response.
+const TRIPS: u32 = 4;
+
+/// Returns the shortest one-way latency to any of these machines.
+fn min_latency(plan: &Plan, from: HostId, to: &[HostId]) -> Duration {
+    let latency = |to: HostId| {
+        let is_between = |link: &&PlannedLink| {
+            let joins = |one: &[HostId], other: &[HostId]| one.contains(&from) && other.contains(&to);
+            joins(&link.one, &link.other) || joins(&link.other, &link.one)
+        };
+        let own = plan.network.links.iter().rev().filter(is_between).find_map(|link| link.latency.as_ref());
+        usual_range(own.unwrap_or(&plan.network.latency)).0
+    };
+    Duration::from_micros(to.iter().map(|to| latency(*to)).min().unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use scenarios::model::{Distribution, Micros};
+
+    use super::*;
+    use crate::plan::tests::scenario;
+    use crate::seed::Seed;
+
+    fn plan(latency_ms: u64) -> Plan {
+        let mut scenario = scenario();
+        scenario.network.latency = Distribution::constant(Micros(latency_ms * 1_000));
+        Plan::from_scenario(&scenario, "", Seed(1)).unwrap()
+    }
+
+    #[test]
+    fn a_consumer_request_timeout_must_cover_the_response_time() {
+        let describe = |latency_ms, config: &[(&str, &str)]| {
+            let config = config.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+            consumer_misconfiguration(
+                &plan(latency_ms),
+                HostId(0),
+                &ConsumerConfig::from_map(&config).unwrap(),
+            )
+            .map(|(reason, _)| reason)
+        };
+        assert_eq!(describe(100, &[("request.timeout.ms", "201")]), None);
+        let wanted = "request.timeout.ms=200 expires before a response can arrive (200 ms)";
+        assert_eq!(describe(100, &[("request.timeout.ms", "200")]).as_deref(), Some(wanted));
+        let wait = ("fetch.max.wait.ms", "40000");
+        assert_eq!(describe(1, &[wait]), None, "available records are returned immediately");
+        let wanted = "fetch.max.wait.ms=40000 is not below request.timeout.ms=30000";
+        assert_eq!(describe(1, &[wait, ("fetch.min.bytes", "2")]).as_deref(), Some(wanted));
+    }
+
+    #[test]
+    fn the_quorum_request_timeout_must_cover_latency_and_syncs() {
+        let is_reported = |latency_ms| quorum_misconfiguration(&plan(latency_ms)).is_some();
+        assert!(!is_reported(500), "two seconds cover four one-way trips");
+        assert!(is_reported(501));
+        let with_disks = |ms: u64| {
+            let mut plan = plan(1);
+            plan.disk.fsync = Distribution::constant(Micros(ms * 1_000));
+            quorum_misconfiguration(&plan).map(|(reason, _)| reason)
+        };
+        assert_eq!(with_disks(1_000), None);
+        let wanted = "controller.quorum.request.timeout.ms=2000 with disks that sync in 1001 ms";
+        assert_eq!(with_disks(1_001).as_deref(), Some(wanted));
+    }
+}

@@ -1,0 +1,262 @@
+//! Runs plans on workers and writes each report.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use reports::model::{EndReason, Host, Report, RunMeta};
+use reports::page::Recording;
+use reports::write;
+
+use super::impact::Impact;
+use super::progress::Progress;
+use super::{Exit, Failure, page, select};
+use crate::bench::Stopwatch;
+use crate::plan::Plan;
+use crate::report::{ScenarioSource, report};
+use crate::run::determinism::{self, Comparison, Divergence};
+use crate::run::{Outcome, RunOptions, RunSetup, simulate_and_explain, suite};
+use crate::suite::{Entry, Journal};
+
+/// One run of a batch.
+#[derive(Debug, Clone)]
+pub struct Item {
+    /// The scenario.
+    pub origin: Arc<ScenarioSource>,
+    /// The plan built from the scenario and the seed.
+    pub plan: Plan,
+    /// The digest of all inputs of the run, if a later suite may reuse its result.
+    pub input_digest: Option<String>,
+}
+
+impl Item {
+    /// Creates the run of a scenario with a seed.
+    pub fn new(origin: &Arc<ScenarioSource>, seed: u64) -> Result<Item, Failure> {
+        Ok(Item { plan: select::plan(origin, seed)?, origin: origin.clone(), input_digest: None })
+    }
+}
+
+/// The settings for executing a batch of runs.
+#[derive(Debug, Clone, Copy)]
+pub struct Batch<'a> {
+    /// The options of each run.
+    pub options: RunOptions,
+    /// Whether to run each plan twice first and compare the runs (`--determinism-check`).
+    pub checks_determinism: bool,
+    /// The number of parallel workers.
+    pub workers: usize,
+    /// The output directory for reports.
+    pub out: &'a Path,
+    /// The journal that records each run after its report is written.
+    pub journal: Option<&'a Journal>,
+    /// The flag that Ctrl-C sets.
+    pub interrupted: &'a AtomicBool,
+}
+
+/// The result of one run.
+#[derive(Debug, Clone)]
+pub struct RunResult {
+    /// The run's entry in the suite report.
+    pub entry: Entry,
+    /// The anomalies and the unavailability of the run.
+    pub impact: Impact,
+    /// The full report, if the caller requested it.
+    pub report: Option<Report>,
+    /// The data for the HTML page, if the run has a trace.
+    pub recording: Option<Recording>,
+}
+
+impl Batch<'_> {
+    /// Runs all items and returns their results in order, with `None` for those skipped after Ctrl-C.
+    /// With `keeps_reports`, the results include the full reports.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a report cannot be written. The remaining items are not run.
+    pub fn run(&self, items: &[Item], keeps_reports: bool) -> Result<Vec<Option<RunResult>>, Failure> {
+        self.prepare(items)?;
+        let progress = Progress::start(items.len());
+        let failure = Mutex::new(None);
+        let has_failed = AtomicBool::new(false);
+        let work = |index: usize| {
+            if has_failed.load(Ordering::Relaxed) {
+                return None;
+            }
+            let _shown = progress.begin(key(&items[index]));
+            match self.run_item(&items[index], keeps_reports) {
+                Ok(done) => {
+                    progress.done(done.entry.item.exit_code == 0);
+                    Some(done)
+                }
+                Err(error) => {
+                    has_failed.store(true, Ordering::Relaxed);
+                    failure.lock().expect("the lock is not poisoned").get_or_insert(error);
+                    None
+                }
+            }
+        };
+        let results = suite::parallel_map(items.len(), self.workers, self.interrupted, work);
+        progress.finish();
+        match failure.into_inner().expect("the lock is not poisoned") {
+            Some(failure) => Err(failure),
+            None => Ok(results.into_iter().map(Option::flatten).collect()),
+        }
+    }
+
+    /// Validates the report paths and creates the output directory before anything runs.
+    fn prepare(&self, items: &[Item]) -> Result<(), Failure> {
+        for item in items {
+            let scenario = &item.origin.parsed.scenario;
+            let named = reports::model::Scenario {
+                name: scenario.name.clone(),
+                variant: scenario.variant.clone(),
+                ..Default::default()
+            };
+            write::run_dir(self.out, &named, reports::model::Seed(item.plan.seed.0))?;
+        }
+        std::fs::create_dir_all(self.out)
+            .map_err(|source| write::WriteError::Directory { dir: self.out.to_owned(), source }.into())
+    }
+
+    fn run_item(&self, item: &Item, keeps_report: bool) -> Result<RunResult, Failure> {
+        let clock = Stopwatch::start();
+        let (outcome, report) = self.simulate(item);
+        let dir = write::run_dir(self.out, &report.scenario, report.seed)?;
+        let (_, digest) = write::write_document(&dir, &report)?;
+        write::write_document(&dir, &self.meta(&clock))?;
+        let mut kept = crate::suite::item(&item.origin.parsed, &outcome, &report, digest);
+        kept.input_digest =
+            item.input_digest.clone().filter(|_| report.end_reason != EndReason::WallWatchdog);
+        let entry = Entry { item: kept, wall_us: Some(clock.wall_us()) };
+        if let Some(journal) = self.journal {
+            journal.add(&entry)?;
+        }
+        let recording = keeps_report.then(|| page::recording(&outcome)).flatten();
+        Ok(RunResult {
+            entry,
+            impact: Impact::of(&report),
+            report: keeps_report.then_some(report),
+            recording,
+        })
+    }
+
+    fn simulate(&self, item: &Item) -> (Outcome, Report) {
+        let setup = RunSetup::kafka();
+        let comparison =
+            self.checks_determinism.then(|| determinism::check(&item.plan, &setup, self.options));
+        let outcome = simulate_and_explain(&item.plan, &setup, self.options);
+        let mut report = verify_consistency(report(&outcome, &item.origin));
+        match comparison {
+            Some(Comparison::Differs(divergence)) => {
+                mark_nondeterministic(&mut report, describe(&divergence))
+            }
+            Some(Comparison::Same { fingerprint }) if fingerprint != outcome.fingerprint => {
+                mark_nondeterministic(
+                    &mut report,
+                    "the first two runs matched, but a third did not".to_owned(),
+                );
+            }
+            _ => {}
+        }
+        (outcome, report)
+    }
+
+    fn meta(&self, clock: &Stopwatch) -> RunMeta {
+        RunMeta {
+            wall_us: clock.wall_us(),
+            // CPU time is measured per process, so with several workers it cannot be attributed to one
+            // run.
+            cpu_us: if self.workers <= 1 { clock.cpu_us() } else { 0 },
+            host: Host { os: std::env::consts::OS.to_owned(), arch: std::env::consts::ARCH.to_owned() },
+            rustc: env!("CARGO_PKG_RUST_VERSION").to_owned(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            workers: self.workers as u64,
+            ..RunMeta::new()
+        }
+    }
+}
+
+/// Marks an inconsistent report as an internal error, with a warning for each inconsistency.
+pub fn verify_consistency(mut report: Report) -> Report {
+    let contradictions = report.contradictions();
+    if !contradictions.is_empty() {
+        report.exit_code = Exit::Internal.code();
+        for contradiction in contradictions {
+            let message = format!("internal error, the report is inconsistent: {contradiction}");
+            eprintln!("kafkasim: {}: {message}", report.key());
+            report.warnings.push(message);
+        }
+    }
+    report
+}
+
+fn mark_nondeterministic(report: &mut Report, how: String) {
+    eprintln!("kafkasim: {}: two runs of this plan differ: {how}", report.key());
+    report.exit_code = worst([report.exit_code, Exit::Nondeterminism.code()]);
+    report.warnings.push(format!("two runs of this plan differ: {how}"));
+}
+
+/// Returns the most severe of these exit codes.
+pub fn worst(codes: impl IntoIterator<Item = u8>) -> u8 {
+    crate::run::worst_exit_code(codes)
+}
+
+fn describe(divergence: &Divergence) -> String {
+    let line = |line: &Option<crate::run::EventLine>| match line {
+        Some(line) => format!("event {} at {} us on {}: {}", line.event, line.at.0, line.host, line.what),
+        None => "the end of the run".to_owned(),
+    };
+    match &divergence.first {
+        Some([one, other]) => format!("one had {}; the other had {}", line(one), line(other)),
+        None => format!(
+            "fingerprints {} and {}, equal up to event {}",
+            divergence.fingerprints[0], divergence.fingerprints[1], divergence.agree_up_to
+        ),
+    }
+}
+
+/// Returns `<scenario>[@variant]/seed-<N>`.
+pub fn key(item: &Item) -> String {
+    let scenario = &item.origin.parsed.scenario;
+    let variant = scenario.variant.as_ref().map(|variant| format!("@{variant}")).unwrap_or_default();
+    format!("{}{variant}/seed-{}", scenario.name, item.plan.seed)
+}
+
+#[cfg(test)]
+mod tests {
+    use reports::model::{Expected, Seed, Verdict};
+
+    use super::*;
+    use crate::report::tool;
+
+    fn a_report() -> Report {
+        let expected = Expected {
+            verdict: Verdict::Pass,
+            check: None,
+            accept: Vec::new(),
+            accept_causes: Vec::new(),
+            accepts_unfired: false,
+        };
+        Report::without_results(tool(), reports::model::Scenario::default(), Seed(1), expected)
+    }
+
+    #[test]
+    fn an_inconsistent_report_is_an_internal_error() {
+        assert_eq!(verify_consistency(a_report()).exit_code, Exit::Inconclusive.code());
+        let mut report = a_report();
+        report.verdict = Verdict::Pass;
+        let report = verify_consistency(report);
+        assert_eq!(report.exit_code, Exit::Internal.code());
+        assert!(report.warnings.iter().any(|warning| warning.starts_with("internal error")), "{report:?}");
+    }
+
+    #[test]
+    fn nondeterminism_does_not_hide_an_internal_error() {
+        let mut report = a_report();
+        mark_nondeterministic(&mut report, "one saw more".to_owned());
+        assert_eq!(report.exit_code, Exit::Nondeterminism.code());
+        report.exit_code = Exit::Internal.code();
+        mark_nondeterministic(&mut report, "one saw more".to_owned());
+        assert_eq!(report.exit_code, Exit::Internal.code());
+    }
+}

@@ -1,0 +1,200 @@
+//! Counts and saves the distinct failures and permitted anomalies of a search.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use broker::collections::sort_by_key;
+use reports::render::counted;
+use reports::write::WriteError;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::screen::Screen;
+use super::{Exit, Failure, until};
+use crate::run::Until;
+use crate::soak::Problem;
+
+/// The maximum number of reasons for permitted anomalies in the summary. A long search finds thousands
+/// that differ only in their numbers.
+const REASONS_SHOWN: usize = 30;
+
+/// The aggregated results of all runs of a search.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Findings {
+    /// The verdict to print if there are permitted anomalies but no failures.
+    permitted_word: String,
+    pub runs: u64,
+    /// The number of runs with a permitted anomaly.
+    #[serde(default)]
+    harmed: u64,
+    /// For each distinct failure: the number of runs, and the name of the first.
+    causes: BTreeMap<String, (u64, String)>,
+    /// For each reason for a permitted anomaly: the number of runs, and the name of the first.
+    permitted: BTreeMap<String, (u64, String)>,
+}
+
+impl Findings {
+    /// Creates empty results.
+    pub fn new(permitted_word: &str) -> Findings {
+        Findings { permitted_word: permitted_word.to_owned(), ..Findings::default() }
+    }
+
+    /// Counts a run and returns whether it is the first with its failure (`find`) or with one of its
+    /// permitted anomalies. `name` returns the name under which it can be reproduced.
+    pub fn add(
+        &mut self,
+        find: Option<&Problem>,
+        permitted: &[String],
+        name: impl Fn() -> String,
+    ) -> Novelty {
+        self.runs += 1;
+        self.harmed += u64::from(!permitted.is_empty());
+        let mut novelty = Novelty::default();
+        for reason in permitted {
+            let (count, _) = self.permitted.entry(reason.clone()).or_insert_with(|| (0, name()));
+            *count += 1;
+            novelty.has_new_anomaly |= *count == 1;
+        }
+        let Some(find) = find else { return novelty };
+        let (count, _) = self.causes.entry(find.cause()).or_insert_with(|| (0, name()));
+        *count += 1;
+        novelty.has_new_failure = *count == 1;
+        novelty
+    }
+
+    /// Returns the exit code of the search.
+    pub fn exit(&self) -> Exit {
+        match (self.runs, self.len()) {
+            (0, _) => Exit::Inconclusive,
+            (_, 0) => Exit::AsExpected,
+            _ => Exit::Unexpected,
+        }
+    }
+
+    /// Returns the number of distinct failures.
+    pub fn len(&self) -> usize {
+        self.causes.len()
+    }
+}
+
+impl std::fmt::Display for Findings {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let bad: u64 = self.causes.values().map(|(count, _)| count).sum();
+        let word = match bad {
+            0 if self.runs == 0 => "INCONCLUSIVE",
+            0 if self.permitted.is_empty() => "PASS",
+            0 => &self.permitted_word,
+            _ => "FAIL",
+        };
+        let allowed = match word {
+            "PERMITTED" => {
+                format!("; {} with anomalies that the configuration or an admin request permits", self.harmed)
+            }
+            _ => String::new(),
+        };
+        writeln!(f, "{word}  {}, {bad} failed{allowed}", counted(self.runs, "run"))?;
+        for (cause, (count, first)) in &self.causes {
+            writeln!(f, "  {count:>6}  {cause}  (first: {first})")?;
+        }
+        if !self.permitted.is_empty() {
+            writeln!(f, "\npermitted anomalies, with the number of runs")?;
+        }
+        let mut shown: Vec<_> = self.permitted.iter().collect();
+        sort_by_key(&mut shown, |(_, (count, _))| Reverse(*count));
+        let rare = shown.split_off(REASONS_SHOWN.min(shown.len())).len();
+        sort_by_key(&mut shown, |(reason, _)| *reason);
+        for (reason, (count, first)) in shown {
+            writeln!(f, "  {count:>6}  {reason}  (first: {first})")?;
+        }
+        if rare > 0 {
+            writeln!(f, "  and {rare} less frequent reasons")?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether a run had a failure or a permitted anomaly that no earlier run had.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Novelty {
+    pub has_new_failure: bool,
+    pub has_new_anomaly: bool,
+}
+
+/// Parses the duration that was given for `option`, in microseconds.
+pub fn duration_us(option: &str, text: &str) -> Result<u64, Failure> {
+    match until::parse(option, text) {
+        Ok(Until::Time(time)) => Ok(time.as_micros()),
+        _ => {
+            let message = format!("{option} {text}: expected a time such as 90s, 10m or 2h");
+            Err(Failure::new(Exit::Usage, message))
+        }
+    }
+}
+
+/// Creates the output directory.
+pub fn prepare(out: &Path) -> Result<(), Failure> {
+    std::fs::create_dir_all(out).map_err(|source| failed(out, source))
+}
+
+/// Loads the progress that an interrupted command saved, if there is any.
+pub fn load_checkpoint<T: DeserializeOwned>(checkpoint: &Path) -> Option<T> {
+    serde_json::from_slice(&std::fs::read(checkpoint).ok()?).ok()
+}
+
+/// Saves the progress, so that the same command can resume. With `None`, deletes the checkpoint.
+pub fn save_checkpoint<T: Serialize>(checkpoint: &Path, progress: Option<&T>) -> Result<(), Failure> {
+    let Some(progress) = progress else {
+        // The file usually does not exist.
+        let _ = std::fs::remove_file(checkpoint);
+        return Ok(());
+    };
+    let write = || std::fs::write(checkpoint, serde_json::to_vec(progress)?);
+    write().map_err(|error| Failure::new(Exit::Io, format!("{}: {error}", checkpoint.display())))?;
+    eprintln!("kafkasim: repeat the command to resume");
+    Ok(())
+}
+
+/// Writes the scenario that reproduces a failure, and prints the command that runs it.
+pub fn save_failure(
+    out: &Path,
+    name: &str,
+    find: &Problem,
+    text: &str,
+    screen: &Screen,
+) -> Result<(), Failure> {
+    let about = format!("{}: {}", find.check, find.summary);
+    let path = write(out, name, &about, text)?;
+    screen.print(&format!("{about}\n    kafkasim run {}\n", path.display()))?;
+    Ok(())
+}
+
+/// Writes a scenario file, with `about` as a comment in its first line.
+pub fn write(out: &Path, name: &str, about: &str, text: &str) -> Result<PathBuf, Failure> {
+    let path = out.join(format!("{name}.toml"));
+    let text = format!("# {}\n{text}", about.replace('\n', " "));
+    std::fs::write(&path, text).map_err(|source| failed(&path, source))?;
+    Ok(path)
+}
+
+fn failed(dir: &Path, source: std::io::Error) -> Failure {
+    WriteError::Directory { dir: dir.to_owned(), source }.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_most_frequent_reasons_are_listed() {
+        let mut finds = Findings::new("PASS");
+        for number in (0..40).chain([39]) {
+            finds.add(None, &[format!("lost: reason {number:02}")], || format!("any-{number}"));
+        }
+        let text = finds.to_string();
+        assert!(
+            text.ends_with("2  lost: reason 39  (first: any-39)\n  and 10 less frequent reasons\n"),
+            "{text}"
+        );
+    }
+}

@@ -1,0 +1,97 @@
+//! Finds the parts of a plan that cannot run against a real cluster. They are reported before anything is
+//! created.
+
+use scenarios::model::{Condition, FaultAction, Measure, Operation, PhaseEnd, PhaseKind, Target};
+
+use crate::plan::{Plan, PlannedFault, PlannedTrigger};
+
+/// Returns a message, with a remedy, for each part of the plan that needs a simulated cluster.
+pub fn unsupported_features(plan: &Plan) -> Vec<String> {
+    let mut all = Vec::new();
+    if plan.members.iter().any(|member| member.stream.is_some()) {
+        all.push("a [[stream]] needs a simulated cluster: leave it out".into());
+    }
+    if plan.faults.iter().any(|fault| fault.is_chaos) {
+        all.push("random faults ([chaos]) need a simulated cluster: use `every` and `random(brokers)`, or pass --no-faults".into());
+    }
+    for fault in plan.faults.iter().filter(|fault| !fault.is_chaos) {
+        all.extend(
+            unsupported_reason(fault).map(|why| format!("fault {}: {why}, or pass --no-faults", fault.id)),
+        );
+    }
+    for phase in plan.phases.iter().filter(|phase| phase.kind == PhaseKind::Run) {
+        if matches!(&phase.end, PhaseEnd::Until { condition, .. } if !is_observable(condition)) {
+            all.push(format!("phase {}: clients cannot observe its end condition: pass --time", phase.name));
+        }
+    }
+    all
+}
+
+/// Returns whether the fault needs the user's `--on-fault` command. kafkasim stops and starts its own clients
+/// itself.
+pub fn needs_hook(action: &FaultAction) -> bool {
+    match action {
+        FaultAction::Crash { target, .. }
+        | FaultAction::Shutdown { target, .. }
+        | FaultAction::Pause { target, .. }
+        | FaultAction::Restart { target } => !targets_only_clients(target),
+        FaultAction::Heal { .. } => false,
+        _ => true,
+    }
+}
+
+fn targets_only_clients(target: &Target) -> bool {
+    match target {
+        Target::Client(_) | Target::Clients | Target::Members(_) => true,
+        Target::Random { of, .. } | Target::Minus(of, _) | Target::Intersection(of, _) => {
+            targets_only_clients(of)
+        }
+        Target::Union(a, b) => targets_only_clients(a) && targets_only_clients(b),
+        _ => false,
+    }
+}
+
+fn unsupported_reason(fault: &PlannedFault) -> Option<&'static str> {
+    use Operation::{AddPartitions, DeleteRecords, DeleteTopic, RecreateTopic};
+    match (&fault.trigger, &fault.action) {
+        (PlannedTrigger::On { .. }, _) => {
+            Some("clients cannot observe events inside a node: use `at` or `when` instead of `on`")
+        }
+        (
+            PlannedTrigger::When { condition, .. } | PlannedTrigger::After { condition: Some(condition), .. },
+            _,
+        ) if !is_observable(condition) => Some(
+            "clients see only acked, acked_since, leader, epoch, isr, isr_size, all_isr_full and time: use these",
+        ),
+        (
+            _,
+            FaultAction::Operate {
+                operation:
+                    AddPartitions { .. } | DeleteRecords { .. } | DeleteTopic { .. } | RecreateTopic { .. },
+                ..
+            },
+        ) => Some(
+            "a history cannot represent partitions or records that an operator adds or deletes: remove the fault",
+        ),
+        _ => None,
+    }
+}
+
+fn is_observable(condition: &Condition) -> bool {
+    use Measure::{Acked, AckedSince, Isr, IsrSize, Leader, LeaderEpoch, Time};
+    match condition {
+        Condition::And(parts) | Condition::Or(parts) => parts.iter().all(is_observable),
+        Condition::Not(inner) => is_observable(inner),
+        Condition::Event(_) | Condition::Drained => false,
+        Condition::AllIsrFull | Condition::Compare { .. } => {
+            let mut all_observable = true;
+            condition.visit_measures(&mut |one| {
+                all_observable &= matches!(
+                    one,
+                    Acked(_) | AckedSince(_) | Isr(_) | IsrSize(_) | Leader(_) | LeaderEpoch(_) | Time
+                )
+            });
+            all_observable
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! The five failure variants that `init` generates for any cluster. Source: ours; they are the most common
+//! ways in which the recipe scenarios lose data.
+
+use broker::config::BrokerConfig;
+
+use super::ClusterDescription;
+use super::write::sanitize;
+
+/// A variant of the scenario that `init` generates, which adds one common failure such as a leader crash.
+pub struct FaultVariant {
+    /// The variant's name, as in `SCENARIO@VARIANT`.
+    pub name: &'static str,
+    /// The title shown to the user, such as "What if a whole rack loses power?".
+    pub title: &'static str,
+    /// The variant's faults, each as the contents of a TOML inline table.
+    pub(super) faults: Vec<String>,
+}
+
+/// Returns the fault variants of the scenario that `init` generates for a real cluster. Their times are
+/// derived from the cluster's timeouts.
+pub fn fault_variants(description: &ClusterDescription) -> [FaultVariant; 5] {
+    let seconds = |name: &str| {
+        let default = || BrokerConfig::ROWS.iter().find(|row| row.name == name)?.default.parse().ok();
+        description.highest(name).or_else(default).unwrap_or(0).div_ceil(1_000)
+    };
+    let down = seconds("broker.session.timeout.ms") + 10;
+    // The leader checks for lagging followers every half of `replica.lag.time.max.ms`.
+    let shrink_time = seconds("replica.lag.time.max.ms") * 3 / 2 + 10;
+    let topic = &description.topics[0];
+    let leader = format!("leader({}/0)", topic.name);
+    let crash = |at: usize, target: &str, mode: &str| {
+        format!(r#"at = "{at}s", crash = {{ target = "{target}", mode = "{mode}" }}, for = "{down}s""#)
+    };
+    let isolate_then_crash = |time: usize, mode| {
+        let isolation = format!(
+            r#"at = "10s", partition = {{ isolate = "{leader}", from = "brokers", links = "replication" }}, for = "{}s""#,
+            time + 1
+        );
+        (topic.replication_factor > 1)
+            .then_some(isolation)
+            .into_iter()
+            .chain([crash(10 + time, &leader, mode)])
+            .collect()
+    };
+    let first = topic.assignment.first().and_then(|replicas| description.brokers.get(replicas.first()?));
+    let (title, power_target) =
+        match first.or(description.brokers.values().next()).and_then(|broker| broker.rack.as_ref()) {
+            Some(rack) => ("What if a whole rack loses power?", format!("rack({})", sanitize(rack))),
+            None => ("What if all brokers lose power at once?", "brokers".to_owned()),
+        };
+    [
+        (
+            "leader-crash",
+            "How long are partitions unavailable when a leader crashes?",
+            vec![crash(10, &leader, "process")],
+        ),
+        (
+            "rolling-restart",
+            "Does a rolling restart affect clients?",
+            vec![r#"at = "10s", rolling_restart = { target = "brokers" }"#.to_owned()],
+        ),
+        (
+            "slow-followers",
+            "What if a leader crashes while its followers are behind?",
+            isolate_then_crash(3, "process"),
+        ),
+        (
+            "last-disk",
+            "What if the ISR shrinks to the leader, which then loses its disk?",
+            isolate_then_crash(shrink_time, "wipe"),
+        ),
+        ("power-loss", title, vec![crash(10, &power_target, "power")]),
+    ]
+    .map(|(name, title, faults)| FaultVariant { name, title, faults })
+}

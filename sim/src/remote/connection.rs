@@ -1,0 +1,151 @@
+//! A connection to one broker, and the API versions that the broker supports (KIP-35).
+
+use std::io::{self, Read, Write};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+use broker::io::Address;
+use broker::wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use broker::wire::{ApiKey, Request, Response, decode_response, encode_request, versions};
+use bytes::Bytes;
+
+use super::{VersionConverter, text};
+
+/// The maximum frame size: larger than any response, and smaller than the first bytes of TLS or HTTP read as
+/// a length.
+const FRAME_BYTES_MAX: u32 = 256 << 20;
+
+/// The reason a cluster returned no usable response.
+#[derive(Debug, thiserror::Error)]
+pub enum RemoteError {
+    /// No broker responded, or the listener is not a plaintext Kafka listener.
+    #[error("no response from {}:{}: {why}; a PLAINTEXT listener of a running broker is needed (no TLS, no SASL)", at.host, at.port)]
+    NoResponse { at: Address, why: io::Error },
+    /// The broker supports no version of this API that can express the request.
+    #[error("the cluster supports no usable version of {0:?}; remove the part of the scenario that needs it")]
+    Unsupported(ApiKey),
+    /// The cluster rejected a request. Holds a description of the request and Kafka's error.
+    #[error("the cluster refused {0}: {1}")]
+    Rejected(String, String),
+}
+
+/// An address that does not have the form `HOST:PORT`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("expected HOST:PORT, such as localhost:9092")]
+pub struct AddressError;
+
+/// Parses `HOST:PORT`, with an IPv6 host in brackets.
+///
+/// # Errors
+///
+/// Fails if the host or the port is missing or invalid.
+pub fn parse_address(text: &str) -> Result<Address, AddressError> {
+    let parts = text.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains('/'));
+    let address =
+        parts.and_then(|(host, port)| Some(Address::new(host.trim_matches(['[', ']']), port.parse().ok()?)));
+    address.ok_or(AddressError)
+}
+
+/// Reads one frame, including its length prefix.
+///
+/// # Errors
+///
+/// Fails on an I/O error or if the length is not plausible for a Kafka response.
+pub fn read_frame(mut stream: &TcpStream) -> io::Result<Bytes> {
+    let mut length = [0; 4];
+    stream.read_exact(&mut length)?;
+    let size @ 4..=FRAME_BYTES_MAX = u32::from_be_bytes(length) else {
+        return Err(io::Error::other("the response is not in Kafka's protocol"));
+    };
+    let mut frame = vec![0; 4 + size as usize];
+    frame[..4].copy_from_slice(&length);
+    stream.read_exact(&mut frame[4..])?;
+    Ok(frame.into())
+}
+
+/// A connection to one broker.
+pub struct BrokerConnection {
+    /// The socket. Its read timeout is the one with which the connection was opened.
+    pub stream: TcpStream,
+    address: Address,
+    api_versions: ApiVersionsResponse,
+}
+
+impl BrokerConnection {
+    /// Connects and sends ApiVersions, each within the timeout `timeout`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the broker does not respond.
+    pub fn open(address: &Address, timeout: Duration) -> Result<BrokerConnection, RemoteError> {
+        let stream =
+            connect(address, timeout).map_err(|why| RemoteError::NoResponse { at: address.clone(), why })?;
+        let mut link = BrokerConnection {
+            stream,
+            address: address.clone(),
+            api_versions: ApiVersionsResponse::default(),
+        };
+        if let Response::ApiVersions(api_versions) =
+            link.exchange(&ApiVersionsRequest::default().into(), 0)?
+        {
+            link.api_versions = *api_versions;
+        }
+        Ok(link)
+    }
+
+    /// Returns the newest version, up to `wanted`, that both sides support.
+    ///
+    /// # Errors
+    ///
+    /// Fails if there is no such version.
+    pub fn version(&self, api: ApiKey, wanted: i16) -> Result<i16, RemoteError> {
+        let theirs = self.api_versions.api_keys.iter().find(|one| one.api_key == api as i16);
+        let both = theirs.map(|theirs| {
+            let (min, max) = versions(api);
+            min.max(theirs.min_version)..=max.min(theirs.max_version).min(wanted)
+        });
+        both.and_then(Iterator::max).ok_or(RemoteError::Unsupported(api))
+    }
+
+    /// Sends a request and waits for its response. Both have the shape of their newest version.
+    ///
+    /// # Errors
+    ///
+    /// Fails if there is no response or no common version.
+    pub fn send(&mut self, request: impl Into<Request>) -> Result<Response, RemoteError> {
+        let (mut request, converter) = (request.into(), VersionConverter::default());
+        let version = self.version(request.api_key(), i16::MAX)?;
+        let subject = converter.down_convert(&mut request, version);
+        let mut response = self.exchange(&request, version)?;
+        converter.up_convert(&mut response, version, subject);
+        Ok(response)
+    }
+
+    fn exchange(&mut self, request: &Request, version: i16) -> Result<Response, RemoteError> {
+        let api = request.api_key();
+        let frame = encode_request(request, version, 0, &text("kafkasim"))
+            .map_err(|_| RemoteError::Unsupported(api))?;
+        let received = self.stream.write_all(&frame).and_then(|()| read_frame(&self.stream));
+        let received =
+            received.and_then(|frame| decode_response(api, version, frame).map_err(io::Error::other));
+        received.map(|(_, response)| response).map_err(|why| {
+            let why = match why.kind() {
+                io::ErrorKind::UnexpectedEof => io::Error::other("it closed the connection"),
+                io::ErrorKind::WouldBlock => io::ErrorKind::TimedOut.into(),
+                _ => why,
+            };
+            RemoteError::NoResponse { at: self.address.clone(), why }
+        })
+    }
+}
+
+fn connect(address: &Address, timeout: Duration) -> io::Result<TcpStream> {
+    let mut stream = Err(io::ErrorKind::AddrNotAvailable.into());
+    for place in (&*address.host, address.port).to_socket_addrs()? {
+        stream = stream.or_else(|_| TcpStream::connect_timeout(&place, timeout));
+    }
+    let stream = stream?;
+    stream.set_nodelay(true)?;
+    stream.set_read_timeout(Some(timeout))?;
+    Ok(stream)
+}

@@ -1,0 +1,50 @@
+//! Determines whether the network is fast enough for the cluster's timeouts.
+
+use broker::time::Duration;
+
+use crate::plan::{Plan, usual_range};
+
+/// With more packet loss than this, consecutive retransmissions can outlast a session.
+const HARMLESS_LOSS_PPM: u32 = 10_000;
+
+/// Returns twice the highest usual latency of any link.
+pub(super) fn round_trip(plan: &Plan) -> Duration {
+    let own = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
+    let slowest = own.chain([&plan.network.latency]).map(|latency| usual_range(latency).1).max();
+    Duration::from_micros(2 * slowest.unwrap_or(0))
+}
+
+/// Returns whether, without faults, follower fetches and broker heartbeats stay within their timeouts even if
+/// several consecutive messages have the highest usual latency. Source: REP-6, CTL-3.
+pub(super) fn is_steady(plan: &Plan) -> bool {
+    let round = round_trip(plan);
+    let (broker, controller) = (plan.first_broker_config(), plan.first_controller_config());
+    // A follower is in sync if it was caught up as of its previous fetch.
+    let fetches = (round + broker.replica_fetch_wait_max) * 2;
+    fetches <= broker.replica_lag_time_max && broker.heartbeat_interval + round <= controller.session_timeout
+}
+
+/// Returns whether some link loses so many packets that a session can expire without a fault.
+pub(super) fn is_lossy(plan: &Plan) -> bool {
+    let losses = plan.network.links.iter().filter_map(|link| link.loss_ppm);
+    losses.chain([plan.network.loss_ppm]).any(|loss| loss > HARMLESS_LOSS_PPM)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::language::LANGUAGE;
+    use crate::seed::Seed;
+
+    #[test]
+    fn only_a_network_within_the_timeouts_is_steady() {
+        // Two fetches must fit into six seconds, and a heartbeat's round trip into seven.
+        for (latency_ms, wanted) in [(1, true), (1_200, true), (1_300, false)] {
+            let text = format!(
+                "format = 1\nname = \"a\"\n[broker.config]\nreplica.lag.time.max.ms = 6000\n[network]\nlatency = \"{latency_ms}ms\"\n"
+            );
+            let plan = Plan::build(&LANGUAGE.parse("a.toml", &text).unwrap(), Seed(1)).unwrap();
+            assert_eq!(is_steady(&plan), wanted, "{latency_ms}");
+        }
+    }
+}

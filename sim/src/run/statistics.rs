@@ -1,0 +1,233 @@
+//! Statistics on the faults, panics and clients of a run.
+
+use std::collections::BTreeMap;
+
+use broker::collections::{VecMap, VecSet};
+use broker::time::{Duration, Instant};
+use reports::model::{Fault, Panic};
+use scenarios::model::{CrashMode, FaultAction};
+
+use crate::check::FinalLogs;
+use crate::history::{HistoryEvent, InFlightRecords, Value};
+use crate::plan::{HostId, Plan};
+use crate::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+
+/// The statistics of a run, updated with each event.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RunStats {
+    /// The faults that fired, in order.
+    pub faults: Vec<Fault>,
+    /// The panics, in order.
+    pub panics: Vec<Panic>,
+    /// The machines that halted on their own, each with its name, the time and the reason.
+    pub halts: Vec<(String, Instant, String)>,
+    /// The number of records passed to producers.
+    pub produced: u64,
+    /// The number of acknowledged records.
+    pub acked: u64,
+    /// The number of records that definitely failed.
+    pub failed: u64,
+    /// The number of records with an unknown outcome, including those in flight when their producer crashed
+    /// or the run ended.
+    pub indeterminate: u64,
+    /// The number of records with an unknown outcome that are in the logs at the end.
+    pub indeterminate_in_log: u64,
+    /// The number of records for which the application received an error, by Kafka error name.
+    pub errors: BTreeMap<String, u64>,
+    /// The number of records delivered to consumers.
+    pub consumed: u64,
+    /// The latency from send to acknowledgement, in microseconds, in order of acknowledgement.
+    pub ack_latencies_us: Vec<u64>,
+    /// The total time for which applications were blocked in `send`.
+    pub blocked: Duration,
+    in_flight: VecMap<HostId, InFlightRecords>,
+    /// The records whose producer does not know whether they were written.
+    unknown: Vec<Value>,
+}
+
+impl RunStats {
+    /// Updates the statistics with one event.
+    pub fn observe(&mut self, plan: &Plan, event: &TraceEvent) {
+        match &event.data {
+            EventData::World(data) => self.world(plan, event, data),
+            EventData::Client(history) => {
+                if let Some(host) = event.host {
+                    self.client(host, event.at, history);
+                }
+            }
+            EventData::Node(_) => {}
+        }
+    }
+
+    fn world(&mut self, plan: &Plan, event: &TraceEvent, data: &WorldEvent) {
+        match data {
+            WorldEvent::FaultFired { id, n, kind, what, targets } => {
+                let fault = plan.faults.iter().find(|fault| fault.id == *id);
+                let mode = fault.and_then(|fault| match fault.action {
+                    FaultAction::Crash { mode: CrashMode::Process, .. } => Some("process"),
+                    FaultAction::Crash { mode: CrashMode::Power, .. } => Some("power"),
+                    FaultAction::Crash { mode: CrashMode::Wipe, .. } => Some("wipe"),
+                    _ => None,
+                });
+                self.faults.push(Fault {
+                    id: id.clone(),
+                    occurrence: u64::from(*n),
+                    kind: kind.clone(),
+                    mode: mode.map(str::to_owned),
+                    trigger: fault.map(|fault| fault.trigger.to_string()),
+                    description: what.clone(),
+                    targets: targets.iter().map(|host| plan.host_name(*host).to_owned()).collect(),
+                    fired_at_us: event.at.0,
+                    healed_at_us: None,
+                    event: event.event,
+                });
+            }
+            WorldEvent::FaultHealed { id, n } => {
+                let is_it = |firing: &&mut Fault| firing.id == *id && firing.occurrence == u64::from(*n);
+                let firing = self.faults.iter_mut().find(is_it);
+                if let Some(firing) = firing {
+                    firing.healed_at_us = Some(event.at.0);
+                }
+            }
+            WorldEvent::Stopped { kind } => self.on_stopped(plan, event, kind),
+            _ => {}
+        }
+    }
+
+    fn on_stopped(&mut self, plan: &Plan, event: &TraceEvent, kind: &StopKind) {
+        let Some(host) = event.host else { return };
+        let name = plan.host_name(host).to_owned();
+        match kind {
+            StopKind::Panic { message } => self.panics.push(panic(name, event, message)),
+            kind if kind.is_controlled_shutdown() => {}
+            StopKind::Halt { reason } => self.halts.push((name, event.at, reason.clone())),
+            StopKind::Crash(_) | StopKind::End => {}
+        }
+        if let Some(lost) = self.in_flight.remove(&host) {
+            self.unknown.extend(lost.values());
+        }
+    }
+
+    fn client(&mut self, host: HostId, at: Instant, history: &HistoryEvent) {
+        let in_flight = self.in_flight.entry(host).or_default();
+        match history {
+            HistoryEvent::Sent { value, .. } => {
+                self.produced += 1;
+                in_flight.insert(*value, at);
+            }
+            HistoryEvent::Acked { values, .. } => {
+                self.acked += values.len() as u64;
+                let sent = values.iter().filter_map(|value| in_flight.remove(*value));
+                self.ack_latencies_us.extend(sent.map(|sent| (at - sent).as_micros() as u64));
+            }
+            HistoryEvent::Failed { values, is_definite, error, .. } => {
+                values.iter().for_each(|value| {
+                    in_flight.remove(*value);
+                });
+                match is_definite {
+                    true => self.failed += values.len() as u64,
+                    false => self.unknown.extend(values),
+                }
+                *self.errors.entry(error.clone()).or_default() += values.len() as u64;
+            }
+            HistoryEvent::Blocked { time } => self.blocked += *time,
+            HistoryEvent::Refused { error, .. } => {
+                self.produced += 1;
+                self.failed += 1;
+                *self.errors.entry(error.clone()).or_default() += 1;
+            }
+            HistoryEvent::Polled { records, .. } => self.consumed += records.len() as u64,
+            HistoryEvent::Throttled { .. }
+            | HistoryEvent::Positioned { .. }
+            | HistoryEvent::CaughtUp { .. }
+            | HistoryEvent::Referred { .. }
+            | HistoryEvent::OutOfSequence { .. }
+            | HistoryEvent::Retried { .. }
+            | HistoryEvent::EndOffset { .. }
+            | HistoryEvent::TopicFound { .. }
+            | HistoryEvent::FromOtherTopic { .. }
+            | HistoryEvent::TopicReplaced { .. }
+            | HistoryEvent::SentAgain { .. }
+            | HistoryEvent::Processed { .. }
+            | HistoryEvent::GroupAssigned { .. }
+            | HistoryEvent::GroupRevoked { .. }
+            | HistoryEvent::GroupFenced { .. }
+            | HistoryEvent::LeftPaused { .. }
+            | HistoryEvent::OffsetsCommitted { .. }
+            | HistoryEvent::OffsetsFetched { .. }
+            | HistoryEvent::Operated { .. }
+            | HistoryEvent::Stream(_)
+            | HistoryEvent::Derived { .. }
+            | HistoryEvent::TransactionBegun
+            | HistoryEvent::TransactionEnded { .. } => {}
+        }
+    }
+
+    /// Notes that the cluster metadata was lost at this event, and reclassifies later assertion panics as
+    /// halts.
+    ///
+    /// A node whose metadata conflicts with its new leader's cannot continue, so a failed assertion is not a
+    /// bug in the node. Kafka's fault handler also terminates such a process.
+    pub fn on_metadata_lost(&mut self, event: u64) {
+        let (ended, panics): (Vec<Panic>, Vec<Panic>) =
+            std::mem::take(&mut self.panics).into_iter().partition(|one| one.asserted && one.event > event);
+        self.panics = panics;
+        self.halts.extend(ended.into_iter().map(|one| (one.node, Instant(one.t_us), one.message)));
+    }
+
+    /// Finalises the statistics: records still in flight get an unknown outcome and are looked up in the
+    /// logs.
+    pub fn finish(&mut self, logs: &FinalLogs) {
+        self.unknown.extend(std::mem::take(&mut self.in_flight).values().flat_map(InFlightRecords::values));
+        let unknown: VecSet<Value> = std::mem::take(&mut self.unknown).into_iter().collect();
+        self.indeterminate = unknown.len() as u64;
+        let held = logs.values().flatten().map(|record| record.value).filter(|value| unknown.contains(value));
+        self.indeterminate_in_log = held.collect::<VecSet<Value>>().len() as u64;
+    }
+}
+
+/// Builds the record of a panic. `asserted` is set if an `invariant!` raised it; any other panic is an
+/// unforeseen error.
+fn panic(node: String, event: &TraceEvent, text: &str) -> Panic {
+    let (message, location) = split_location(text);
+    Panic {
+        node,
+        event: event.event,
+        t_us: event.at.0,
+        message: message.to_owned(),
+        location: location.map(str::to_owned),
+        asserted: text.contains("broker invariant broken:"),
+    }
+}
+
+/// Splits a panic text of the form `text (file:line:column)` into message and location.
+fn split_location(text: &str) -> (&str, Option<&str>) {
+    let place = text.strip_suffix(')').and_then(|text| text.rsplit_once(" ("));
+    match place {
+        Some((message, place)) if place.contains(".rs:") => (message, Some(place)),
+        _ => (text, None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn assertion_panics_after_metadata_loss_count_as_halts() {
+        let panic = |event, asserted| Panic { event, asserted, message: "x".to_owned(), ..Panic::default() };
+        let panics = vec![panic(4, true), panic(6, true), panic(7, false)];
+        let mut stats = RunStats { panics, ..RunStats::default() };
+        stats.on_metadata_lost(5);
+        assert_eq!(stats.panics, [panic(4, true), panic(7, false)]);
+        assert_eq!(stats.halts, [(String::new(), Instant(0), "x".to_owned())]);
+    }
+
+    #[test]
+    fn a_panic_location_is_split_from_its_message() {
+        let place = "broker/src/log/mod.rs:12:5";
+        let text = format!("offsets (of a log) rise ({place})");
+        assert_eq!(split_location(&text), ("offsets (of a log) rise", Some(place)));
+        assert_eq!(split_location("no place (at all)"), ("no place (at all)", None));
+    }
+}

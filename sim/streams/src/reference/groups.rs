@@ -1,0 +1,196 @@
+//! Reference evaluation of `GROUP BY` and `WINDOW`, directly from their definitions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::DifferenceCause;
+use crate::query::{Aggregate, Grouping, Windows};
+use crate::value::{Key, Millis, Record, Value, Window};
+
+/// The tolerated rounding error of a sum, relative to the total magnitude of its terms: about a thousand
+/// times that of one addition. Source: this project's choice.
+const ROUNDING: f64 = 1e-13;
+
+/// The input rows of one query, grouped by key and window.
+pub(super) struct Groups<'a> {
+    grouping: &'a Grouping,
+    pub rows: BTreeMap<Key, Vec<Value>>,
+    /// The timestamps of the records of each key.
+    pub timestamps: BTreeMap<Key, BTreeSet<Millis>>,
+    /// The number of records that were late for a window.
+    pub late: i64,
+    /// The windows that are still open, so that their final result is not yet expected.
+    open: BTreeSet<Key>,
+    reopened: BTreeSet<Key>,
+    /// The late records of sliding and session windows by key, whose effect only the processors know. Each
+    /// has its timestamp and whether it is already counted as late.
+    late_records: BTreeMap<Value, Vec<(Millis, bool)>>,
+}
+
+/// An input row with the stream time at its arrival, both over the whole partition and since the task last
+/// started.
+struct Arrival {
+    row: Value,
+    at: Millis,
+    time: Millis,
+    time_of_task: Millis,
+}
+
+impl<'a> Groups<'a> {
+    pub fn new(grouping: &'a Grouping) -> Self {
+        let (rows, timestamps, open, reopened, late_records) = Default::default();
+        Groups { grouping, rows, timestamps, late: 0, open, reopened, late_records }
+    }
+
+    /// Adds the records of one partition. Each item tells whether a task started reading there, and holds the
+    /// record if it passed `WHERE`.
+    pub fn add(&mut self, partition: impl Iterator<Item = (bool, Option<Record>)>) {
+        let counts_nulls =
+            matches!(self.grouping.windows, Some(Windows::Hopping { .. } | Windows::Session { .. }));
+        let (mut by_key, mut time, mut time_of_task) = (BTreeMap::<Key, Vec<Arrival>>::new(), -1, -1);
+        for (is_first, record) in partition {
+            time_of_task = if is_first { -1 } else { time_of_task };
+            if let Some(Record { key, value: row, timestamp: at, .. }) =
+                record.filter(|one| counts_nulls || !one.value.is_null())
+            {
+                by_key.entry(key).or_default().push(Arrival { row, at, time, time_of_task });
+                (time, time_of_task) = (time.max(at), time_of_task.max(at));
+            }
+        }
+        for (key, arrivals) in by_key {
+            let times: BTreeSet<Millis> = arrivals.iter().map(|one| one.at).collect();
+            self.timestamps.entry(key.clone()).or_default().extend(&times);
+            match self.grouping.windows {
+                None => self.rows.entry(key).or_default().extend(arrivals.into_iter().map(|one| one.row)),
+                Some(Windows::Hopping { size, advance }) => arrivals
+                    .iter()
+                    .for_each(|one| self.add_to_hopping_windows(&key, one, (size, advance), time)),
+                Some(Windows::Sliding { size }) => {
+                    let starts = times.iter().flat_map(|at| [(at - size).max(0), at + 1]);
+                    self.add_to_windows(
+                        &key,
+                        &arrivals,
+                        starts.map(|start| (start, start + size)).collect(),
+                        time,
+                    );
+                }
+                Some(Windows::Session { gap }) => {
+                    let times = Vec::from_iter(times);
+                    let sessions =
+                        times.chunk_by(|one, next| next - one <= gap).map(|run| (run[0], run[run.len() - 1]));
+                    self.add_to_windows(&key, &arrivals, sessions.collect(), time - gap);
+                }
+            }
+        }
+    }
+
+    fn add_to_hopping_windows(
+        &mut self,
+        key: &Key,
+        arrival: &Arrival,
+        (size, advance): (Millis, Millis),
+        last_time: Millis,
+    ) {
+        let starts = (0..=arrival.at / advance).rev().map(|n| n * advance);
+        let mut is_late = false;
+        for window in starts.map(|start| (start, start + size)).take_while(|(_, end)| arrival.at < *end) {
+            match window.1 + self.grouping.grace {
+                closes if arrival.time < closes => self.put(key, window, arrival, last_time),
+                closes if arrival.time_of_task < closes => _ = self.reopened.insert(key.with_window(window)),
+                _ => is_late = true,
+            }
+        }
+        self.late += i64::from(is_late);
+    }
+
+    fn add_to_windows(
+        &mut self,
+        key: &Key,
+        arrivals: &[Arrival],
+        windows: BTreeSet<Window>,
+        last_time: Millis,
+    ) {
+        for window in windows {
+            let inside = arrivals.iter().filter(|one| (window.0..=window.1).contains(&one.at));
+            inside.for_each(|one| self.put(key, window, one, last_time));
+        }
+        let late = arrivals.iter().filter(|one| one.at + self.grouping.grace <= one.time);
+        self.late_records.entry(key.value.clone()).or_default().extend(late.map(|one| (one.at, false)));
+    }
+
+    fn put(&mut self, key: &Key, window: Window, arrival: &Arrival, last_time: Millis) {
+        self.rows.entry(key.with_window(window)).or_default().push(arrival.row.clone());
+        if self.grouping.is_final && last_time < window.1 + self.grouping.grace {
+            self.open.insert(key.with_window(window));
+        }
+    }
+
+    /// Returns the expected rows of the groups that should have been emitted and pass `HAVING`. A sum of
+    /// doubles depends on the order of its terms, including those added and later subtracted (`passed`), so
+    /// the `stored` sum is accepted if it is within rounding error.
+    pub fn results(&self, stored: &BTreeMap<Key, Value>, passed: &[Record]) -> impl Iterator<Item = Record> {
+        self.rows.iter().filter(|(key, _)| !self.open.contains(key)).filter_map(|(key, rows)| {
+            let row =
+                Value::row(self.grouping.aggregates.iter().enumerate().map(|(n, (aggregate, argument))| {
+                    let values = rows.iter().map(|row| argument.eval(key, row)).filter(|one| !one.is_null());
+                    let (exact, kept) = (
+                        evaluate_aggregate(*aggregate, values.collect()),
+                        stored.get(key).map(|row| row.field(n)),
+                    );
+                    let Some(kept @ Value::Double(_)) = kept.filter(|_| *aggregate == Aggregate::Sum) else {
+                        return exact;
+                    };
+                    let ever = passed.iter().filter(|one| one.key == *key).map(|one| &one.value).chain(rows);
+                    let size: f64 =
+                        ever.filter_map(|row| argument.eval(key, row).number()).map(f64::abs).sum();
+                    let is_near = kept
+                        .number()
+                        .zip(exact.number())
+                        .is_some_and(|(a, b)| (a - b).abs() <= ROUNDING * size);
+                    if is_near { kept } else { exact }
+                }));
+            let passes = self.grouping.having.as_ref().is_none_or(|having| having.is_true(key, &row));
+            passes.then(|| Record::new(key.clone(), row, 0))
+        })
+    }
+
+    /// Returns the known cause of a difference in this group, if there is one. Late records that cause it are
+    /// added to the late count.
+    pub fn cause(&mut self, key: &Key) -> Option<DifferenceCause> {
+        let (start, end) = key.window?;
+        let reach = match self.grouping.windows? {
+            Windows::Hopping { .. } => {
+                return self.reopened.contains(key).then_some(DifferenceCause::Reopened);
+            }
+            Windows::Sliding { size } => size + 1,
+            Windows::Session { gap } => gap,
+        };
+        let mut cause = None;
+        for (_, is_counted) in self
+            .late_records
+            .get_mut(&key.value)?
+            .iter_mut()
+            .filter(|(at, _)| (start - reach..=end + reach).contains(at))
+        {
+            self.late += i64::from(!std::mem::replace(is_counted, true));
+            cause = Some(DifferenceCause::Late);
+        }
+        cause
+    }
+}
+
+fn evaluate_aggregate(aggregate: Aggregate, values: Vec<Value>) -> Value {
+    let result = match (aggregate, values.first()) {
+        (Aggregate::Count, _) => return Value::Int(values.len() as i64),
+        (Aggregate::Sum, Some(Value::Double(_))) => {
+            return Value::double(values.iter().filter_map(Value::number).sum());
+        }
+        (Aggregate::Sum, _) => {
+            return Value::Int(values.iter().filter_map(Value::int).fold(0, i64::wrapping_add));
+        }
+        (Aggregate::Min, _) => values.iter().min(),
+        (Aggregate::Max, _) => values.iter().max(),
+        (Aggregate::Earliest, first) => first,
+        (Aggregate::Latest, _) => values.last(),
+    };
+    result.cloned().unwrap_or_default()
+}

@@ -1,0 +1,332 @@
+//! The refinement check: evaluates each query directly over all of its input and compares the result with the
+//! output topic. There are no state stores: rows are collected in lists and counted. Only scalar expressions
+//! and formats are shared with the processors.
+//!
+//! | file | purpose |
+//! |---|---|
+//! | `rows.rs` | `FROM`, `JOIN`, `WHERE`: which rows are required and which are allowed |
+//! | `groups.rs` | `GROUP BY` and `WINDOW` |
+//!
+//! Whether a record is late depends on the order in which the aggregation received it. That order is taken
+//! from the repartition topic, which is first checked against the expected rows.
+
+mod groups;
+mod rows;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::groups::Groups;
+use self::rows::{Choice, Requirement};
+use crate::expression::project;
+use crate::query::{Query, table};
+use crate::topology::{Aggregation, TopicId, Topology};
+use crate::value::{Key, Millis, Record, Value};
+
+/// A committed record of a topic, with what is known about its writer and readers.
+#[derive(Debug, Clone)]
+pub struct Entry {
+    pub record: Record,
+    /// Whether the application itself wrote the record.
+    pub is_from_application: bool,
+    /// Whether a task (re)started between the previous record and this one, which resets its stream time.
+    pub follows_task_start: bool,
+}
+
+/// The committed records of each topic of a topology, by partition.
+pub type Logs = [Vec<Vec<Entry>>];
+
+/// A known cause for which Kafka Streams may differ from the reference result although each record is
+/// processed exactly once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DifferenceCause {
+    /// Records arrived after the grace period.
+    Late,
+    /// A newly started task accepted a record for a closed window (KAFKA-9368).
+    Reopened,
+    /// An inner foreign-key join drops a "no match" response if the left row has changed in the meantime, and
+    /// requests no other.
+    Overtaken,
+    /// Records with the same key are in several partitions.
+    Scattered,
+}
+
+/// One mismatch between an output topic and a direct evaluation of the SQL query that writes it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Difference {
+    pub topic: TopicId,
+    /// The number of records that the output contains or has aggregated, minus the expected number: positive
+    /// for duplicates, negative for losses. It is 0 if the count is right or unknown.
+    pub surplus: i64,
+    /// Whether the input is an unwindowed stream, so that reprocessing records can make the output count too
+    /// many records but never too few.
+    pub only_grows: bool,
+    pub cause: Option<DifferenceCause>,
+    /// The key of the affected row or record, if the difference concerns one.
+    pub key: Option<Value>,
+    /// The timestamps of the input, changelog and output records involved. `None` if the result also depends
+    /// on other records, through a join, a table or a window.
+    pub timestamps: Option<BTreeSet<Millis>>,
+    /// A one-sentence description of the difference.
+    pub what: String,
+}
+
+/// The result of comparing an output stream or table with a direct evaluation of its SQL query.
+#[derive(Debug, Clone, Default)]
+pub struct Comparison {
+    /// The number of rows and records compared.
+    pub examined: u64,
+    pub differences: Vec<Difference>,
+}
+
+/// Compares the output topic of a stream or table with the result of evaluating its queries directly over
+/// their whole input. All input must have been processed.
+pub fn compare(topology: &Topology, logs: &Logs, relation: usize) -> Comparison {
+    let mut comparer = Comparer { topology, logs, found: Comparison::default() };
+    let (script, mut events) = (&topology.script, Vec::new());
+    let (mut scattered, mut keeps_keys) = (BTreeSet::new(), true);
+    for (query, aggregation) in
+        script.queries.iter().zip(&topology.aggregations).filter(|(one, _)| one.into == relation)
+    {
+        scattered.extend(relies_on_keys(topology, query).flat_map(|topic| scattered_keys(&logs[topic])));
+        keeps_keys &= query.new_key.is_none()
+            && query.join.as_ref().is_none_or(|join| join.on.iter().all(Option::is_none));
+        match aggregation {
+            Some(aggregation) => comparer.aggregation(query, *aggregation),
+            None => events.extend(
+                rows::expected_rows(script, query, logs)
+                    .map(|one| one.map(|row| comparer.result(query, row))),
+            ),
+        }
+        if aggregation.is_none() && script.relations[relation].is_table {
+            comparer
+                .table(query, table(events.drain(..).flat_map(|one| one.options)), |_| RowDetails::default());
+        }
+    }
+    if !script.relations[relation].is_table {
+        comparer.stream(relation, events);
+    }
+    let is_affected = |key: &Option<Value>| {
+        key.as_ref().filter(|_| keeps_keys).map_or(!scattered.is_empty(), |key| scattered.contains(key))
+    };
+    for difference in comparer.found.differences.iter_mut().filter(|one| is_affected(&one.key)) {
+        difference.cause.get_or_insert(DifferenceCause::Scattered);
+    }
+    let has_join = script.queries.iter().any(|query| query.into == relation && query.join.is_some());
+    if has_join || script.relations[relation].schema.timestamp.is_some() {
+        comparer.found.differences.iter_mut().for_each(|difference| difference.timestamps = None);
+    }
+    comparer.found
+}
+
+fn records(log: &[Vec<Entry>]) -> impl Iterator<Item = Record> {
+    log.iter().flatten().map(|entry| entry.record.clone())
+}
+
+/// Returns the topics in which a query requires each key to be in only one partition.
+fn relies_on_keys(topology: &Topology, query: &Query) -> impl Iterator<Item = TopicId> {
+    let by_key = query
+        .join
+        .as_ref()
+        .map_or(query.grouping.is_some() && query.new_key.is_none(), |join| join.on[0].is_none());
+    let left = (by_key || topology.script.relations[query.from].is_table).then_some(query.from);
+    left.into_iter().chain(query.join.as_ref().filter(|join| join.on[1].is_none()).map(|join| join.with))
+}
+
+/// Returns the keys that other producers have written to several partitions.
+fn scattered_keys(log: &[Vec<Entry>]) -> impl Iterator<Item = &Value> {
+    let mut first_partitions = BTreeMap::new();
+    let keys = log.iter().enumerate().flat_map(|(n, entries)| {
+        entries.iter().filter(|one| !one.is_from_application).map(move |one| (n, &one.record.key.value))
+    });
+    keys.filter(move |(n, key)| !key.is_null() && *first_partitions.entry(*key).or_insert(*n) != *n)
+        .map(|(_, key)| key)
+}
+
+/// The count of a record in an output stream, with its bounds: the minimum (`must`), the minimum if no input
+/// was late (`should`) and the maximum (`may`).
+#[derive(Default)]
+struct Occurrences {
+    found: i64,
+    must: i64,
+    should: i64,
+    may: i64,
+}
+
+impl Occurrences {
+    fn expect(&mut self, need: Requirement) {
+        self.must += i64::from(need == Requirement::Must);
+        self.should += i64::from(need != Requirement::May);
+        self.may += 1;
+    }
+
+    fn difference(&self, topic: TopicId, at: Millis, subject: impl FnOnce() -> String) -> Option<Difference> {
+        let (found, due) = (self.found, self.found.clamp(self.should, self.may));
+        let cause = (self.must..self.should).contains(&found).then_some(DifferenceCause::Late);
+        let what = (found != due).then(|| format!("{}: found {found}, expected {due}", subject()))?;
+        Some(Difference {
+            topic,
+            surplus: found - due,
+            only_grows: true,
+            cause,
+            key: None,
+            timestamps: Some([at].into()),
+            what,
+        })
+    }
+}
+
+/// An aggregation's details about a mismatched row: the fields of [`Difference`] with the same names.
+#[derive(Default)]
+struct RowDetails {
+    surplus: i64,
+    cause: Option<DifferenceCause>,
+    timestamps: Option<BTreeSet<Millis>>,
+}
+
+struct Comparer<'a> {
+    topology: &'a Topology,
+    logs: &'a Logs,
+    found: Comparison,
+}
+
+impl Comparer<'_> {
+    /// Applies the query's `SELECT` to a row and returns the record as a consumer of the output topic would
+    /// decode it.
+    fn result(&self, query: &Query, row: Record) -> Option<Record> {
+        let codec = &self.topology.topics[query.into].codec;
+        codec.decode(&codec.encode(&Record { value: project(&query.select, &row.key, &row.value), ..row }))
+    }
+
+    fn written(&self, topic: TopicId) -> impl Iterator<Item = Record> {
+        self.logs[topic]
+            .iter()
+            .flatten()
+            .filter(|entry| entry.is_from_application)
+            .map(|entry| entry.record.clone())
+    }
+
+    /// Compares a stream with the expected records. Counts by record and also by timestamp: the options of a
+    /// choice share a timestamp, so that count reveals when none or several of them were written.
+    fn stream(&mut self, topic: TopicId, expected: Vec<Choice>) {
+        let (mut by_record, mut by_time) =
+            (BTreeMap::<_, Occurrences>::new(), BTreeMap::<_, Occurrences>::new());
+        for Choice { options, requirement: need } in expected {
+            let times: BTreeSet<_> = options.iter().map(|one| one.timestamp).collect();
+            let of_each = |count: usize| if count == 1 { need } else { Requirement::May };
+            times.iter().for_each(|time| by_time.entry(*time).or_default().expect(of_each(times.len())));
+            options
+                .iter()
+                .for_each(|one| by_record.entry(one.clone()).or_default().expect(of_each(options.len())));
+        }
+        for record in self.written(topic) {
+            by_time.entry(record.timestamp).or_default().found += 1;
+            by_record.entry(record).or_default().found += 1;
+        }
+        self.found.examined += by_record.len() as u64;
+        for (Record { key, value, timestamp, .. }, occurrences) in by_record {
+            if let Some(difference) = occurrences.difference(topic, timestamp, || {
+                format!("record {key} (value {value}, timestamp {timestamp})")
+            }) {
+                by_time.remove(&timestamp);
+                self.found.differences.push(Difference { key: Some(key.value), ..difference });
+            }
+        }
+        let others = by_time.iter().filter_map(|(at, occurrences)| {
+            occurrences.difference(topic, *at, || format!("records with timestamp {at}"))
+        });
+        self.found.differences.extend(others);
+    }
+
+    fn aggregation(&mut self, query: &Query, Aggregation { input, store }: Aggregation) {
+        let (script, logs) = (&self.topology.script, self.logs);
+        let Some(grouping) = &query.grouping else { return };
+        let (from, mut groups) = (&script.relations[query.from], Groups::new(grouping));
+        if from.is_table {
+            groups.add(
+                rows::expected_rows(script, query, logs)
+                    .flat_map(|one| one.options)
+                    .map(|row| (false, Some(row))),
+            );
+            // A group remains in the table after all of its rows have left it.
+            table(self.written(query.into))
+                .into_keys()
+                .for_each(|key| _ = groups.rows.entry(key).or_default());
+        } else if query.new_key.is_some() {
+            self.stream(input, rows::expected_rows(script, query, logs).collect());
+            logs[input].iter().for_each(|log| {
+                groups.add(log.iter().map(|one| (one.follows_task_start, Some(one.record.clone()))))
+            });
+        } else {
+            let row = |one: &Entry| {
+                (one.follows_task_start, rows::filter_and_rekey(query, from.schema.widen(one.record.clone())))
+            };
+            logs[input].iter().for_each(|log| groups.add(log.iter().map(row)));
+        }
+        let stored = table(records(&logs[store]));
+        let passed: Vec<Record> = records(&logs[input]).filter(|_| from.is_table).collect();
+        let expected = table(groups.results(&stored, &passed).filter_map(|row| self.result(query, row)));
+        let mut timestamps = std::mem::take(&mut groups.timestamps);
+        for Entry { record, .. } in
+            [store, query.into].into_iter().flat_map(|topic| logs[topic].iter().flatten())
+        {
+            timestamps.entry(record.key.clone()).or_default().insert(record.timestamp);
+        }
+        self.table(query, expected, |key| {
+            let counted = stored.get(key).and_then(|row| row.field(0).int()).unwrap_or(0);
+            let surplus = counted - groups.rows.get(key).map_or(0, Vec::len) as i64;
+            RowDetails { surplus, cause: groups.cause(key), timestamps: timestamps.remove(key) }
+        });
+        if groups.late > 0 {
+            let (what, cause) = (
+                format!("{} records arrived after the grace period", groups.late),
+                Some(DifferenceCause::Late),
+            );
+            self.found.differences.push(Difference {
+                topic: query.into,
+                surplus: -groups.late,
+                only_grows: false,
+                cause,
+                key: None,
+                timestamps: None,
+                what,
+            });
+        }
+    }
+
+    /// Compares a table with the expected rows. `explain` is called for each row that differs.
+    fn table(
+        &mut self,
+        query: &Query,
+        expected: BTreeMap<Key, Value>,
+        mut explain: impl FnMut(&Key) -> RowDetails,
+    ) {
+        let (relations, found) = (&self.topology.script.relations, table(self.written(query.into)));
+        let (reads_table, schema) = (relations[query.from].is_table, &relations[query.into].schema);
+        let is_foreign =
+            reads_table && query.join.as_ref().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
+        for key in expected.keys().chain(found.keys()).collect::<BTreeSet<_>>() {
+            self.found.examined += 1;
+            let [due, has] = [&expected, &found].map(|rows| rows.get(key).unwrap_or(&Value::Null));
+            if due == has {
+                continue;
+            }
+            let RowDetails { surplus, cause, timestamps } = explain(key);
+            let cause = cause
+                .or((is_foreign && (due.is_null() || surplus > 0)).then_some(DifferenceCause::Overtaken));
+            let what = format!("row {key} is {}, expected {}", schema.object(has), schema.object(due));
+            let only_grows = !reads_table && !schema.is_windowed;
+            // Late records are reported once as a count, not for each row that lacks them.
+            if cause != Some(DifferenceCause::Late) {
+                self.found.differences.push(Difference {
+                    topic: query.into,
+                    surplus,
+                    only_grows,
+                    cause,
+                    key: Some(key.value.clone()),
+                    timestamps: timestamps.filter(|_| only_grows),
+                    what,
+                });
+            }
+        }
+    }
+}
