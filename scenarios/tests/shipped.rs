@@ -42,7 +42,7 @@ fn the_reference_documents_every_fault_type_and_trigger() {
 /// Returns whether a name is that of a known-bug scenario. Swarm and base scenarios inject no defect
 /// themselves.
 fn is_known_bug(name: &str) -> bool {
-    let has_no_defect = ["museum/swarm-", "museum/ground-"].iter().any(|start| name.starts_with(start));
+    let has_no_defect = ["museum/swarm-", "museum/base-"].iter().any(|start| name.starts_with(start));
     name.starts_with("museum/") && !has_no_defect
 }
 

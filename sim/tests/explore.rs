@@ -144,7 +144,7 @@ fn an_easy_defect_is_found_by_the_first_runs() {
 fn steps_are_valid_on_the_museum_base_scenarios() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     for name in ["quorum", "groups", "storage", "streams"] {
-        let path = format!("{}/../scenarios/museum/ground-{name}.toml", env!("CARGO_MANIFEST_DIR"));
+        let path = format!("{}/../scenarios/museum/base-{name}.toml", env!("CARGO_MANIFEST_DIR"));
         let search_space = SearchSpace::of(&LANGUAGE.load(std::path::Path::new(&path)).unwrap()).unwrap();
         for leaf in
             search_space.walk(Seed(1), Branching { steps: 12, ..FEW }, BranchMode::BEST).unwrap().leaves

@@ -94,7 +94,7 @@ fn every_museum_scenario_fails_on_every_seed_and_its_control_passes() {
 }
 
 fn known_bug_scenarios() -> impl Iterator<Item = String> {
-    let has_defect = |file: &String| !file.contains("/swarm-") && !file.contains("/ground-");
+    let has_defect = |file: &String| !file.contains("/swarm-") && !file.contains("/base-");
     files("museum/").into_iter().filter(has_defect)
 }
 

@@ -59,7 +59,7 @@ const CONTROL: &str = "control";
 /// time.
 const INITIAL_CAMPAIGNS: u64 = 3;
 /// The name prefix of the base scenarios for `explore` campaigns.
-const BASE_PREFIX: &str = "ground-";
+const BASE_PREFIX: &str = "base-";
 /// The CPU time limit of an `explore` campaign, in microseconds.
 const EXPLORE_LIMIT_US: u64 = 60_000_000;
 /// The distance between the first seeds of two campaigns, so that they share no seed.
