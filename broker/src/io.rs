@@ -182,12 +182,14 @@ pub trait Disk {
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError>;
     /// Closes and removes a file; not durable before the next `sync_dir`.
     fn remove(&mut self, path: &str) -> Result<(), DiskError>;
-    /// Closes and removes every file of a directory in one step, as renaming the directory does; not durable before the next
-    /// `sync_dir` of that path. A power loss never leaves old files together with files that were created there afterwards.
+    /// Closes and removes every file of a directory in one step, as renaming the directory does; not durable
+    /// before the next `sync_dir` of that path. A power loss never leaves old files together with files that
+    /// were created there afterwards.
     fn remove_dir(&mut self, dir: &str) -> Result<(), DiskError>;
     /// Renames a file over another; not durable before the next `sync_dir`.
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError>;
-    /// Names of the files and directories directly in `dir` (`""` is the root), sorted. Empty if there is none.
+    /// Names of the files and directories directly in `dir` (`""` is the root), sorted. Empty if there is
+    /// none.
     fn list(&self, dir: &str) -> Vec<String>;
     /// Starts a sync that makes everything written to the file so far durable.
     fn sync(&mut self, file: FileId) -> SyncToken;

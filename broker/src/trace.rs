@@ -280,7 +280,8 @@ pub struct MemberSnapshot {
 pub enum ProduceRejection {
     /// `NOT_LEADER_OR_FOLLOWER`.
     NotLeader,
-    /// `NOT_ENOUGH_REPLICAS` (REP-10). A failed transaction verification returns the same error code and is not reported.
+    /// `NOT_ENOUGH_REPLICAS` (REP-10). A failed transaction verification returns the same error code and is
+    /// not reported.
     NotEnoughReplicas { acks: i16 },
     /// `MESSAGE_TOO_LARGE`, with the size of the batch.
     TooLarge { bytes: usize },
@@ -386,7 +387,8 @@ pub enum Observation {
     ControllerActive { epoch: LeaderEpoch, active: bool },
     /// A committed metadata record was applied by this node's controller.
     MetadataCommitted { offset: Offset, record: MetadataEvent },
-    /// The broker's own view of its state changed ("starting", "recovery", "running", "fenced", "shutting-down").
+    /// The broker's own view of its state changed ("starting", "recovery", "running", "fenced",
+    /// "shutting-down").
     BrokerState { state: &'static str },
     /// The full partition list of a follower's fetch session at this session epoch, ordered by log: what the
     /// follower would request without a session or, if `is_leader`, what the leader has cached. Emitted
@@ -399,8 +401,8 @@ pub enum Observation {
         partitions: Vec<FetchSessionPartition>,
     },
     // ---- groups ----
-    /// The assignment of a group's generation is committed: each member with the partitions that it may read from now on
-    /// (CG-2).
+    /// The assignment of a group's generation is committed: each member with the partitions that it may read
+    /// from now on (CG-2).
     GroupAssigned { group: Arc<str>, generation: i32, assignment: Vec<(Arc<str>, Vec<TopicPartition>)> },
     /// The static member that leads the group has rejoined and is told to skip assignment (KIP-814).
     AssignmentStands { group: Arc<str>, assignment: Vec<(Arc<str>, Vec<TopicPartition>)> },
@@ -484,8 +486,9 @@ pub enum Observation {
     GroupEmpty { group: Arc<str> },
 
     // ---- heartbeats ----
-    /// The coordinator of a consumer or streams group accepted a heartbeat whose member epoch is neither 0 nor the member's
-    /// current one (CG-6). Reported in commit order with [`Observation::GroupMembers`], before the heartbeat's own effect.
+    /// The coordinator of a consumer or streams group accepted a heartbeat whose member epoch is neither 0
+    /// nor the member's current one (CG-6). Reported in commit order with [`Observation::GroupMembers`],
+    /// before the heartbeat's own effect.
     HeartbeatInOtherEpoch { group: Arc<str>, member: Arc<str>, epoch: i32 },
 
     // ---- limits that a broker enforces ----

@@ -35,7 +35,7 @@
 //! Parse a scenario, build its plan for a seed, and run it with all checks.
 //!
 //! ```
-//! use sim::run::{RunOptions, Stage, simulate};
+//! use sim::run::{RunOptions, RunSetup, simulate};
 //! use sim::{language::LANGUAGE, plan::Plan, seed::Seed};
 //!
 //! let text = "
@@ -43,8 +43,8 @@
 //!     name = 'example'
 //!     topic = [{ name = 'orders', replication_factor = 3 }]
 //!     producer = [{ topic = 'orders', records = 10 }]";
-//! let plan = Plan::draw(&LANGUAGE.parse("example.toml", text).unwrap(), Seed(1)).unwrap();
-//! let outcome = simulate(&plan, &Stage::kafka(), RunOptions::default());
+//! let plan = Plan::build(&LANGUAGE.parse("example.toml", text).unwrap(), Seed(1)).unwrap();
+//! let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
 //! assert_eq!(outcome.conclusion.verdict, reports::model::Verdict::Pass);
 //! ```
 

@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-/// Words that stood for a technical term, each with what to write instead. `docs/glossary.md` has the project's own terms.
+/// Words that stood for a technical term, each with what to write instead. `docs/glossary.md` has the
+/// project's own terms.
 const REJECTED: &[(&str, &str)] = &[
     ("agenda", "event queue"),
     ("anew", "again, reset"),
@@ -103,7 +104,8 @@ fn anchor(heading: &str) -> String {
     kept.collect::<String>().to_lowercase().replace(' ', "-")
 }
 
-/// Returns whether a relative link of a page names an existing file and, if it has an anchor, one of its headings.
+/// Returns whether a relative link of a page names an existing file and, if it has an anchor, one of its
+/// headings.
 fn resolves(page: &Path, link: &str) -> bool {
     let (file, wanted) = link.split_once('#').unwrap_or((link, ""));
     let target = if file.is_empty() { page.to_owned() } else { page.with_file_name(file) };

@@ -1,9 +1,10 @@
-//! A legitimate cause must not hide a bug: every museum scenario runs again after an instance of every cause that applies to
-//! it, and must fail by the same check.
+//! A legitimate cause must not hide a bug: every museum scenario runs again after an instance of every cause
+//! that applies to it, and must fail by the same check.
 //!
-//! A prelude is a scenario fragment in `masking/`. It runs in a phase of its own before the scenario's clients start, once for
-//! each topic of the scenario. Its clients are its own, and it leaves the cluster healthy. The tests run all preludes in
-//! sequence before each scenario; the campaigns (`-- --ignored`) also run each alone, and `ONLY=R17` selects some of those.
+//! A prelude is a scenario fragment in `masking/`. It runs in a phase of its own before the scenario's
+//! clients start, once for each topic of the scenario. Its clients are its own, and it leaves the cluster
+//! healthy. The tests run all preludes in sequence before each scenario; the campaigns (`-- --ignored`) also
+//! run each alone, and `ONLY=R17` selects some of those.
 
 #[expect(dead_code, reason = "shared with the museum tests")]
 mod proof;
@@ -129,8 +130,8 @@ impl Prelude {
 }
 
 impl Part<'_> {
-    /// Reads the fragment, with the placeholders replaced, and adds the faults that start its clients and restore the preferred
-    /// leaders. Everything that it names begins with `name`.
+    /// Reads the fragment, with the placeholders replaced, and adds the faults that start its clients and
+    /// restore the preferred leaders. Everything that it names begins with `name`.
     fn fragment(self, name: &str, plan: &Plan) -> Table {
         let Part { prelude, topic } = self;
         let config = |key: &str, default: &'static str| topic.config.get(key).map_or(default, String::as_str);
@@ -216,7 +217,8 @@ impl Case {
             heal: None,
         });
         plan.phases.splice(1..1, phases);
-        // A bug that a prelude has already triggered may keep the schedule waiting, and the settle phase needs its time too.
+        // A bug that a prelude has already triggered may keep the schedule waiting, and the settle phase
+        // needs its time too.
         plan.time_limit_us = 2 * plan.time_limit_us + total_us;
         shift_acked(&mut plan);
         shift_epochs(&mut plan);
@@ -272,7 +274,8 @@ fn shift_acked(plan: &mut Plan) {
     }
 }
 
-/// Makes the leader epochs and log ends that a schedule waits for count from the end of the preludes, which it runs to find them.
+/// Makes the leader epochs and log ends that a schedule waits for count from the end of the preludes, which
+/// it runs to find them.
 fn shift_epochs(plan: &mut Plan) {
     let mut measured = plan.faults.iter_mut().flat_map(|fault| comparisons(&mut fault.trigger));
     if !measured.any(|(measure, _)| matches!(measure, Measure::LeaderEpoch(_))) {

@@ -1,4 +1,5 @@
-//! Tests that every rule cited in code or reports is in `docs/internals/rules.md`, and that every rule there is cited.
+//! Tests that every rule cited in code or reports is in `docs/internals/rules.md`, and that every rule there
+//! is cited.
 
 use std::collections::BTreeSet;
 use std::path::Path;

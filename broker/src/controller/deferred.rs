@@ -31,8 +31,8 @@ impl DeferredQueue {
         self.committed
     }
 
-    /// Sends `response` as soon as `offset` is committed, or `error_response` if this controller becomes inactive
-    /// first.
+    /// Sends `response` as soon as `offset` is committed, or `error_response` if this controller becomes
+    /// inactive first.
     pub(super) fn respond_at(
         &mut self,
         offset: Offset,

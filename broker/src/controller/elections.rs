@@ -50,8 +50,8 @@ enum LeaderSource {
     Unclean,
 }
 
-/// A builder for a change to one partition's state (`PartitionChangeBuilder`). [`PartitionChangeBuilder::build`]
-/// computes the record to write. Source: CTL-5.
+/// A builder for a change to one partition's state (`PartitionChangeBuilder`).
+/// [`PartitionChangeBuilder::build`] computes the record to write. Source: CTL-5.
 #[derive(Debug)]
 pub(super) struct PartitionChangeBuilder<'a> {
     topic_id: TopicId,

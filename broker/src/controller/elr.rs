@@ -22,8 +22,8 @@ pub(super) fn is_enabled(context: ControllerContext<'_>) -> bool {
 }
 
 /// Returns the ELR after the ISR changes to `isr`, in assignment order. It is empty if `isr` has at least
-/// `min_isr` members (ELR-1, ELR-2). `unclean_shutdown` is a replica that may have lost the tail of its log, and is
-/// excluded.
+/// `min_isr` members (ELR-1, ELR-2). `unclean_shutdown` is a replica that may have lost the tail of its log,
+/// and is excluded.
 pub(super) fn eligible_after(
     before: &PartitionRegistration,
     replicas: &[NodeId],

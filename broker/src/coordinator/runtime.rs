@@ -148,14 +148,14 @@ impl<S: Shard, W> CoordinatorRuntime<S, W> {
         self.shards.remove(&partition).map(LoadedShard::into_waiting).unwrap_or_default()
     }
 
-    /// Appends records and registers the operation `operation` to wait until they are committed. With no records,
-    /// it waits until all earlier writes are committed: see [`CoordinatorRuntime::take_completed`]. A timeout of
-    /// [`Duration::MAX`] means no timeout.
+    /// Appends records and registers the operation `operation` to wait until they are committed. With no
+    /// records, it waits until all earlier writes are committed: see [`CoordinatorRuntime::take_completed`].
+    /// A timeout of [`Duration::MAX`] means no timeout.
     ///
     /// # Errors
     ///
-    /// Returns the error together with `operation` if the partition is not loaded or the append fails. Nothing is
-    /// written then.
+    /// Returns the error together with `operation` if the partition is not loaded or the append fails.
+    /// Nothing is written then.
     #[expect(
         clippy::too_many_arguments,
         reason = "takes the records, the waiting operation and the call's context"

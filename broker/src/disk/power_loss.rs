@@ -47,7 +47,8 @@ pub(super) fn apply_power_loss(
         inode.durable = content.clone();
         inode.cache = content;
     }
-    // Directories whose removal was lost. Later changes were made in a new directory of that name, which is lost with it.
+    // Directories whose removal was lost. Later changes were made in a new directory of that name, which is
+    // lost with it.
     let mut restored: Vec<String> = Vec::new();
     for change in names.take_journal() {
         let survives = match &mut unsynced {

@@ -99,9 +99,10 @@ impl Members {
         format!("{prefix}-{}", self.generate_id()).into()
     }
 
-    /// Restarts the session timer of a consumer group member. If `state_changed` (its assignment state changed),
-    /// also restarts the rebalance timer, or cancels it if the member has nothing to revoke. A classic member
-    /// uses its own session timeout, and has join and sync timers instead of a rebalance timer.
+    /// Restarts the session timer of a consumer group member. If `state_changed` (its assignment state
+    /// changed), also restarts the rebalance timer, or cancels it if the member has nothing to revoke. A
+    /// classic member uses its own session timeout, and has join and sync timers instead of a rebalance
+    /// timer.
     pub fn schedule_consumer_timeouts(
         &mut self,
         groups: &Groups,
@@ -124,7 +125,8 @@ impl Members {
         self.schedule_timeouts((id, member), session, state_changed.then_some(rebalance), context.now);
     }
 
-    /// Restarts the timers of a streams group member, as [`Members::schedule_consumer_timeouts`] does for a consumer.
+    /// Restarts the timers of a streams group member, as [`Members::schedule_consumer_timeouts`] does for a
+    /// consumer.
     pub fn schedule_streams_timeouts(
         &mut self,
         groups: &Groups,

@@ -103,7 +103,8 @@ fn to_consumer_member(
     Some((subscription, assigned))
 }
 
-/// Builds a classic group from the classic-protocol members of a consumer group, leaving out those in `removed`.
+/// Builds a classic group from the classic-protocol members of a consumer group, leaving out those in
+/// `removed`.
 ///
 /// Differs from Kafka: members keep their current assignment, not their target assignment. Neither is sent to
 /// them before the rebalance completes, but the group may be upgraded again before that, and partitions that

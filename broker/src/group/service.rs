@@ -103,9 +103,9 @@ impl GroupCoordinator {
         );
     }
 
-    /// Loads, updates or unloads a partition of [`OFFSETS_TOPIC`]. `leadership` holds the leader epoch and high
-    /// watermark if this broker leads the partition, and is `None` otherwise. Call this whenever either value
-    /// changes.
+    /// Loads, updates or unloads a partition of [`OFFSETS_TOPIC`]. `leadership` holds the leader epoch and
+    /// high watermark if this broker leads the partition, and is `None` otherwise. Call this whenever either
+    /// value changes.
     pub fn update_leadership(
         &mut self,
         partition: i32,

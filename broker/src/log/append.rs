@@ -75,7 +75,8 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<AppendInfo, AppendError> {
-        // Transaction verification passes a stale epoch on for the log to reject, so that state must not expire in between.
+        // Transaction verification passes a stale epoch on for the log to reject, so that state must not
+        // expire in between.
         if !self.has_stale_transaction(&records) {
             self.expire_producers(now);
         }
@@ -346,7 +347,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Returns whether the first batch is transactional and has an older epoch than the log knows for its producer.
+    /// Returns whether the first batch is transactional and has an older epoch than the log knows for its
+    /// producer.
     fn has_stale_transaction(&self, records: &[u8]) -> bool {
         let header = BatchHeader::parse(records)
             .ok()

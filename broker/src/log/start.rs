@@ -101,7 +101,8 @@ impl StartState {
 
 impl PartitionLog {
     /// Advances the log start offset to `to`. Does nothing if `to` is not above it. Segments are deleted
-    /// later, by [`PartitionLog::delete_obsolete_segments`]. Source: `UnifiedLog.maybeIncrementLogStartOffset`.
+    /// later, by [`PartitionLog::delete_obsolete_segments`]. Source:
+    /// `UnifiedLog.maybeIncrementLogStartOffset`.
     ///
     /// # Errors
     ///

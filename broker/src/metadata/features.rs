@@ -33,8 +33,8 @@ const fn feature(name: &'static str, min: i16, max: i16, initial: i16) -> Featur
     Feature { name, supported: SupportedLevels { min, max }, initial }
 }
 
-/// Every feature that has a level in the metadata, `metadata.version` first, with the initial levels of a Kafka 4.4
-/// cluster. Sources: Kafka's `MetadataVersion` (7 is 3.3-IV3, 33 is 4.4-IV2), `Feature`.
+/// Every feature that has a level in the metadata, `metadata.version` first, with the initial levels of a
+/// Kafka 4.4 cluster. Sources: Kafka's `MetadataVersion` (7 is 3.3-IV3, 33 is 4.4-IV2), `Feature`.
 ///
 /// Differs from Kafka: `share.version` does not exist.
 pub const FEATURES: [Feature; 5] = [

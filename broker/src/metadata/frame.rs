@@ -37,10 +37,11 @@ macro_rules! metadata_records {
         $name:ident = $key:literal, version $version:literal => $body:ident { $($fields:tt)* }
             $(tagged { $($tagged:tt)* })?;
     )+) => {
-        /// A record of the metadata log, in Kafka's own binary format: frame version, type, version (all unsigned
-        /// varints), then the message with flexible fields (KIP-482, KIP-746).
+        /// A record of the metadata log, in Kafka's own binary format: frame version, type, version (all
+        /// unsigned varints), then the message with flexible fields (KIP-482, KIP-746).
         ///
-        /// Differs from Kafka: each record is written and read in one version; there is no `metadata.version` to choose by.
+        /// Differs from Kafka: each record is written and read in one version; there is no `metadata.version`
+        /// to choose by.
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum MetadataRecord { $($(#[$doc])* $name($body),)+ }
 

@@ -46,8 +46,8 @@ impl EffectiveConfig {
 pub struct ConfigLayers<'a>(Vec<(ConfigSource, Cow<'a, BTreeMap<String, String>>)>);
 
 impl<'a> ConfigLayers<'a> {
-    /// Builds the layers for a node with the static config `static_config`. Per-broker dynamic configs are included
-    /// only if `broker` is given.
+    /// Builds the layers for a node with the static config `static_config`. Per-broker dynamic configs are
+    /// included only if `broker` is given.
     pub fn new(image: &'a MetadataImage, broker: Option<NodeId>, static_config: &'a BrokerConfig) -> Self {
         let overrides = broker.map(|_| (ConfigSource::Broker, Cow::Borrowed(image.broker_config(broker))));
         let defaults =

@@ -1,4 +1,5 @@
-//! WriteTxnMarkers: the transaction coordinator ends a transaction in the partitions that this broker leads (TXN-5, TXN-6).
+//! WriteTxnMarkers: the transaction coordinator ends a transaction in the partitions that this broker leads
+//! (TXN-5, TXN-6).
 
 use crate::log::Marker;
 use crate::replica::Scope;

@@ -1,4 +1,5 @@
-//! One partition on this broker: leader or follower, its ISR, its high watermark (REP-1, REP-2, REP-5, REP-7..9).
+//! One partition on this broker: leader or follower, its ISR, its high watermark (REP-1, REP-2, REP-5,
+//! REP-7..9).
 
 use crate::config::TopicConfig;
 use crate::defects::{Defect, DefectSet};

@@ -33,8 +33,8 @@ pub struct CoordinatorContext<'a> {
     pub out: &'a mut Outbox,
 }
 
-/// A client request that waits for its change to be committed. The response is `response` on success; on failure
-/// `on_error` turns it into an error response.
+/// A client request that waits for its change to be committed. The response is `response` on success; on
+/// failure `on_error` turns it into an error response.
 #[derive(Debug)]
 pub(super) struct PendingResponse {
     pub(super) to: ReplyTo,
@@ -87,9 +87,9 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Loads, updates or unloads a partition of [`TRANSACTION_STATE_TOPIC`]. `leadership` holds the leader epoch
-    /// and high watermark if this broker leads the partition, and is `None` otherwise. Call this whenever
-    /// either value changes.
+    /// Loads, updates or unloads a partition of [`TRANSACTION_STATE_TOPIC`]. `leadership` holds the leader
+    /// epoch and high watermark if this broker leads the partition, and is `None` otherwise. Call this
+    /// whenever either value changes.
     pub fn update_leadership(
         &mut self,
         coordinator_partition: i32,

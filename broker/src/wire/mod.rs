@@ -121,10 +121,10 @@ macro_rules! apis {
 
         /// Returns the lowest and the highest supported version of an API.
         pub fn versions(api_key: ApiKey) -> (i16, i16) {
-            let (asked, answered) = match api_key {
+            let (request, response) = match api_key {
                 $(ApiKey::$name => (<$request as Body>::SUPPORTED_VERSIONS, <$response as Body>::SUPPORTED_VERSIONS)),+
             };
-            (asked.0.max(answered.0), asked.1.min(answered.1))
+            (request.0.max(response.0), request.1.min(response.1))
         }
 
         apis!(@bytes Request { $($name $request)+ });

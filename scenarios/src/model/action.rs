@@ -41,7 +41,8 @@ pub enum FaultAction {
     /// connection, until the fault ends, then delivers them in order. A hold that never held a message counts
     /// as unfired.
     Hold { what: MessageFilter, bind: Option<String> },
-    /// `drop = { message, from, to, nth, as }`: the connection is reset instead of delivering a message of a kind.
+    /// `drop = { message, from, to, nth, as }`: the connection is reset instead of delivering a message of a
+    /// kind.
     Drop { what: MessageFilter, bind: Option<String> },
     /// `metadata_lag = "TARGET"` or `{ target, as }`: holds the controllers' responses to these brokers'
     /// metadata fetches. Heartbeats continue.
@@ -449,7 +450,8 @@ impl FaultAction {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CrashMode {
-    /// The process dies. The page cache survives: everything written is still there. Peers get a reset. The default.
+    /// The process dies. The page cache survives: everything written is still there. Peers get a reset. The
+    /// default.
     Process,
     /// The machine loses power: unsynced bytes and directory entries are lost or torn. Peers get no reset.
     Power,
@@ -482,8 +484,8 @@ pub enum PartitionShape {
     /// `groups = ["T", "T", ...]`: members of different groups cannot reach each other. Hosts in no group
     /// reach all hosts.
     Groups(Vec<Target>),
-    /// `bridge = "TARGET"`: all other nodes are split at random into two halves that do not reach each other; the target
-    /// reaches both.
+    /// `bridge = "TARGET"`: all other nodes are split at random into two halves that do not reach each other;
+    /// the target reaches both.
     Bridge { bridge: Target },
     /// `ring = "TARGET"`: in order of id, each member reaches only its two neighbours.
     Ring { ring: Target },

@@ -8,8 +8,8 @@ use super::{Distribution, Micros, Ppm, Span, Target, Value};
 use crate::catalogue::Section;
 use crate::table::table;
 
-/// Kafka config names, verbatim, with canonical values as Kafka prints them (`true`, `all`, `9000`). Holds only
-/// what the file sets; defaults are in [`crate::catalogue`].
+/// Kafka config names, verbatim, with canonical values as Kafka prints them (`true`, `all`, `9000`). Holds
+/// only what the file sets; defaults are in [`crate::catalogue`].
 pub type ConfigMap = BTreeMap<String, String>;
 
 /// The maximum number of nodes of one kind, far more than one process can usefully simulate.
@@ -105,8 +105,8 @@ pub struct Topic {
     pub name: String,
     /// Number of partitions. Default: config `num.partitions` (1); with `assignment` its length.
     pub partitions: Value<u32>,
-    /// Replicas per partition. Default: config `default.replication.factor` (1); with `assignment` the length of
-    /// its first list.
+    /// Replicas per partition. Default: config `default.replication.factor` (1); with `assignment` the length
+    /// of its first list.
     pub replication_factor: Value<u32>,
     /// Explicit replica lists, one per partition; the first of each is the preferred leader. Default: the
     /// controller places replicas.

@@ -23,7 +23,8 @@ pub enum Condition {
     /// `event(isr.proposed, partition=orders/0, node=leader(orders/0))`: true only at the event that matches
     /// the injection point.
     Event(Point),
-    /// `drained`: producers have nothing buffered or in flight and consumers have read up to the high watermark.
+    /// `drained`: producers have nothing buffered or in flight and consumers have read up to the high
+    /// watermark.
     Drained,
     /// `all_isr_full`: every partition has a leader and all its replicas in the committed ISR.
     AllIsrFull,
@@ -121,7 +122,8 @@ pub enum Measure {
     /// `caught(stall)`: the number of messages that this hold, drop, metadata lag or fence fault has
     /// intercepted so far.
     Caught(String),
-    /// `voters()`: set of controllers that vote in the metadata quorum, numbered as in `controller(0)` (KIP-853).
+    /// `voters()`: set of controllers that vote in the metadata quorum, numbered as in `controller(0)`
+    /// (KIP-853).
     Voters,
     /// `time()`: simulated time since the run began, a duration.
     Time,

@@ -27,7 +27,8 @@ pub enum Operation {
     RecreateTopic { topic: String },
     /// `admin = { add_partitions = { topic, count } }`: `count` is the new total (CreatePartitions, KIP-195).
     AddPartitions { topic: String, count: u32 },
-    /// `admin = { delete_records = { partition, before } }`: DeleteRecords (KIP-107); -1 means the high watermark.
+    /// `admin = { delete_records = { partition, before } }`: DeleteRecords (KIP-107); -1 means the high
+    /// watermark.
     DeleteRecords { partition: PartitionRef, before: i64 },
     /// `admin = { unregister = "TARGET" }`: UnregisterBroker.
     Unregister { target: Target },
@@ -40,7 +41,8 @@ pub enum Operation {
     AddVoter { target: Target },
     /// `admin = { remove_voter = "TARGET" }`: RemoveRaftVoter (KIP-853).
     RemoveVoter { target: Target },
-    /// `admin = { move_log = { partition, target, dir } }`: AlterReplicaLogDirs (KIP-113); done when the move has begun.
+    /// `admin = { move_log = { partition, target, dir } }`: AlterReplicaLogDirs (KIP-113); done when the move
+    /// has begun.
     MoveLog { partition: PartitionRef, target: Target, dir: String },
 }
 

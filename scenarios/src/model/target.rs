@@ -35,7 +35,8 @@ pub enum Target {
     Members(String),
     /// `coordinator(group:billing)`: the broker that coordinates a group; empty while there is none.
     Coordinator(String),
-    /// `coordinator(txn:copy-0)`: the broker that coordinates the transactions of this id; empty while there is none.
+    /// `coordinator(txn:copy-0)`: the broker that coordinates the transactions of this id; empty while there
+    /// is none.
     TransactionCoordinator(String),
     /// `brokers` (also `broker`): all brokers.
     Brokers,

@@ -131,7 +131,8 @@ pub(super) struct Op {
     pub completed: Option<usize>,
     /// Whether the process may start other operations before this one completes.
     pub is_pipelined: bool,
-    /// The records sent, as indices into [`History::observations`]. They are 32-bit because there are millions.
+    /// The records sent, as indices into [`History::observations`]. They are 32-bit because there are
+    /// millions.
     pub sends: Vec<u32>,
     pub reads: Vec<u32>,
     /// The sorted partitions that are assigned or subscribed to. For other operations, the partitions

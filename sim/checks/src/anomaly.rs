@@ -1,4 +1,5 @@
-//! What a check reports when an observation contradicts its property and some behaviour of Kafka might explain it.
+//! What a check reports when an observation contradicts its property and some behaviour of Kafka might
+//! explain it.
 //!
 //! A check names the exact subject. It cannot see the causes: `causes::Taints::explain` decides.
 

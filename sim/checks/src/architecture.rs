@@ -27,7 +27,8 @@ fn files(module: &Path) -> Vec<PathBuf> {
     }
 }
 
-/// Returns the names that follow `crate::` or `super::` before the test module, including those within braces.
+/// Returns the names that follow `crate::` or `super::` before the test module, including those within
+/// braces.
 fn imports(source: &str) -> Vec<&str> {
     let code = source.split("#[cfg(test)]\nmod tests").next().unwrap_or(source);
     let is_name = |c: char| c.is_alphanumeric() || c == '_';

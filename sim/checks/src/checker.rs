@@ -38,8 +38,8 @@ pub trait Check: Send {
     }
     /// Processes one event.
     fn observe(&mut self, _event: &TraceEvent, _step: &Step, _model: &Model, _findings: &mut Findings) {}
-    /// Evaluates time bounds. It is called about once a second, at an event in which the leader of the metadata quorum commits a
-    /// record (KIP-835), and so only while the quorum works.
+    /// Evaluates time bounds. It is called about once a second, at an event in which the leader of the
+    /// metadata quorum commits a record (KIP-835), and so only while the quorum works.
     fn tick(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
     /// Handles a client event that refers to a deleted topic rather than to the re-created topic of the same
     /// name.

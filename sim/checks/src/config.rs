@@ -125,7 +125,8 @@ pub struct ProducerSpec {
     pub acks: Acks,
     /// The setting that disables idempotence, or `None` if the producer is idempotent.
     pub not_idempotent: Option<NotIdempotent>,
-    /// Whether a retry cannot overtake a later batch: `acks=all` and `max.in.flight.requests.per.connection=1`.
+    /// Whether a retry cannot overtake a later batch: `acks=all` and
+    /// `max.in.flight.requests.per.connection=1`.
     pub retries_in_order: bool,
     /// Whether the application sends failed records again.
     pub resends: bool,

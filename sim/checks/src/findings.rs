@@ -74,10 +74,12 @@ impl Violation {
     }
 }
 
-/// The partition number that stands for a whole topic or an unknown partition (`RecordMetadata.UNKNOWN_PARTITION`).
+/// The partition number that stands for a whole topic or an unknown partition
+/// (`RecordMetadata.UNKNOWN_PARTITION`).
 pub const WHOLE_TOPIC: i32 = -1;
 
-/// Harm to an application that a recorded cause explains: records that are lost, duplicated, reordered, unread or not written.
+/// Harm to an application that a recorded cause explains: records that are lost, duplicated, reordered,
+/// unread or not written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PermittedLoss {
     /// What happened to the records.

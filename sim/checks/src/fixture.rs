@@ -637,8 +637,8 @@ impl TraceBuilder {
         self.client(CONSUMER, HistoryEvent::Polled { partition: partition(), records })
     }
 
-    /// Makes the application of [`transform_config`] poll these offsets of `orders` and derive output records,
-    /// numbered from `first` on.
+    /// Makes the application of [`transform_config`] poll these offsets of `orders` and derive output
+    /// records, numbered from `first` on.
     pub fn transform_input(&mut self, offsets: std::ops::Range<Offset>, first: u64) -> &mut TraceBuilder {
         let input = |offset: Offset| (offset, Value::new(0, offset as u64));
         let records = offsets.clone().map(input).collect();

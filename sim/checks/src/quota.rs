@@ -87,7 +87,8 @@ impl ThrottlingLegal {
     }
 }
 
-/// Returns an upper bound on the bytes that a producer has sent, if it has had no reason to send a record again.
+/// Returns an upper bound on the bytes that a producer has sent, if it has had no reason to send a record
+/// again.
 fn bytes_sent(host: HostId, model: &Model) -> Option<u64> {
     let newest = model.client(host).newest.filter(|value| value.producer() % Value::INCARNATIONS == 0)?;
     let is_fault_free =

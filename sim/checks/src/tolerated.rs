@@ -108,7 +108,8 @@ impl ExplainedAnomalies {
         });
     }
 
-    /// Adds a loss to the entry that it continues, or as a new one. No kind of harm, reason or record is ever dropped.
+    /// Adds a loss to the entry that it continues, or as a new one. No kind of harm, reason or record is ever
+    /// dropped.
     fn merge_loss(&mut self, loss: PermittedLoss) {
         let is_full = self.permitted.len() >= MAX_LISTED_LOSSES;
         let has_same_reason = |known: &PermittedLoss| {

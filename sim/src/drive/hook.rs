@@ -1,4 +1,5 @@
-//! Runs the user's `--on-fault` command, which injects a fault. `docs/guides/real-clusters.md` lists its variables.
+//! Runs the user's `--on-fault` command, which injects a fault. `docs/guides/real-clusters.md` lists its
+//! variables.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};

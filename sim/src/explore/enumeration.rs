@@ -38,7 +38,8 @@ pub enum Merging {
     Nothing,
     /// An injection point is tried only if its state is new.
     InjectionPoints,
-    /// As `InjectionPoints`, and a run also stops if an earlier run was in exactly the same state at the same time.
+    /// As `InjectionPoints`, and a run also stops if an earlier run was in exactly the same state at the same
+    /// time.
     Runs,
 }
 

@@ -1,5 +1,5 @@
-//! Generates a scenario from a real cluster: its config files or its brokers fill a [`ClusterDescription`], which is then
-//! written out.
+//! Generates a scenario from a real cluster: its config files or its brokers fill a [`ClusterDescription`],
+//! which is then written out.
 //!
 //! | file | contents |
 //! |---|---|

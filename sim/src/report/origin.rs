@@ -42,7 +42,8 @@ impl ScenarioSource {
         format!("b3:{}", digest.split_once(':').map_or(digest.as_str(), |(_, hex)| hex))
     }
 
-    /// Returns the commands that reproduce the run. `stop_event` is the event at which the traced replay stops.
+    /// Returns the commands that reproduce the run. `stop_event` is the event at which the traced replay
+    /// stops.
     pub(super) fn reproduce(&self, seed: Seed, stop_event: Option<u64>) -> Reproduce {
         let cli_args = self.cli_args(seed);
         let until =

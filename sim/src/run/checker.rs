@@ -23,7 +23,8 @@ use crate::trace::Blocked;
 use crate::trace::TraceEvent;
 use crate::workload::{consumer_misconfiguration, group_misconfiguration, quorum_misconfiguration};
 
-/// [`CheckerConfig::recent_records`]. It bounds the checker's memory at a few megabytes for each busy partition.
+/// [`CheckerConfig::recent_records`]. It bounds the checker's memory at a few megabytes for each busy
+/// partition.
 const RECENT_RECORDS: i64 = 10_000;
 
 /// The standard checker of a run, which evaluates every check.

@@ -108,7 +108,8 @@ fn recovery(config: &ProducerConfig) -> Duration {
     config.request_timeout + CONNECTION_SETUP * 2 + backoffs * 4 + config.linger
 }
 
-/// Returns why a producer is not idempotent. Java's client turns idempotence off silently if another setting rules it out.
+/// Returns why a producer is not idempotent. Java's client turns idempotence off silently if another setting
+/// rules it out.
 fn not_idempotent(config: &ProducerConfig) -> Option<NotIdempotent> {
     let is_disabled = config.given.get("enable.idempotence").is_some_and(|value| value == "false");
     (!config.enable_idempotence).then_some(match config.acks {

@@ -19,8 +19,8 @@ use crate::host;
 use crate::plan::Plan;
 use crate::world::{Observer, Traffic, WorldSpec};
 
-/// Options for running a plan. Except for `inert_faults` and `branch_point`, they do not change what happens before
-/// the run stops.
+/// Options for running a plan. Except for `inert_faults` and `branch_point`, they do not change what happens
+/// before the run stops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunOptions {
     /// Keeps a trace of all events up to this number.

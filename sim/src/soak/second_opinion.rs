@@ -96,7 +96,8 @@ fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Prob
     })
 }
 
-/// Returns the first and last offsets of the records of a partition that a check has reported as lost, except by deletion.
+/// Returns the first and last offsets of the records of a partition that a check has reported as lost, except
+/// by deletion.
 fn losses(check: &str, key: &Key, check_results: &CheckResults) -> Vec<(Offset, Offset)> {
     let Some(finding) = check_results.findings.iter().find(|finding| finding.check == check) else {
         return Vec::new();
@@ -110,8 +111,8 @@ fn losses(check: &str, key: &Key, check_results: &CheckResults) -> Vec<(Offset, 
     violated.filter_map(|one| one.offsets).chain(permitted.map(|loss| loss.offsets)).collect()
 }
 
-/// Returns whether the loss of all but one copy of a duplicate was reported. Two leaders have then appended the record once each,
-/// and no log holds it twice.
+/// Returns whether the loss of all but one copy of a duplicate was reported. Two leaders have then appended
+/// the record once each, and no log holds it twice.
 fn is_copy_lost(duplicate: &HistoryAnomaly, key: &Key, check_results: &CheckResults) -> bool {
     let Some(offsets) = duplicate.detail["offsets"].as_array() else { return false };
     let lost = [LOST, TRUNCATED].map(|check| losses(check, key, check_results)).concat();
@@ -119,13 +120,14 @@ fn is_copy_lost(duplicate: &HistoryAnomaly, key: &Key, check_results: &CheckResu
     offsets.iter().filter(|offset| !offset.as_i64().as_ref().is_some_and(is_lost)).count() <= 1
 }
 
-/// Returns whether a new leader was reported to lack committed records below the log start offset. [`LOST`] follows a record
-/// only until it is deleted, so it does not report that such offsets are used again.
+/// Returns whether a new leader was reported to lack committed records below the log start offset. [`LOST`]
+/// follows a record only until it is deleted, so it does not report that such offsets are used again.
 fn is_truncated_below_start(key: &Key, check_results: &CheckResults) -> bool {
     losses(TRUNCATED, key, check_results).iter().any(|(first, _)| *first < key.start)
 }
 
-/// Returns whether a consumer was reported not to have read a partition to its end, as behind an open transaction.
+/// Returns whether a consumer was reported not to have read a partition to its end, as behind an open
+/// transaction.
 fn is_left_unread(key: &Key, check_results: &CheckResults) -> bool {
     !losses(UNREAD, key, check_results).is_empty()
 }

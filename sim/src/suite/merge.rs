@@ -36,8 +36,8 @@ struct ShardOutput {
 ///
 /// # Errors
 ///
-/// Returns [`SuiteError::Incomplete`], before anything is written, unless each run of one suite is present exactly
-/// once. Also fails if a file cannot be read or written.
+/// Returns [`SuiteError::Incomplete`], before anything is written, unless each run of one suite is present
+/// exactly once. Also fails if a file cannot be read or written.
 pub fn merge(dirs: &[PathBuf], out: &Path) -> Result<Merged, SuiteError> {
     let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
     dirs.iter().try_for_each(|dir| find(dir, &mut seen, &mut found))?;

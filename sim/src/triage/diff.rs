@@ -10,9 +10,9 @@ use super::{clients_start_event, without_labels};
 use crate::report::{ScenarioSource, TraceLevel, TracePrinter};
 use crate::run::Outcome;
 
-/// Compares two runs, each given as its scenario, its current outcome from [`run_traced`](super::run_traced), and its
-/// report. If a report does not match the replayed outcome, its events are unavailable and only the results
-/// are compared.
+/// Compares two runs, each given as its scenario, its current outcome from [`run_traced`](super::run_traced),
+/// and its report. If a report does not match the replayed outcome, its events are unavailable and only the
+/// results are compared.
 pub fn diff(runs: [(&ScenarioSource, &Outcome, &Report); 2]) -> RunDiff {
     let reports = runs.map(|(_, _, report)| report);
     let is_replayed = runs.iter().all(|(_, outcome, report)| outcome.fingerprint == report.fingerprint.last);

@@ -45,8 +45,8 @@ fn run(plan: &Plan) -> Outcome {
     simulate(plan, &RunSetup::kafka(), RunOptions::default())
 }
 
-/// Returns the number of the event in a [`run_traced`] run at which the cluster is up and the clients start; 0 if
-/// they never do.
+/// Returns the number of the event in a [`run_traced`] run at which the cluster is up and the clients start;
+/// 0 if they never do.
 fn clients_start_event(outcome: &Outcome) -> u64 {
     let events = outcome.trace.iter().flatten();
     let mut phases =
@@ -61,7 +61,8 @@ fn without_labels(parsed: &Parsed) -> Draft {
     draft
 }
 
-/// Parses an edited [`without_labels`] and generates its plan. Returns `None` if it is no longer a valid scenario.
+/// Parses an edited [`without_labels`] and generates its plan. Returns `None` if it is no longer a valid
+/// scenario.
 fn read(draft: &Draft, seed: Seed) -> Option<(Parsed, Plan)> {
     let parsed = LANGUAGE.parse("draft.toml", &format!("format = 1\nname = \"draft\"\n{draft}")).ok()?;
     let plan = Plan::build(&parsed, seed).ok()?;

@@ -28,13 +28,13 @@
 //! Sum the amounts of each key, without a cluster.
 //!
 //! ```
-//! use streams::{driver::Driver, format::Raw, sql, topology::Topology};
+//! use streams::{driver::Driver, format::RawRecord, sql, topology::Topology};
 //!
 //! let query = "CREATE STREAM orders (id STRING KEY, amount BIGINT);
 //!              SELECT id, SUM(amount) FROM orders GROUP BY id;";
 //! let topology = Topology::new("totals", sql::compile(query, &[]).unwrap());
 //! let (mut driver, orders) = (Driver::new(&topology), topology.find("orders").unwrap());
-//! let order = || Raw { key: Some("a".into()), value: Some(r#"{"amount":5}"#.into()), timestamp: 0 };
+//! let order = || RawRecord { key: Some("a".into()), value: Some(r#"{"amount":5}"#.into()), timestamp: 0 };
 //! driver.pipe(orders, order());
 //! let (_, total) = driver.pipe(orders, order()).pop().unwrap();
 //! assert_eq!(total.value.fields().last().unwrap().int(), Some(10));

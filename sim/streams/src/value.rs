@@ -6,7 +6,8 @@ use std::sync::Arc;
 /// A timestamp in milliseconds since the Unix epoch, or a duration in milliseconds.
 pub type Millis = i64;
 
-/// The type of a column. Differs from ksqlDB: `INT` is `BIGINT`; there are no decimals, dates, maps or structs.
+/// The type of a column. Differs from ksqlDB: `INT` is `BIGINT`; there are no decimals, dates, maps or
+/// structs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Type {
     Boolean,

@@ -114,7 +114,8 @@ fn frames_in_flight_at_a_partition_are_held() {
         control.partition(one_way(1, 0));
     });
     let (recorder, _) = run(world(1, vec![echo(0), sender(1, "h0", S, 1)]), recorder);
-    // Opened at 2 ms, sent at once, in flight until 3 ms: the frame is through, but at latency 4 ms it would not be.
+    // Opened at 2 ms, sent at once, in flight until 3 ms: the frame is through, but at latency 4 ms it would
+    // not be.
     assert_eq!(recorder.frames(0), [0]);
     let mut spec = world(1, vec![echo(0), sender(1, "h0", S, 1)]);
     spec.net.latency = LatencyDist::Constant(4 * MS);

@@ -81,8 +81,8 @@ pub fn accepted_heartbeat(id: &Arc<str>, member: &Arc<str>, epoch: i32, current:
     vec![Observation::HeartbeatInOtherEpoch { group: id.clone(), member: member.clone(), epoch }]
 }
 
-/// Returns the trace event for a downgrade in which the members in `removed` are removed and the others continue
-/// as a classic group.
+/// Returns the trace event for a downgrade in which the members in `removed` are removed and the others
+/// continue as a classic group.
 pub fn downgrade_event(id: &Arc<str>, group: &ConsumerGroup, removed: &[Arc<str>]) -> Observation {
     let removed = removed.iter().map(|member| MemberSnapshot {
         member: member.clone(),

@@ -19,7 +19,8 @@ use crate::metadata::MetadataImage;
 
 impl ConsumerGroup {
     /// Returns a member's next assignment, or `None` if it does not change. `owned` holds the partitions that
-    /// the member reports as owned, if it reports them. For `unsubscribed`, see [`ConsumerGroup::unsubscribed`].
+    /// the member reports as owned, if it reports them. For `unsubscribed`, see
+    /// [`ConsumerGroup::unsubscribed`].
     pub fn reconcile(
         &self,
         member: &str,

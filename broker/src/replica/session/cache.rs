@@ -31,8 +31,8 @@ impl FetchSessionCache {
         FetchSessionCache { last_id: i32::try_from(mixed >> 34).unwrap_or(0), ..FetchSessionCache::default() }
     }
 
-    /// Creates a session that is not cached yet. The caller must hand it back with [`FetchSessionCache::put`] or
-    /// [`FetchSessionCache::end`].
+    /// Creates a session that is not cached yet. The caller must hand it back with [`FetchSessionCache::put`]
+    /// or [`FetchSessionCache::end`].
     pub fn begin(&mut self, reader: FetchSender, now: Instant) -> FetchSession {
         loop {
             self.last_id = self.last_id.checked_add(1).unwrap_or(1);
@@ -43,7 +43,8 @@ impl FetchSessionCache {
         FetchSession::new(self.last_id, reader, now)
     }
 
-    /// Takes a fetch session out of the cache while a request uses it. [`FetchSessionCache::put`] puts it back.
+    /// Takes a fetch session out of the cache while a request uses it. [`FetchSessionCache::put`] puts it
+    /// back.
     pub fn take(&mut self, id: SessionId) -> Option<FetchSession> {
         self.sessions.remove(&id)
     }

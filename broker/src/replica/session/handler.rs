@@ -20,7 +20,8 @@ struct Entry {
 /// The client's record of one server's fetch session, which lets a fetch list only the partitions that
 /// changed.
 ///
-/// Only one fetch may be in flight: nothing is sent between [`FetchSessionHandler::build_request`] and the response.
+/// Only one fetch may be in flight: nothing is sent between [`FetchSessionHandler::build_request`] and the
+/// response.
 #[derive(Debug, Default)]
 pub struct FetchSessionHandler {
     id: SessionId,

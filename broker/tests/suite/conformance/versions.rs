@@ -248,8 +248,8 @@ fn produce_refuses_other_acks_and_unknown_topics() {
     };
     let odd = produce_request(fixture.topic_id, 9, 2, batch());
     assert_eq!(code(&mut fixture, odd, 9), Some(ErrorCode::InvalidRequiredAcks.code()));
-    let unknown_member = produce_request(broker::ids::TopicId::from_u128(5), 13, -1, batch());
-    assert_eq!(code(&mut fixture, unknown_member, 13), Some(ErrorCode::UnknownTopicId.code()));
+    let unknown_topic = produce_request(broker::ids::TopicId::from_u128(5), 13, -1, batch());
+    assert_eq!(code(&mut fixture, unknown_topic, 13), Some(ErrorCode::UnknownTopicId.code()));
     let follower = fixture.follower;
     let request = produce_request(fixture.topic_id, 13, -1, batch());
     let Some(response) = fixture.call(follower, Listener::Client, &request, 13) else { panic!("a response") };

@@ -2,8 +2,8 @@
 //!
 //! A script runs from top to bottom. `# ...` is a comment. `> command` runs a command, and `>> command` also
 //! commits everything written so far. The following lines, up to an empty line, are all its effects: `log` is
-//! an appended record, `event` is the event for a committed record, and `reply #n` is the response to the n-th
-//! request.
+//! an appended record, `event` is the event for a committed record, and `reply #n` is the response to the
+//! n-th request.
 
 use broker::config::BrokerConfig;
 use broker::defects::{Defect, DefectSet};
@@ -96,7 +96,8 @@ fn create(c: &Args<'_>) -> CreateTopicsRequest {
     CreateTopicsRequest::default().with_topics(topics).with_validate_only(c.has("validate"))
 }
 
-/// `alter TOPIC PARTITION by=BROKER epoch=N isr=1,2 [epochs=3,4] [leader-epoch=N] [partition-epoch=N] [recovering]`
+/// `alter TOPIC PARTITION by=BROKER epoch=N isr=1,2 [epochs=3,4] [leader-epoch=N] [partition-epoch=N]
+/// [recovering]`
 fn alter(c: &Args<'_>, world: &World) -> AlterPartitionRequest {
     let number = c.id(2);
     let topic_id = world.topic_id(c.positional[1]);

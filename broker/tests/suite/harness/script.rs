@@ -1,7 +1,7 @@
 //! Runs the test scripts in `tests/scripts/`, which list commands and all their expected effects.
 //!
-//! A line starting with `>` is a command, `#` starts a comment, and `script: <title>` starts a new script with
-//! fresh state. All other lines are the expected effects, in order.
+//! A line starting with `>` is a command, `#` starts a comment, and `script: <title>` starts a new script
+//! with fresh state. All other lines are the expected effects, in order.
 
 use std::str::FromStr;
 

@@ -1,6 +1,6 @@
 //! Each file in `tests/storage/` records the result of some operations on Kafka 4.4.0. The same operations
-//! run against a whole node, and every response, read result and batch on disk must match the file. `execute.rs`
-//! executes the operations and `describe.rs` describes the log.
+//! run against a whole node, and every response, read result and batch on disk must match the file.
+//! `execute.rs` executes the operations and `describe.rs` describes the log.
 
 mod describe;
 mod execute;

@@ -1,7 +1,7 @@
 //! Clients, groups and partitions that cannot make progress now.
 //!
-//! These taints last as long as their condition, so they are computed from the current state. The settle phase and the liveness
-//! checks use the same list.
+//! These taints last as long as their condition, so they are computed from the current state. The settle
+//! phase and the liveness checks use the same list.
 
 use std::sync::Arc;
 
@@ -104,7 +104,8 @@ impl Causes {
         let mut all = Vec::from_iter(self.throttled(producer.host, PRODUCER_RATE, model));
         let Some(group) = model.config().group_of(producer.host) else { return all };
         all.extend(blocked_by_setting(&model.config().groups[group].blocking_setting, client()));
-        // A re-created topic can have fewer partitions, and a producer without keys stays with its last one (`BuiltInPartitioner`).
+        // A re-created topic can have fewer partitions, and a producer without keys stays with its last one
+        // (`BuiltInPartitioner`).
         let number = model.client(producer.host).last_partition;
         let last = number.and_then(|number| model.log_of(&TopicPartition::new(&*producer.topic, number)));
         let first = model.log_of(&TopicPartition::new(&*producer.topic, 0));
@@ -138,7 +139,8 @@ impl Causes {
         all
     }
 
-    /// Returns why the oldest open transaction of a log may stay open: its marker or its state was lost, or its producer is blocked.
+    /// Returns why the oldest open transaction of a log may stay open: its marker or its state was lost, or
+    /// its producer is blocked.
     fn open_transaction(
         &self,
         index: usize,
@@ -216,12 +218,14 @@ impl Causes {
                 Subject::Client(host) if spec.members.contains(&host) => {
                     all.push(block.derive(group().whole()))
                 }
-                // Without its offsets no member can start (KIP-447, `UNSTABLE_OFFSET_COMMIT`), and no client can commit.
+                // Without its offsets no member can start (KIP-447, `UNSTABLE_OFFSET_COMMIT`), and no client
+                // can commit.
                 Subject::Log(log) if Some(log) == offsets => all.push(block.derive(group().whole())),
                 Subject::Reads(log, _) if Some(log) == offsets && writes_in_transactions => {
                     all.push(Blocking::temporary(block.taint.derive(group().whole())));
                 }
-                // A task restores up to the high watermark, and cannot read past an open transaction (KAFKA-10167).
+                // A task restores up to the high watermark, and cannot read past an open transaction
+                // (KAFKA-10167).
                 Subject::Reads(log, _) if is_changelog(log) => {
                     all.push(Blocking::temporary(block.taint.derive(group().whole())))
                 }

@@ -19,7 +19,8 @@ pub struct CauseRow {
     pub source: &'static str,
 }
 
-/// Every cause, in the order of [`CauseKind::ALL`]. A cause that covers several situations has a row for each.
+/// Every cause, in the order of [`CauseKind::ALL`]. A cause that covers several situations has a row for
+/// each.
 pub const CAUSES: &[CauseRow] = &[
     CauseRow {
         kind: CommittedSuffixLost,

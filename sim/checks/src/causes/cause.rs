@@ -38,7 +38,8 @@ pub enum Cause {
     NoEligibleLeader { setting: &'static str, had_no_leader: bool },
     /// A client cannot make progress.
     Blocked(BlockReason),
-    /// `lost` of `controllers` voters had their disks replaced; `lost` is 0 if an operator had left a single voter.
+    /// `lost` of `controllers` voters had their disks replaced; `lost` is 0 if an operator had left a single
+    /// voter.
     MetadataLost { lost: usize, controllers: usize },
     /// A batch was damaged in a closed segment.
     DiskDamaged,
@@ -153,12 +154,13 @@ pub enum ResetTrigger {
 /// A client setting that waives a guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientSetting {
-    /// The producer is not idempotent. Only a retry duplicates a batch, and with one request in flight it reorders none.
+    /// The producer is not idempotent. Only a retry duplicates a batch, and with one request in flight it
+    /// reorders none.
     NotIdempotent { reason: NotIdempotent, may_duplicate: bool, may_reorder: bool },
     /// The application sends failed records again.
     Resend,
-    /// `auto.offset.reset` skips records: the setting with its value, and the offsets retention in minutes if the group's
-    /// offsets had expired.
+    /// `auto.offset.reset` skips records: the setting with its value, and the offsets retention in minutes if
+    /// the group's offsets had expired.
     OffsetReset { setting: String, expired_after: Option<u64> },
     /// Automatic commits cover records that are still being processed.
     EarlyCommit,

@@ -21,7 +21,8 @@ use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
 use crate::model::{Fork, LogModel, Model};
 
-/// State that a coordinator stored in its log, in the batch at `offset` or an earlier one that was committed with it.
+/// State that a coordinator stored in its log, in the batch at `offset` or an earlier one that was committed
+/// with it.
 #[derive(Debug)]
 struct StoredState {
     offset: Offset,
@@ -171,7 +172,8 @@ impl Coordinators {
         }
     }
 
-    /// Records state that the coordinator on `host` reports as committed, which places it below its high watermark.
+    /// Records state that the coordinator on `host` reports as committed, which places it below its high
+    /// watermark.
     fn record_committed_state(
         &mut self,
         log: Option<usize>,
@@ -299,7 +301,8 @@ impl Transactions {
     }
 }
 
-/// Records that the commits accepted at these events are lost, and that the group processes their input again.
+/// Records that the commits accepted at these events are lost, and that the group processes their input
+/// again.
 fn lose_commits(parent: &Taint, group: &Arc<str>, events: &Range<u64>, model: &Model, taints: &mut Taints) {
     taints.add(
         parent.derive(Subject::Commits(group.clone(), None).over(events.start as i64..events.end as i64)),

@@ -185,7 +185,8 @@ fn size_retention_limit(
     Some((RetentionRule::Bytes(retention_bytes), surplus.last()?.end()))
 }
 
-/// Returns the offset up to which every batch from `from` on is older than `retention.ms`, or was compacted away.
+/// Returns the offset up to which every batch from `from` on is older than `retention.ms`, or was compacted
+/// away.
 fn time_retention_limit(
     log: &LogModel,
     chain: &HashChain,
@@ -231,7 +232,8 @@ fn repartition(topic: &str, request: &ContributingEvent, model: &Model, taints: 
     }
 }
 
-/// Records the tombstones that the cleaner has removed as the last record of their keys. `tombstones-seen` checks the time.
+/// Records the tombstones that the cleaner has removed as the last record of their keys. `tombstones-seen`
+/// checks the time.
 fn expire_tombstones(index: usize, Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
     let (log, subject) = (model.log(index), Subject::Tombstones(index));
     let configs = model.past_topic_configs(&log.id.partition.topic).iter();

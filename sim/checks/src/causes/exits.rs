@@ -147,9 +147,9 @@ fn was_changed(topic: &str, model: &Model, taints: &Taints) -> bool {
 /// Returns the cause to record for a static member that was fenced although no other instance has its
 /// `group.instance.id` (KIP-345).
 ///
-/// The coordinator of a classic group gives a joining member a new `member.id`, and persists it when the rebalance is over. If
-/// the coordinator fails before that, or the record is lost, its successor knows the old id. Source: recipe P24,
-/// `completeClassicGroupJoin`.
+/// The coordinator of a classic group gives a joining member a new `member.id`, and persists it when the
+/// rebalance is over. If the coordinator fails before that, or the record is lost, its successor knows the
+/// old id. Source: recipe P24, `completeClassicGroupJoin`.
 fn fenced_by_new_coordinator(
     host: HostId,
     group: &str,

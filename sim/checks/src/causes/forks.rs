@@ -146,7 +146,8 @@ impl Forks {
         Some(id)
     }
 
-    /// Records, for this event, the committed records that each replica may lack before any leader has started without them.
+    /// Records, for this event, the committed records that each replica may lack before any leader has
+    /// started without them.
     fn allow_replicas(&self, index: usize, event: u64, model: &Model, taints: &mut Taints) {
         let log = model.log(index);
         let is_pending =
@@ -171,7 +172,8 @@ impl Forks {
         }
     }
 
-    /// Closes the branches that this event ends, and reopens those that a replica brings back after a power loss.
+    /// Closes the branches that this event ends, and reopens those that a replica brings back after a power
+    /// loss.
     fn update_branches(&mut self, Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
         let index = match &event.data {
             EventData::Client(
@@ -217,7 +219,8 @@ fn is_on_any_replica(log: &LogModel, branch: &Scope) -> bool {
     })
 }
 
-/// Returns the client that, after this event, can get no more responses from a branch that was truncated at that time.
+/// Returns the client that, after this event, can get no more responses from a branch that was truncated at
+/// that time.
 fn observer_past_branch(event: &TraceEvent, truncated: Instant, model: &Model) -> Option<Observer> {
     let host = event.host?;
     match &event.data {
@@ -231,7 +234,8 @@ fn observer_past_branch(event: &TraceEvent, truncated: Instant, model: &Model) -
     }
 }
 
-/// Returns whether no response from a branch that ended at `end`, and was truncated at that time, can still reach a client.
+/// Returns whether no response from a branch that ended at `end`, and was truncated at that time, can still
+/// reach a client.
 fn are_clients_past_branch(log: usize, end: Offset, truncated: Instant, model: &Model) -> bool {
     model.clients().all(|(_, client)| {
         let position = client.reads.get(&log).and_then(|read| read.position);

@@ -88,7 +88,8 @@ impl Groups {
         }
     }
 
-    /// Records that the readers which had a position in a deleted topic may have continued at it in its successor (KAFKA-12257).
+    /// Records that the readers which had a position in a deleted topic may have continued at it in its
+    /// successor (KAFKA-12257).
     pub(super) fn finish(&self, model: &Model, taints: &mut Taints) {
         for (host, partition) in &self.deleted_topic_readers {
             let log = model.log_of(partition).filter(|log| !model.log(*log).is_deleted);
@@ -124,7 +125,8 @@ impl Groups {
             HistoryEvent::Polled { partition, .. } => (partition, 0),
             _ => return,
         };
-        // ListOffsets names a topic and not its id, so a stale broker can return an offset of the deleted one.
+        // ListOffsets names a topic and not its id, so a stale broker can return an offset of the deleted
+        // one.
         let is_of_old = |log: &LogModel| log.is_deleted || offset > log.max_high_watermark;
         if model.log_of(partition).is_some_and(|log| is_of_old(model.log(log)))
             || !matches!(model.event_view(event), EventView::Unchanged)
@@ -222,7 +224,8 @@ impl Groups {
             return;
         }
         let member = self.members.entry(host).or_default();
-        // Under KIP-848 the coordinator assigns the new topic, which has another id, while this member still reads it by name.
+        // Under KIP-848 the coordinator assigns the new topic, which has another id, while this member still
+        // reads it by name.
         let is_shared =
             spec.feature.is_some() && member.generation.1.iter().any(|topic| **topic == *partition.topic);
         if let Some(((request, _), log)) =

@@ -166,7 +166,8 @@ impl Causes {
     }
 }
 
-/// Returns whether this is one of the frequent events of normal operation that no detector needs while no log has forked.
+/// Returns whether this is one of the frequent events of normal operation that no detector needs while no log
+/// has forked.
 fn is_routine(Observed { event, step, model }: Observed<'_>) -> bool {
     let is_frequent = match &event.data {
         EventData::Node(

@@ -28,7 +28,8 @@ fn batches(log: &LogModel) -> impl Iterator<Item = &AppendedBatch> {
     log.appends_by_epoch.values().flat_map(|line| &line.batches)
 }
 
-/// Returns the last stable offset, if no leader has ever written a marker for the transaction that begins there (KIP-98).
+/// Returns the last stable offset, if no leader has ever written a marker for the transaction that begins
+/// there (KIP-98).
 fn open_transaction(log: &LogModel, model: &Model) -> Option<Offset> {
     let first = model.first_unstable_offset(log).filter(|first| *first >= log.start)?;
     let batch = batches(log)
@@ -38,7 +39,8 @@ fn open_transaction(log: &LogModel, model: &Model) -> Option<Offset> {
     (!has_marker).then_some(first)
 }
 
-/// Returns the end of the first batch that is younger than `age` and was committed before the lookup began (KIP-1106).
+/// Returns the end of the first batch that is younger than `age` and was committed before the lookup began
+/// (KIP-1106).
 fn first_recent_batch_end(age: Duration, group: &GroupSpec, log: &LogModel, model: &Model) -> Option<Offset> {
     let (config, now) = (model.config(), model.now());
     let clients: Vec<HostId> =

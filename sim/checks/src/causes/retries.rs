@@ -1,4 +1,5 @@
-//! Records that a producer without idempotence may duplicate or reorder: those whose request did not simply succeed.
+//! Records that a producer without idempotence may duplicate or reorder: those whose request did not simply
+//! succeed.
 
 use broker::ids::TopicPartition;
 use engine::history::{HistoryEvent, Value};

@@ -1,5 +1,5 @@
-//! Failed sends. The checker finds the limit that was reached from the plan and its own clock; which setting the producer
-//! blames is not consulted.
+//! Failed sends. The checker finds the limit that was reached from the plan and its own clock; which setting
+//! the producer blames is not consulted.
 
 use broker::collections::VecMap;
 use broker::config::TopicConfig;
@@ -26,8 +26,8 @@ pub(super) struct Sends {
 }
 
 impl Sends {
-    /// Records the cause of the failure that this event reports, and returns it. Returns `None` if no limit was reached, or if
-    /// nothing kept the producer from succeeding.
+    /// Records the cause of the failure that this event reports, and returns it. Returns `None` if no limit
+    /// was reached, or if nothing kept the producer from succeeding.
     pub(super) fn observe(
         &mut self,
         observed: Observed<'_>,

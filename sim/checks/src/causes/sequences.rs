@@ -1,5 +1,6 @@
-//! Records that idempotence does not protect: a producer sends them again under new sequence numbers (KIP-360), or the leader
-//! has no state by which to recognise a retry. The scope is always what the producer had in flight to one partition.
+//! Records that idempotence does not protect: a producer sends them again under new sequence numbers
+//! (KIP-360), or the leader has no state by which to recognise a retry. The scope is always what the producer
+//! had in flight to one partition.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,7 +17,8 @@ use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
 use crate::model::Model;
 
-/// A broker recognises a retry of this many of a producer's last batches. Source: `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
+/// A broker recognises a retry of this many of a producer's last batches. Source:
+/// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
 const NUM_BATCHES_TO_RETAIN: usize = 5;
 /// An upper bound on the batches in flight: five for each of several leaders. Source: ours.
 const RECENT_BATCHES: usize = 32;
@@ -105,7 +107,8 @@ impl Sequences {
                     taint_in_flight(cause, (host, partition), Some(*first), observed, taints);
                 }
             }
-            // A batch that expires leaves the later sequences alone; one that fails with a broker's error does not (KAFKA-14397).
+            // A batch that expires leaves the later sequences alone; one that fails with a broker's error
+            // does not (KAFKA-14397).
             (EventData::Client(HistoryEvent::Failed { partition, error, values, .. }), _)
                 if error != "TimeoutException" =>
             {
@@ -194,8 +197,9 @@ impl Sequences {
         }
     }
 
-    /// Returns whether a batch was appended and followed by as many as a broker remembers, the last of them by a later leader.
-    /// `max.in.flight.requests.per.connection` counts separately for each leader. Seen with 4.4.0: `findings/six-batches-double.sh`.
+    /// Returns whether a batch was appended and followed by as many as a broker remembers, the last of them
+    /// by a later leader. `max.in.flight.requests.per.connection` counts separately for each leader. Seen
+    /// with 4.4.0: `findings/six-batches-double.sh`.
     fn is_evicted(&self, log: usize, identity: BatchIdentity) -> bool {
         let recent = self.recent.get(&(log, identity.0)).into_iter().flatten();
         let epochs: Vec<LeaderEpoch> =

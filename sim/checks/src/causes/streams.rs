@@ -1,8 +1,8 @@
 //! Why the results of a stream application may be wrong.
 //!
-//! The checker does not know the keys in a lost batch. So when a cause touches records that an application has read or
-//! written, the derived taint covers the events during which the application worked on those records. A cause that touches
-//! none of them covers nothing.
+//! The checker does not know the keys in a lost batch. So when a cause touches records that an application
+//! has read or written, the derived taint covers the events during which the application worked on those
+//! records. A cause that touches none of them covers nothing.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -39,7 +39,8 @@ struct Application {
     unacked: VecMap<HostId, usize>,
     /// Whether an instance may have written after it had lost a task.
     has_zombie: bool,
-    /// For each task, in the order of time: the instance that opened it, and the last record that it had sent before.
+    /// For each task, in the order of time: the instance that opened it, and the last record that it had sent
+    /// before.
     owners: VecMap<TaskId, Vec<(HostId, Option<Value>)>>,
 }
 
@@ -199,8 +200,8 @@ impl Application {
         let others = taints.all().iter().filter(|taint| affects(taint, name, spec, model));
         let parents: Vec<&Taint> = self.branches.iter().map(|id| taints.get(*id)).chain(others).collect();
         let topic = |log: usize| &*model.log(log).id.partition.topic;
-        // Lost input stays in a local store. If the rows that were written for it are lost too, or a zombie writes them
-        // later, the next row of its key is the first to show it.
+        // Lost input stays in a local store. If the rows that were written for it are lost too, or a zombie
+        // writes them later, the next row of its key is the first to show it.
         let has_lost_output =
             parents.iter().filter_map(|taint| log_of(taint)).any(|log| !group.subscribes_to(topic(log)));
         let may_show_later = has_lost_output || self.has_zombie && !spec.is_exactly_once;
@@ -277,8 +278,8 @@ impl Application {
         }
     }
 
-    /// Returns whether a changelog holds a row of an earlier owner of its task after a row of a later owner, or may have held
-    /// one before it was compacted.
+    /// Returns whether a changelog holds a row of an earlier owner of its task after a row of a later owner,
+    /// or may have held one before it was compacted.
     fn has_overwritten_changelog(&self, spec: &StreamSpec, end: &EndOfRun, model: &Model) -> bool {
         self.owners.iter().any(|(&(part, partition), owners)| {
             let owner_of = |value: Value| {

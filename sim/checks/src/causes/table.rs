@@ -5,8 +5,8 @@ use reports::model::Anomaly as Harm;
 use super::cause::{Cause, ClientSetting, Expiry, QueryRule, StaleRole};
 use crate::anomaly::AnomalyKind::{self, *};
 
-/// A kind of anomaly, and how a report lists it. `None`: it is only counted, because it harms no application or another
-/// check lists the same harm.
+/// A kind of anomaly, and how a report lists it. `None`: it is only counted, because it harms no application
+/// or another check lists the same harm.
 type Entry = (AnomalyKind, Option<Harm>);
 
 const LOST: Option<Harm> = Some(Harm::Lost);
@@ -28,7 +28,8 @@ const WRONG_RESULTS: &[Entry] = &[
     (Conflict, None),
 ];
 
-/// What follows when a retry is appended as a new batch. A stream application's last row of a key may then be an old one.
+/// What follows when a retry is appended as a new batch. A stream application's last row of a key may then be
+/// an old one.
 const RETRY_APPENDED: &[Entry] = &[
     (Duplicate, DUPLICATED),
     (Reordered, REORDERED),

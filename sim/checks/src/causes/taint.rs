@@ -199,8 +199,9 @@ impl Taints {
 
     /// Decides which parts of an anomaly, detected at event `now`, are explained.
     ///
-    /// A taint explains a part if the table lists the anomaly's kind for its cause, its scope covers that part, it had opened
-    /// when the anomaly happened, and it had not closed before the anomaly's earlier observation. The oldest taint wins.
+    /// A taint explains a part if the table lists the anomaly's kind for its cause, its scope covers that
+    /// part, it had opened when the anomaly happened, and it had not closed before the anomaly's earlier
+    /// observation. The oldest taint wins.
     pub fn explain(&self, anomaly: &Anomaly, now: u64) -> Explanation<'_> {
         let whole = anomaly.scopes.first().map_or(0..1, |first| first.range.clone());
         let happened = anomaly.occurred_at.unwrap_or(now);
@@ -226,8 +227,9 @@ impl Taints {
     }
 }
 
-/// Returns the part of `whole` that a taint covered at an event, through one scope of an anomaly. A scope in another unit than the first
-/// counts only if it is covered entirely, but for [`Subject::Results`] any overlap is enough.
+/// Returns the part of `whole` that a taint covered at an event, through one scope of an anomaly. A scope in
+/// another unit than the first counts only if it is covered entirely, but for [`Subject::Results`] any
+/// overlap is enough.
 fn covered(taint: &Taint, event: u64, scope: &Scope, whole: &Range<i64>) -> Option<Range<i64>> {
     let is_newer = scope.epoch.zip(taint.scope.epoch).is_some_and(|(epoch, newest)| epoch > newest);
     let own = taint.range_at(event);

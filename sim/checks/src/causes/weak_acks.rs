@@ -53,8 +53,8 @@ impl WeakAcks {
     }
 
     /// Records that a batch with `acks=0` may be lost because the first leader of a new partition has not
-    /// started yet. The broker then closes the connection (`KafkaApis.handleProduceRequest`), which also loses
-    /// the batches that the producer sends within the next round trip.
+    /// started yet. The broker then closes the connection (`KafkaApis.handleProduceRequest`), which also
+    /// loses the batches that the producer sends within the next round trip.
     fn observe_early_send(&mut self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let (EventData::Client(HistoryEvent::Acked { acks: Acks::None, partition, values, .. }), Some(host)) =
             (&event.data, event.host)
@@ -94,7 +94,8 @@ impl WeakAcks {
     }
 }
 
-/// Records, for each producer with `acks=0`, that its records may be lost, unless nothing at all has happened that could lose one.
+/// Records, for each producer with `acks=0`, that its records may be lost, unless nothing at all has happened
+/// that could lose one.
 pub(super) fn finish(model: &Model, taints: &mut Taints) {
     let config = model.config();
     let is_operated = !config.topic_deletions.is_empty()

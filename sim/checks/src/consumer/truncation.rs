@@ -34,7 +34,8 @@ struct ReadPosition {
 /// the consumer has read.
 ///
 /// A consumer that detects the truncation seeks to the divergence offset. It must not apply
-/// `auto.offset.reset`, which would skip or repeat other records (`SubscriptionState.maybeCompleteValidation`).
+/// `auto.offset.reset`, which would skip or repeat other records
+/// (`SubscriptionState.maybeCompleteValidation`).
 #[derive(Debug, Default)]
 pub struct TruncationNoticed {
     positions: VecMap<(HostId, TopicPartition), ReadPosition>,
@@ -58,8 +59,8 @@ impl TruncationNoticed {
             && !known.any(|chain| chain.has_hash_at(position.next, position.hash) && chain.end() > first)
     }
 
-    /// Returns whether the consumer's last records were truncated, and position validation must have shown that.
-    /// Without a new leader epoch nothing is validated, and the consumer may get `OFFSET_OUT_OF_RANGE`.
+    /// Returns whether the consumer's last records were truncated, and position validation must have shown
+    /// that. Without a new leader epoch nothing is validated, and the consumer may get `OFFSET_OUT_OF_RANGE`.
     fn must_seek(position: ReadPosition, log: &LogModel, model: &Model) -> bool {
         log.start < position.next
             && log.forks.iter().any(|fork| fork.contains_batch(position.next - 1, position.epoch))

@@ -211,7 +211,8 @@ impl Check for GroupOwners {
     }
 }
 
-/// Returns the anomaly of a group whose coordinator contradicts the membership that was reported at an earlier event.
+/// Returns the anomaly of a group whose coordinator contradicts the membership that was reported at an
+/// earlier event.
 pub(super) fn membership_rewind(group: &Arc<str>, reported: u64, summary: String) -> Anomaly {
     Anomaly::new(AnomalyKind::Rewind, [Subject::Membership(group.clone()).at(reported as i64)], summary)
 }
@@ -364,7 +365,8 @@ impl Check for GroupSingleHolder {
     }
 }
 
-/// An assignment holds only partitions of topics that its group is subscribed to. Source: G-2; VK 848 `LegalTargetAssignment`.
+/// An assignment holds only partitions of topics that its group is subscribed to. Source: G-2; VK 848
+/// `LegalTargetAssignment`.
 #[derive(Debug, Default)]
 pub struct GroupSubscribed;
 

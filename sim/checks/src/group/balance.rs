@@ -65,7 +65,8 @@ mod tests {
     use crate::CheckResult::{self, Held, Violated};
     use crate::fixture::{TraceBuilder, config};
 
-    /// Checks a target of two members. Each letter is a topic of a subscription, or one partition of that topic.
+    /// Checks a target of two members. Each letter is a topic of a subscription, or one partition of that
+    /// topic.
     fn outcome(subscriptions: [&str; 2], targets: [&str; 2]) -> CheckResult {
         let mut group = GroupSpec { is_uniform: true, ..GroupSpec::default() };
         for (host, topics) in (0..).zip(subscriptions) {

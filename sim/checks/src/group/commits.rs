@@ -23,11 +23,12 @@ use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation, WH
 /// A group and a `member.id`.
 type GroupMember = (Arc<str>, Arc<str>);
 
-/// OffsetFetch returns the last offset that was acknowledged before the request, or one that was accepted later: the offsets
-/// of a group and partition are a register. Source: G-8, OFF-2; Jepsen `offset-commit-regression`.
+/// OffsetFetch returns the last offset that was acknowledged before the request, or one that was accepted
+/// later: the offsets of a group and partition are a register. Source: G-8, OFF-2; Jepsen
+/// `offset-commit-regression`.
 ///
-/// A commit that a client has seen acknowledged was accepted by a coordinator, and a coordinator that works when a topic is
-/// deleted removes the offsets of that topic (`GroupCoordinatorService.onPartitionsDeleted`).
+/// A commit that a client has seen acknowledged was accepted by a coordinator, and a coordinator that works
+/// when a topic is deleted removes the offsets of that topic (`GroupCoordinatorService.onPartitionsDeleted`).
 #[derive(Debug, Default)]
 pub struct CommittedOffsetsDurable {
     /// The event and the time of each topic's last deletion.
@@ -38,7 +39,8 @@ impl CommittedOffsetsDurable {
     /// The time that a coordinator needs to learn of a deletion and to recover from an earlier fault.
     const PROPAGATION_TIME: Duration = Duration::from_secs(30);
 
-    /// Returns whether an offset was committed only for a deleted topic, and the coordinator must have removed it by `requested_at`.
+    /// Returns whether an offset was committed only for a deleted topic, and the coordinator must have
+    /// removed it by `requested_at`.
     fn is_of_deleted_topic(
         &self,
         key: &GroupPartition,
@@ -459,7 +461,8 @@ mod tests {
                 (fetch_outcome(None), fetch_outcome(Some(7))),
                 (CheckResult::Violated, CheckResult::Violated)
             );
-            // A stale coordinator may return an old offset: museum/swarm-groups, seed 16, with two brokers down.
+            // A stale coordinator may return an old offset: museum/swarm-groups, seed 16, with two brokers
+            // down.
             for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::PermittedLoss)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace

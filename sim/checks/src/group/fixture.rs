@@ -60,8 +60,8 @@ impl TraceBuilder {
         self.change_coordinator(Election::Clean, leader, epoch)
     }
 
-    /// Elects broker 1 uncleanly, without the record of [`TraceBuilder::persist_group`]. Broker 0 then truncates
-    /// that record and leads again.
+    /// Elects broker 1 uncleanly, without the record of [`TraceBuilder::persist_group`]. Broker 0 then
+    /// truncates that record and leads again.
     pub fn lose_group_record(&mut self) -> &mut TraceBuilder {
         self.change_coordinator(Election::Unclean, Some(1), 1).become_coordinator(1, 1, 0);
         let reason = TruncationReason::DivergingEpoch;

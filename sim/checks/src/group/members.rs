@@ -3,8 +3,8 @@
 //! - `heartbeat-fencing` (CG-6): a heartbeat is accepted only in the member's current or previous epoch.
 //! - `revocations-bounded` (CG-8): a member that does not revoke within the rebalance timeout is removed.
 //!
-//! Both compare only what one broker reports without a change of coordinator, so they also hold for a stale coordinator and
-//! after lost state.
+//! Both compare only what one broker reports without a change of coordinator, so they also hold for a stale
+//! coordinator and after lost state.
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// A coordinator accepts a heartbeat only in the member's current epoch, or in the one before it, whose response may have been
-/// lost. Source: CG-6; KIP-848, KIP-1071.
+/// A coordinator accepts a heartbeat only in the member's current epoch, or in the one before it, whose
+/// response may have been lost. Source: CG-6; KIP-848, KIP-1071.
 ///
 /// Brokers report only the heartbeats that are not in the current epoch.
 #[derive(Debug, Default)]
@@ -82,13 +82,13 @@ impl Check for HeartbeatFencing {
     }
 }
 
-/// A member that is told to revoke partitions or tasks does so within its rebalance timeout (`max.poll.interval.ms`), or is
-/// removed. Source: CG-8; KIP-848, KIP-1071.
+/// A member that is told to revoke partitions or tasks does so within its rebalance timeout
+/// (`max.poll.interval.ms`), or is removed. Source: CG-8; KIP-848, KIP-1071.
 ///
-/// A member is revoking if an assignment is committed for it in an epoch below that of the target. Removing it takes a write,
-/// so it is reported only when the coordinator has shown that it can write: after the timeout, it has committed new records
-/// [`RevocationsBounded::COMMITS`] times, at least a second apart. Groups with classic members, which have other timeouts, are
-/// left out.
+/// A member is revoking if an assignment is committed for it in an epoch below that of the target. Removing
+/// it takes a write, so it is reported only when the coordinator has shown that it can write: after the
+/// timeout, it has committed new records [`RevocationsBounded::COMMITS`] times, at least a second apart.
+/// Groups with classic members, which have other timeouts, are left out.
 #[derive(Debug, Default)]
 pub struct RevocationsBounded {
     target_epochs: VecMap<(HostId, Arc<str>), i32>,

@@ -74,10 +74,12 @@ impl GroupProgress {
     }
 }
 
-/// Every committed record from where a group began ([`ExpectedStarts`]) was delivered to one of its members and processed, at least once:
-/// up to the end of the log if the run has settled, and otherwise up to the group's committed offset. Source: G-9.
+/// Every committed record from where a group began ([`ExpectedStarts`]) was delivered to one of its members
+/// and processed, at least once: up to the end of the log if the run has settled, and otherwise up to the
+/// group's committed offset. Source: G-9.
 ///
-/// A transactional application has processed a record when the transaction that it was read for has not aborted.
+/// A transactional application has processed a record when the transaction that it was read for has not
+/// aborted.
 #[derive(Debug, Default)]
 pub struct GroupReadsAll {
     expected_start: ExpectedStarts,
@@ -150,7 +152,8 @@ impl GroupReadsAll {
     }
 }
 
-/// Dates the anomaly of a gap by the event at which the group jumped over it, so that no later cause explains it.
+/// Dates the anomaly of a gap by the event at which the group jumped over it, so that no later cause explains
+/// it.
 fn with_skip_event(mut anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
     let Some(event) = jump else { return anomaly.since(0) };
     // What blocks a group does not make it skip records.

@@ -13,11 +13,12 @@ use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use crate::{Check, CheckerConfig, Findings, GroupSpec, Interest, Model, Step, Violation};
 
-/// After a disturbance, the time for a member's requests to time out and for it to find its coordinator again.
+/// After a disturbance, the time for a member's requests to time out and for it to find its coordinator
+/// again.
 const RECOVERY: Duration = Duration::from_secs(120);
 
-/// A coordinator expires a session no earlier than [`GroupSpec::min_session_duration`] after a member stopped or a
-/// [disturbance](Model::disturbed_for) began. Source: CG-3; `session.timeout.ms`, KIP-848.
+/// A coordinator expires a session no earlier than [`GroupSpec::min_session_duration`] after a member stopped
+/// or a [disturbance](Model::disturbed_for) began. Source: CG-3; `session.timeout.ms`, KIP-848.
 #[derive(Debug, Default)]
 pub struct SessionsLegal {
     /// By group, the times at which members stopped.
@@ -211,7 +212,8 @@ mod tests {
         }
     }
 
-    /// Returns a trace in which a member with `auto.commit.interval.ms=5000` has just polled records that it has not committed.
+    /// Returns a trace in which a member with `auto.commit.interval.ms=5000` has just polled records that it
+    /// has not committed.
     fn uncommitted() -> TraceBuilder {
         let mut config = group_config()
             .with_group(|group| (group.auto_commits, group.commit_interval) = (true, Duration::from_secs(5)));

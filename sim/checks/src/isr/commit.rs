@@ -188,7 +188,8 @@ pub struct HighWatermarkOnQuorum {
     reported: VecSet<(usize, i32)>,
 }
 
-/// Returns the lowest effective `min.insync.replicas` that the plan and the operator's changes allow a leader to use.
+/// Returns the lowest effective `min.insync.replicas` that the plan and the operator's changes allow a leader
+/// to use.
 fn planned_min_isr(log: &LogModel, model: &Model) -> i32 {
     let configs =
         model.topic_configs(&log.id.partition.topic).iter().filter(|_| !model.config().has_external_clients);

@@ -8,11 +8,12 @@ use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// A broker that is not shutting down is fenced no earlier than `broker.session.timeout.ms` after its last heartbeat.
-/// Source: CTL-3; KIP-631.
+/// A broker that is not shutting down is fenced no earlier than `broker.session.timeout.ms` after its last
+/// heartbeat. Source: CTL-3; KIP-631.
 ///
-/// Heartbeats are not in the trace. The last one arrived at most two intervals before a recent [disturbance](Model::disturbed_for)
-/// began, and without a disturbance no session expires. A record that an earlier controller wrote is not compared.
+/// Heartbeats are not in the trace. The last one arrived at most two intervals before a recent
+/// [disturbance](Model::disturbed_for) began, and without a disturbance no session expires. A record that an
+/// earlier controller wrote is not compared.
 #[derive(Debug, Default)]
 pub struct FencingLegal {
     /// The brokers that are unfenced and have not begun to shut down.

@@ -12,12 +12,12 @@ use engine::trace::{EventData, TraceEvent};
 use crate::model::{LogModel, PartitionStep};
 use crate::{Check, EndOfRun, Findings, Interest, Model, Step, Violation};
 
-/// An unclean election is the last resort: it happens only if no member of the ISR and no eligible leader replica can lead.
-/// While the ISR is smaller than `min.insync.replicas`, its former members and the eligible leader replicas stay eligible.
-/// Source: CTL-5, ELR-1; KIP-966, `PartitionChangeBuilder`.
+/// An unclean election is the last resort: it happens only if no member of the ISR and no eligible leader
+/// replica can lead. While the ISR is smaller than `min.insync.replicas`, its former members and the eligible
+/// leader replicas stay eligible. Source: CTL-5, ELR-1; KIP-966, `PartitionChangeBuilder`.
 ///
-/// The record that fences or registers a broker can follow the partition changes that it causes. A change is therefore decided
-/// after the other records of its batch, which are committed at the same instant.
+/// The record that fences or registers a broker can follow the partition changes that it causes. A change is
+/// therefore decided after the other records of its batch, which are committed at the same instant.
 #[derive(Debug, Default)]
 pub struct CandidatesKept {
     /// The instant of the last commit.
@@ -26,8 +26,8 @@ pub struct CandidatesKept {
     stopped: VecSet<NodeId>,
     /// The brokers that were registered or unregistered at that instant. They may have lost data.
     registered: VecSet<NodeId>,
-    /// The topics whose eligible leader replicas a change of `min.insync.replicas` or of a feature cleared at that instant
-    /// (ELR-5); `None` stands for all.
+    /// The topics whose eligible leader replicas a change of `min.insync.replicas` or of a feature cleared at
+    /// that instant (ELR-5); `None` stands for all.
     cleared: Vec<Option<String>>,
     pending_violations: Vec<(NodeId, Omission, Violation)>,
 }

@@ -301,8 +301,8 @@ mod tests {
         }
     }
 
-    /// Runs a trace in which a reassignment replaces broker 0, the leader, with broker 2. `proposal` is the ISR
-    /// that broker 0 proposed, and `change` edits the record.
+    /// Runs a trace in which a reassignment replaces broker 0, the leader, with broker 2. `proposal` is the
+    /// ISR that broker 0 proposed, and `change` edits the record.
     fn reassigned(proposal: &[i32], change: impl FnOnce(&mut PartitionSnapshot)) -> CheckResult {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| {

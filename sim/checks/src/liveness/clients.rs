@@ -274,7 +274,8 @@ impl Check for WritesResolve {
                 [Subject::Client(host)].into_iter().chain(group.map(|group| Subject::Group(group.into())));
             let scopes = subjects.map(Subject::whole).collect();
             let producer = model.config().producers.iter().find(|one| one.host == host);
-            // The settle phase has stopped waiting for this producer, so its records will not be written in this run.
+            // The settle phase has stopped waiting for this producer, so its records will not be written in
+            // this run.
             if let Some(producer) = producer.filter(|_| records > 0 && group.is_none() && end.is_drained) {
                 let reported_partition = TopicPartition::new(producer.topic.as_str(), WHOLE_TOPIC);
                 findings.anomaly(

@@ -1,4 +1,5 @@
-//! Bounds on failover while faults are still active. Healing cures many bugs, so the end of a run would not show them.
+//! Bounds on failover while faults are still active. Healing cures many bugs, so the end of a run would not
+//! show them.
 //!
 //! - `leader-elected` (CTL-3, CTL-5): a partition whose leader is down gets another one.
 //! - `partitions-reassigned` (CG-3, CG-7): the partitions of a dead member go to a running one.
@@ -17,10 +18,11 @@ use crate::model::LogModel;
 use crate::{Check, ContributingEvent, EndOfRun, Findings, GroupSpec, Interest, Model, Step, Violation};
 
 /// A partition whose leader is down or missing, and that has a running eligible replica, gets a leader within
-/// `broker.session.timeout.ms`. With `unclean.leader.election.enable`, every replica is eligible. Source: CTL-3, CTL-5.
+/// `broker.session.timeout.ms`. With `unclean.leader.election.enable`, every replica is eligible. Source:
+/// CTL-3, CTL-5.
 ///
-/// The time counts from the last event that can restart a session: a change of the controller, of a node or of the network. The
-/// quorum is healthy if it commits a record that the controller wrote after the deadline.
+/// The time counts from the last event that can restart a session: a change of the controller, of a node or
+/// of the network. The quorum is healthy if it commits a record that the controller wrote after the deadline.
 #[derive(Debug, Default)]
 pub struct LeaderElected {
     /// By log: the time since which it has needed a leader, and the controller's log end offset at the
@@ -103,12 +105,14 @@ impl Check for LeaderElected {
     }
 }
 
-/// When a member dies, a running member of its group is assigned its partitions within a bound. Source: CG-3, CG-7.
+/// When a member dies, a running member of its group is assigned its partitions within a bound. Source: CG-3,
+/// CG-7.
 ///
-/// The bound is two sessions (a member that dies while it joins keeps its place until the rebalance is over), two polls' work and
-/// [`PartitionsReassigned::SLACK`]. It counts from the last change of a machine or a partition, and only while the coordinator
-/// can write and no fault of the network, a disk or a clock is active. After a fault that is not a member's death a member may
-/// wait `max.poll.interval.ms` for a response that never comes, so the bound counts from the end of that time.
+/// The bound is two sessions (a member that dies while it joins keeps its place until the rebalance is over),
+/// two polls' work and [`PartitionsReassigned::SLACK`]. It counts from the last change of a machine or a
+/// partition, and only while the coordinator can write and no fault of the network, a disk or a clock is
+/// active. After a fault that is not a member's death a member may wait `max.poll.interval.ms` for a response
+/// that never comes, so the bound counts from the end of that time.
 #[derive(Debug, Default)]
 pub struct PartitionsReassigned {
     /// The assignments of the running members.

@@ -376,8 +376,8 @@ mod tests {
 
         const NAME: &str = "metadata-converges";
 
-        /// Runs a trace in which node 0 commits, and of the other running nodes only those in `caught_up` learn of
-        /// it.
+        /// Runs a trace in which node 0 commits, and of the other running nodes only those in `caught_up`
+        /// learn of it.
         fn outcome(caught_up: &[u32]) -> CheckResult {
             let mut trace = committed_quorum();
             for host in 0..3 {

@@ -33,7 +33,8 @@ struct AckedRange {
     acked: (u64, Instant),
 }
 
-/// The base offset of a batch and its first record. Two leaders may acknowledge different batches at one offset.
+/// The base offset of a batch and its first record. Two leaders may acknowledge different batches at one
+/// offset.
 type BatchKey = (Offset, Value);
 
 impl AckedRange {
@@ -67,7 +68,8 @@ fn extent(lost: &[(BatchKey, AckedRange)]) -> Option<(Offset, Offset, u64)> {
     Some((from, to, lost.iter().map(|((base, _), range)| (range.end - base) as u64).sum()))
 }
 
-/// Returns whether every application that reads a log has read it up to `to`. `group-reads-all` checks groups.
+/// Returns whether every application that reads a log has read it up to `to`. `group-reads-all` checks
+/// groups.
 fn was_read(log: usize, to: Offset, model: &Model) -> bool {
     let partition = &model.log(log).id.partition;
     let consumers = model.config().consumers.iter();
@@ -217,8 +219,8 @@ fn is_replaced((base, value): &BatchKey, final_records: &[FinalRecord]) -> bool 
         .is_ok_and(|index| final_records[index].value != *value)
 }
 
-/// Returns whether a record that was acknowledged with `acks=1` is known to be at its offset. Its hash may then be that of another
-/// leader's batch of equal size.
+/// Returns whether a record that was acknowledged with `acks=1` is known to be at its offset. Its hash may
+/// then be that of another leader's batch of equal size.
 fn is_confirmed(
     (base, value): &BatchKey,
     range: &AckedRange,
@@ -234,8 +236,8 @@ fn is_confirmed(
     !range.is_acks_all && !range.is_summarised && (is_in_final_log() || is_read())
 }
 
-/// Returns whether consumers received another record at an offset that was acknowledged with `acks=1`. This tells apart two
-/// batches of equal size that two leaders appended there.
+/// Returns whether consumers received another record at an offset that was acknowledged with `acks=1`. This
+/// tells apart two batches of equal size that two leaders appended there.
 fn is_read_as_other((base, value): &BatchKey, range: &AckedRange, log: &LogModel) -> bool {
     !range.is_acks_all
         && !range.is_summarised
@@ -374,7 +376,8 @@ impl Check for AckedDurable {
                 );
                 continue;
             };
-            // Two leaders, or one that took a batch for a retry, may have acknowledged different records at one offset.
+            // Two leaders, or one that took a batch for a retry, may have acknowledged different records at
+            // one offset.
             let is_ambiguous = log.appends_by_epoch.len() > 1 || model.config().has_transactions();
             let final_records =
                 end.logs.get(&log.id.partition).filter(|_| is_ambiguous).map_or(&[][..], Vec::as_slice);

@@ -24,7 +24,8 @@ pub struct LogMatching {
     reported: VecSet<(usize, HostId)>,
 }
 
-/// Returns whether a replica agrees with what is committed below its high watermark; `None` if there is nothing to compare.
+/// Returns whether a replica agrees with what is committed below its high watermark; `None` if there is
+/// nothing to compare.
 pub fn agrees_below_high_watermark(log: &LogModel, host: HostId) -> Option<bool> {
     let replica = log.replica(host)?;
     let below = log.committed.batch_boundary(replica.high_watermark.min(log.committed.end()));

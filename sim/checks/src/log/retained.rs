@@ -84,7 +84,8 @@ impl Check for RecoveryIsPrefix {
 #[derive(Debug, Default)]
 pub struct DeletionLegal;
 
-/// Returns the anomaly of records that left the start of a log, which only a request or a retention rule explains.
+/// Returns the anomaly of records that left the start of a log, which only a request or a retention rule
+/// explains.
 fn removal(
     event: &TraceEvent,
     log: usize,

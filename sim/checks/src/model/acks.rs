@@ -36,8 +36,8 @@ impl AckedBatches {
 }
 
 impl LogModel {
-    /// Matches an acknowledgement with the newest batch of its size at its offset that was not acknowledged before. Returns the
-    /// hash of the log up to the end of that batch.
+    /// Matches an acknowledgement with the newest batch of its size at its offset that was not acknowledged
+    /// before. Returns the hash of the log up to the end of that batch.
     pub(super) fn acknowledge(&mut self, base: Offset, values: &[Value]) -> Option<u64> {
         let end = base + values.len() as Offset;
         let (epoch, hash) = self.appends_by_epoch.iter().rev().find_map(|(epoch, appends)| {
@@ -52,7 +52,8 @@ impl LogModel {
         Some(hash)
     }
 
-    /// Returns the acknowledged records without a producer id that belong to the log's current history, deleted or not.
+    /// Returns the acknowledged records without a producer id that belong to the log's current history,
+    /// deleted or not.
     pub fn acked_records(&self) -> impl Iterator<Item = (Offset, Value)> {
         let kept = self.acked.batches.iter().filter(|batch| {
             let end = batch.base + batch.values.len() as Offset;
@@ -84,7 +85,8 @@ mod tests {
     use crate::fixture::*;
     use crate::{CheckResult, NotIdempotent};
 
-    /// A record is acknowledged at offsets 0 and 1 without a retry, and its topic is deleted before either is committed.
+    /// A record is acknowledged at offsets 0 and 1 without a retry, and its topic is deleted before either is
+    /// committed.
     #[test]
     fn a_duplicate_in_a_deleted_topic_is_found_unless_the_first_copy_was_overwritten() {
         for (is_overwritten, expected) in [(false, CheckResult::Violated), (true, CheckResult::Held)] {

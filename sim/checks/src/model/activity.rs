@@ -14,7 +14,8 @@ use super::{Model, Step};
 /// application.
 #[derive(Debug, Clone, Default)]
 pub struct Activity {
-    /// Offsets that a leader appended or that the application received or committed, each with the event, oldest first.
+    /// Offsets that a leader appended or that the application received or committed, each with the event,
+    /// oldest first.
     accesses: Vec<(Range<Offset>, u64)>,
     /// The last offset that the application committed.
     committed: Offset,

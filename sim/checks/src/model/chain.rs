@@ -47,7 +47,8 @@ impl Default for HashChain {
 }
 
 impl HashChain {
-    /// Returns the number of leading links that satisfy a monotonic condition. Most lookups concern the last few.
+    /// Returns the number of leading links that satisfy a monotonic condition. Most lookups concern the last
+    /// few.
     #[inline]
     fn count_while(&self, is_below: impl Fn(&Link) -> bool) -> usize {
         let older = self.links.len().saturating_sub(6);

@@ -30,8 +30,8 @@ pub struct Client {
     pub throttled_until: Option<Instant>,
     /// The last acknowledged record of each partition, in this incarnation.
     pub acked: VecMap<TopicPartition, Acked>,
-    /// The first and the last record of each partition that failed with an unknown outcome since the last acknowledgement.
-    /// Their requests may still be in flight.
+    /// The first and the last record of each partition that failed with an unknown outcome since the last
+    /// acknowledgement. Their requests may still be in flight.
     pub indeterminate: VecMap<TopicPartition, (Value, Value)>,
     /// The client's progress in each log.
     pub reads: VecMap<usize, ReadProgress>,
@@ -63,7 +63,8 @@ pub struct ReadProgress {
 }
 
 impl Client {
-    /// Returns the oldest and the newest record in flight to a partition, each with the time at which it was sent.
+    /// Returns the oldest and the newest record in flight to a partition, each with the time at which it was
+    /// sent.
     pub fn pending(&self, partition: &TopicPartition) -> Option<[(Value, Instant); 2]> {
         let pending = self.pending.get(partition)?;
         Some([*pending.front()?, *pending.back()?])
@@ -230,7 +231,8 @@ impl Model {
         }
     }
 
-    /// Returns a client's progress in a partition, with the index of its log; `None` if the event is about a deleted topic.
+    /// Returns a client's progress in a partition, with the index of its log; `None` if the event is about a
+    /// deleted topic.
     fn read_mut(
         &mut self,
         event: &TraceEvent,

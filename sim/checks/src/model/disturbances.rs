@@ -1,6 +1,7 @@
 //! The periods in which a fault or a failover can delay requests.
 //!
-//! A fault whose targets are all clients disturbs only those clients. Any other disturbs the nodes, and so every client.
+//! A fault whose targets are all clients disturbs only those clients. Any other disturbs the nodes, and so
+//! every client.
 
 use broker::time::{Duration, Instant};
 use engine::plan::HostId;
@@ -51,7 +52,8 @@ impl Disturbances {
         }
     }
 
-    /// Returns the start and, if it is over, the end of each disturbance of the nodes or of one of these clients.
+    /// Returns the start and, if it is over, the end of each disturbance of the nodes or of one of these
+    /// clients.
     fn of<'a>(&'a self, clients: &'a [HostId]) -> impl Iterator<Item = (Instant, Option<Instant>)> + 'a {
         let applies = |one: &&Disturbance| {
             one.clients.is_empty() || one.clients.iter().any(|host| clients.contains(host))
@@ -96,8 +98,8 @@ impl Model {
         }
     }
 
-    /// Returns whether a fault can delay a request by itself. A machine that it stops or pauses reports that separately,
-    /// and checks allow for quotas on their own.
+    /// Returns whether a fault can delay a request by itself. A machine that it stops or pauses reports that
+    /// separately, and checks allow for quotas on their own.
     fn can_delay(&self, id: &str, kind: &str, has_node: bool) -> bool {
         let config = &self.config;
         match kind {

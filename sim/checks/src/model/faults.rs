@@ -8,7 +8,8 @@ use engine::trace::{TraceEvent, WorldEvent};
 use super::Model;
 use crate::ClockFault;
 
-/// Returns whether a fault of this type is over as soon as it has fired. Machines that it stops report that themselves.
+/// Returns whether a fault of this type is over as soon as it has fired. Machines that it stops report that
+/// themselves.
 pub fn is_instant(fault_type: &str) -> bool {
     [
         "crash",

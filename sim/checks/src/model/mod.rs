@@ -1,4 +1,5 @@
-//! The checker's model of the cluster: what happened, folded once per event from the trace and shared by all checks.
+//! The checker's model of the cluster: what happened, folded once per event from the trace and shared by all
+//! checks.
 //!
 //! The model only records what happened. It does not decide what is tolerated (`causes/` does), and it
 //! imports nothing from the checks. Everything here costs O(log n) per event at most (opening a log costs its
@@ -368,7 +369,8 @@ impl Model {
             && !self.cluster.has_stale_registration(node)
     }
 
-    /// Returns whether a partition has a leader and at least `min.insync.replicas` members in its ISR, and all of them run.
+    /// Returns whether a partition has a leader and at least `min.insync.replicas` members in its ISR, and
+    /// all of them run.
     pub fn is_writable(&self, log: &LogModel) -> bool {
         let is_working = |node: &NodeId| {
             self.host_of(*node).is_some_and(|host| self.is_running(host)) && !self.is_offline(log, *node)

@@ -148,7 +148,8 @@ impl Fork {
     }
 }
 
-/// The configuration change after which the controller knows no replica that may lead a partition (ELR-5, KIP-966).
+/// The configuration change after which the controller knows no replica that may lead a partition (ELR-5,
+/// KIP-966).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leaderless {
     /// The setting that changed.
@@ -273,7 +274,8 @@ pub struct LogModel {
     /// Whether eligible leader replicas were enabled while the partition had no leader, so that the
     /// controller never recorded a last known leader (KIP-966).
     pub lacks_last_leader: bool,
-    /// Set while only an unclean election can give the partition a leader. Kafka 4.4.0 reaches this state too.
+    /// Set while only an unclean election can give the partition a leader. Kafka 4.4.0 reaches this state
+    /// too.
     pub leaderless: Option<Leaderless>,
     /// The unclean election whose leader has not yet advanced the high watermark.
     pub unclean_election: Option<UncleanElection>,
@@ -373,8 +375,8 @@ impl LogModel {
         }
     }
 
-    /// Records that no replica is eligible to lead any more since `setting` changed: `min.insync.replicas` (ELR-5), or the
-    /// feature that keeps eligible leader replicas (KIP-966).
+    /// Records that no replica is eligible to lead any more since `setting` changed: `min.insync.replicas`
+    /// (ELR-5), or the feature that keeps eligible leader replicas (KIP-966).
     pub fn mark_no_eligible_leader(&mut self, event: &TraceEvent, setting: &'static str) {
         let since = ContributingEvent::event(
             event,

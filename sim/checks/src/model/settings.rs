@@ -1,4 +1,5 @@
-//! Topic settings according to the plan and the operator's changes. What brokers and controllers claim is not consulted.
+//! Topic settings according to the plan and the operator's changes. What brokers and controllers claim is not
+//! consulted.
 
 use broker::collections::VecMap;
 use broker::config::TopicConfig;
@@ -43,8 +44,8 @@ struct PossibleConfigs {
 
 /// The configurations that may be in force for each topic.
 ///
-/// Nodes may have different files and learn of a change at different times. The old value therefore stays possible until the
-/// cluster has been undisturbed for long enough after the change.
+/// Nodes may have different files and learn of a change at different times. The old value therefore stays
+/// possible until the cluster has been undisturbed for long enough after the change.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Settings {
     /// The configuration that every node has applied.
@@ -131,7 +132,8 @@ impl Settings {
                     _ => _ = self.pending.remove(index),
                 }
             }
-            // A client may have created it, without overrides. The operator's overrides follow in the same batch.
+            // A client may have created it, without overrides. The operator's overrides follow in the same
+            // batch.
             EventData::Node(Observation::MetadataCommitted {
                 record: MetadataEvent::TopicCreated { topic, .. },
                 ..
@@ -174,12 +176,14 @@ impl Settings {
 }
 
 impl Model {
-    /// Returns every configuration that a node may apply to a topic now, by the plan and the operator's changes.
+    /// Returns every configuration that a node may apply to a topic now, by the plan and the operator's
+    /// changes.
     pub fn topic_configs(&self, topic: &str) -> &[TopicConfig] {
         self.settings.current.of(topic)
     }
 
-    /// Returns every configuration that a topic may have had so far, for effects that show long after their cause.
+    /// Returns every configuration that a topic may have had so far, for effects that show long after their
+    /// cause.
     pub fn past_topic_configs(&self, topic: &str) -> &[TopicConfig] {
         self.settings.past.of(topic)
     }

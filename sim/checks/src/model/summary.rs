@@ -1,8 +1,8 @@
 //! Summarises old records, so that the checker's memory does not grow with every record of a long run.
 //!
 //! Records are summarised once every replica has them, every reader has received them, and
-//! [`CheckerConfig::recent_records`] further records are committed. The checks then keep ranges, and the model
-//! keeps one hash for each leader epoch. That hash still covers every batch: a replica that reloads or
+//! [`CheckerConfig::recent_records`] further records are committed. The checks then keep ranges, and the
+//! model keeps one hash for each leader epoch. That hash still covers every batch: a replica that reloads or
 //! fetches them again is compared at the end of the range.
 //!
 //! [`CheckerConfig::recent_records`]: crate::CheckerConfig::recent_records
@@ -20,7 +20,8 @@ pub const SUMMARISED: &str = "the records are old, and the checker has kept only
 pub struct Summary {
     /// The offset below which the checks need not track individual records. It never decreases.
     pub end: Offset,
-    /// The model merges the batches below this offset in the next round, after the checks have summarised them.
+    /// The model merges the batches below this offset in the next round, after the checks have summarised
+    /// them.
     mergeable: Offset,
     /// The high watermark at which old records are next compressed.
     next_round: Offset,
@@ -69,7 +70,8 @@ impl Model {
         end > before
     }
 
-    /// Returns the last batch boundary up to `limit` below which every replica and every reader has the committed records.
+    /// Returns the last batch boundary up to `limit` below which every replica and every reader has the
+    /// committed records.
     fn summarisable_end(&self, index: usize, limit: Offset) -> Option<Offset> {
         let (log, config) = (&self.logs[index], &self.config);
         let partition = &log.id.partition;
@@ -118,7 +120,8 @@ impl Model {
         let is_requested = config.records_deletions.values().any(|one| one.topic == topic);
         match is_set(&expires) || is_changed("retention") || is_requested {
             false => Mergeable::All,
-            // Without sequence numbers, duplicates are looked for at the end of the run, also among deleted records.
+            // Without sequence numbers, duplicates are looked for at the end of the run, also among deleted
+            // records.
             true if writers().any(|one| !one.is_idempotent() || one.resends) => Mergeable::None,
             true => Mergeable::Deleted,
         }

@@ -14,9 +14,10 @@ use engine::trace::{EventData, TraceEvent};
 use crate::model::LogModel;
 use crate::{Check, Findings, Interest, Model, SendLimits, Step, Violation};
 
-/// A broker returns `NOT_LEADER_OR_FOLLOWER` only if it does not lead or is shutting down; `NOT_ENOUGH_REPLICAS` only for
-/// `acks=all` and while the last ISR that it knows to be committed is too small; `MESSAGE_TOO_LARGE` and `INVALID_TIMESTAMP` only
-/// beyond the topic's limits. Source: REP-10; KIP-937, `Partition.appendRecordsToLeader`.
+/// A broker returns `NOT_LEADER_OR_FOLLOWER` only if it does not lead or is shutting down;
+/// `NOT_ENOUGH_REPLICAS` only for `acks=all` and while the last ISR that it knows to be committed is too
+/// small; `MESSAGE_TOO_LARGE` and `INVALID_TIMESTAMP` only beyond the topic's limits. Source: REP-10;
+/// KIP-937, `Partition.appendRecordsToLeader`.
 #[derive(Debug, Default)]
 pub struct RejectionsLegal {
     shutting_down: VecSet<HostId>,
@@ -105,15 +106,18 @@ impl Check for RejectionsLegal {
 }
 
 /// A producer retries a batch at most `retries` times, and after `REQUEST_TIMED_OUT` only if the batch, or a
-/// [disturbance](Model::disturbed_for) that holds up an earlier request on its connection, is old enough. Source: KIP-91.
+/// [disturbance](Model::disturbed_for) that holds up an earlier request on its connection, is old enough.
+/// Source: KIP-91.
 ///
-/// Retries are in the history only if they can matter to the application: without idempotence, or with a limit on `retries`.
+/// Retries are in the history only if they can matter to the application: without idempotence, or with a
+/// limit on `retries`.
 #[derive(Debug, Default)]
 pub struct RetriesLegal {
     reported: VecSet<HostId>,
 }
 
-/// Returns whether a request of this producer can have timed out. That fails the younger requests on its connection too.
+/// Returns whether a request of this producer can have timed out. That fails the younger requests on its
+/// connection too.
 fn can_time_out(host: HostId, sent_at: Instant, limits: &SendLimits, model: &Model) -> bool {
     let (config, client) = (model.config(), model.client(host));
     // The oldest request may be a Metadata request, or one that was sent before the disturbance began.

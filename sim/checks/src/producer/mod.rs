@@ -28,8 +28,9 @@ use engine::history::Value;
 use crate::EndOfRun;
 use crate::model::LogModel;
 
-/// Returns the records that the final history of a log has held, in no particular order: those that are still there, and
-/// those of [`LogModel::delivered`] and [`LogModel::acked_records`] that were deleted or compacted away.
+/// Returns the records that the final history of a log has held, in no particular order: those that are still
+/// there, and those of [`LogModel::delivered`] and [`LogModel::acked_records`] that were deleted or compacted
+/// away.
 fn written_records<'a>(log: &'a LogModel, end: &'a EndOfRun) -> impl Iterator<Item = (Offset, Value)> {
     let final_records =
         end.logs.get(&log.id.partition).filter(|_| !log.is_deleted).map_or(&[][..], Vec::as_slice);

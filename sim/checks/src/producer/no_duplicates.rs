@@ -81,7 +81,8 @@ impl NoDuplicates {
         batch: &BatchSummary,
         findings: &mut Findings,
     ) -> Option<String> {
-        // A group's coordinator writes the offsets of a transaction under its producer's id, without sequences.
+        // A group's coordinator writes the offsets of a transaction under its producer's id, without
+        // sequences.
         if batch.producer_id < 0 || batch.base_sequence < 0 || batch.is_control {
             return None;
         }

@@ -15,10 +15,11 @@ use crate::dense_map::DenseMap;
 use crate::model::LogModel;
 use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, TopicDeletion, WHOLE_TOPIC};
 
-/// The records that one producer sends with one key are in one partition, so that they are read in order. Source: H-5, KIP-195.
+/// The records that one producer sends with one key are in one partition, so that they are read in order.
+/// Source: H-5, KIP-195.
 ///
-/// The anomaly counts the records that are in another partition than the first of their key and producer. It names the keys, and
-/// the readers that received some of them before earlier ones.
+/// The anomaly counts the records that are in another partition than the first of their key and producer. It
+/// names the keys, and the readers that received some of them before earlier ones.
 #[derive(Debug, Default)]
 pub struct KeyOrder {
     /// For each reader and producer, the position in delivery order at which each record was first delivered.
@@ -123,7 +124,8 @@ impl MovedKeys {
     }
 }
 
-/// Returns the records of a topic whose keys decide their partitions, sorted; nothing if every key is in one partition.
+/// Returns the records of a topic whose keys decide their partitions, sorted; nothing if every key is in one
+/// partition.
 fn keyed(end: &EndOfRun, topic: &str, model: &Model, findings: &mut Findings) -> Vec<KeyedRecord> {
     let keyed_writers = model.config().producers.iter().filter(|one| one.partitions_by_key);
     let loads: Vec<u32> = keyed_writers.map(|one| one.number).collect();
@@ -339,7 +341,8 @@ impl Check for ProducerOrder {
                     "{partition}: records of producer {producer} are not in send order: record {n} is at \
                      offset {offset}, and one sent before it at offset {last}"
                 );
-                // Only a delay of the earlier record can change the order, unless sequence numbers were involved.
+                // Only a delay of the earlier record can change the order, unless sequence numbers were
+                // involved.
                 let suspects = [Some(overtaken), self.idempotent.contains(&value.load()).then_some(value)];
                 let scopes = suspects.into_iter().flatten().flat_map(|one| Scope::of_record(partition, one));
                 findings.anomaly(

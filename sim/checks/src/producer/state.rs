@@ -438,7 +438,8 @@ mod tests {
             ProducerSummary { producer_id, producer_epoch: 0, last_sequence, last_offset }
         }
 
-        /// Appends two batches of producer 9 and one of producer 4, truncates to `truncate`, and reports `states`.
+        /// Appends two batches of producer 9 and one of producer 4, truncates to `truncate`, and reports
+        /// `states`.
         fn outcome(truncation: Offset, states: &[ProducerSummary]) -> CheckResult {
             let mut trace = TraceBuilder::started(config());
             for batch in [produced(0, 9, 0), produced(2, 4, i32::MAX), produced(4, 9, 2)] {

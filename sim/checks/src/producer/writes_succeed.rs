@@ -101,7 +101,8 @@ impl Check for WritesSucceed {
                     && !is_idempotent
                     && model.deleted_logs(partition).next().is_none()
                 {
-                    // Only a duplicate sequence number, or a response about a deleted topic, comes without an offset.
+                    // Only a duplicate sequence number, or a response about a deleted topic, comes without an
+                    // offset.
                     let summary = format!(
                         "{} records for {partition} were acknowledged, but the Produce response has no \
                          base offset",
@@ -146,7 +147,8 @@ impl Check for WritesSucceed {
             let lost = values.ranges().flatten().filter(|value| !in_log.contains(*value));
             let mut lost: Vec<Value> = lost.map(|value| Value(value as u64)).collect();
             if log.start > 0 || log.compacted.end > 0 {
-                // A record that was read at an offset which deletion and compaction have not reached is lost all the same.
+                // A record that was read at an offset which deletion and compaction have not reached is lost
+                // all the same.
                 let removed_end = log.start.max(log.compacted.end).min(log.committed.end());
                 let mut read = RangeSet::default();
                 log.delivered

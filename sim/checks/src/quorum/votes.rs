@@ -54,8 +54,8 @@ fn check_same_vote(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<St
     })
 }
 
-/// In every epoch of the metadata quorum at most one node leads: in memory, in `quorum-state` files and in the log.
-/// Source: Q-1, KIP-595, KIP-996 `ElectionSafety`.
+/// In every epoch of the metadata quorum at most one node leads: in memory, in `quorum-state` files and in
+/// the log. Source: Q-1, KIP-595, KIP-996 `ElectionSafety`.
 #[derive(Debug, Default)]
 pub struct QuorumElectionSafety {
     leaders: VecMap<LeaderEpoch, NodeId>,

@@ -17,7 +17,8 @@ use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, WHO
 /// Checks that at the end of a run each output stream or table equals the reference evaluation
 /// ([`streams::reference`]) of its query. Source: W-1.
 ///
-/// A relation whose input was deleted or compacted away cannot be checked, and the run proves nothing about it.
+/// A relation whose input was deleted or compacted away cannot be checked, and the run proves nothing about
+/// it.
 #[derive(Debug, Default)]
 pub struct StreamResults(VecMap<String, AppProgress>);
 
@@ -43,8 +44,9 @@ impl AppProgress {
                 _ = self.starts.entry(partition.clone()).or_default().insert(*offset)
             }
             HistoryEvent::Polled { partition, records } => {
-                // Records below the highest log start offset can still be read from a replica that has not deleted them, has
-                // undone the deletion in a power loss (RET-2), or has started again at offset 0 on a new disk.
+                // Records below the highest log start offset can still be read from a replica that has not
+                // deleted them, has undone the deletion in a power loss (RET-2), or has started again at
+                // offset 0 on a new disk.
                 let initial_log_start =
                     model.log_of(partition).and_then(|log| self.initial_log_start.as_mut()?.get_mut(&log));
                 if let Some((initial_log_start, (first, _))) = initial_log_start
@@ -81,7 +83,8 @@ impl AppProgress {
         entries.collect()
     }
 
-    /// Reports the input that an application has not committed and the output that cannot be read. Returns whether there is none.
+    /// Reports the input that an application has not committed and the output that cannot be read. Returns
+    /// whether there is none.
     fn check_finished(&self, name: &str, model: &Model, findings: &mut Findings) -> bool {
         let (spec, group) = (&model.config().streams[name], &model.config().groups[name]);
         let reported = findings.anomalies.len();

@@ -6,8 +6,8 @@ use engine::trace::{EventData, TraceEvent};
 
 use crate::{Check, Findings, Interest, Model, Step, Violation};
 
-/// While `group.streams.num.standby.replicas` is 0 on every broker, each store that an instance of a streams group restores
-/// belongs to an active task. Source: KIP-1071.
+/// While `group.streams.num.standby.replicas` is 0 on every broker, each store that an instance of a streams
+/// group restores belongs to an active task. Source: KIP-1071.
 ///
 /// Larger values are not checked: instances do not report when they close a standby task.
 #[derive(Debug, Default)]

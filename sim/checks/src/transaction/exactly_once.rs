@@ -41,8 +41,9 @@ struct PendingOutput {
     is_committed: bool,
 }
 
-/// An application reads, writes and commits its offsets in transactions. A `read_committed` client never receives two copies of
-/// one input record, and when the run has settled it has received one copy of each. Source: T-9, KIP-98, KIP-447.
+/// An application reads, writes and commits its offsets in transactions. A `read_committed` client never
+/// receives two copies of one input record, and when the run has settled it has received one copy of each.
+/// Source: T-9, KIP-98, KIP-447.
 #[derive(Debug, Default)]
 pub struct ExactlyOnce {
     sources: Vec<InputLog>,
@@ -412,7 +413,8 @@ mod tests {
         use broker::trace::{Observation, RecordKind, RecordSummary};
         for (is_aborted, expected) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
             let mut trace = copied(transform_config());
-            // The third output is at offset 3 of the input's own log, and its producer never learns the outcome.
+            // The third output is at offset 3 of the input's own log, and its producer never learns the
+            // outcome.
             trace
                 .poll_output(0, values(1..3))
                 .transaction(3, is_aborted)

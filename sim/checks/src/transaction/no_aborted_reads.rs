@@ -14,7 +14,8 @@ use crate::{Check, EndOfRun, Findings, Interest, Model, Step};
 
 /// No application receives a record of an aborted transaction. Source: T-4; KIP-98.
 ///
-/// A transaction is aborted if its producer was told so, before or after the read, or if the log ends it with an abort marker.
+/// A transaction is aborted if its producer was told so, before or after the read, or if the log ends it with
+/// an abort marker.
 #[derive(Debug, Default)]
 pub struct NoAbortedReads {
     /// The first and the last record of each open transaction.
@@ -24,7 +25,8 @@ pub struct NoAbortedReads {
     read_while_open: BTreeMap<Value, (HostId, usize, Offset)>,
     /// The records whose producers were told that they are aborted.
     aborted: RangeSet,
-    /// By log and whether the readers are `read_committed`: the first reader, and the offsets received and not yet reported.
+    /// By log and whether the readers are `read_committed`: the first reader, and the offsets received and
+    /// not yet reported.
     received: VecMap<(usize, bool), (HostId, RangeSet)>,
 }
 
@@ -144,7 +146,8 @@ mod tests {
 
     const NAME: &str = "no-aborted-reads";
 
-    /// Records 1 and 2 are sent in a transaction that ends like this, after the first `read_while_open` of them were read.
+    /// Records 1 and 2 are sent in a transaction that ends like this, after the first `read_while_open` of
+    /// them were read.
     fn ended(is_committed: Option<bool>, read_while_open: u64) -> TraceBuilder {
         let mut trace = TraceBuilder::started(transform_config());
         trace.create("copies", broker::ids::TopicId::from_u128(9), 2);

@@ -50,7 +50,8 @@ fn is_valid_transition(before: TransactionState, state: TransactionState) -> boo
     }
 }
 
-/// Returns the shortest time after which a broker, whatever happens to its clock, may expire an idle transactional id.
+/// Returns the shortest time after which a broker, whatever happens to its clock, may expire an idle
+/// transactional id.
 fn shortest_expiration(config: &CheckerConfig) -> Duration {
     let configured = config.settings.nodes.iter().map(|node| node.transactional_id_expiration).min();
     let errors =

@@ -1,4 +1,5 @@
-//! `transaction-timeouts` (KIP-98): an open transaction is aborted after `transaction.timeout.ms`, and not before.
+//! `transaction-timeouts` (KIP-98): an open transaction is aborted after `transaction.timeout.ms`, and not
+//! before.
 
 use std::sync::Arc;
 
@@ -34,7 +35,8 @@ struct Reported {
 /// Extra time allowed for writing the abort.
 const SLACK: Duration = Duration::from_secs(10);
 
-/// Returns the `transaction.timeout.ms` of a producer in the plan, and by how much clock faults can change its measurement.
+/// Returns the `transaction.timeout.ms` of a producer in the plan, and by how much clock faults can change
+/// its measurement.
 fn timeout(transactional_id: &str, config: &CheckerConfig) -> Option<(Duration, Duration)> {
     let producer =
         config.producers.iter().find(|one| one.transactional_id.as_deref() == Some(transactional_id))?;

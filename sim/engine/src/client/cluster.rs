@@ -101,8 +101,8 @@ impl<T> Cluster<T> {
         self.rebootstraps = true;
     }
 
-    /// Makes [`Cluster::take_metadata_response`] return each Metadata response, to be [passed on](Cluster::update_metadata)
-    /// to other components.
+    /// Makes [`Cluster::take_metadata_response`] return each Metadata response, to be [passed
+    /// on](Cluster::update_metadata) to other components.
     pub fn provide_metadata(&mut self) {
         self.metadata_mode = MetadataMode::Provider(None);
     }

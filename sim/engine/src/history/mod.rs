@@ -27,8 +27,8 @@
 //! | [`HistoryEvent::TransactionBegun`], [`HistoryEvent::TransactionEnded`] | the records sent in between are committed atomically |
 //! | [`HistoryEvent::Stream`] | task events of a streams application |
 //!
-//! [`InFlightRecords`] tracks the records whose outcome is still pending. [`StaleAssignments`] tracks the partitions
-//! that a group's assignment may lack.
+//! [`InFlightRecords`] tracks the records whose outcome is still pending. [`StaleAssignments`] tracks the
+//! partitions that a group's assignment may lack.
 
 mod in_flight;
 mod stale_assignments;

@@ -19,8 +19,8 @@
 //! | `rolling.rs` | `Rolling`: a rolling restart |
 //! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `heal.rs` | the fault families |
 //!
-//! To add a fault type, add a variant of [`scenarios::model::FaultAction`] with its row, a function in this module,
-//! and a match arm in `injection.rs`; the compiler points out each place.
+//! To add a fault type, add a variant of [`scenarios::model::FaultAction`] with its row, a function in this
+//! module, and a match arm in `injection.rs`; the compiler points out each place.
 
 mod active_faults;
 mod change;

@@ -250,8 +250,8 @@ pub(super) fn degrade(
     InjectionOutcome::Applied { targets: one, what, undo, isolated: Vec::new() }
 }
 
-/// Resets connections. With `notifies_peer` both ends notice at once; otherwise the second end notices when it next
-/// sends.
+/// Resets connections. With `notifies_peer` both ends notice at once; otherwise the second end notices when
+/// it next sends.
 pub(super) fn reset(
     injection: &mut Injection<'_>,
     scope: &LinkScope,

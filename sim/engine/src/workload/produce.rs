@@ -142,7 +142,8 @@ impl ProduceMachine {
                 break;
             }
         }
-        // An application that sends failed records again needs its producer until the last one is acknowledged.
+        // An application that sends failed records again needs its producer until the last one is
+        // acknowledged.
         let may_resend = self.load.resends && !self.is_stopped && !self.producer.is_idle();
         if self.is_at_end() && !may_resend {
             self.producer.close();

@@ -159,7 +159,8 @@ pub trait Control {
     /// healed.
     fn heal(&mut self, id: EffectId) -> bool;
     /// Resets the open connections between the hosts of `from` and `to`, and returns their number. The ends
-    /// on `from` notice immediately; the others after one trip or, unless `notifies_peer`, when they next send.
+    /// on `from` notice immediately; the others after one trip or, unless `notifies_peer`, when they next
+    /// send.
     fn reset(&mut self, from: &[HostId], to: &[HostId], notifies_peer: bool) -> usize;
     /// Delivers an input, such as `ShutdownRequested`, to a machine.
     fn deliver(&mut self, host: HostId, input: Input);

@@ -1,7 +1,7 @@
 //! Explains why a run failed by continuing it in different ways.
 //!
-//! A continuation repeats the run up to an event and then diverges with another seed ([`BranchPoint`]). It counts
-//! as failing if it has the same anomaly or violation.
+//! A continuation repeats the run up to an event and then diverges with another seed ([`BranchPoint`]). It
+//! counts as failing if it has the same anomaly or violation.
 //!
 //! | file | contents |
 //! |---|---|

@@ -1,5 +1,5 @@
-//! Aggregations (`KStreamAggregate`, `KTableAggregate`, `KStreamWindowAggregate`, `KStreamSessionWindowAggregate`), and the
-//! buffer of final results (KIP-328).
+//! Aggregations (`KStreamAggregate`, `KTableAggregate`, `KStreamWindowAggregate`,
+//! `KStreamSessionWindowAggregate`), and the buffer of final results (KIP-328).
 
 use super::ProcessorContext;
 use super::sliding::Sliding;

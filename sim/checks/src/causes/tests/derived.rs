@@ -15,7 +15,8 @@ use crate::fixture::*;
 use crate::group::fixture::{GROUP, group_config};
 use crate::{CheckerConfig, Finding};
 
-/// A trace with a coordinator: broker 0 leads the only partition of an internal topic until broker 1 is elected uncleanly.
+/// A trace with a coordinator: broker 0 leads the only partition of an internal topic until broker 1 is
+/// elected uncleanly.
 struct Coordinator {
     trace: TraceBuilder,
     log: LogId,
@@ -197,8 +198,8 @@ fn lost_transaction_state_explains_nothing_after_two_more_commits() {
     assert_violated(&duplicate_after_lost_state(3, 6));
 }
 
-/// Offset 0 is aborted, and the transaction at offset 2 is aborted after the batch at offset 3 was lost. A `read_committed`
-/// consumer receives one of them.
+/// Offset 0 is aborted, and the transaction at offset 2 is aborted after the batch at offset 3 was lost. A
+/// `read_committed` consumer receives one of them.
 fn aborted_read(is_marker_lost: bool, read: Offset) -> Finding {
     let mut config = transform_config()
         .with_unclean_elections()

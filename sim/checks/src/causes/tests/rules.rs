@@ -41,8 +41,8 @@ fn a_cause_does_not_explain_an_anomaly_that_was_detected_before_it() {
     assert_violated(&trace.verdict("offsets-consistent"));
 }
 
-/// An input record is copied a second time, before or after a stale coordinator returns an old offset. Both copies are
-/// delivered after that.
+/// An input record is copied a second time, before or after a stale coordinator returns an old offset. Both
+/// copies are delivered after that.
 fn copied_twice(is_before: bool) -> Finding {
     let mut trace = TraceBuilder::started(transform_config());
     trace.write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1).create(

@@ -1,4 +1,5 @@
-//! Three traces for each cause. Each function writes the trace of one [`Case`] and returns the finding of the check concerned.
+//! Three traces for each cause. Each function writes the trace of one [`Case`] and returns the finding of the
+//! check concerned.
 
 use std::sync::Arc;
 
@@ -107,7 +108,8 @@ fn committed_suffix_lost(case: Case) -> Finding {
     trace.verdict("offsets-consistent")
 }
 
-/// The taint lasts for the whole run. `Outside`: a producer with `acks=all` loses a record. `After`: a consumer skips a record.
+/// The taint lasts for the whole run. `Outside`: a producer with `acks=all` loses a record. `After`: a
+/// consumer skips a record.
 fn weak_ack(case: Case) -> Finding {
     let mut config = config();
     config.producers.push(ProducerSpec { number: 2, ..config.producers[0].clone() });
@@ -136,7 +138,8 @@ fn retention(case: Case) -> Finding {
     trace.verdict("acked-writes-durable")
 }
 
-/// An operator deletes the records below offset 2, or in `After` everything that is committed until the response.
+/// An operator deletes the records below offset 2, or in `After` everything that is committed until the
+/// response.
 fn deleted_by_request(case: Case) -> Finding {
     let mut trace = acked(config().with_records_deletion((case != After).then_some(2)), 2);
     trace.fire_admin_fault(DELETE_RECORDS);
@@ -253,7 +256,8 @@ fn state_expired(case: Case) -> Finding {
     trace.verdict("committed-offsets-durable")
 }
 
-/// A partition is added after record 2 was sent. The taint never ends. `After`: records are reordered within a partition.
+/// A partition is added after record 2 was sent. The taint never ends. `After`: records are reordered within
+/// a partition.
 fn repartitioned(case: Case) -> Finding {
     let mut trace = TraceBuilder::keyed(config());
     trace.send(values(0..3)).grow().send(values(3..5));
@@ -273,7 +277,8 @@ fn repartitioned(case: Case) -> Finding {
     trace.verdict("key-order")
 }
 
-/// A change of `min.insync.replicas` clears the eligible leader replicas, and the consumer does not read to the end.
+/// A change of `min.insync.replicas` clears the eligible leader replicas, and the consumer does not read to
+/// the end.
 fn no_eligible_leader(case: Case) -> Finding {
     let mut trace = acked(config(), 1);
     trace.register_partition(|state| {
@@ -320,7 +325,8 @@ fn metadata_lost(case: Case) -> Finding {
     trace.verdict("quorum-commit-durable")
 }
 
-/// A batch is damaged. The taint covers only the damage in a closed segment, not a log that comes back with the batch.
+/// A batch is damaged. The taint covers only the damage in a closed segment, not a log that comes back with
+/// the batch.
 fn disk_damaged(case: Case) -> Finding {
     let mut trace = acked(config(), 2);
     let batches = [batch(0, 2, 0, 1), batch(2, 2, 0, 1)];
@@ -331,8 +337,8 @@ fn disk_damaged(case: Case) -> Finding {
     trace.verdict("recovery-finds-damage")
 }
 
-/// An application writes no output for its only input record, which is malformed except in `Outside`. The taint lasts for the
-/// whole run. `After`: the application never receives the record.
+/// An application writes no output for its only input record, which is malformed except in `Outside`. The
+/// taint lasts for the whole run. `After`: the application never receives the record.
 fn query_semantics(case: Case) -> Finding {
     const SQL: &str = "CREATE STREAM orders (amount BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');
         CREATE STREAM copies AS SELECT amount FROM orders;";

@@ -141,8 +141,8 @@ impl Consumer {
         self.corrupt_responses
     }
 
-    /// Stops sending Metadata requests; another component [supplies](Consumer::update_metadata) the responses.
-    /// Call it before the first step.
+    /// Stops sending Metadata requests; another component [supplies](Consumer::update_metadata) the
+    /// responses. Call it before the first step.
     pub fn use_external_metadata(&mut self) {
         self.cluster.use_external_metadata();
     }

@@ -14,8 +14,8 @@ pub type MemberAssignments = VecMap<Arc<str>, VecSet<TopicPartition>>;
 
 impl Assignor {
     /// Assigns all partitions of the subscribed topics; `partitions` has each topic's partition count. Every
-    /// member gets an entry, with partitions only from topics that it subscribes to. `accepts_stale_claims` enables an
-    /// injected bug: sticky assignors accept ownership claims from old generations.
+    /// member gets an entry, with partitions only from topics that it subscribes to. `accepts_stale_claims`
+    /// enables an injected bug: sticky assignors accept ownership claims from old generations.
     pub fn assign(
         self,
         members: &[Subscriber],

@@ -24,8 +24,8 @@
 //! | `subscription.rs` | encoding of subscriptions, assignments and ownership claims |
 //! | `assignor.rs`, `sticky.rs` | [`Assignor`]: the client-side assignors |
 //!
-//! With `group.protocol=consumer` (KIP-848) the coordinator computes assignments and `consumer_protocol.rs` replaces
-//! JoinGroup and SyncGroup; the rest is the same.
+//! With `group.protocol=consumer` (KIP-848) the coordinator computes assignments and `consumer_protocol.rs`
+//! replaces JoinGroup and SyncGroup; the rest is the same.
 //!
 //! Differs from Kafka: each topic has its own connections. A joining member claims its partitions with the
 //! generation in which they were assigned, not with the last generation that it joined.

@@ -1,6 +1,6 @@
 //! Membership in a streams group, whose coordinator assigns the tasks of a topology (KIP-1071,
-//! `StreamsGroupHeartbeatRequestManager`). Joining, heartbeats and leaving are in `consumer_protocol.rs`; this module
-//! fills and interprets the task-specific fields.
+//! `StreamsGroupHeartbeatRequestManager`). Joining, heartbeats and leaving are in `consumer_protocol.rs`;
+//! this module fills and interprets the task-specific fields.
 
 use std::sync::Arc;
 

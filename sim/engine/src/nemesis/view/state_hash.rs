@@ -11,7 +11,8 @@ const MAX_COUNT: i64 = 3;
 impl ClusterView {
     /// Hashes the state that determines what can happen next: machine states, leaders, ISRs and the lag of
     /// each replica and consumer, but no absolute offset, epoch or time. Messages in flight
-    /// (`Control::in_flight_messages`) and unsynced data are excluded, so states with equal hashes may still diverge.
+    /// (`Control::in_flight_messages`) and unsynced data are excluded, so states with equal hashes may still
+    /// diverge.
     pub fn hash_abstract_state<H: Hasher>(&self, hasher: &mut H) {
         let clamp = |records: i64| records.clamp(-MAX_COUNT, MAX_COUNT);
         for host in (0..self.names.len()).map(|index| HostId(index as u32)) {
@@ -45,8 +46,8 @@ impl ClusterView {
         self.assignments.hash(hasher);
     }
 
-    /// Hashes the exact progress that `hash_abstract_state` omits: the written, flushed and committed offsets of each log,
-    /// including internal ones, and what each client has sent, had acknowledged and read.
+    /// Hashes the exact progress that `hash_abstract_state` omits: the written, flushed and committed offsets
+    /// of each log, including internal ones, and what each client has sent, had acknowledged and read.
     pub fn hash_progress<H: Hasher>(&self, hasher: &mut H) {
         (&self.replicas, self.quorum_epoch).hash(hasher);
         (&self.in_flight, &self.acked, &self.farthest, &self.transactions, self.progress_count).hash(hasher);
