@@ -17,9 +17,9 @@
 use std::error::Error;
 use std::io::{BufRead, Write};
 
-use broker::log::{Batch, BatchBuilder, Record, stamp};
-use broker::wire::{self, ApiKey};
 use bytes::Bytes;
+use kafkasim_broker::log::{Batch, BatchBuilder, Record, stamp};
+use kafkasim_broker::wire::{self, ApiKey};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut responses = std::io::stdout().lock();

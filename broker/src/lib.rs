@@ -39,9 +39,9 @@
 //! disk syncs.
 //!
 //! ```
-//! use broker::io::{Effect, Effects, Input};
-//! use broker::trace::Observation::ControllerActive;
-//! use broker::{disk::MemoryDisk, ids::NodeId, node::Node, testing, time::Instant};
+//! use kafkasim_broker::io::{Effect, Effects, Input};
+//! use kafkasim_broker::trace::Observation::ControllerActive;
+//! use kafkasim_broker::{disk::MemoryDisk, ids::NodeId, node::Node, testing, time::Instant};
 //!
 //! let (mut disk, mut out, mut now) = (MemoryDisk::new(), Effects::default(), Instant::ZERO);
 //! let config = testing::quorum_config(NodeId(0), &[NodeId(0)]);

@@ -26,8 +26,8 @@
 //! Write the report of a suite whose only run has no result, read it back, and render it for the terminal:
 //!
 //! ```
-//! use reports::model::{Seed, SuiteItem, Tool};
-//! use reports::{SuiteReport, json, render};
+//! use kafkasim_reports::model::{Seed, SuiteItem, Tool};
+//! use kafkasim_reports::{SuiteReport, json, render};
 //!
 //! let runs = vec![SuiteItem::new("quickstart", None, Seed(1))];
 //! let suite = SuiteReport::assemble(Tool::default(), String::new(), true, runs);

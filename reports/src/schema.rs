@@ -57,7 +57,7 @@ mod tests {
         }
     }
 
-    /// `UPDATE_SCHEMAS=1 cargo test -p reports schemas` regenerates the files.
+    /// `UPDATE_SCHEMAS=1 cargo test -p kafkasim-reports schemas` regenerates the files.
     #[test]
     fn the_committed_schemas_match_the_types() {
         let fresh = [
@@ -77,7 +77,7 @@ mod tests {
                 let file = format!("{}/schema/{}.v2.json", env!("CARGO_MANIFEST_DIR"), committed.name);
                 std::fs::write(file, fresh).unwrap();
             } else {
-                let remedy = "UPDATE_SCHEMAS=1 cargo test -p reports schemas";
+                let remedy = "UPDATE_SCHEMAS=1 cargo test -p kafkasim-reports schemas";
                 assert!(committed.text == fresh, "{} is stale: {remedy}", committed.name);
             }
         }

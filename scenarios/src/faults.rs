@@ -4,8 +4,8 @@
 //! The results are typed values. [`Fault`](crate::model::Fault) prints them in scenario file syntax.
 //!
 //! ```
-//! use scenarios::faults;
-//! use scenarios::model::{Fault, Micros, Target, Trigger};
+//! use kafkasim_scenarios::faults;
+//! use kafkasim_scenarios::model::{Fault, Micros, Target, Trigger};
 //!
 //! let action = faults::pause(Target::Brokers - Target::Broker(0));
 //! let fault = Fault::new(Trigger::at(Micros::from_secs(2)), action, None);

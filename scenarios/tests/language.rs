@@ -1,8 +1,8 @@
 //! Tests of the scenario format's semantics: values, defaults, variants and overrides.
 
-use scenarios::Parsed;
-use scenarios::model::*;
-use sim::language::LANGUAGE;
+use kafkasim::language::LANGUAGE;
+use kafkasim_scenarios::Parsed;
+use kafkasim_scenarios::model::*;
 
 const HEAD: &str = "format = 1\nname = \"x\"\n";
 
@@ -206,10 +206,10 @@ fn unreadable_files_give_a_clear_error() {
     let dir = tempfile::tempdir().unwrap();
     let missing = LANGUAGE.load(&dir.path().join("missing.toml")).unwrap_err();
     assert!(missing.to_string().starts_with("cannot read the scenario "), "{missing}");
-    assert!(matches!(LANGUAGE.load(dir.path()), Err(scenarios::LoadError::Io { .. })));
+    assert!(matches!(LANGUAGE.load(dir.path()), Err(kafkasim_scenarios::LoadError::Io { .. })));
     let path = dir.path().join("latin1.toml");
     std::fs::write(&path, [b'#', 0xe9]).unwrap();
-    let Err(scenarios::LoadError::Invalid(report)) = LANGUAGE.load(&path) else {
+    let Err(kafkasim_scenarios::LoadError::Invalid(report)) = LANGUAGE.load(&path) else {
         panic!("not UTF-8 is invalid")
     };
     assert_eq!(report.diagnostics[0].code, "scn::not_utf8");

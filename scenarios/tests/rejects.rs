@@ -4,8 +4,8 @@
 
 use std::path::Path;
 
-use scenarios::Severity;
-use sim::language::LANGUAGE;
+use kafkasim::language::LANGUAGE;
+use kafkasim_scenarios::Severity;
 
 fn cases() -> Vec<(String, String)> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/rejects");

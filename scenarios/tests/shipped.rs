@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use scenarios::model::{Fault, Span};
-use scenarios::{Parsed, Severity, shipped};
-use sim::language::LANGUAGE;
+use kafkasim::language::LANGUAGE;
+use kafkasim_scenarios::model::{Fault, Span};
+use kafkasim_scenarios::{Parsed, Severity, shipped};
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -34,7 +34,7 @@ fn every_shipped_file_parses_without_a_warning() {
 #[test]
 fn the_reference_documents_every_fault_type_and_trigger() {
     let page = include_str!("../../docs/reference/scenario-format.md");
-    for (name, _) in scenarios::names::actions().chain(scenarios::names::triggers()) {
+    for (name, _) in kafkasim_scenarios::names::actions().chain(kafkasim_scenarios::names::triggers()) {
         assert!(page.contains(&format!("`{name} = ")), "{name} is not in scenario-format.md");
     }
 }

@@ -16,7 +16,7 @@ use scenarios::{CheckName, ConfigRule, DefectName, Diagnostic, Language, Partiti
 use streams::sql::{SqlError, compile};
 use streams::topology::Topology;
 
-use crate::check::{CHECKS, Coverage};
+use crate::checks::{CHECKS, Coverage};
 use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
 use crate::nemesis::{POINTS, TRANSITION_POINTS};
 

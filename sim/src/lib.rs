@@ -35,8 +35,8 @@
 //! Parse a scenario, build its plan for a seed, and run it with all checks.
 //!
 //! ```
-//! use sim::run::{RunOptions, RunSetup, simulate};
-//! use sim::{language::LANGUAGE, plan::Plan, seed::Seed};
+//! use kafkasim::run::{RunOptions, RunSetup, simulate};
+//! use kafkasim::{language::LANGUAGE, plan::Plan, seed::Seed};
 //!
 //! let text = "
 //!     format = 1
@@ -66,7 +66,7 @@ macro_rules! eprintln {
 }
 
 pub use anomaly;
-pub use checks as check;
+pub use checks;
 pub use engine::{client, config, history, host, nemesis, plan, seed, trace, workload, world};
 
 pub mod bench;

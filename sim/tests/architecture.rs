@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// The modules, from the lowest layer to the highest.
 const MODULES: &[&str] = &[
-    "seed", "config", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "check",
+    "seed", "config", "plan", "history", "trace", "world", "host", "client", "workload", "nemesis", "checks",
     "language", "run", "promises", "soak", "explore", "report", "triage", "page", "suite", "sweep", "serve",
     "remote", "init", "drive", "bench", "cli",
 ];
@@ -62,7 +62,7 @@ fn broken_rules(module: &str, text: &str) -> Vec<String> {
             Some(other) if other > place => {
                 broken.push(format!("{module} uses {used}, which is in a higher layer"))
             }
-            Some(other) if other != place && module == "check" && !CHECKER_USES.contains(&used.as_str()) => {
+            Some(other) if other != place && module == "checks" && !CHECKER_USES.contains(&used.as_str()) => {
                 broken.push(format!("check uses {used}: it must work on saved files"));
             }
             _ => {}
@@ -95,7 +95,7 @@ fn module_of(source: &Path, file: &Path) -> Option<String> {
 #[test]
 fn each_module_uses_only_lower_layers() {
     let mut broken = Vec::new();
-    for (source, whole) in [("engine/src", None), ("checks/src", Some("check")), ("src", None)] {
+    for (source, whole) in [("engine/src", None), ("checks/src", Some("checks")), ("src", None)] {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(source);
         let mut found = Vec::new();
         files(&source, &mut found);
@@ -114,7 +114,7 @@ fn each_module_uses_only_lower_layers() {
 #[test]
 fn the_crate_docs_show_the_same_layer_order() {
     for (crate_root, modules) in
-        ["engine/src/lib.rs", "src/lib.rs"].into_iter().zip(MODULES.split(|module| *module == "check"))
+        ["engine/src/lib.rs", "src/lib.rs"].into_iter().zip(MODULES.split(|module| *module == "checks"))
     {
         let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(crate_root)).unwrap();
         assert!(text.contains(&modules.join(" < ")), "{crate_root} shows another order");
@@ -125,8 +125,8 @@ fn the_crate_docs_show_the_same_layer_order() {
 fn layering_violations_are_detected() {
     assert_eq!(broken_rules("plan", "use crate::nemesis::Director;").len(), 1);
     assert_eq!(broken_rules("plan", "use crate::{seed::Seed, run::{self, simulate}};").len(), 1);
-    assert_eq!(broken_rules("check", "fn f(c: &engine::world::Cut) {}").len(), 1);
-    assert_eq!(broken_rules("check", "use engine::history::Value; use engine::trace::EventData;"), [""; 0]);
+    assert_eq!(broken_rules("checks", "fn f(c: &engine::world::Cut) {}").len(), 1);
+    assert_eq!(broken_rules("checks", "use engine::history::Value; use engine::trace::EventData;"), [""; 0]);
     assert_eq!(broken_rules("client", "use madsim::time;").len(), 1);
     assert_eq!(broken_rules("world", "use madsim::time;"), [""; 0]);
     assert_eq!(broken_rules("seed", "// use crate::cli::main;"), [""; 0]);
@@ -159,7 +159,7 @@ fn every_package_that_is_declared_is_used() {
         let names = declared(&std::fs::read_to_string(root.join(member).join("Cargo.toml")).unwrap());
         assert!(names.len() > 3, "{member}: {names:?}");
         let is_used =
-            |name: &str| code.contains(&format!("{name}::")) || code.contains(&format!("use {name} as"));
+            |name: &str| code.contains(&format!("{name}::")) || code.contains(&format!("use {name};"));
         let idle: Vec<&String> = names.iter().filter(|name| !is_used(name)).collect();
         assert!(idle.is_empty(), "{member} declares {idle:?} and does not use it");
     }

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! `golden.json` holds the fingerprints of ten runs. **Change it only when you can say which event changed**,
-//! because a change invalidates the seeds that users have saved. `UPDATE_GOLDEN=1 cargo test -p sim --test
+//! because a change invalidates the seeds that users have saved. `UPDATE_GOLDEN=1 cargo test -p kafkasim --test
 //! determinism` regenerates it.
 
 mod proof;
@@ -22,17 +22,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use broker::io::{Address, ConnectionId, Disk, Effect, Input, Listener};
 use broker::time::{Duration, Instant};
 use bytes::Bytes;
+use kafkasim::plan::{HostId, Plan};
+use kafkasim::report::report;
+use kafkasim::run::determinism::{self, Comparison, Divergence};
+use kafkasim::run::{
+    KafkaChecker, KafkaPrograms, Outcome, ProgramFactory, RunError, RunOptions, RunSetup, simulate,
+};
+use kafkasim::trace::Fingerprint;
+use kafkasim::world::{Boot, Machine, Outputs, Program, StartError};
 use proof::{PlannedRun, planned_runs, run_all, scenario};
 use reports::json::to_canonical_json;
 use scenarios::Overrides;
-use sim::plan::{HostId, Plan};
-use sim::report::report;
-use sim::run::determinism::{self, Comparison, Divergence};
-use sim::run::{
-    KafkaChecker, KafkaPrograms, Outcome, ProgramFactory, RunError, RunOptions, RunSetup, simulate,
-};
-use sim::trace::Fingerprint;
-use sim::world::{Boot, Machine, Outputs, Program, StartError};
 
 fn chaos(seeds: u64) -> Vec<PlannedRun> {
     planned_runs(&scenario("chaos/random-faults.toml", &Overrides::default()), 1..=seeds)

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use broker::time::Duration;
-use sim::explore::{
+use kafkasim::explore::{
     BranchMode, Branching, EnumerationQuery, Leaf, Merging, SearchSpace, With, WorkerPool, search_for_defect,
 };
-use sim::language::LANGUAGE;
-use sim::plan::Plan;
-use sim::run::{RunOptions, RunSetup, simulate};
-use sim::seed::Seed;
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::run::{RunOptions, RunSetup, simulate};
+use kafkasim::seed::Seed;
 
 /// A forked process has only one thread, so no other test may run concurrently.
 static ALONE: Mutex<()> = Mutex::new(());

@@ -13,14 +13,16 @@ use std::sync::atomic::AtomicBool;
 
 use broker::ids::LogId;
 use broker::trace::{MetadataEvent, Observation};
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::{
+    FaultScope, HostKind, Plan, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger,
+};
+use kafkasim::run::suite::{self, SuiteOptions};
+use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::seed::Seed;
+use kafkasim::trace::EventData;
 use reports::model::{CauseKind, CheckResult, UnfiredFault, UnfiredReason};
 use scenarios::model::{Condition, Measure, Micros, Operand, PhaseEnd, PhaseKind};
-use sim::language::LANGUAGE;
-use sim::plan::{FaultScope, HostKind, Plan, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger};
-use sim::run::suite::{self, SuiteOptions};
-use sim::run::{Outcome, RunOptions, RunSetup, simulate};
-use sim::seed::Seed;
-use sim::trace::EventData;
 use toml::{Table, Value};
 
 /// The name of the phase, and the prefix of the prelude's faults.

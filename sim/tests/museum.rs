@@ -10,14 +10,14 @@ mod proof;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use kafkasim::plan::Plan;
+use kafkasim::report::report;
+use kafkasim::run::suite::{self, SuiteOptions};
+use kafkasim::run::{Outcome, RunOptions, RunSetup};
 use proof::{PlannedRun, planned_runs, run_all, scenario};
 use reports::model::{CheckResult, Outcome as Word, Verdict};
 use scenarios::model::ExpectedVerdict;
 use scenarios::{Overrides, Parsed};
-use sim::plan::Plan;
-use sim::report::report;
-use sim::run::suite::{self, SuiteOptions};
-use sim::run::{Outcome, RunOptions, RunSetup};
 
 /// The seeds on which a campaign runs every scenario.
 const CAMPAIGN: RangeInclusive<u64> = 1..=20;
@@ -155,7 +155,7 @@ fn recipes(seeds: RangeInclusive<u64>) {
                 assert!(!counts.is_empty(), "{file} does not say how much it loses");
                 let is_exact = |outcome: &Outcome| {
                     let found = outcome.check_results.findings.iter().find(|finding| finding.check == check);
-                    let promises = sim::promises::promises(&outcome.plan);
+                    let promises = kafkasim::promises::promises(&outcome.plan);
                     let is_predicted = |cause| promises.iter().any(|promise| promise.causes.contains(&cause));
                     found.is_some_and(|finding| {
                         finding.result == CheckResult::PermittedLoss

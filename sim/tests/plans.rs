@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use sim::language::LANGUAGE;
-use sim::plan::Plan;
-use sim::seed::Seed;
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::seed::Seed;
 
 fn scenario_files(directory: &Path, found: &mut Vec<PathBuf>) {
     let mut entries: Vec<PathBuf> =

@@ -4,17 +4,17 @@ use std::sync::atomic::AtomicBool;
 
 use broker::io::{Disk, Input};
 use broker::time::Instant;
-use reports::model::{EndReason, Verdict};
-use sim::language::LANGUAGE;
-use sim::plan::{HostId, Plan};
-use sim::run::determinism::{self, Comparison};
-use sim::run::suite::{self, SuiteOptions};
-use sim::run::{
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::{HostId, Plan};
+use kafkasim::run::determinism::{self, Comparison};
+use kafkasim::run::suite::{self, SuiteOptions};
+use kafkasim::run::{
     NoChecker, Outcome, ProgramFactory, RunError, RunOptions, RunSetup, Until, node_program, simulate,
 };
-use sim::seed::Seed;
-use sim::trace::{EventData, WorldEvent};
-use sim::world::{Boot, Machine, Outputs, Program, StartError};
+use kafkasim::seed::Seed;
+use kafkasim::trace::{EventData, WorldEvent};
+use kafkasim::world::{Boot, Machine, Outputs, Program, StartError};
+use reports::model::{EndReason, Verdict};
 
 /// A program factory for Kafka nodes, with clients that do nothing.
 struct Nodes;

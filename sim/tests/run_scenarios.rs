@@ -4,12 +4,12 @@ mod as_in_kafka;
 
 use std::path::Path;
 
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::run::determinism::{self, Comparison};
+use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate, simulate_and_explain};
+use kafkasim::seed::Seed;
 use reports::model::{CheckResult, EndReason, Verdict};
-use sim::language::LANGUAGE;
-use sim::plan::Plan;
-use sim::run::determinism::{self, Comparison};
-use sim::run::{Outcome, RunOptions, RunSetup, simulate, simulate_and_explain};
-use sim::seed::Seed;
 
 fn plan(file: &str, seed: u64) -> Plan {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(file);

@@ -3,8 +3,8 @@
 
 use std::sync::atomic::AtomicBool;
 
-use sim::run::suite;
-use sim::soak::{Kind, Trial};
+use kafkasim::run::suite;
+use kafkasim::soak::{Kind, Trial};
 
 #[test]
 fn random_plans_show_only_permitted_anomalies() {

@@ -7,14 +7,14 @@ mod proof;
 use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 
+use kafkasim::checks::CheckerConfig;
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::run::{KafkaChecker, RunChecker, RunOptions, RunSetup, simulate, suite};
+use kafkasim::seed::Seed;
+use kafkasim::soak::{Kind, file};
 use reports::model::CheckResult;
 use scenarios::Overrides;
-use sim::check::CheckerConfig;
-use sim::language::LANGUAGE;
-use sim::plan::Plan;
-use sim::run::{KafkaChecker, RunChecker, RunOptions, RunSetup, simulate, suite};
-use sim::seed::Seed;
-use sim::soak::{Kind, file};
 
 fn forgetful(plan: &Plan) -> Box<dyn RunChecker> {
     Box::new(KafkaChecker::adjusted(plan, |config| CheckerConfig { recent_records: Some(8), ..config }))

@@ -4,16 +4,16 @@
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
+use kafkasim::language::LANGUAGE;
+use kafkasim::nemesis::SuppressedFaults;
+use kafkasim::plan::Plan;
+use kafkasim::report::ScenarioSource;
+use kafkasim::run::{BranchPoint, Outcome, RunOptions, RunSetup, median, simulate, suite};
+use kafkasim::seed::Seed;
+use kafkasim::triage::{ExplainOptions, Shrinker, Symptom, explain, run_traced};
 use proptest::prelude::*;
 use reports::model::{Effect, Explanation};
 use scenarios::Parsed;
-use sim::language::LANGUAGE;
-use sim::nemesis::SuppressedFaults;
-use sim::plan::Plan;
-use sim::report::ScenarioSource;
-use sim::run::{BranchPoint, Outcome, RunOptions, RunSetup, median, simulate, suite};
-use sim::seed::Seed;
-use sim::triage::{ExplainOptions, Shrinker, Symptom, explain, run_traced};
 
 /// A scenario in which the only broker with every record is isolated. The rest of the file is irrelevant to
 /// the failure.

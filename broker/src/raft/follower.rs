@@ -458,7 +458,10 @@ mod tests {
                 harness.result(&call, refuses());
             }
         }
-        let timed_out = sent.iter().position(|to| *to != leader).expect("a Fetch is sent to a voter to discover the leader");
+        let timed_out = sent
+            .iter()
+            .position(|to| *to != leader)
+            .expect("a Fetch is sent to a voter to discover the leader");
         assert!(sent[timed_out..].contains(&leader), "{sent:?}");
     }
 }

@@ -4,14 +4,14 @@
 
 use std::io::{Read, Write};
 
-use broker::disk::MemoryDisk;
-use broker::ids::*;
-use broker::log::*;
-use broker::rpc::Outbox;
-use broker::time::Instant;
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use kafkasim_broker::disk::MemoryDisk;
+use kafkasim_broker::ids::*;
+use kafkasim_broker::log::*;
+use kafkasim_broker::rpc::Outbox;
+use kafkasim_broker::time::Instant;
 use lz4_flex::frame::FrameEncoder;
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -2,9 +2,9 @@
 
 use std::sync::OnceLock;
 
-use broker::wire;
-use broker::wire::messages::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use bytes::{Bytes, BytesMut};
+use kafkasim_broker::wire;
+use kafkasim_broker::wire::messages::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -1,8 +1,8 @@
 //! Generates valid frames for every API and version without per-API code, by feeding the decoder short random
 //! sequences of small numbers and names until one decodes.
 
-use broker::wire::{self, ApiKey};
 use bytes::{BufMut, Bytes, BytesMut};
+use kafkasim_broker::wire::{self, ApiKey};
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
 

@@ -1,7 +1,7 @@
 //! Reading any record batch yields records or an error, and never more records than its header declares.
 
-use broker::log::{BatchBuilder, batches};
 use bytes::Bytes;
+use kafkasim_broker::log::{BatchBuilder, batches};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

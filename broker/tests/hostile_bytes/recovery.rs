@@ -1,14 +1,14 @@
 //! Recovery of logs whose files were corrupted offline. It must keep exactly what was written from the log
 //! start to the first corruption, and the log must accept appends from there.
 
-use broker::disk::MemoryDisk;
-use broker::ids::*;
-use broker::io::Disk;
-use broker::log::*;
-use broker::rpc::Outbox;
-use broker::time::Instant;
-use broker::trace::TruncationReason;
 use bytes::{Bytes, BytesMut};
+use kafkasim_broker::disk::MemoryDisk;
+use kafkasim_broker::ids::*;
+use kafkasim_broker::io::Disk;
+use kafkasim_broker::log::*;
+use kafkasim_broker::rpc::Outbox;
+use kafkasim_broker::time::Instant;
+use kafkasim_broker::trace::TruncationReason;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;

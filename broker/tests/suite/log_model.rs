@@ -7,13 +7,13 @@
 
 use std::collections::BTreeMap;
 
-use broker::disk::{MemoryDisk, UnsyncedData};
-use broker::ids::*;
-use broker::log::*;
-use broker::rpc::{Outbox, Outgoing};
-use broker::time::{Duration, Instant};
-use broker::trace::{BatchSummary, Observation, TruncationReason};
 use bytes::{Bytes, BytesMut};
+use kafkasim_broker::disk::{MemoryDisk, UnsyncedData};
+use kafkasim_broker::ids::*;
+use kafkasim_broker::log::*;
+use kafkasim_broker::rpc::{Outbox, Outgoing};
+use kafkasim_broker::time::{Duration, Instant};
+use kafkasim_broker::trace::{BatchSummary, Observation, TruncationReason};
 use proptest::prelude::*;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;

@@ -4,8 +4,8 @@
 //!
 //! With a known defect enabled, the same walks must detect it, which shows that the model is effective.
 
-use broker::defects::{Defect, DefectSet};
-use broker::ids::NodeId;
+use kafkasim_broker::defects::{Defect, DefectSet};
+use kafkasim_broker::ids::NodeId;
 
 use crate::replica_cluster::{Model, TOPIC};
 

@@ -1,13 +1,13 @@
 //! Tests of the JSON documents: round trips, schemas, and compatibility with other versions.
 
 use super::support;
-use reports::digest;
-use reports::json::{self, Document, ReadError, to_canonical_json};
-use reports::model::{
+use kafkasim_reports::digest;
+use kafkasim_reports::json::{self, Document, ReadError, to_canonical_json};
+use kafkasim_reports::model::{
     BenchReport, CheckResult, EndReason, Host, Limit, Measurement, Outcome, Panic, PermittedAnomaly, Report,
     RunMeta, SuiteReport, Threshold,
 };
-use reports::schema::SCHEMAS;
+use kafkasim_reports::schema::SCHEMAS;
 
 fn round_trip<T: Document + PartialEq + std::fmt::Debug>(document: &T) {
     let text = to_canonical_json(document);

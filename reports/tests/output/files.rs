@@ -4,9 +4,9 @@ use super::support;
 use std::fs;
 use std::path::Path;
 
-use reports::json::{self, to_canonical_json};
-use reports::model::Report;
-use reports::write::{WriteError, run_dir, write_atomically, write_document};
+use kafkasim_reports::json::{self, to_canonical_json};
+use kafkasim_reports::model::Report;
+use kafkasim_reports::write::{WriteError, run_dir, write_atomically, write_document};
 
 fn names(dir: &Path) -> Vec<String> {
     let mut names: Vec<String> =
@@ -24,7 +24,7 @@ fn a_missing_directory_is_created() {
     assert_eq!(path, out.path().join("failover/leader-crash@two-consumers/seed-7/report.json"));
     let text = fs::read_to_string(&path).unwrap();
     assert_eq!(text, to_canonical_json(&report));
-    assert_eq!(digest, reports::digest::of_bytes(text.as_bytes()));
+    assert_eq!(digest, kafkasim_reports::digest::of_bytes(text.as_bytes()));
     assert_eq!(json::read::<Report>(&text).unwrap(), report);
     assert_eq!(names(&dir), ["report.json"]);
 }

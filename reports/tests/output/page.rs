@@ -1,6 +1,6 @@
 //! Tests of the HTML pages. `sim/interop/run page` tests their appearance and behaviour in a browser.
 
-use reports::page::{self, Machine, Partition, Recording, Replica, State, TraceLine};
+use kafkasim_reports::page::{self, Machine, Partition, Recording, Replica, State, TraceLine};
 
 use super::support;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use reports::model::*;
-use reports::stats::Quantiles;
+use kafkasim_reports::model::*;
+use kafkasim_reports::stats::Quantiles;
 
 pub fn tool() -> Tool {
     Tool { name: "kafkasim".into(), version: "0.1.0".into(), source_digest: Some("b3:5d0c".into()) }
@@ -149,7 +149,10 @@ pub fn guarantees() -> Vec<Guarantee> {
             risk: otherwise.map(Into::into),
             reason: reason.map(Into::into),
             remedy: remedy.map(Into::into),
-            causes: otherwise.map(|_| reports::model::CauseKind::CommittedSuffixLost).into_iter().collect(),
+            causes: otherwise
+                .map(|_| kafkasim_reports::model::CauseKind::CommittedSuffixLost)
+                .into_iter()
+                .collect(),
             source: otherwise.map(|_| "KIP-966".into()),
         };
     let lost = Some("records may be lost");
@@ -303,7 +306,7 @@ pub fn permitted_loss() -> Report {
     };
     report.permitted_anomalies = vec![PermittedAnomaly {
         anomaly: Anomaly::Lost,
-        cause: Some(reports::model::CauseKind::CommittedSuffixLost),
+        cause: Some(kafkasim_reports::model::CauseKind::CommittedSuffixLost),
         prevented_by: Some("unclean.leader.election.enable=false".into()),
         partition: "orders/0".into(),
         offsets: [Offset(1_204), Offset(1_264)],
@@ -358,7 +361,7 @@ pub fn inconclusive() -> Report {
 
 /// A suite with one run of every kind.
 pub fn suite() -> SuiteReport {
-    let run = |report: Report| SuiteItem::of(&report, reports::digest::of_json(&report));
+    let run = |report: Report| SuiteItem::of(&report, kafkasim_reports::digest::of_json(&report));
     let other = |seed, outcome, verdict, exit_code| SuiteItem {
         outcome,
         verdict,

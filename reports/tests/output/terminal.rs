@@ -1,11 +1,11 @@
 //! Tests and snapshots of the terminal output.
 
 use super::support;
-use reports::model::{
+use kafkasim_reports::model::{
     Anomaly, Availability, Failover, FailureMode, Fault, Guarantee, IsrChange, Outcome, Panic, Report, Seed,
     SuiteItem, SuiteReport, Verdict,
 };
-use reports::render::{self, Style};
+use kafkasim_reports::render::{self, Style};
 
 fn narrow() -> Style {
     Style { colour: false, width: 80, ..Style::default() }
@@ -45,7 +45,7 @@ fn unexpected_permitted_loss() {
     report.expected.verdict = Verdict::Pass;
     report.outcome = Outcome::Unexpected;
     report.permitted_anomalies[0].prevented_by = Some("unclean.leader.election.enable=false".into());
-    let other = reports::model::PermittedAnomaly {
+    let other = kafkasim_reports::model::PermittedAnomaly {
         partition: "orders/1".into(),
         ..report.permitted_anomalies[0].clone()
     };
@@ -214,8 +214,11 @@ fn a_long_timeline_keeps_the_evidence_and_counts_omitted_events() {
 fn a_write_outage_without_a_leader_change_has_a_row() {
     let mut report = support::pass();
     assert!(!render::run(&report, &in_full()).contains("without a leader change"));
-    let window =
-        reports::model::Window { from_us: 2_000_000, to_us: 48_000_000, reason: "no response".to_owned() };
+    let window = kafkasim_reports::model::Window {
+        from_us: 2_000_000,
+        to_us: 48_000_000,
+        reason: "no response".to_owned(),
+    };
     report.availability.entry("stalled/0".to_owned()).or_default().windows.push(window);
     let text = render::run(&report, &in_full());
     assert!(text.lines().any(|line| line.starts_with("  stalled/0") && line.ends_with("46.000s")), "{text}");

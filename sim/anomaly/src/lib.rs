@@ -37,8 +37,8 @@
 //! {"p":2,"ty":"invoke","f":"poll"}
 //! {"p":2,"ty":"ok","f":"poll","mops":[["poll",{"orders/0":[[0,42],[1,42]]}]]}
 //! "#;
-//! let history = anomaly::read(lines, false).unwrap();
-//! let report = anomaly::check_history(&history, "example");
+//! let history = kafkasim_anomaly::read(lines, false).unwrap();
+//! let report = kafkasim_anomaly::check_history(&history, "example");
 //! assert!(report.counts.iter().any(|count| count.anomaly == "duplicate"));
 //! ```
 

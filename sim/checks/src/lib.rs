@@ -50,7 +50,7 @@
 //!
 //! ```
 //! use broker::trace::Observation::Truncated;
-//! use checks::{Check, Findings, Interest, Model, Step, Violation};
+//! use kafkasim_checks::{Check, Findings, Interest, Model, Step, Violation};
 //! use engine::trace::{EventData, TraceEvent};
 //!
 //! struct TruncationShortens;

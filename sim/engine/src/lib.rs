@@ -29,7 +29,7 @@
 //! page of the crate `kafkasim` shows a whole run.
 //!
 //! ```
-//! use engine::seed::Seed;
+//! use kafkasim_engine::seed::Seed;
 //! use rand::RngCore;
 //!
 //! let first = |seed: Seed, name| seed.stream(name).next_u64();

@@ -8,7 +8,7 @@ use broker::time::Duration;
 use super::memory::measure_peak_rss;
 use super::workloads::{self, BenchScenario};
 use super::{BenchError, Stopwatch, history, storage};
-use crate::check::CHECKS;
+use crate::checks::CHECKS;
 use crate::explore::{BranchMode, EnumerationQuery, ExploreError, Merging, With};
 use crate::host::bench::{bare_loop, messages};
 use crate::plan::Plan;

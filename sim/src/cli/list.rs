@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::args::Format;
 use super::screen::Screen;
 use super::{Exit, Failure, select};
-use crate::check::{CAUSES, CHECKS, CheckKind};
+use crate::checks::{CAUSES, CHECKS, CheckKind};
 use crate::client::StreamsConfig;
 use crate::language::LANGUAGE;
 use crate::nemesis::POINTS;
@@ -210,7 +210,7 @@ pub(super) struct CheckRow {
 }
 
 pub(super) fn check_rows() -> Vec<CheckRow> {
-    let row = |row: &crate::check::CheckDefinition| CheckRow {
+    let row = |row: &crate::checks::CheckDefinition| CheckRow {
         name: row.name,
         kind: match row.kind {
             CheckKind::State => "state",

@@ -7,7 +7,7 @@ use scenarios::catalogue::Effect;
 use super::command::{self, GROUPS};
 use super::{Exit, list};
 
-const UPDATE: &str = "UPDATE_SCHEMAS=1 cargo test -p sim --lib reference_pages";
+const UPDATE: &str = "UPDATE_SCHEMAS=1 cargo test -p kafkasim --lib reference_pages";
 
 #[test]
 fn the_reference_pages_are_current() {
@@ -117,7 +117,7 @@ fn checks() -> String {
 }
 
 fn causes() -> String {
-    let rows = crate::check::CAUSES.iter().map(|row| {
+    let rows = crate::checks::CAUSES.iter().map(|row| {
         [&code(row.kind.name()), row.recorded_when, row.scope, row.closes, row.explains, row.source]
             .map(str::to_owned)
     });

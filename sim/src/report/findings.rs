@@ -5,7 +5,7 @@ use reports::model as m;
 use reports::model::Offset;
 use scenarios::model::Level;
 
-use crate::check::{self, EvidenceStep, ExplainQuery, Explanation, Finding, Violation, explain};
+use crate::checks::{EvidenceStep, ExplainQuery, Explanation, Finding, Violation, explain};
 use crate::plan::{HostId, Plan};
 use crate::run::Outcome;
 
@@ -47,8 +47,8 @@ fn witness(outcome: &Outcome, check: &str, violation: &Violation) -> m::Witness 
     let explained = explanation(outcome, &ExplainQuery::of_violation(check, violation));
     let Explanation { steps, records } =
         explained.unwrap_or_else(|| Explanation { steps: violation.steps.clone(), ..Explanation::default() });
-    let row = check::CHECKS.iter().find(|row| row.name == check);
-    let is_history = row.is_some_and(|row| row.kind == check::CheckKind::History);
+    let row = checks::CHECKS.iter().find(|row| row.name == check);
+    let is_history = row.is_some_and(|row| row.kind == checks::CheckKind::History);
     let seen = Some(violation.event);
     m::Witness {
         partition: violation.partition.as_ref().map(ToString::to_string),
@@ -104,7 +104,7 @@ const MAX_EXPLAINED: usize = 64;
 fn permitted_loss(
     outcome: &Outcome,
     check: Option<&str>,
-    loss: &check::PermittedLoss,
+    loss: &checks::PermittedLoss,
 ) -> m::PermittedAnomaly {
     let known = loss.responsible.iter().map(|cause| m::ResponsibleEvent {
         fault: cause.fault.clone(),

@@ -8,7 +8,7 @@ use broker::trace::{
 };
 use reports::model::Step;
 
-use crate::check::record_name;
+use crate::checks::record_name;
 use crate::history::{Acks, HistoryEvent, PositionReason, StreamEvent, Value};
 use crate::plan::{HostId, Plan};
 use crate::trace::{CommittedMetadata, CrashMode, EventData, StopKind, TraceEvent, WorldEvent};

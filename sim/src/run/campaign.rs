@@ -2,7 +2,7 @@
 
 use super::Outcome;
 use super::simulate::{RunOptions, RunSetup, simulate};
-use crate::check::{CheckResults, Finding};
+use crate::checks::{CheckResults, Finding};
 use crate::plan::Plan;
 use broker::collections::sort_by_key;
 

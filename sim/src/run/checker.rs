@@ -13,7 +13,7 @@ use super::checking::{FinalState, RunChecker};
 use super::factory::transaction_version;
 use super::network_limits;
 use super::producers::producers;
-use crate::check::{
+use crate::checks::{
     CheckResults, Checker, CheckerConfig, ClockFault, ConsumerSpec, EndOfRun, GroupSpec, PlannedSettings,
     RecordsDeletion, StreamSpec, TopicSpec,
 };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker::time::Instant;
 
-use crate::check::{CheckResults, FinalLogs};
+use crate::checks::{CheckResults, FinalLogs};
 use crate::plan::Plan;
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
@@ -49,7 +49,7 @@ pub struct FinalState {
     /// The records in the leaders' logs.
     pub logs: Arc<FinalLogs>,
     /// The records of the stream applications' topics, with their keys and values.
-    pub contents: Arc<crate::check::StreamContents>,
+    pub contents: Arc<crate::checks::StreamContents>,
 }
 
 /// A checker that checks nothing, so its runs are always inconclusive.

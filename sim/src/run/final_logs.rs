@@ -9,7 +9,7 @@ use broker::log::{
 use broker::rpc::Outbox;
 use broker::time::Instant;
 
-use crate::check::{FinalLogs, FinalRecord, StreamContents};
+use crate::checks::{FinalLogs, FinalRecord, StreamContents};
 use crate::history::{Value, raw};
 use crate::nemesis::ClusterView;
 use crate::plan::{HostId, Plan};

@@ -5,7 +5,7 @@ use reports::model::{EndReason, Goal, UnfiredFault};
 use scenarios::model::Level;
 
 use super::{Conclusion, RunStats};
-use crate::check::{CheckResults, PermittedLoss};
+use crate::checks::{CheckResults, PermittedLoss};
 use crate::nemesis::PhaseRecord;
 use crate::plan::Plan;
 use crate::trace::{Checkpoint, TraceEvent};

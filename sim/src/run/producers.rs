@@ -3,7 +3,7 @@
 use broker::time::Duration;
 use scenarios::model::Keys;
 
-use crate::check::{NotIdempotent, ProducerSpec, SendLimits};
+use crate::checks::{NotIdempotent, ProducerSpec, SendLimits};
 use crate::client::ProducerConfig;
 use crate::history::Acks;
 use crate::plan::{HostId, Plan, PlannedMember, PlannedProducer, clock_errors, max_timestamp_age};

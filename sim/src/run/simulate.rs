@@ -14,7 +14,7 @@ use super::recorder::{EventLine, Recorder, RecorderOptions, Until};
 use super::verdict::{Evidence, check_run};
 use super::world_spec::{approximation_warnings, world_spec};
 use super::{BranchPoint, KafkaChecker, KafkaPrograms, ProgramFactory, SearchStrategy};
-use crate::check::{CheckResults, Finding};
+use crate::checks::{CheckResults, Finding};
 use crate::host;
 use crate::plan::Plan;
 use crate::world::{Observer, Traffic, WorldSpec};

@@ -7,7 +7,7 @@ use broker::time::{Duration, Instant};
 use reports::model::{Fault, Panic};
 use scenarios::model::{CrashMode, FaultAction};
 
-use crate::check::FinalLogs;
+use crate::checks::FinalLogs;
 use crate::history::{HistoryEvent, InFlightRecords, Value};
 use crate::plan::{HostId, Plan};
 use crate::trace::{EventData, StopKind, TraceEvent, WorldEvent};

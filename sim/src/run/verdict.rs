@@ -4,7 +4,7 @@ use broker::ids::TopicPartition;
 use reports::model::{CheckResult, EndReason, Goal, Outcome, Panic, UnfiredFault, Verdict};
 use scenarios::model::{Expect, ExpectedVerdict, Level, PartitionIndex, PartitionRef};
 
-use crate::check::{Finding, PermittedLoss};
+use crate::checks::{Finding, PermittedLoss};
 use crate::nemesis::PhaseRecord;
 
 /// Everything that a verdict depends on.

@@ -8,7 +8,7 @@ use scenarios::model::{
 };
 
 use super::verdict::{Conclusion, Evidence, check_run};
-use crate::check::{Finding, PermittedLoss, Violation};
+use crate::checks::{Finding, PermittedLoss, Violation};
 use crate::nemesis::PhaseRecord;
 
 /// The evidence of a run. `good` returns that of a passing run.

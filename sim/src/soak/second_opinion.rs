@@ -23,7 +23,7 @@ use broker::ids::Offset;
 use reports::model::{CauseKind, CheckResult, HistoryAnomaly, Severity};
 
 use super::Problem;
-use crate::check::CheckResults;
+use crate::checks::CheckResults;
 use crate::plan::Plan;
 use crate::run::{FinalState, KafkaChecker, Outcome, RunChecker, RunOptions, RunSetup, simulate};
 use crate::trace::Blocked;

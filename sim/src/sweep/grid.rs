@@ -11,7 +11,7 @@ use scenarios::{Diagnostic, Report, Severity};
 
 use super::sample::{MEASURES, Sample};
 use super::{SweepError, pareto};
-use crate::check::CHECKS;
+use crate::checks::CHECKS;
 use crate::plan::Plan;
 use crate::report::{ScenarioSource, tool};
 use crate::seed::Seed;

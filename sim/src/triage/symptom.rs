@@ -5,7 +5,7 @@ use broker::time::Instant;
 use reports::model::{Anomaly, Verdict};
 use scenarios::model::{Level, Scenario};
 
-use crate::check::{CHECKS, CheckKind, ExplainQuery, Finding, PermittedLoss, Violation};
+use crate::checks::{CHECKS, CheckKind, ExplainQuery, Finding, PermittedLoss, Violation};
 use crate::run::Outcome;
 
 /// One thing that went wrong in a run: a violated check, or an anomaly (such as data loss) that the

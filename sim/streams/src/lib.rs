@@ -28,7 +28,7 @@
 //! Sum the amounts of each key, without a cluster.
 //!
 //! ```
-//! use streams::{driver::Driver, format::RawRecord, sql, topology::Topology};
+//! use kafkasim_streams::{driver::Driver, format::RawRecord, sql, topology::Topology};
 //!
 //! let query = "CREATE STREAM orders (id STRING KEY, amount BIGINT);
 //!              SELECT id, SUM(amount) FROM orders GROUP BY id;";

@@ -1,11 +1,11 @@
 //! Tests that failovers and clients behave as observed with Kafka 4.4.0. All times are simulated, in
 //! microseconds.
 
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::seed::Seed;
 use reports::model::Verdict;
-use sim::language::LANGUAGE;
-use sim::plan::Plan;
-use sim::run::{Outcome, RunOptions, RunSetup, simulate};
-use sim::seed::Seed;
 
 const SECOND: u64 = 1_000_000;
 

@@ -62,7 +62,7 @@ fn the_commands_in_workflow_files_parse() {
         assert_eq!(commands.len(), count, "{file}");
         for line in commands {
             let words = line.split(' ').take_while(|word| *word != "||");
-            sim::cli::Cli::try_parse_from(words).unwrap_or_else(|error| panic!("{line}: {error}"));
+            kafkasim::cli::Cli::try_parse_from(words).unwrap_or_else(|error| panic!("{line}: {error}"));
         }
     }
 }

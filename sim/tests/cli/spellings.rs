@@ -1,7 +1,7 @@
 //! The groups in the help, `SCENARIO@VARIANT:SEED`, and the former spellings of commands and options.
 
 use clap::Parser;
-use sim::cli::Cli;
+use kafkasim::cli::Cli;
 
 use super::suite::ends;
 use super::support::{TINY, directory, kafkasim};

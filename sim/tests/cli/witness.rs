@@ -1,6 +1,6 @@
 //! The counterexamples of failing runs, tested on museum scenarios whose causes are known.
 //!
-//! `INSTA_UPDATE=always cargo test -p sim --test cli witness` updates the snapshots, in any profile.
+//! `INSTA_UPDATE=always cargo test -p kafkasim --test cli witness` updates the snapshots, in any profile.
 
 use std::sync::OnceLock;
 

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::report::ScenarioSource;
+use kafkasim::run::suite::{self, SuiteOptions};
+use kafkasim::run::{Outcome, RunOptions, RunSetup};
+use kafkasim::seed::Seed;
 use scenarios::{Overrides, Parsed};
-use sim::language::LANGUAGE;
-use sim::plan::Plan;
-use sim::report::ScenarioSource;
-use sim::run::suite::{self, SuiteOptions};
-use sim::run::{Outcome, RunOptions, RunSetup};
-use sim::seed::Seed;
 
 /// A scenario file with its overrides, and its plan for one seed.
 pub struct PlannedRun {

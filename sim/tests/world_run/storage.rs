@@ -3,8 +3,8 @@
 use broker::io::{Disk, Effect, Input};
 use broker::time::Instant;
 use bytes::Bytes;
-use sim::plan::HostId;
-use sim::trace::CrashMode;
+use kafkasim::plan::HostId;
+use kafkasim::trace::CrashMode;
 
 use crate::support::*;
 

@@ -6,11 +6,11 @@ use std::time::Duration;
 use broker::io::{Address, ConnectionId, Disk, Effect, Input};
 use broker::time::Instant;
 use bytes::Bytes;
-use sim::host::{Boot, Machine, Outputs, Program, RunEnd};
-use sim::plan::HostId;
-use sim::seed::Seed;
-use sim::trace::{EventData, WorldEvent};
-use sim::world::{
+use kafkasim::host::{Boot, Machine, Outputs, Program, RunEnd};
+use kafkasim::plan::HostId;
+use kafkasim::seed::Seed;
+use kafkasim::trace::{EventData, WorldEvent};
+use kafkasim::world::{
     ClockSpec, Control, DiskSpec, HostSpec, LatencyDist, NetSpec, Observer, StartError, WorldSpec,
 };
 
@@ -141,7 +141,7 @@ impl Observer for Recorder {
     }
 
     fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
-        if !matches!(data, EventData::World(WorldEvent::Stopped { kind: sim::trace::StopKind::End })) {
+        if !matches!(data, EventData::World(WorldEvent::Stopped { kind: kafkasim::trace::StopKind::End })) {
             self.lines.push((at.0, host.map(|host| host.0), format!("{data:?}")));
         }
     }
@@ -177,7 +177,7 @@ pub fn world(seed: u64, hosts: Vec<HostSpec>) -> WorldSpec {
     WorldSpec {
         seed: Seed(seed),
         hosts,
-        timing: sim::world::Timing::INSTANT,
+        timing: kafkasim::world::Timing::INSTANT,
         net: NetSpec { latency: LatencyDist::Constant(MS), loss_ppm: 0, links: Vec::new() },
         disk: DiskSpec { write: LatencyDist::Constant(0), fsync: LatencyDist::Constant(5 * MS) },
         event_budget: 1_000_000,
@@ -187,13 +187,13 @@ pub fn world(seed: u64, hosts: Vec<HostSpec>) -> WorldSpec {
 
 /// Runs the simulation and returns the recorder and how the run ended.
 pub fn run(spec: WorldSpec, recorder: Recorder) -> (Box<Recorder>, RunSummary) {
-    let end = sim::host::run(spec, Box::new(recorder));
+    let end = kafkasim::host::run(spec, Box::new(recorder));
     let events = RunSummary { reason: end.reason.clone(), at: end.at.0, inputs: end.inputs };
     (observer(end), events)
 }
 
 pub struct RunSummary {
-    pub reason: sim::host::EndReason,
+    pub reason: kafkasim::host::EndReason,
     pub at: u64,
     pub inputs: u64,
 }

@@ -5,9 +5,9 @@
 
 mod snapshots;
 
-use broker::ids::NodeId;
-use broker::time::Duration;
-use broker::wire::Response;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::Response;
 
 use crate::harness::net::{
     self, Cluster, create_topic, fetch, init_producer_id, list_end_offset, metadata, produce, reassign,
@@ -161,7 +161,7 @@ fn a_partition_is_reassigned_to_newly_added_brokers() {
 }
 
 /// Produces with acks=all and returns the response's error code.
-fn acknowledged(cluster: &mut Cluster, leader: NodeId, topic_id: broker::ids::TopicId) -> i16 {
+fn acknowledged(cluster: &mut Cluster, leader: NodeId, topic_id: kafkasim_broker::ids::TopicId) -> i16 {
     match cluster.call(leader, produce(topic_id, -1, b"x")) {
         Some(Response::Produce(response)) => response.responses[0].partition_responses[0].error_code,
         other => panic!("no response to a produce: {other:?}"),

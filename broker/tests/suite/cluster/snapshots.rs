@@ -1,10 +1,10 @@
 //! Metadata snapshots in whole nodes (KIP-630): metadata deleted from the log must still reach nodes that
 //! join or return later.
 
-use broker::config::BrokerConfig;
-use broker::ids::NodeId;
-use broker::time::Duration;
-use broker::wire::Response;
+use kafkasim_broker::config::BrokerConfig;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::Response;
 
 use super::leader_of;
 use crate::harness::net::{Cluster, create_topic, metadata};

@@ -1,12 +1,12 @@
 //! Every kind of invalid produced batch must get Kafka's error and append nothing.
 
-use broker::ids::NodeId;
-use broker::io::Listener;
-use broker::log::{BatchBuilder, HEADER_BYTES, batches};
-use broker::time::Duration;
-use broker::wire::messages::*;
-use broker::wire::{ErrorCode, Response};
 use bytes::Bytes;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::log::{BatchBuilder, HEADER_BYTES, batches};
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{ErrorCode, Response};
 
 use super::samples::{Fixture, TOPIC, alter_config, create_topics, topic_name};
 use crate::harness::net::{self, list_end_offset};
@@ -164,7 +164,7 @@ fn one_bad_batch_does_not_affect_other_partitions() {
         produce_request::PartitionProduceData::default().with_index(index).with_records(Some(records))
     };
     let topic = produce_request::TopicProduceData::default().with_topic_id(made.topics[0].topic_id);
-    let request: broker::wire::Request = ProduceRequest::default()
+    let request: kafkasim_broker::wire::Request = ProduceRequest::default()
         .with_acks(-1)
         .with_timeout_ms(30_000)
         .with_topic_data(vec![

@@ -1,12 +1,12 @@
 //! Configs are set and read back while the cluster runs, and take effect.
 
-use broker::ids::NodeId;
-use broker::io::Listener;
-use broker::testing::text;
-use broker::time::Duration;
-use broker::wire::messages::describe_configs_response::DescribeConfigsResourceResult;
-use broker::wire::messages::*;
-use broker::wire::{ErrorCode, Request, Response};
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::testing::text;
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::messages::describe_configs_response::DescribeConfigsResourceResult;
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{ErrorCode, Request, Response};
 
 use super::samples::*;
 

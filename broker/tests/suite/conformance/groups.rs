@@ -1,20 +1,24 @@
 //! Consumer group requests in every version, and one group's path from its first member to its committed
 //! offsets.
 
-use broker::ids::NodeId;
-use broker::io::Listener;
-use broker::testing::text;
-use broker::time::Duration;
-use broker::wire::messages::join_group_request::JoinGroupRequestProtocol;
-use broker::wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use broker::wire::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
-use broker::wire::messages::offset_fetch_request::{
+use bytes::Bytes;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::testing::text;
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::messages::join_group_request::JoinGroupRequestProtocol;
+use kafkasim_broker::wire::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use kafkasim_broker::wire::messages::offset_delete_request::{
+    OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
+};
+use kafkasim_broker::wire::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
-use broker::wire::messages::*;
-use broker::wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
-use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
-use bytes::Bytes;
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
+use kafkasim_broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
 use super::samples::{Fixture, TOPIC, topic_name};
 use super::versions::error_of;

@@ -1,11 +1,11 @@
 //! Truncated, mutated and malicious frames. A node must respond, close the connection, or park a request that
 //! asks to wait. Other connections must be unaffected. A panic or a halted node fails the test.
 
-use broker::ids::NodeId;
-use broker::io::Listener;
-use broker::time::Duration;
-use broker::wire::{self, ApiKey, Request, Response};
 use bytes::Bytes;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::{self, ApiKey, Request, Response};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
@@ -48,7 +48,7 @@ fn unregisters_a_broker(frame: Bytes) -> bool {
 struct FuzzTarget {
     fixture: Fixture,
     listener: Listener,
-    bystander: broker::io::ConnectionId,
+    bystander: kafkasim_broker::io::ConnectionId,
     responded: usize,
     closed: usize,
 }

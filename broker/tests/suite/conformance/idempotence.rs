@@ -1,11 +1,11 @@
 //! Idempotent produce over the wire (KIP-98, IDM-1..4): the responses to a retrying producer, across leader
 //! changes.
 
-use broker::ids::NodeId;
-use broker::log::BatchBuilder;
-use broker::time::{Duration, START_UNIX_MS};
-use broker::wire::{ErrorCode, Response};
 use bytes::Bytes;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::log::BatchBuilder;
+use kafkasim_broker::time::{Duration, START_UNIX_MS};
+use kafkasim_broker::wire::{ErrorCode, Response};
 
 use super::samples::Fixture;
 use crate::harness::net::init_producer_id;

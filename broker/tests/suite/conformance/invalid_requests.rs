@@ -2,11 +2,11 @@
 //!
 //! NOT_CONTROLLER responses are tested for every version in `versions.rs`.
 
-use broker::ids::NodeId;
-use broker::io::Listener;
-use broker::testing::text;
-use broker::wire::messages::*;
-use broker::wire::{ErrorCode, Request, Response};
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::testing::text;
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{ErrorCode, Request, Response};
 
 use super::samples::*;
 use super::versions::error_of;
@@ -38,7 +38,7 @@ fn topics() -> Vec<Case> {
         .with_value(Some(text("1")));
     let by_id = delete_topics_request::DeleteTopicState::default()
         .with_name(None)
-        .with_topic_id(broker::ids::Uuid::from_u128(9));
+        .with_topic_id(kafkasim_broker::ids::Uuid::from_u128(9));
     vec![
         ("a topic that exists", create(|t| t.with_name(topic_name(TOPIC))), 7, TopicAlreadyExists),
         ("a name with a slash", create(|t| t.with_name(topic_name("a/b"))), 7, InvalidTopicException),
@@ -243,7 +243,7 @@ fn visible_state(fixture: &mut Fixture) -> Vec<String> {
     else {
         panic!()
     };
-    let quorum = sample(fixture, Listener::Client, broker::wire::ApiKey::DescribeQuorum, 2);
+    let quorum = sample(fixture, Listener::Client, kafkasim_broker::wire::ApiKey::DescribeQuorum, 2);
     let Some(Response::DescribeQuorum(quorum)) = fixture.call(leader, Listener::Client, &quorum, 2) else {
         panic!()
     };
@@ -274,7 +274,7 @@ fn invalid_admin_requests_get_kafkas_error_and_change_nothing() {
         let response = fixture.call(node, listener, &request, version).expect(what);
         let got = ErrorCode::try_from_code(error_of(&response));
         assert_eq!(got, Some(error), "{what}: {response:?}");
-        fixture.cluster.run_for(broker::time::Duration::from_millis(100));
+        fixture.cluster.run_for(kafkasim_broker::time::Duration::from_millis(100));
         assert_eq!(visible_state(&mut fixture), before, "{what}");
     }
     fixture.assert_healthy();

@@ -1,13 +1,13 @@
 //! Clients that exceed a byte rate quota get a throttle time, and their channel is muted for that long
 //! (QUO-1, KIP-219).
 
-use broker::io::{ConnectionId, Listener};
-use broker::log::BatchBuilder;
-use broker::testing::text;
-use broker::time::Duration;
-use broker::wire::messages::*;
-use broker::wire::{self, ApiKey, Request, Response};
 use bytes::Bytes;
+use kafkasim_broker::io::{ConnectionId, Listener};
+use kafkasim_broker::log::BatchBuilder;
+use kafkasim_broker::testing::text;
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{self, ApiKey, Request, Response};
 
 use super::samples::*;
 

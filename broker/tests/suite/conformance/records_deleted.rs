@@ -1,10 +1,10 @@
 //! DeleteRecords and retention over the wire: deleted records are deleted on all replicas.
 
-use broker::ids::NodeId;
-use broker::io::Listener;
-use broker::time::Duration;
-use broker::wire::messages::*;
-use broker::wire::{ErrorCode, Response};
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{ErrorCode, Response};
 
 use super::samples::*;
 

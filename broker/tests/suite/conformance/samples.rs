@@ -1,13 +1,13 @@
 //! A valid sample request for every API, version and listener.
 
-use broker::ids::{METADATA_TOPIC, METADATA_TOPIC_ID, NodeId, TopicId};
-use broker::io::Listener;
-use broker::log::BatchBuilder;
-use broker::testing::{CLUSTER_ID, text};
-use broker::time::Duration;
-use broker::wire::messages::*;
-use broker::wire::{self, ApiKey, Request, Response};
 use bytes::Bytes;
+use kafkasim_broker::ids::{METADATA_TOPIC, METADATA_TOPIC_ID, NodeId, TopicId};
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::log::BatchBuilder;
+use kafkasim_broker::testing::{CLUSTER_ID, text};
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{self, ApiKey, Request, Response};
 
 use crate::harness::net::{self, Cluster, create_topic, metadata};
 

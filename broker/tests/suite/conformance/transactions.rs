@@ -1,20 +1,20 @@
 //! Transaction requests: one transaction from InitProducerId to its outcome in every version, and late
 //! writes.
 
-use broker::ids::{NodeId, TopicId};
-use broker::io::Listener;
-use broker::log::BatchBuilder;
-use broker::testing::text;
-use broker::time::Duration;
-use broker::wire::messages::add_partitions_to_txn_request::{
+use kafkasim_broker::ids::{NodeId, TopicId};
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::log::BatchBuilder;
+use kafkasim_broker::testing::text;
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
-use broker::wire::messages::txn_offset_commit_request::{
+use kafkasim_broker::wire::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
-use broker::wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use broker::wire::messages::*;
-use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
+use kafkasim_broker::wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
 use super::samples::{Fixture, TOPIC, produce_request, topic_name};
 use super::versions::error_of;

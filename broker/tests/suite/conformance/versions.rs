@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use broker::ids::NodeId;
-use broker::io::Listener;
-use broker::testing::CLUSTER_ID;
-use broker::wire::messages::*;
-use broker::wire::{self, ApiKey, ErrorCode, Request, Response};
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::testing::CLUSTER_ID;
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{self, ApiKey, ErrorCode, Request, Response};
 
 use super::samples::*;
 use crate::harness::net::{self, init_producer_id};
@@ -225,7 +225,7 @@ fn produce_takes_every_kind_of_acks_in_every_version() {
         let connection = fixture.cluster.dial(fixture.leader, Listener::Client);
         let silent = encode(&produce_request(fixture.topic_id, version, 0, batch()), version);
         fixture.cluster.send(connection, silent);
-        assert_eq!(fixture.cluster.receive(connection, broker::time::Duration::from_secs(1)), None);
+        assert_eq!(fixture.cluster.receive(connection, kafkasim_broker::time::Duration::from_secs(1)), None);
         offset += 1;
         let next = encode(&produce_request(fixture.topic_id, version, 1, batch()), version);
         fixture.cluster.send(connection, next);
@@ -248,7 +248,7 @@ fn produce_refuses_other_acks_and_unknown_topics() {
     };
     let odd = produce_request(fixture.topic_id, 9, 2, batch());
     assert_eq!(code(&mut fixture, odd, 9), Some(ErrorCode::InvalidRequiredAcks.code()));
-    let unknown_topic = produce_request(broker::ids::TopicId::from_u128(5), 13, -1, batch());
+    let unknown_topic = produce_request(kafkasim_broker::ids::TopicId::from_u128(5), 13, -1, batch());
     assert_eq!(code(&mut fixture, unknown_topic, 13), Some(ErrorCode::UnknownTopicId.code()));
     let follower = fixture.follower;
     let request = produce_request(fixture.topic_id, 13, -1, batch());
@@ -364,7 +364,7 @@ fn metadata_lists_all_topics_in_every_version() {
                 .with_name(None);
             let request = MetadataRequest::default().with_topics(Some(vec![by_id.clone()]));
             assert_eq!(topics_of(&mut fixture, request, version)[0].error_code, 0);
-            let unknown = by_id.with_topic_id(broker::ids::TopicId::from_u128(5));
+            let unknown = by_id.with_topic_id(kafkasim_broker::ids::TopicId::from_u128(5));
             let request = MetadataRequest::default().with_topics(Some(vec![unknown]));
             let found = topics_of(&mut fixture, request, version);
             assert_eq!(found[0].error_code, ErrorCode::UnknownTopicId.code(), "v{version}");
@@ -409,7 +409,7 @@ fn topics_are_created_and_deleted_in_every_version_by_name_and_by_id() {
         for code in [0, ErrorCode::UnknownTopicId.code()] {
             let response = fixture.call(target, listener, &delete, 6).expect("a response");
             assert_eq!(error_of(&response), code);
-            fixture.cluster.run_for(broker::time::Duration::from_secs(1));
+            fixture.cluster.run_for(kafkasim_broker::time::Duration::from_secs(1));
         }
     }
 }
@@ -481,7 +481,7 @@ fn features_are_listed_and_changed_in_every_version_that_supports_them() {
                 panic!("UpdateFeatures v{version}")
             };
             assert_eq!((r.error_code, r.results.len()), (0, usize::from(version < 2)), "v{version}");
-            fixture.cluster.run_for(broker::time::Duration::from_secs(1));
+            fixture.cluster.run_for(kafkasim_broker::time::Duration::from_secs(1));
             let found = levels(&mut fixture, Listener::Client, 4).0;
             assert_eq!(found, expected.filter(|_| level > 0), "v{version}");
         }

@@ -5,21 +5,21 @@
 //! an appended record, `event` is the event for a committed record, and `reply #n` is the response to the
 //! n-th request.
 
-use broker::config::BrokerConfig;
-use broker::defects::{Defect, DefectSet};
-use broker::ids::{NodeId, Uuid};
-use broker::metadata::FEATURES;
-use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, find_feature};
-use broker::testing::{CLUSTER_ID, text};
-use broker::time::Duration;
-use broker::wire::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
-use broker::wire::messages::broker_registration_request::{Feature, Listener};
-use broker::wire::messages::create_topics_request::{
+use kafkasim_broker::config::BrokerConfig;
+use kafkasim_broker::defects::{Defect, DefectSet};
+use kafkasim_broker::ids::{NodeId, Uuid};
+use kafkasim_broker::metadata::FEATURES;
+use kafkasim_broker::metadata::{ELIGIBLE_LEADER_REPLICAS, find_feature};
+use kafkasim_broker::testing::{CLUSTER_ID, text};
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
+use kafkasim_broker::wire::messages::broker_registration_request::{Feature, Listener};
+use kafkasim_broker::wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
-use broker::wire::messages::delete_topics_request::DeleteTopicState;
-use broker::wire::messages::elect_leaders_request::TopicPartitions;
-use broker::wire::messages::*;
+use kafkasim_broker::wire::messages::delete_topics_request::DeleteTopicState;
+use kafkasim_broker::wire::messages::elect_leaders_request::TopicPartitions;
+use kafkasim_broker::wire::messages::*;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

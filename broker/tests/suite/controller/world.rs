@@ -3,23 +3,23 @@
 
 use std::collections::BTreeMap;
 
-use broker::collections::VecMap;
-use broker::config::{BrokerConfig, NodeConfig};
-use broker::controller::Controller;
-use broker::defects::DefectSet;
-use broker::ids::{NodeId, Offset, TopicId, Uuid};
-use broker::io::Listener;
-use broker::metadata::{
+use bytes::Bytes;
+use kafkasim_broker::collections::VecMap;
+use kafkasim_broker::config::{BrokerConfig, NodeConfig};
+use kafkasim_broker::controller::Controller;
+use kafkasim_broker::defects::DefectSet;
+use kafkasim_broker::ids::{NodeId, Offset, TopicId, Uuid};
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::metadata::{
     CommittedBatch, ELIGIBLE_LEADER_REPLICAS, FEATURES, LeaderRecoveryState, MetadataImage, MetadataLog,
     MetadataRecord, NoOpRecord, NotLeader,
 };
-use broker::rpc::{Outbox, Outgoing, ReplyTo};
-use broker::testing::{node_config, reply_to};
-use broker::time::{Duration, Instant};
-use broker::trace::{MetadataEvent, Observation};
-use broker::wire::messages::*;
-use broker::wire::{ErrorCode, Request, Response, decode_response, encode_response};
-use bytes::Bytes;
+use kafkasim_broker::rpc::{Outbox, Outgoing, ReplyTo};
+use kafkasim_broker::testing::{node_config, reply_to};
+use kafkasim_broker::time::{Duration, Instant};
+use kafkasim_broker::trace::{MetadataEvent, Observation};
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{ErrorCode, Request, Response, decode_response, encode_response};
 
 /// A single shared metadata log that stands in for the quorum.
 #[derive(Debug, Default)]

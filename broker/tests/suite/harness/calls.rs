@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use broker::ids::NodeId;
-use broker::io::{ConnectionId, Listener};
-use broker::rpc::{Call, CallError, CallResult, Caller, ReplyTo};
-use broker::testing::reply_to;
-use broker::wire::{ApiKey, Request, Response};
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::io::{ConnectionId, Listener};
+use kafkasim_broker::rpc::{Call, CallError, CallResult, Caller, ReplyTo};
+use kafkasim_broker::testing::reply_to;
+use kafkasim_broker::wire::{ApiKey, Request, Response};
 
 /// The origin and target of a call, used to route its response back.
 #[derive(Debug, Clone, Copy)]

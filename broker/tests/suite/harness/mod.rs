@@ -1,4 +1,4 @@
-//! Shared infrastructure of the integration tests. Configs and metadata come from [`broker::testing`], as in
+//! Shared infrastructure of the integration tests. Configs and metadata come from [`kafkasim_broker::testing`], as in
 //! the unit tests.
 //!
 //! | item | purpose |

@@ -2,22 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::config::{BrokerConfig, NodeConfig};
-use broker::ids::{METADATA_TOPIC, NodeId, TopicId};
-use broker::io::{Address, ConnectionId, Disk, Effect, Effects, Input, Listener};
-use broker::log::{BatchBuilder, batches, list_partitions};
-use broker::node::Node;
-use broker::testing::quorum_config;
-use broker::time::{Duration, Instant};
-use broker::trace::Observation;
-use broker::wire::messages::create_topics_request::CreatableTopic;
-use broker::wire::messages::fetch_request::{FetchPartition, FetchTopic};
-use broker::wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use broker::wire::messages::metadata_request::MetadataRequestTopic;
-use broker::wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use broker::wire::messages::*;
-use broker::wire::{self, Request, Response, StrBytes};
 use bytes::Bytes;
+use kafkasim_broker::config::{BrokerConfig, NodeConfig};
+use kafkasim_broker::ids::{METADATA_TOPIC, NodeId, TopicId};
+use kafkasim_broker::io::{Address, ConnectionId, Disk, Effect, Effects, Input, Listener};
+use kafkasim_broker::log::{BatchBuilder, batches, list_partitions};
+use kafkasim_broker::node::Node;
+use kafkasim_broker::testing::quorum_config;
+use kafkasim_broker::time::{Duration, Instant};
+use kafkasim_broker::trace::Observation;
+use kafkasim_broker::wire::messages::create_topics_request::CreatableTopic;
+use kafkasim_broker::wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafkasim_broker::wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafkasim_broker::wire::messages::metadata_request::MetadataRequestTopic;
+use kafkasim_broker::wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{self, Request, Response, StrBytes};
 
 use crate::harness::Machine;
 

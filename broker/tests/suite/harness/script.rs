@@ -5,8 +5,8 @@
 
 use std::str::FromStr;
 
-use broker::ids::NodeId;
-use broker::wire::ErrorCode;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::wire::ErrorCode;
 
 /// Defines one test per name, in which `execute` executes the commands of `scripts/<subject>_<name>.txt`.
 macro_rules! scripts {

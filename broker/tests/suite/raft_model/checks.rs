@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker::ids::{LeaderEpoch, NodeId, Offset};
-use broker::metadata::{CommittedBatch, MetadataSnapshot};
-use broker::raft::RaftEvent;
-use broker::trace::{AppendRole, BatchSummary, LeaderView, Observation, QuorumRole, TruncationReason};
+use kafkasim_broker::ids::{LeaderEpoch, NodeId, Offset};
+use kafkasim_broker::metadata::{CommittedBatch, MetadataSnapshot};
+use kafkasim_broker::raft::RaftEvent;
+use kafkasim_broker::trace::{
+    AppendRole, BatchSummary, LeaderView, Observation, QuorumRole, TruncationReason,
+};
 
 /// One batch and the hash of the log up to it. Equal hashes mean equal prefixes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,10 +1,10 @@
 //! Tests the checker itself: it must detect each historic bug of the quorum, and report nothing for the same
 //! run without the bug.
 
-use broker::defects::Defect;
-use broker::disk::UnsyncedData;
-use broker::ids::NodeId;
-use broker::time::Duration;
+use kafkasim_broker::defects::Defect;
+use kafkasim_broker::disk::UnsyncedData;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::time::Duration;
 use proptest::prelude::*;
 use proptest::test_runner::{RngSeed, TestError, TestRunner};
 use rand::{Rng, SeedableRng};

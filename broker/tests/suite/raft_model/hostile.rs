@@ -1,17 +1,17 @@
 //! Fuzzes Raft with arbitrary messages from peers. No field value may make a node panic. It may halt, but
 //! only for two leaders in an epoch or a truncation below the high watermark.
 
-use broker::disk::MemoryDisk;
-use broker::ids::{METADATA_TOPIC, METADATA_TOPIC_ID, NodeId};
-use broker::io::Listener;
-use broker::log::BatchBuilder;
-use broker::raft::Raft;
-use broker::rpc::{Call, Outbox, Outgoing};
-use broker::testing::{quorum_config, reply_to};
-use broker::time::Instant;
-use broker::wire::messages::*;
-use broker::wire::{ApiKey, Request, Response, StrBytes};
 use bytes::Bytes;
+use kafkasim_broker::disk::MemoryDisk;
+use kafkasim_broker::ids::{METADATA_TOPIC, METADATA_TOPIC_ID, NodeId};
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::log::BatchBuilder;
+use kafkasim_broker::raft::Raft;
+use kafkasim_broker::rpc::{Call, Outbox, Outgoing};
+use kafkasim_broker::testing::{quorum_config, reply_to};
+use kafkasim_broker::time::Instant;
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{ApiKey, Request, Response, StrBytes};
 use proptest::prelude::*;
 
 /// The random field values for one message.

@@ -8,11 +8,11 @@ mod defects;
 mod hostile;
 mod world;
 
-use broker::defects::Defect;
-use broker::disk::UnsyncedData;
-use broker::ids::NodeId;
-use broker::time::Duration;
-use broker::wire::{ErrorCode, Response};
+use kafkasim_broker::defects::Defect;
+use kafkasim_broker::disk::UnsyncedData;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::{ErrorCode, Response};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use rand::SeedableRng;

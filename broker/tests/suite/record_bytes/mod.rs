@@ -3,11 +3,11 @@
 
 mod samples;
 
-use broker::coordinator::Shard;
-use broker::group::GroupShard;
-use broker::metadata::MetadataRecord;
-use broker::transaction::TransactionShard;
 use bytes::Bytes;
+use kafkasim_broker::coordinator::Shard;
+use kafkasim_broker::group::GroupShard;
+use kafkasim_broker::metadata::MetadataRecord;
+use kafkasim_broker::transaction::TransactionShard;
 use proptest::prelude::*;
 
 fn hex(bytes: Option<&Bytes>) -> String {

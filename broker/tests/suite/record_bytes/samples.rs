@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use broker::group::consumer::{
+use bytes::Bytes;
+use kafkasim_broker::group::consumer::{
     Assignment, ClassicMetadata, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberState, ResolvedRegex,
     Subscription, TargetEpoch,
 };
-use broker::group::{CommittedOffset, GroupRecord, StoredGroup, StoredMember};
-use broker::ids::{NodeId, TopicPartition, Uuid};
-use broker::metadata::*;
-use broker::transaction::{TransactionMetadata, TransactionRecord};
-use bytes::Bytes;
+use kafkasim_broker::group::{CommittedOffset, GroupRecord, StoredGroup, StoredMember};
+use kafkasim_broker::ids::{NodeId, TopicPartition, Uuid};
+use kafkasim_broker::metadata::*;
+use kafkasim_broker::transaction::{TransactionMetadata, TransactionRecord};
 
 const TOPIC: Uuid = Uuid::from_u128(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10);
 

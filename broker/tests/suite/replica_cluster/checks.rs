@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use broker::ids::NodeId;
-use broker::log::{PartitionLog, batches};
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::log::{PartitionLog, batches};
 
 use super::{Model, TOPIC};
 

@@ -1,10 +1,10 @@
 //! The replication model's controller. It decides immediately, but brokers learn of its decisions with a
 //! delay (CTL-2..6).
 
-use broker::ids::NodeId;
-use broker::metadata::{BrokerRegistration, PartitionRegistration};
-use broker::wire::ErrorCode;
-use broker::wire::messages::*;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::metadata::{BrokerRegistration, PartitionRegistration};
+use kafkasim_broker::wire::ErrorCode;
+use kafkasim_broker::wire::messages::*;
 
 use super::{Change, Model, TOPIC, apply_change};
 

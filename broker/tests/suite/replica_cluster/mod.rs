@@ -5,18 +5,20 @@ mod controller;
 
 use std::collections::BTreeMap;
 
-use broker::config::{BrokerConfig, NodeConfig};
-use broker::defects::DefectSet;
-use broker::ids::{NodeId, TopicId, Uuid};
-use broker::io::{ConnectionId, Listener};
-use broker::log::BatchBuilder;
-use broker::metadata::{BrokerRegistration, MetadataDelta, MetadataImage, PartitionRegistration, TopicImage};
-use broker::replica::{ReplicaManager, Scope, VerificationResults};
-use broker::rpc::{Outbox, Outgoing, ReplyTo};
-use broker::testing::{broker_registration, node_config, partition_registration};
-use broker::time::{Duration, Instant};
-use broker::wire::messages::*;
-use broker::wire::{ApiKey, Request, Response, StrBytes};
+use kafkasim_broker::config::{BrokerConfig, NodeConfig};
+use kafkasim_broker::defects::DefectSet;
+use kafkasim_broker::ids::{NodeId, TopicId, Uuid};
+use kafkasim_broker::io::{ConnectionId, Listener};
+use kafkasim_broker::log::BatchBuilder;
+use kafkasim_broker::metadata::{
+    BrokerRegistration, MetadataDelta, MetadataImage, PartitionRegistration, TopicImage,
+};
+use kafkasim_broker::replica::{ReplicaManager, Scope, VerificationResults};
+use kafkasim_broker::rpc::{Outbox, Outgoing, ReplyTo};
+use kafkasim_broker::testing::{broker_registration, node_config, partition_registration};
+use kafkasim_broker::time::{Duration, Instant};
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{ApiKey, Request, Response, StrBytes};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -150,7 +152,9 @@ impl Model {
                     self.calls.send_request(CallOrigin::of(from, boot, &call), call.request)
                 }
                 Outgoing::Reply { to, response } => self.handle_response(to, response),
-                Outgoing::Event(broker::trace::Observation::Truncated { .. }) => self.must_check = true,
+                Outgoing::Event(kafkasim_broker::trace::Observation::Truncated { .. }) => {
+                    self.must_check = true
+                }
                 Outgoing::Halt { reason } => panic!("broker {from} halted: {reason}"),
                 _ => {}
             }

@@ -25,22 +25,22 @@ mod requests;
 mod responses;
 mod show;
 
-use broker::config::{BrokerConfig, NodeConfig};
-use broker::defects::{Defect, DefectSet};
-use broker::disk::UnsyncedData;
-use broker::ids::{NodeId, Uuid};
-use broker::io::{ConnectionId, Listener};
-use broker::log::BatchBuilder;
-use broker::metadata::{
+use kafkasim_broker::config::{BrokerConfig, NodeConfig};
+use kafkasim_broker::defects::{Defect, DefectSet};
+use kafkasim_broker::disk::UnsyncedData;
+use kafkasim_broker::ids::{NodeId, Uuid};
+use kafkasim_broker::io::{ConnectionId, Listener};
+use kafkasim_broker::log::BatchBuilder;
+use kafkasim_broker::metadata::{
     BrokerRegistration, Endpoint, MetadataDelta, MetadataImage, PartitionRegistration, ResourceType,
     TopicImage, listener_name,
 };
-use broker::replica::{ReplicaManager, Scope};
-use broker::rpc::{CallError, Caller, Outbox, Outgoing};
-use broker::testing::{broker_registration, node_config, partition_registration};
-use broker::time::{Duration, Instant};
-use broker::wire::Response;
-use broker::wire::messages::*;
+use kafkasim_broker::replica::{ReplicaManager, Scope};
+use kafkasim_broker::rpc::{CallError, Caller, Outbox, Outgoing};
+use kafkasim_broker::testing::{broker_registration, node_config, partition_registration};
+use kafkasim_broker::time::{Duration, Instant};
+use kafkasim_broker::wire::Response;
+use kafkasim_broker::wire::messages::*;
 
 use crate::harness::{Args, Machine};
 

@@ -1,13 +1,13 @@
 //! Script commands for the requests that clients and followers send to the broker.
 
-use broker::ids::{TopicId, Uuid};
-use broker::io::Listener;
-use broker::replica::VerificationResults;
-use broker::rpc::{Outbox, ReplyTo};
-use broker::testing::text;
-use broker::time::START_UNIX_MS;
-use broker::wire::ApiKey;
-use broker::wire::messages::*;
+use kafkasim_broker::ids::{TopicId, Uuid};
+use kafkasim_broker::io::Listener;
+use kafkasim_broker::replica::VerificationResults;
+use kafkasim_broker::rpc::{Outbox, ReplyTo};
+use kafkasim_broker::testing::text;
+use kafkasim_broker::time::START_UNIX_MS;
+use kafkasim_broker::wire::ApiKey;
+use kafkasim_broker::wire::messages::*;
 
 use super::{World, batch, client};
 use crate::harness::Args;

@@ -1,9 +1,9 @@
 //! Script commands for the leader's and the controller's responses to the broker's calls.
 
-use broker::ids::NodeId;
-use broker::rpc::{CallResult, Caller, Outbox};
-use broker::wire::Response;
-use broker::wire::messages::*;
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::rpc::{CallResult, Caller, Outbox};
+use kafkasim_broker::wire::Response;
+use kafkasim_broker::wire::messages::*;
 
 use super::{CONTROLLER, ME, World, batch};
 use crate::harness::Args;

@@ -1,13 +1,13 @@
 //! Formats effects as script lines. Plain appends and flushes are omitted: `log t/0` shows them where they
 //! matter.
 
-use broker::io::Disk;
-use broker::log::{PartitionLog, batches};
-use broker::metadata::MetadataImage;
-use broker::rpc::{Call, Outgoing, ReplyTo};
-use broker::trace::Observation;
-use broker::wire::messages::FetchResponse;
-use broker::wire::{ErrorCode, Request, Response};
+use kafkasim_broker::io::Disk;
+use kafkasim_broker::log::{PartitionLog, batches};
+use kafkasim_broker::metadata::MetadataImage;
+use kafkasim_broker::rpc::{Call, Outgoing, ReplyTo};
+use kafkasim_broker::trace::Observation;
+use kafkasim_broker::wire::messages::FetchResponse;
+use kafkasim_broker::wire::{ErrorCode, Request, Response};
 
 pub fn effect(effect: &Outgoing, image: &MetadataImage) -> Option<String> {
     match effect {
@@ -23,7 +23,7 @@ pub fn effect(effect: &Outgoing, image: &MetadataImage) -> Option<String> {
     }
 }
 
-fn topic(id: &broker::ids::TopicId, image: &MetadataImage) -> String {
+fn topic(id: &kafkasim_broker::ids::TopicId, image: &MetadataImage) -> String {
     image.topic(id).map_or("?".to_string(), |topic| topic.name.to_string())
 }
 

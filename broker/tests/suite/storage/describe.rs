@@ -1,8 +1,8 @@
 //! Describes a test case's log in the format of its file.
 
-use broker::ids::TopicPartition;
-use broker::log::{Batch, CLEANER_OFFSETS, Marker, batches, read_offset_checkpoint};
-use broker::wire::{Request, Response};
+use kafkasim_broker::ids::TopicPartition;
+use kafkasim_broker::log::{Batch, CLEANER_OFFSETS, Marker, batches, read_offset_checkpoint};
+use kafkasim_broker::wire::{Request, Response};
 
 use super::execute::{NODE, Node, TOPIC};
 use crate::harness::net;

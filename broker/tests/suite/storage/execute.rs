@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use broker::config::BrokerConfig;
-use broker::ids::{NodeId, TopicId};
-use broker::log::BatchBuilder;
-use broker::time::Duration;
-use broker::wire::messages::create_topics_request::CreatableTopicConfig;
-use broker::wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
-use broker::wire::messages::*;
-use broker::wire::{Request, Response, StrBytes};
+use kafkasim_broker::config::BrokerConfig;
+use kafkasim_broker::ids::{NodeId, TopicId};
+use kafkasim_broker::log::BatchBuilder;
+use kafkasim_broker::time::Duration;
+use kafkasim_broker::wire::messages::create_topics_request::CreatableTopicConfig;
+use kafkasim_broker::wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::wire::{Request, Response, StrBytes};
 
 use crate::harness::net::{self, Cluster};
 

@@ -2,7 +2,7 @@ use anomaly::Anomaly;
 use reports::model::CheckResult;
 
 use super::{CHECK, TRUNCATED, UNREAD, expected_checks, run};
-use crate::check::{CHECKS, Level};
+use crate::checks::{CHECKS, Level};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::seed::Seed;

@@ -7,7 +7,7 @@ use reports::Report;
 use reports::model::{Anomaly, Effect, Experiment, Fault, Step};
 
 use super::{ExplainContext, fault_step};
-use crate::check::{self, EvidenceKind};
+use crate::checks::EvidenceKind;
 use crate::history::HistoryEvent;
 use crate::plan::Plan;
 use crate::report::{node, step};
@@ -97,7 +97,7 @@ fn evidence_steps(
     report: &Report,
 ) -> Vec<(EvidenceKind, Step)> {
     let plan = &context.outcome.plan;
-    let evidence = check::evidence(plan, context.trace(), &symptom.explain_query()).unwrap_or_default();
+    let evidence = checks::evidence(plan, context.trace(), &symptom.explain_query()).unwrap_or_default();
     let with_reason = |(kind, evidence)| {
         let mut step = step(plan, &evidence);
         if let Some(change) = report.isr_changes.iter().find(|change| change.event == Some(step.event)) {

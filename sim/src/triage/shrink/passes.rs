@@ -6,7 +6,7 @@ use scenarios::model::{Level, PhaseKind, Trigger};
 
 use super::case::{Case, Edit, EditGoal, time, warnings};
 use super::{OTHER_SEEDS, pin};
-use crate::check::CheckKind;
+use crate::checks::CheckKind;
 use crate::nemesis::TRANSITION_POINTS;
 use crate::plan::{FaultScope, PlannedTrigger};
 use crate::seed::Seed;

@@ -1,9 +1,9 @@
 //! Compares the output, record by record, with recorded output of Kafka Streams 4.4.0: the files in
 //! `tests/cases`, or in the directory `STREAMS_CASES`.
 
+use kafkasim_streams::driver::Driver;
+use kafkasim_streams::format::{RawRecord, to_json};
 use serde_json::{Value as Json, json};
-use streams::driver::Driver;
-use streams::format::{RawRecord, to_json};
 
 /// Returns a case's query, preceded by the declarations that the case describes in prose. The value column is
 /// `v`, and its two halves have several names.

@@ -4,11 +4,11 @@ mod cases;
 mod refinement;
 mod sql;
 
-use streams::topology::Topology;
+use kafkasim_streams::topology::Topology;
 
 fn topology(sql: &str) -> Topology {
     Topology::new(
         "app",
-        streams::sql::compile(sql, &[]).unwrap_or_else(|errors| panic!("{sql}: {errors:#?}")),
+        kafkasim_streams::sql::compile(sql, &[]).unwrap_or_else(|errors| panic!("{sql}: {errors:#?}")),
     )
 }

@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use kafkasim_streams::reference::{Difference, DifferenceCause, Entry, compare};
+use kafkasim_streams::task::Task;
+use kafkasim_streams::topology::Topology;
+use kafkasim_streams::value::{Record, Value};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use streams::reference::{Difference, DifferenceCause, Entry, compare};
-use streams::task::Task;
-use streams::topology::Topology;
-use streams::value::{Record, Value};
 
 const SOURCES: &str = "CREATE STREAM a (k STRING KEY, g STRING, n BIGINT); CREATE STREAM b (k STRING KEY, g STRING, n BIGINT);
     CREATE TABLE s (k STRING PRIMARY KEY, g STRING, n BIGINT); CREATE TABLE t (k STRING PRIMARY KEY, g STRING, n BIGINT);";

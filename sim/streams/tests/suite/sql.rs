@@ -1,9 +1,9 @@
 //! Tests of SQL expressions, statements, and errors with their locations.
 
-use streams::driver::Driver;
-use streams::format::RawRecord;
-use streams::sql::compile;
-use streams::value::Record;
+use kafkasim_streams::driver::Driver;
+use kafkasim_streams::format::RawRecord;
+use kafkasim_streams::sql::compile;
+use kafkasim_streams::value::Record;
 
 use crate::topology;
 
