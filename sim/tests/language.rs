@@ -8,7 +8,9 @@ const REJECTED: &[(&str, &str)] = &[
     ("agenda", "event queue"),
     ("anew", "again, reset"),
     ("anybody", "a noun"),
+    ("asker", "requester"),
     ("befall", "affect"),
+    ("calm", "fault-free"),
     ("census", "enumeration"),
     ("crew", "worker pool"),
     ("deed", "fault action"),
@@ -24,18 +26,28 @@ const REJECTED: &[(&str, &str)] = &[
     ("mend", "heal, fix"),
     ("mistrust", "unclean shutdown"),
     ("nobody", "a noun"),
+    ("obstacle", "blocking setting"),
+    ("ordeal", "fault sequence"),
     ("outcast", "unregistered broker"),
+    ("patience", "timeout"),
     ("roster", "shard assignment"),
     ("somebody", "a noun"),
+    ("standstill", "unavailability"),
+    ("story", "explanation, script"),
     ("stranded", "blocked"),
     ("struck", "injected"),
+    ("trouble", "fault type"),
     ("unborn", "never formed"),
     ("waiver", "cause"),
     ("whoever", "a noun"),
+    ("whom", "a noun"),
 ];
 
 const SCANNED: &[&str] =
-    &["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs", "broker/src", "reports", "scenarios", "sim"];
+    &["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs", "broker", "reports", "scenarios", "sim"];
+
+/// The files that list the former names of report keys.
+const FORMER_NAMES: [&str; 2] = ["reports/src/upgrade.rs", "docs/reference/reports.md"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -76,7 +88,10 @@ fn rejected(line: &str) -> Vec<&'static (&'static str, &'static str)> {
 #[test]
 fn code_output_and_documentation_use_no_rejected_word() {
     let mut found = Vec::new();
-    for (path, text) in files(&["rs", "md", "snap"]) {
+    for (path, text) in files(&["rs", "md", "snap", "txt"]) {
+        if FORMER_NAMES.iter().any(|file| path.ends_with(file)) {
+            continue;
+        }
         for (number, line) in (1..).zip(text.lines()) {
             let place = |(word, instead): &(&str, &str)| {
                 format!("{}:{number}: `{word}`, expected {instead}", path.display())
