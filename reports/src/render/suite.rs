@@ -1,7 +1,9 @@
 //! Renders a suite: one row for each scenario, then the runs with an unexpected result.
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
-use crate::model::{FailureDetails, ItemKind, Report, SeedFailovers, SuiteCounts, SuiteItem, SuiteReport};
+use crate::model::{
+    FailureDetails, ItemKind, Report, SeedFailovers, SuiteCounts, SuiteItem, SuiteReport, Verdict,
+};
 use crate::time::seconds;
 
 /// The maximum number of failing runs that are listed. `suite.json` has all of them.
@@ -49,7 +51,7 @@ pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
         SuiteCounts { total: 0, .. } => ("NOTHING RAN", Tone::Warning),
         _ => ("PASS", Tone::Good),
     };
-    let mut parts = vec![format!("{} as expected", counts.as_expected)];
+    let mut parts = vec![format!("{} as expected{}", counts.as_expected, expected_findings(report))];
     for (count, name) in [
         (counts.unexpected - permitted, "unexpected"),
         (permitted, "with anomalies that the configuration permits"),
@@ -65,6 +67,19 @@ pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
     let shard = report.shard.map(|shard| format!(" of shard {shard}")).unwrap_or_default();
     let line = format!("{}{shard}: {}{partial}", counted(counts.total, "run"), parts.join(", "));
     format!("{}  {line}\n", style.paint(tone, word))
+}
+
+/// Says how many runs had a violation or an anomaly that their scenario expects, so that `PASS` is not read
+/// as "nothing was lost".
+fn expected_findings(report: &SuiteReport) -> String {
+    let describe = |(verdict, finding)| {
+        let is_counted = |item: &&SuiteItem| item.verdict == verdict && item.kind() == ItemKind::AsExpected;
+        let count = report.items.iter().filter(is_counted).count();
+        (count > 0).then(|| format!("{count} with {finding}"))
+    };
+    let findings = [(Verdict::Violation, "a violation"), (Verdict::PermittedLoss, "a loss or other anomaly")];
+    let parts: Vec<String> = findings.into_iter().filter_map(describe).collect();
+    if parts.is_empty() { String::new() } else { format!(" ({})", parts.join(", ")) }
 }
 
 /// Returns whether the run fails only because of a permitted anomaly that the scenario does not accept.
