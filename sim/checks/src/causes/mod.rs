@@ -173,6 +173,11 @@ fn is_routine(Observed { event, step, model }: Observed<'_>) -> bool {
         EventData::Node(
             Observation::HighWatermark { .. } | Observation::Appended { role: AppendRole::Follower, .. },
         ) => step.log.is_some_and(|log| model.log(log).compacted.end == 0),
+        EventData::Node(
+            Observation::QuorumFetched { .. }
+            | Observation::MetadataApplied { .. }
+            | Observation::FetchSessionPartitions { .. },
+        ) => true,
         EventData::Client(HistoryEvent::Sent { .. }) => !model.config().has_streams(),
         _ => false,
     };

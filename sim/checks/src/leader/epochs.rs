@@ -4,6 +4,8 @@
 //! - `last-known-leader-kept` (P-16): a partition with no eligible replica keeps its last known leader.
 //! - `one-leader-per-epoch` (P-1): a partition has at most one leader per leader epoch.
 
+use std::collections::BTreeMap;
+
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
@@ -22,7 +24,7 @@ type Epochs = (LeaderEpoch, Option<PartitionEpoch>);
 pub struct EpochsMonotone {
     brokers: VecMap<NodeId, BrokerEpoch>,
     /// The epochs that each broker has applied, by log.
-    applied: VecMap<(usize, HostId), Epochs>,
+    applied: BTreeMap<(usize, HostId), Epochs>,
 }
 
 impl EpochsMonotone {

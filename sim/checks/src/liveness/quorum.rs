@@ -147,7 +147,7 @@ impl MetadataConverges {
 
 impl Check for MetadataConverges {
     fn interest(&self) -> Interest {
-        Interest::HIGH_WATERMARK
+        Interest::QUORUM_HIGH_WATERMARK
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
@@ -192,7 +192,7 @@ pub struct QuorumProgress {
 
 impl Check for QuorumProgress {
     fn interest(&self) -> Interest {
-        Interest::HIGH_WATERMARK
+        Interest::QUORUM_HIGH_WATERMARK
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {

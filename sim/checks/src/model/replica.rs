@@ -182,7 +182,8 @@ impl EpochAppends {
 
     /// Returns the batch that ends at this offset.
     pub fn ending_at(&self, end: Offset) -> Option<&AppendedBatch> {
-        self.batches.get(self.batches.binary_search_by_key(&end, AppendedBatch::end).ok()?)
+        let last = self.batches.last().filter(|last| last.end() == end);
+        last.or_else(|| self.batches.get(self.batches.binary_search_by_key(&end, AppendedBatch::end).ok()?))
     }
 }
 
@@ -447,6 +448,9 @@ impl LogModel {
     /// leader has nothing to compare that with. Source: KIP-107, `LeaderEpochFileCache.endOffsetFor`;
     /// `findings/in-sync-without-records.sh`.
     pub fn align_below_log_start(&mut self, host: HostId) {
+        if self.start == 0 {
+            return;
+        }
         let Some(replica) = self.replicas.get(&host).filter(|replica| replica.chain.end() <= self.start)
         else {
             return;
