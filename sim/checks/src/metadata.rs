@@ -247,8 +247,8 @@ mod tests {
         }
 
         fn fenced(broker: i32) -> Observation {
-            let data = MetadataEvent::BrokerFenced { broker: NodeId(broker) };
-            Observation::MetadataCommitted { offset: 4, record: data }
+            let record = MetadataEvent::BrokerFenced { broker: NodeId(broker) };
+            Observation::MetadataCommitted { offset: 4, record }
         }
 
         fn applied(digest: u64) -> Observation {
@@ -293,8 +293,8 @@ mod tests {
                 removing: vec![],
                 is_recovering: false,
             };
-            let data = MetadataEvent::PartitionChanged { log: log(), election: Election::None, state };
-            Observation::MetadataCommitted { offset: 4, record: data }
+            let record = MetadataEvent::PartitionChanged { log: log(), election: Election::None, state };
+            Observation::MetadataCommitted { offset: 4, record }
         }
 
         #[test]

@@ -534,9 +534,9 @@ mod tests {
         let text = "format = 1\nname = \"a\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";
         let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
         let plan = Plan::build(&parsed, crate::seed::Seed(1)).unwrap();
-        let data = MetadataEvent::BrokerFenced { broker: NodeId(0) };
-        let data = EventData::Node(Observation::MetadataCommitted { offset: 7, record: data });
-        let event = TraceEvent { event: 41, at: Instant(1_500_000), host: Some(HostId(0)), data };
+        let record = MetadataEvent::BrokerFenced { broker: NodeId(0) };
+        let record = EventData::Node(Observation::MetadataCommitted { offset: 7, record });
+        let event = TraceEvent { event: 41, at: Instant(1_500_000), host: Some(HostId(0)), record };
         let mut printer = TracePrinter::new(&plan, Info);
         assert!(printer.line(&event).is_some_and(|line| line.contains("broker 0 fenced")));
         assert_eq!(printer.line(&event), None);

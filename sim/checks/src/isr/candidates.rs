@@ -108,7 +108,7 @@ impl Check for UncleanExclusion {
         findings.examined += 1;
         let mut problem = Vec::new();
         match (observation, step.log.zip(event.host)) {
-            (Observation::MetadataCommitted { record: data, .. }, _) if step.is_new_metadata => {
+            (Observation::MetadataCommitted { record, .. }, _) if step.is_new_metadata => {
                 if let Some(change) = &step.partition {
                     let state = model.log(change.log).partition.iter();
                     let members: Vec<NodeId> =
@@ -117,7 +117,7 @@ impl Check for UncleanExclusion {
                         .into_iter()
                         .map(|node| self.evaluate(change.log, node, Some(change), model, findings));
                     problem.extend(evaluated.flatten().map(|description| (change.log, description)));
-                } else if let MetadataEvent::BrokerUnfenced { broker } = data {
+                } else if let MetadataEvent::BrokerUnfenced { broker } = record {
                     let host = model.host_of(*broker);
                     let matching = self.lossy.iter().filter(|(_, lossy)| Some(*lossy) == host);
                     let logs: Vec<usize> = matching.map(|(log, _)| *log).collect();

@@ -53,8 +53,8 @@ impl Check for FencingLegal {
             EventData::Node(Observation::BrokerState { state: broker::node::SHUTTING_DOWN }) => {
                 self.active.retain(|node| model.host_of(*node) != event.host);
             }
-            EventData::Node(Observation::MetadataCommitted { record: data, .. }) if step.is_new_metadata => {
-                match data {
+            EventData::Node(Observation::MetadataCommitted { record, .. }) if step.is_new_metadata => {
+                match record {
                     MetadataEvent::BrokerUnfenced { broker } => _ = self.active.insert(*broker),
                     MetadataEvent::BrokerRegistered { broker, .. }
                     | MetadataEvent::BrokerShuttingDown { broker } => _ = self.active.remove(broker),

@@ -117,7 +117,7 @@ impl Check for CandidatesKept {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let (EventData::Node(Observation::MetadataCommitted { record: data, .. }), true) =
+        let (EventData::Node(Observation::MetadataCommitted { record, .. }), true) =
             (&event.data, step.is_new_metadata)
         else {
             return;
@@ -126,7 +126,7 @@ impl Check for CandidatesKept {
             self.report_pending(findings);
             *self = CandidatesKept { at: event.at, ..CandidatesKept::default() };
         }
-        match data {
+        match record {
             MetadataEvent::BrokerFenced { broker } | MetadataEvent::BrokerShuttingDown { broker } => {
                 _ = self.stopped.insert(*broker)
             }

@@ -92,7 +92,7 @@ impl Check for EpochsMonotone {
             return;
         };
         let problem = match (observation, step.log) {
-            (Observation::MetadataCommitted { record: data, .. }, _) if step.is_new_metadata => match data {
+            (Observation::MetadataCommitted { record, .. }, _) if step.is_new_metadata => match record {
                 MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
                     self.check_broker_epoch(*broker, *broker_epoch, findings)
                 }

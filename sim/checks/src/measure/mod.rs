@@ -101,8 +101,8 @@ impl Meter {
         model: &Model,
     ) {
         match observation {
-            Observation::MetadataCommitted { record: data, .. } if step.is_new_metadata => {
-                self.on_metadata_record(event, data, step, model)
+            Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
+                self.on_metadata_record(event, record, step, model)
             }
             Observation::LogDirFailed { logs, .. } => {
                 for log in logs.iter().filter(|log| leads(host, log, model)) {

@@ -624,8 +624,8 @@ impl Model {
                 step.log = Some(self.index(log))
             }
             Observation::ControllerActive { .. } => self.disturbances.controller_changed(event.at),
-            Observation::MetadataCommitted { record: data, .. } if step.is_new_metadata => {
-                self.on_metadata_record(event, data, step)
+            Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
+                self.on_metadata_record(event, record, step)
             }
             Observation::QuorumRoleChanged { epoch, role, leader } => {
                 let quorum_state =

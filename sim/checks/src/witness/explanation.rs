@@ -218,11 +218,10 @@ impl<'a> Selector<'a> {
     }
 
     fn changed(&mut self, at: usize, before: Option<&PartitionSnapshot>) {
-        let EventData::Node(Observation::MetadataCommitted { record: data, .. }) = &self.trace[at].data
-        else {
+        let EventData::Node(Observation::MetadataCommitted { record, .. }) = &self.trace[at].data else {
             return;
         };
-        let Some(description) = self.describe.change(data, before) else { return };
+        let Some(description) = self.describe.change(record, before) else { return };
         let step_state =
             self.state.registration.as_ref().map_or_else(StepState::default, |state| StepState {
                 leader_epoch: Some(state.leader_epoch),

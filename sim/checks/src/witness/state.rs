@@ -30,11 +30,11 @@ impl PartitionState {
     /// partition.
     pub fn observe(&mut self, partition: &TopicPartition, event: &TraceEvent) -> bool {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return false };
-        if let Observation::MetadataCommitted { offset, record: data } = observation {
+        if let Observation::MetadataCommitted { offset, record } = observation {
             if !self.committed.is_first_report(*offset) {
                 return false;
             }
-            return match data {
+            return match record {
                 MetadataEvent::PartitionChanged { log, state, .. } if log.partition == *partition => {
                     self.registration = Some(state.clone());
                     true

@@ -361,8 +361,8 @@ impl ClusterView {
                 return Change::METADATA;
             }
             Observation::ControllerActive { .. } | Observation::BrokerReplaced => return Change::METADATA,
-            Observation::MetadataCommitted { record: data, .. } if self.is_new_metadata => {
-                return self.metadata(data);
+            Observation::MetadataCommitted { record, .. } if self.is_new_metadata => {
+                return self.metadata(record);
             }
             _ => return Change::NONE,
         }

@@ -162,12 +162,11 @@ fn rolling(mode: RollingMode) -> FaultAction {
 fn is_known(fixture: &mut Fixture, broker: i32, is_fenced: bool) {
     fixture.offset += 1;
     let (offset, broker) = (fixture.offset, NodeId(broker));
-    let data = match is_fenced {
+    let record = match is_fenced {
         true => MetadataEvent::BrokerRegistered { broker, broker_epoch: offset },
         false => MetadataEvent::BrokerUnfenced { broker },
     };
-    fixture
-        .observe(Some(HostId(0)), EventData::Node(Observation::MetadataCommitted { offset, record: data }));
+    fixture.observe(Some(HostId(0)), EventData::Node(Observation::MetadataCommitted { offset, record }));
 }
 
 #[test]

@@ -72,11 +72,10 @@ fn with_elr_random_crashes_overlap_while_a_complete_replica_survives() {
         plan.limits.max_down = 3;
     });
     let name = broker::metadata::ELIGIBLE_LEADER_REPLICAS.to_owned();
-    let data = MetadataEvent::FeatureChanged { name, level: 1 };
+    let record = MetadataEvent::FeatureChanged { name, level: 1 };
     fixture.offset += 1;
     let offset = fixture.offset;
-    fixture
-        .observe(Some(HostId(0)), EventData::Node(Observation::MetadataCommitted { offset, record: data }));
+    fixture.observe(Some(HostId(0)), EventData::Node(Observation::MetadataCommitted { offset, record }));
     for (seconds, host, mode) in
         [(11, 1, CrashMode::Power), (2, 2, CrashMode::Process), (2, 0, CrashMode::Process)]
     {
@@ -133,16 +132,14 @@ fn a_cluster_settles_only_when_every_broker_is_registered_since_its_boot() {
     let mut fixture = Fixture::new(Vec::new());
     let registers = |fixture: &mut Fixture, broker_epoch| {
         let broker = NodeId(0);
-        for data in [
+        for record in [
             MetadataEvent::BrokerRegistered { broker, broker_epoch },
             MetadataEvent::BrokerUnfenced { broker },
         ] {
             fixture.offset += 1;
             let offset = fixture.offset;
-            fixture.observe(
-                Some(HostId(0)),
-                EventData::Node(Observation::MetadataCommitted { offset, record: data }),
-            );
+            fixture
+                .observe(Some(HostId(0)), EventData::Node(Observation::MetadataCommitted { offset, record }));
         }
     };
     registers(&mut fixture, 1);

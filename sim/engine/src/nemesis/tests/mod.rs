@@ -199,12 +199,9 @@ impl Fixture {
             removing: vec![],
             is_recovering: false,
         };
-        let data = MetadataEvent::PartitionChanged { log, election: Election::Clean, state };
+        let record = MetadataEvent::PartitionChanged { log, election: Election::Clean, state };
         let offset = self.offset;
-        self.observe(
-            Some(HostId(0)),
-            EventData::Node(Observation::MetadataCommitted { offset, record: data }),
-        );
+        self.observe(Some(HostId(0)), EventData::Node(Observation::MetadataCommitted { offset, record }));
     }
 
     fn ack(&mut self, records: u64) {

@@ -107,11 +107,9 @@ fn a_stale_controller_does_not_turn_the_view_back() {
         removing: vec![],
         is_recovering: false,
     };
-    let data = MetadataEvent::PartitionChanged { log, election: Election::Clean, state };
-    fixture.observe(
-        Some(HostId(1)),
-        EventData::Node(Observation::MetadataCommitted { offset: stale, record: data }),
-    );
+    let record = MetadataEvent::PartitionChanged { log, election: Election::Clean, state };
+    fixture
+        .observe(Some(HostId(1)), EventData::Node(Observation::MetadataCommitted { offset: stale, record }));
     assert_eq!(fixture.view.partition(&TopicPartition::new("orders", 0)).unwrap().leader, Some(NodeId(2)));
 }
 

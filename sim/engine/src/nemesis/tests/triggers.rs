@@ -184,11 +184,8 @@ fn an_injection_point_before_the_start_time_is_ignored() {
 
 /// A controller has committed that broker 1 is fenced.
 fn fenced(fixture: &mut Fixture, host: u32, offset: i64) {
-    let data = MetadataEvent::BrokerFenced { broker: NodeId(1) };
-    fixture.observe(
-        Some(HostId(host)),
-        EventData::Node(Observation::MetadataCommitted { offset, record: data }),
-    );
+    let record = MetadataEvent::BrokerFenced { broker: NodeId(1) };
+    fixture.observe(Some(HostId(host)), EventData::Node(Observation::MetadataCommitted { offset, record }));
 }
 
 #[test]
