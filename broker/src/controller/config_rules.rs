@@ -62,7 +62,7 @@ fn check_values(
         }
         (ResourceType::ClientMetrics, "match") if !split_list(value).all(is_selector) => Err(ApiError::new(
             code,
-            format!("Each match is NAME=PATTERN, with one of {}.", SELECTORS.join(", ")),
+            format!("Each match must be NAME=PATTERN, where NAME is one of {}.", SELECTORS.join(", ")),
         )),
         _ => Ok(()),
     })

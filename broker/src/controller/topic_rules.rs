@@ -15,7 +15,7 @@ pub(super) fn check_name(image: &MetadataImage, name: &str) -> Result<(), ApiErr
         return invalid(&format!("Topic name is invalid: {error}"));
     }
     if name == METADATA_TOPIC {
-        return invalid("Topic name is invalid: it is the metadata log's");
+        return invalid("Topic name is invalid: it is reserved for the metadata log");
     }
     if image.topic_id(name).is_some() {
         let message = format!("Topic '{name}' already exists.");
@@ -70,7 +70,7 @@ pub(super) fn check_replicas(image: &MetadataImage, replicas: &[NodeId]) -> Resu
     }
     if let Some(cordoned) = replicas.iter().find(|n| image.broker(**n).is_some_and(|b| b.is_cordoned())) {
         return invalid(format!(
-            "Broker {cordoned} takes no replicas: all its log directories are cordoned."
+            "Broker {cordoned} cannot host new replicas: all its log directories are cordoned."
         ));
     }
     if replicas.iter().collect::<VecSet<_>>().len() != replicas.len() {

@@ -123,12 +123,20 @@ fn process_streams_heartbeat(
     let group = groups.streams_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let stale = group.topology.as_ref().filter(|own| own.epoch > now.metadata.topology_epoch);
     let status = [
-        stale
-            .map(|own| Status::new(Status::STALE_TOPOLOGY, format!("The group has topology {}.", own.epoch))),
+        stale.map(|own| {
+            Status::new(
+                Status::STALE_TOPOLOGY,
+                format!("The member's topology epoch is behind the group's topology epoch {}.", own.epoch),
+            )
+        }),
         delay,
         layout.not_ready,
-        shutdown_by
-            .map(|by| Status::new(Status::SHUTDOWN_APPLICATION, format!("{by} has asked all to end."))),
+        shutdown_by.map(|by| {
+            Status::new(
+                Status::SHUTDOWN_APPLICATION,
+                format!("Member {by} requested a shutdown of the application."),
+            )
+        }),
     ];
     let is_behind = heartbeat.owned().is_some_and(|owned| owned != now.current.assigned);
     let sends_assignment = request.member_epoch == JOIN_EPOCH || has_other_tasks || is_behind;
@@ -212,7 +220,10 @@ fn update_target_assignment(
         return Ok(None);
     };
     if context.now < transient.initial_delay_until {
-        return Ok(Some(Status::new(Status::ASSIGNMENT_DELAYED, "The first members wait for more.")));
+        return Ok(Some(Status::new(
+            Status::ASSIGNMENT_DELAYED,
+            "Assignment delayed by the initial rebalance delay.",
+        )));
     }
     if group.target.epoch >= group.epoch.epoch {
         return Ok(None);
@@ -222,7 +233,10 @@ fn update_target_assignment(
         .target
         .is_within(interval.unwrap_or(groups.config.group_streams_assignment_interval), context.now)
     {
-        return Ok(Some(Status::new(Status::ASSIGNMENT_DELAYED, "Tasks were shared out a moment ago.")));
+        return Ok(Some(Status::new(
+            Status::ASSIGNMENT_DELAYED,
+            "Assignment delayed by the assignment interval.",
+        )));
     }
     let offsets = |member: &str| transient.offsets.get(member).map_or(&[][..], |reported| &reported[0]);
     let records = group.assign(layout, standbys(groups, id, context.image), offsets, context.now);

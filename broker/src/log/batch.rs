@@ -42,7 +42,7 @@ pub enum BatchError {
     #[error("checksum {computed:08x} differs from the stored {stored:08x}")]
     Checksum { stored: u32, computed: u32 },
     /// The record count or last offset delta is negative, or the two are inconsistent.
-    #[error("record count {record_count} with last offset delta {last_offset_delta}")]
+    #[error("record count {record_count} is inconsistent with last offset delta {last_offset_delta}")]
     Count { record_count: i32, last_offset_delta: i32 },
     /// The base offset is negative or the last offset overflows.
     #[error("impossible base offset {0}")]

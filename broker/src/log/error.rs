@@ -48,7 +48,7 @@ pub enum AppendError {
     #[error("batch of {size} bytes is above max.message.bytes {max}")]
     TooLarge { size: usize, max: i32 },
     /// The records exceed `segment.bytes`.
-    #[error("{size} bytes are above segment.bytes {max}")]
+    #[error("batch of {size} bytes is above segment.bytes {max}")]
     LargerThanSegment { size: usize, max: i32 },
     /// The log has seen a newer epoch of this producer (IDM-2).
     #[error("producer epoch {found} is older than {known}")]
@@ -72,7 +72,7 @@ pub enum AppendError {
     #[error("invalid record: {0}")]
     InvalidRecord(&'static str),
     /// Records that failed validation, each with its index in the batch (KIP-467).
-    #[error("the topic does not take {} of these records", .0.len())]
+    #[error("{} record(s) failed validation", .0.len())]
     Records(Vec<(i32, RecordValidationError)>),
     /// The disk failed.
     #[error(transparent)]
@@ -83,10 +83,10 @@ pub enum AppendError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RecordValidationError {
     /// The record has no key, and the topic is compacted.
-    #[error("a compacted topic takes no record without a key")]
+    #[error("a compacted topic cannot accept a record without a key")]
     NoKey,
     /// The timestamp is too far from the broker's time (KIP-937).
-    #[error("timestamp {timestamp} is out of range, which is [{earliest}, {latest}]")]
+    #[error("timestamp {timestamp} is outside the allowed range [{earliest}, {latest}]")]
     Timestamp { timestamp: i64, earliest: i64, latest: i64 },
 }
 

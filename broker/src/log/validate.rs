@@ -43,7 +43,7 @@ pub(super) fn validate_content(batch: &Batch, rules: &RecordRules) -> Result<i64
         return Err(AppendError::InvalidRecord("producer without an epoch"));
     }
     if header.is_transactional() && !header.has_producer() {
-        return Err(AppendError::InvalidRecord("a transaction without a producer"));
+        return Err(AppendError::InvalidRecord("transactional batch without a producer id"));
     }
     if header.is_log_append_time() {
         return Err(AppendError::InvalidRecord("only the broker sets the append time"));
@@ -52,7 +52,7 @@ pub(super) fn validate_content(batch: &Batch, rules: &RecordRules) -> Result<i64
         0 => validate_records(batch, batch.records(), rules),
         codec @ 1..=ZSTD => {
             let body = decompressed(codec, batch.body())
-                .ok_or(AppendError::InvalidRecord("it cannot be decompressed"))?;
+                .ok_or(AppendError::InvalidRecord("the batch cannot be decompressed"))?;
             validate_records(batch, Records::of_decompressed(header, &body), rules)
         }
         unknown => Err(AppendError::UnknownCompression(unknown)),

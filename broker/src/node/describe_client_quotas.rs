@@ -75,7 +75,7 @@ fn filter(request: &DescribeClientQuotasRequest) -> Result<Filter<'_>, (ErrorCod
             (1, None) => Match::Exact(None),
             (2, None) => Match::Specified,
             (0, None) => return invalid("An exact match needs a name.".into()),
-            (1 | 2, Some(_)) => return invalid("Only an exact match has a name.".into()),
+            (1 | 2, Some(_)) => return invalid("A name is allowed only with an exact match.".into()),
             (other, _) => return invalid(format!("Unknown match type {other}")),
         };
         filter.insert(kind, wanted);

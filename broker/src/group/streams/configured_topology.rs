@@ -75,7 +75,7 @@ impl<'a> PartitionCounts<'a> {
         let sources = self.subtopologies.iter().flat_map(|subtopology| &subtopology.source_topics);
         let absent = listed(sources.filter(|name| self.existing(name).is_none()));
         if !absent.is_empty() {
-            let detail = format!("There are no source topics {absent}.");
+            let detail = format!("Source topics {absent} are missing.");
             return Err(TopologyError::NotReady(Status::new(Status::MISSING_SOURCE_TOPICS, detail)));
         }
         self.decide_repartition_topics()?;
@@ -99,8 +99,7 @@ impl<'a> PartitionCounts<'a> {
         if missing.is_empty() {
             return Ok(ConfiguredTopology { tasks, ..ConfiguredTopology::default() });
         }
-        let detail =
-            format!("There are no internal topics {} yet.", listed(missing.iter().map(|one| &one.name)));
+        let detail = format!("Internal topics are missing: {}", listed(missing.iter().map(|one| &one.name)));
         let not_ready = Some(Status::new(Status::MISSING_INTERNAL_TOPICS, detail));
         Ok(ConfiguredTopology { not_ready, missing, ..ConfiguredTopology::default() })
     }
@@ -161,7 +160,7 @@ impl<'a> PartitionCounts<'a> {
         let counts: VecSet<i32> = given.iter().filter_map(|name| self.count(name)).collect();
         if counts.len() > 1 {
             return Err(mismatch(format!(
-                "{} are joined, and differ in partitions.",
+                "Co-partitioned topics {} have different partition counts.",
                 listed(given.into_iter())
             )));
         }
@@ -180,7 +179,9 @@ impl<'a> PartitionCounts<'a> {
                 None => _ = missing.insert(name, TopicInfo { partitions, ..topic.clone() }),
                 Some(actual) if actual == partitions => {}
                 Some(actual) => {
-                    return Err(mismatch(format!("{name} has {actual} partitions, and needs {partitions}.")));
+                    return Err(mismatch(format!(
+                        "Topic {name} has {actual} partitions, expected {partitions}."
+                    )));
                 }
             }
         }
