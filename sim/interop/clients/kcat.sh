@@ -2,12 +2,12 @@
 # kcat, which is an older librdkafka. Arguments: bootstrap.servers, and `storm` for the conversation that lasts as long as one.
 set -uo pipefail
 servers=$1
-patience=${PATIENCE:-60}
+time_limit=${TIMEOUT:-60}
 largest=1048516 # bytes of a value that fills a batch of max.message.bytes, alone in it
 out=$(mktemp -d)
 trap 'rm -rf "$out"; jobs -p | xargs -r kill 2>/dev/null' EXIT
 
-ask() { timeout $patience kcat -b "$servers" -X log_level=2 "$@"; }
+ask() { timeout $time_limit kcat -b "$servers" -X log_level=2 "$@"; }
 write() { ask -P -p 0 -t "$@"; }                     # topic, options; records from standard input
 read_all() { ask -C -e -p 0 -o beginning -t "$@"; } # topic, options
 
@@ -18,10 +18,10 @@ expect() { # what, expected, came
 }
 
 until_is() { # what, expected, and a command that says it in the end
-  local what=$1 expected=$2 came give_up=$((SECONDS + patience))
+  local what=$1 expected=$2 came deadline=$((SECONDS + time_limit))
   shift 2
   while came=$("$@"); [ "$came" != "$expected" ]; do
-    [ $SECONDS -lt $give_up ] || expect "$what, after $patience s" "$expected" "$came"
+    [ $SECONDS -lt $deadline ] || expect "$what, after $time_limit s" "$expected" "$came"
     sleep 0.05
   done
 }
@@ -115,10 +115,10 @@ storm() {
   echo "kcat is here" | write storm
   partitions() { ask -L -J -t storm 2>/dev/null | grep -o '"partition":' | wc -l; }
   (trap 'touch "$out/over"' EXIT && until_is "partitions of the storm" 2 partitions) &
-  local raging=$! give_up=$((SECONDS + 2 * patience))
+  local raging=$! deadline=$((SECONDS + 2 * time_limit))
   touch "$out/read"
   has_all() { [ -e "$out/count" ] && [ "$(sort -u "$out/read" | wc -l)" -ge "$(cat "$out/count")" ]; }
-  until has_all || [ $SECONDS -gt $give_up ]; do
+  until has_all || [ $SECONDS -gt $deadline ]; do
     ask -e -X auto.offset.reset=earliest -X session.timeout.ms=6000 -f '%p %o %s\n' -G kcat-storm kcat-storm >>"$out/read" 2>/dev/null
   done
   wait $raging || exit 1

@@ -5,7 +5,7 @@ import uuid
 from ours import spelling
 
 NO_BITS = -(2**31)
-"""What Kafka writes if nobody asked for the authorized operations (KIP-430); kafka-python reads it as `None`."""
+"""What Kafka writes if the authorized operations were not requested (KIP-430); kafka-python reads it as `None`."""
 
 MISSING = "no such field"
 

@@ -1,6 +1,6 @@
 """Requests drawn at random from their schemas: each field is valid, borderline or invalid, by what it is called."""
 
-from pair import NOBODY
+from pair import UNKNOWN_ID
 from steps import LONG_MS
 
 
@@ -13,7 +13,7 @@ class Drawer:
         self.topic, self.group, self.transaction, missing = (pair.prefix + name for name in ("t", "g", "x", "missing"))
         indexes = [0, 0, 1, 1, 9, -1]
         self.pools = dict(
-            topicName=[self.topic, missing], topic_id=[NOBODY], groupId=[self.group, missing], transactionalId=[self.transaction, missing],
+            topicName=[self.topic, missing], topic_id=[UNKNOWN_ID], groupId=[self.group, missing], transactionalId=[self.transaction, missing],
             partition_index=indexes, partition=indexes, index=indexes, partitions=indexes, partition_indexes=indexes,
             timeout_ms=[30_000], session_timeout_ms=[LONG_MS, LONG_MS, 1], rebalance_timeout_ms=[LONG_MS], replica_id=[-1],
             committed_offset=[5, 0, -1], committed_leader_epoch=[-1, 0, 3], committed_metadata=["", "m", None, "x" * 4097],

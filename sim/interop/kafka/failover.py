@@ -120,7 +120,7 @@ class Cluster:
         self.processes[node] = self.cleanup.enter_context(process)
         self.cleanup.callback(process.kill)
 
-    def strike(self, node, fault):
+    def inject(self, node, fault):
         if isinstance(fault, str):
             chains = [f"chain c{way} {{ type filter hook {way}put priority 0; {way[0]}ifname eth0 {fault} drop; }}" for way in ("in", "out")]
             shell(f"ip netns exec failover{node} nft -f -", input="\n".join(["table inet cut {", *chains, "}\n"]))
@@ -147,17 +147,17 @@ class Cluster:
         controller = json.loads((self.home / "0/__cluster_metadata-0/quorum-state").read_text())["leaderId"]
         victim = random.choice([node for node in NODES if (node != controller) == (LEADER in case.simulated)])
         witness = (victim + 1) % 3
-        self.strike(victim, case.real)
-        struck = time.time()
+        self.inject(victim, case.real)
+        injected = time.time()
         elected = wait(lambda: partitions(witness)[victim][0] not in (victim, -1))
-        time.sleep(max(0, struck + case.seconds - time.time()))
+        time.sleep(max(0, injected + case.seconds - time.time()))
         self.repair(victim, case.real)
         repaired = time.time()
         whole = wait(lambda: partitions(witness)[victim][1] == 3)
         wait(lambda: self.acks(victim)[-1] > repaired)
         acks = self.acks(victim)
-        pause = max(later - earlier for earlier, later in zip(acks, acks[1:]) if later > struck and earlier < repaired)
-        return elected - struck, pause, whole - repaired
+        pause = max(later - earlier for earlier, later in zip(acks, acks[1:]) if later > injected and earlier < repaired)
+        return elected - injected, pause, whole - repaired
 
 
 def simulate(kafkasim, home, case, seed):

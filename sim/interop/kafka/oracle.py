@@ -15,18 +15,18 @@ import steps
 import tools
 from codec import Codec
 from drawn import DRAWN
-from pair import PATIENCE_S, Differs, Pair, Parted
+from pair import TIMEOUT_S, Differs, Pair, Parted
 from scripted import SCRIPTED
 
 TABLE = Path(__file__).parents[3] / "docs/reference/differences.tsv"
 Row = collections.namedtuple("Row", "subject difference questions answers parts", defaults=[""] * 3)
 
 QUIET_S = (0.03, 0.3, 2)
-"""A conversation that differs is held again with more patience: Kafka does some things a moment after it has answered."""
+"""A conversation that differs is retried with longer waits: Kafka does some things a moment after it has answered."""
 
 
 def connect(jars, ports):
-    end = time.monotonic() + PATIENCE_S
+    end = time.monotonic() + TIMEOUT_S
     while not _listens(ports[0]):
         assert time.monotonic() < end, "Kafka has not started"
         time.sleep(0.1)

@@ -24,8 +24,8 @@ KEYS = (*NAMES, "entity_type", "resource_type", "api_key", "partition_index", "p
 ORDERED = {"synonyms", "replica_nodes", "isr_nodes", "replicas"}
 MAY_WAIT = {"JoinGroup", "SyncGroup"}
 HUNG_UP, WAITS = "hangs up", "waits"
-PATIENCE_S = 120
-NOBODY = uuid.UUID(int=7)
+TIMEOUT_S = 120
+UNKNOWN_ID = uuid.UUID(int=7)
 """The id of no topic."""
 
 
@@ -42,7 +42,7 @@ class Broker:
         self.port, self.wire, self.waiting = port, None, collections.deque(maxlen=100)
 
     def send(self, frame):
-        self.wire = self.wire or socket.create_connection(("127.0.0.1", self.port), PATIENCE_S)
+        self.wire = self.wire or socket.create_connection(("127.0.0.1", self.port), TIMEOUT_S)
         self.wire.sendall(len(frame).to_bytes(4, "big") + frame)
 
     def receive(self, within_s):
@@ -73,12 +73,12 @@ class Pair:
     def both(self, api, version, fields, spoil=bytes):
         for broker, told in zip(self.brokers, (fields, self._translated(fields))):
             broker.send(spoil(self.codec.request(api, version, told)))
-        frames = [broker.receive(self.quiet_s if api in MAY_WAIT else PATIENCE_S) for broker in self.brokers]
+        frames = [broker.receive(self.quiet_s if api in MAY_WAIT else TIMEOUT_S) for broker in self.brokers]
         return [frame if isinstance(frame, str) else self.codec.response(api, version, frame) for frame in frames]
 
     def wait(self, api, version, is_there, **fields):
         """Asks until both answers are what it waits for."""
-        end = time.monotonic() + PATIENCE_S
+        end = time.monotonic() + TIMEOUT_S
         while not all(map(is_there, answers := self.both(api, version, fields))):
             assert time.monotonic() < end, f"{api} {fields}: {answers}"
             time.sleep(0.002)
@@ -89,10 +89,10 @@ class Pair:
         real, ours = self.both(api, version, fields, spoil)
         self.said.append(f"{question} {fields}\n      Kafka: {real!s:.900}\n      ours:  {ours!s:.900}")
         self.asked[api] += 1
-        self.judge(question, self._differences(real, ours, "answer", ""), fields)
+        self.check_differences(question, self._differences(real, ours, "answer", ""), fields)
         return real
 
-    def judge(self, question, differences, fields=""):
+    def check_differences(self, question, differences, fields=""):
         has_parted = False
         for difference in list(differences):
             row = next((row for row in self.table if _matches(f"{question} {fields}", row.questions) and _matches(difference, row.answers)), None)
@@ -148,7 +148,7 @@ class Pair:
 def _key(item):
     if not isinstance(item, dict):
         return str(item)
-    if item.get("topic_id") == NOBODY:
+    if item.get("topic_id") == UNKNOWN_ID:
         return "nobody"
     return " ".join([str(item[name]) for name in KEYS if name in item] + sorted(map(_key, item.get("entity", ()))))
 

@@ -1,6 +1,6 @@
 """Conversations about what chance would not come upon."""
 
-from pair import NOBODY
+from pair import UNKNOWN_ID
 from records import CODECS, batch, labelled
 from steps import LONG_MS, create, listing, until_transaction, writing
 
@@ -33,7 +33,7 @@ def names(pair, _):
             pair.ask("Metadata", version, topics=[dict(name=name)])
         pair.ask("Metadata", version, "twice", topics=[dict(name=topic)] * 2)
     for name in (None, "", "leaderless"):
-        for topic_id in (known, NOBODY):
+        for topic_id in (known, UNKNOWN_ID):
             pair.ask("Metadata", 12, topics=[dict(name=name, topic_id=topic_id)])
     pair.ask("DescribeTopicPartitions", 0, topics=[dict(name=name) for name in ("__consumer_offsets", "leaderless")])
     pair.ask("ListOffsets", 7, "twice", **listing(topic, -1, -2))

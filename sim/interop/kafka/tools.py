@@ -27,7 +27,7 @@ def compare(pair, jars):
             until_applied(pair)
             same += real == ours
             try:
-                pair.judge(call, [f"{line} / absent" for line in sorted(real - ours)] + [f"absent / {line}" for line in sorted(ours - real)])
+                pair.check_differences(call, [f"{line} / absent" for line in sorted(real - ours)] + [f"absent / {line}" for line in sorted(ours - real)])
             except Differs:
                 complaints.append(f"{call}\n    Kafka: {sorted(real - ours)!s:.500}\n    ours:  {sorted(ours - real)!s:.500}")
     print(f"{same} of {len(calls)} calls of Kafka's tools print the same")

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { AT_ONCE = 10000, PATIENCE_MS = 30000 };
+enum { AT_ONCE = 10000, TIMEOUT_MS = 30000 };
 
 static long acknowledged;
 
@@ -61,12 +61,12 @@ static rd_kafka_t *client(rd_kafka_type_t type, const char *servers) {
     return made;
 }
 
-/* A topic that nobody asked for before makes itself; that is not what is measured. */
+/* The first request for a topic auto-creates it; that is not what is measured. */
 static rd_kafka_topic_t *topic(rd_kafka_t *client, const char *name) {
     rd_kafka_topic_t *topic = rd_kafka_topic_new(client, name, NULL);
     const struct rd_kafka_metadata *known;
-    for (double until = now() + PATIENCE_MS / 1e3; now() < until;) {
-        rd_kafka_resp_err_t error = rd_kafka_metadata(client, 0, topic, &known, PATIENCE_MS);
+    for (double until = now() + TIMEOUT_MS / 1e3; now() < until;) {
+        rd_kafka_resp_err_t error = rd_kafka_metadata(client, 0, topic, &known, TIMEOUT_MS);
         if (error)
             fail("find the topic", rd_kafka_err2str(error));
         int is_led = known->topics[0].partition_cnt > 0 && known->topics[0].partitions[0].leader >= 0;
@@ -102,7 +102,7 @@ static void consume(rd_kafka_t *consumer, rd_kafka_topic_t *topic, long count) {
     if (rd_kafka_consume_start_queue(topic, 0, RD_KAFKA_OFFSET_BEGINNING, queue))
         fail("consume", rd_kafka_err2str(rd_kafka_last_error()));
     for (long taken = 0; taken < count;) {
-        ssize_t got = rd_kafka_consume_batch_queue(queue, PATIENCE_MS, messages, AT_ONCE);
+        ssize_t got = rd_kafka_consume_batch_queue(queue, TIMEOUT_MS, messages, AT_ONCE);
         if (got <= 0)
             fail("consume", "nothing comes");
         for (ssize_t i = 0; i < got; i++) {

@@ -149,31 +149,31 @@ def equal(what, real, ours):
 
 def load(seed, brokers):
     """Segments roll by time, by their indexes or by size. Compressors differ in their sizes, so they are for the first."""
-    dice, topic, open_ones, minute, compared = random.Random(seed), f"t{seed}", set(), 0, 0
+    rng, topic, open_ones, minute, compared = random.Random(seed), f"t{seed}", set(), 0, 0
     rolling, codecs, size = [
         ({"segment.ms": 10 * MINUTE}, range(5), 300),
         ({"segment.index.bytes": 72, "index.interval.bytes": 200, "segment.ms": 1 << 50}, [0], 100),
         ({"segment.bytes": 1 << 20, "segment.ms": 1 << 50}, [0], 100_000),
     ][seed % 3]
 
-    def both(deed, *arguments):
-        return [deed(broker, topic, *arguments) for broker in brokers]
+    def both(action, *arguments):
+        return [action(broker, topic, *arguments) for broker in brokers]
 
     def record():
-        value = None if dice.random() < 0.2 else b"v" * dice.randrange(size)
-        return T + (minute - dice.randrange(5)) * MINUTE, b"k%d" % dice.randrange(12), value, [("h", b"x")] * dice.randrange(2)
+        value = None if rng.random() < 0.2 else b"v" * rng.randrange(size)
+        return T + (minute - rng.randrange(5)) * MINUTE, b"k%d" % rng.randrange(12), value, [("h", b"x")] * rng.randrange(2)
 
-    retention = dice.choice([0, 0, 1000 * MINUTE])
+    retention = rng.choice([0, 0, 1000 * MINUTE])
     both(Broker.create, rolling | {"cleanup.policy": "compact", RATIO: 1, "delete.retention.ms": retention, "message.timestamp.after.max.ms": 1 << 50})
     for number in range(PASSES):
         for minute in range(minute, minute + 25):
-            who = dice.choice("WWIXX" + "JY" * (number < 2)) if dice.random() < 0.8 or not open_ones else min(open_ones)
-            if who in open_ones and dice.random() < 0.6:
+            who = rng.choice("WWIXX" + "JY" * (number < 2)) if rng.random() < 0.8 or not open_ones else min(open_ones)
+            if who in open_ones and rng.random() < 0.6:
                 open_ones.remove(who)
-                both(Broker.end, who, dice.random() < 0.6)
+                both(Broker.end, who, rng.random() < 0.6)
             else:
                 open_ones |= {who} & set("XY")
-                both(Broker.write, who, dice.choice(codecs), [record() for _ in range(dice.randint(1, 4))])
+                both(Broker.write, who, rng.choice(codecs), [record() for _ in range(rng.randint(1, 4))])
         both(Broker.clean)
         compared += equal(f"{topic}, pass {number}, on disk", *both(Broker.on_disk))
         equal(f"{topic}, pass {number}, fetched", *both(Broker.read))

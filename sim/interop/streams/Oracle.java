@@ -75,14 +75,14 @@ public class Oracle {
 
   /** In the order in which a task takes them if all are there: no two topics have the same timestamp. */
   static List<Input> draw(Case of, long seed) {
-    var dice = new Random(seed * 7919 + of.name.hashCode());
+    var rng = new Random(seed * 7919 + of.name.hashCode());
     var byTime = new TreeMap<Long, List<Input>>();
     var times = new long[of.topics().size()];
     for (int n = 0; n < 200; n++) {
-      int side = dice.nextInt(times.length);
-      long timestamp = Math.max(0, 2 * n + 5 - dice.nextInt(dice.nextInt(4) == 0 ? 40 : 6)) / times.length * times.length + side;
-      String key = letter("xxxyyyzzw-".substring(dice.nextInt(10)));
-      String value = dice.nextInt(6) == 0 ? null : "" + "xyzw-".charAt(dice.nextInt(5)) + dice.nextInt(10);
+      int side = rng.nextInt(times.length);
+      long timestamp = Math.max(0, 2 * n + 5 - rng.nextInt(rng.nextInt(4) == 0 ? 40 : 6)) / times.length * times.length + side;
+      String key = letter("xxxyyyzzw-".substring(rng.nextInt(10)));
+      String value = rng.nextInt(6) == 0 ? null : "" + "xyzw-".charAt(rng.nextInt(5)) + rng.nextInt(10);
       times[side] = Math.max(times[side], timestamp);
       byTime.computeIfAbsent(times[side], time -> new ArrayList<>()).add(new Input(of.topics().get(side), key, value, timestamp));
     }

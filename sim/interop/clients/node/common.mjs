@@ -10,12 +10,12 @@ export const SERVERS = process.argv[2].split(',')
 /** The topic by which clients and faults agree: see `storm.toml`. */
 export const STORM = 'storm'
 /** Milliseconds after which something has not happened. */
-export const PATIENCE = 60_000
+export const TIMEOUT = 60_000
 /** Bytes, alone in a record alone in a batch, which then has Kafka's `max.message.bytes`: 1,048,588. */
 export const LARGEST_VALUE = 1_048_516
 /** Some time, in milliseconds since 1970. */
 export const A_MOMENT = 1_600_000_000_000
-/** For clients that want to be told how. */
+/** Compression codecs, for clients that have none built in. */
 export const CODECS = {
   snappy: [snappyCompress, snappyDecompress],
   lz4: [lz4Compress, lz4Decompress],
@@ -37,9 +37,9 @@ export function expect(what, expected, came) {
 
 /** Asks until the answer is the expected one. */
 export async function until(what, expected, ask) {
-  const giveUp = Date.now() + PATIENCE
+  const deadline = Date.now() + TIMEOUT
   for (let came; !isDeepStrictEqual((came = await ask()), expected); await sleep(20)) {
-    if (Date.now() > giveUp) expect(`${what}, after ${PATIENCE} ms`, expected, came)
+    if (Date.now() > deadline) expect(`${what}, after ${TIMEOUT} ms`, expected, came)
   }
 }
 
@@ -93,7 +93,7 @@ export async function weather(partitions, send, takeTurn) {
 
   async function follow() {
     const read = new Map()
-    const isDone = () => written && (read.size >= count || Date.now() > written + PATIENCE)
+    const isDone = () => written && (read.size >= count || Date.now() > written + TIMEOUT)
     let committed = {}
     while (!isDone()) {
       const begins = {}
@@ -113,15 +113,15 @@ export async function weather(partitions, send, takeTurn) {
     expectKept(count, read)
   }
 
-  const calm = until('partitions of the storm', 2, () => partitions().catch(() => undefined))
-  await Promise.all([write(), follow(), calm.finally(() => (isOver = true))])
+  const faultFree = until('partitions of the storm', 2, () => partitions().catch(() => undefined))
+  await Promise.all([write(), follow(), faultFree.finally(() => (isOver = true))])
 }
 
 /** What an error says, and those that it wraps. */
 const reasons = error => [error.message, ...[error.cause ?? [], error.errors ?? []].flat().flatMap(reasons)]
 
 /** Holds all conversations. The process fails if one of them does. */
-export async function converse(client, calm, storm) {
+export async function converse(client, faultFree, storm) {
   const hold = async ([what, conversation]) => {
     const began = Date.now()
     try {
@@ -133,6 +133,6 @@ export async function converse(client, calm, storm) {
       return false
     }
   }
-  const held = await Promise.all((process.argv[3] === 'storm' ? storm : calm).map(hold))
+  const held = await Promise.all((process.argv[3] === 'storm' ? storm : faultFree).map(hold))
   process.exit(held.every(Boolean) ? 0 : 1)
 }

@@ -67,13 +67,13 @@ async function acks(operator) {
   const topic = await created(operator, 'kafkajs-acks')
   const expected = numbers(0, 400)
   const part = from => expected.slice(from, from + 100).map(value => ({ value }))
-  // acks=0 comes second: a leader that has not heard of its new topic yet drops such records, and nobody is told.
+  // acks=0 comes second: a leader that does not know its new topic yet drops such records silently.
   await write(topic, part(0), { acks: 1 })
   await write(topic, part(100), { acks: 0 })
   await until('end after acks=0', '200', async () => (await operator.fetchTopicOffsets(topic))[0].high)
   await write(topic, part(200), { acks: -1 })
   const [told] = await write(topic, part(300), { idempotent: true })
-  expect('offset told to the idempotent producer', '300', told.baseOffset)
+  expect('offset returned to the idempotent producer', '300', told.baseOffset)
   expect('values', expected, values(await read(topic, 400)))
 }
 
@@ -196,7 +196,7 @@ const member = topic => async each => {
   await consumer.run({ autoCommit: false, eachMessage })
   await until('is done', true, () => isDone || (isDone = each()))
   const offsets = Object.entries(next).map(([number, offset]) => ({ topic, partition: Number(number), offset: `${offset}` }))
-  // While a consumer starts anew after an error, `commitOffsets` sends nothing and succeeds: only the coordinator's answer counts.
+  // While a consumer restarts after an error, `commitOffsets` sends nothing and succeeds: only the coordinator's answer counts.
   let isCommitted = offsets.length === 0
   consumer.on(consumer.events.COMMIT_OFFSETS, () => (isCommitted = true))
   await until('is committed', true, () => consumer.commitOffsets(offsets).then(() => isCommitted, () => false))
@@ -214,7 +214,7 @@ async function storm(operator) {
   await producer.disconnect()
 }
 
-const CALM = [
+const FAULT_FREE = [
   ['topics are created, altered, extended, deleted', topics],
   ['acks=0, 1, all and idempotent', acks],
   ['none, gzip, snappy, lz4, zstd', compressions],
@@ -237,4 +237,4 @@ const operated = ([what, conversation]) => [
   }
 ]
 
-await converse('kafkajs', CALM.map(operated), [['writes and reads through the storm', storm]].map(operated))
+await converse('kafkajs', FAULT_FREE.map(operated), [['writes and reads through the storm', storm]].map(operated))

@@ -75,12 +75,12 @@ async function acks() {
   const topic = await created('platformatic-acks')
   const expected = numbers(0, 400)
   const part = from => expected.slice(from, from + 100).map(value => ({ value }))
-  // acks=0 comes second: a leader that has not heard of its new topic yet drops such records, and nobody is told.
+  // acks=0 comes second: a leader that does not know its new topic yet drops such records silently.
   await write(topic, part(0), { acks: 1 })
   await write(topic, part(100), { acks: 0 })
   await until('end after acks=0', 200n, () => offsetAt(topic, END))
   await write(topic, part(200))
-  expect('offset told to the idempotent producer', 300n, await write(topic, part(300), { idempotent: true }))
+  expect('offset returned to the idempotent producer', 300n, await write(topic, part(300), { idempotent: true }))
   expect('values', expected, values(await read(topic, 400)))
 }
 
@@ -218,7 +218,7 @@ async function storm() {
 }
 
 const classic = name => ({ heartbeatInterval: 200, protocols: [{ name, version: 1 }] })
-const CALM = [
+const FAULT_FREE = [
   ['topics are created, altered, extended, deleted', topics],
   ['acks=0, 1, all and idempotent', acks],
   ['none, gzip, snappy, lz4, zstd', compressions],
@@ -233,4 +233,4 @@ const CALM = [
   ['records are deleted', deletedRecords]
 ]
 
-await converse('platformatic', CALM, [['writes and reads through the storm', storm]])
+await converse('platformatic', FAULT_FREE, [['writes and reads through the storm', storm]])

@@ -17,7 +17,7 @@ from aiokafka.coordinator.assignors.sticky.sticky_assignor import StickyPartitio
 from common import (
     A_MOMENT,
     LARGEST_VALUE,
-    PATIENCE,
+    TIMEOUT,
     SERVERS,
     STORM,
     compressions,
@@ -37,7 +37,7 @@ threading.Thread(target=loop.run_forever, daemon=True).start()
 
 def run(work):
     """What a coroutine returns, for conversations that are not asynchronous."""
-    return asyncio.run_coroutine_threadsafe(work, loop).result(PATIENCE)
+    return asyncio.run_coroutine_threadsafe(work, loop).result(TIMEOUT)
 
 
 async def at_once(call, *args):
@@ -112,7 +112,7 @@ def acks():
     topic, place = created("aiokafka-acks"), TopicPartition("aiokafka-acks", 0)
     numbers = [b"%d" % number for number in range(400)]
     records = [{"value": number} for number in numbers]
-    # acks=0 comes second: a leader that has not heard of its new topic yet drops such records, and nobody is told.
+    # acks=0 comes second: a leader that does not know its new topic yet drops such records silently.
     write(topic, records[:100], acks=1)
     write(topic, records[100:200], acks=0)
     consumer = reader()
@@ -120,7 +120,7 @@ def acks():
     run(consumer.stop())
     write(topic, records[200:300], acks="all")
     offsets = write(topic, records[300:], enable_idempotence=True)
-    expect("offsets told to the idempotent producer", list(range(300, 400)), offsets)
+    expect("offsets returned to the idempotent producer", list(range(300, 400)), offsets)
     expect("values", numbers, values(read(topic, 400)))
 
 
@@ -281,14 +281,14 @@ def storm():
 
     def flush():
         for future in sent:
-            run(asyncio.wait_for(future, PATIENCE))
+            run(asyncio.wait_for(future, TIMEOUT))
 
     send = lambda key, value: sent.append(run(producer.send(topic, value, key)))
     partitions = lambda: len(run(operator.describe_topics([STORM]))[0]["partitions"])
     weather(partitions, send, flush, lambda: Turn(topic))
 
 
-CALM = [
+FAULT_FREE = [
     ("topics are created, altered, extended, deleted", topics),
     ("acks=0, 1, all and idempotent", acks),
     ("none, gzip, snappy, lz4, zstd", lambda: compressions(created("aiokafka-compressions"), write, read)),
@@ -305,4 +305,4 @@ CALM = [
 ]
 
 if __name__ == "__main__":
-    converse("aiokafka", CALM, [("writes and reads through the storm", storm)])
+    converse("aiokafka", FAULT_FREE, [("writes and reads through the storm", storm)])

@@ -11,7 +11,7 @@ SERVERS = sys.argv[1]
 """`bootstrap.servers`"""
 STORM = "storm"
 """The topic by which clients and faults agree: see `storm.toml`."""
-PATIENCE = 60
+TIMEOUT = 60
 """Seconds after which something has not happened."""
 COMPRESSIONS = ["none", "gzip", "snappy", "lz4", "zstd"]
 LARGEST_VALUE = 1_048_516
@@ -34,10 +34,10 @@ def short(value):
 
 def until(what, expected, ask):
     """Asks until the answer is the expected one."""
-    give_up = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while (came := ask()) != expected:
-        if time.monotonic() > give_up:
-            expect(f"{what}, after {PATIENCE} s", expected, came)
+        if time.monotonic() > deadline:
+            expect(f"{what}, after {TIMEOUT} s", expected, came)
         time.sleep(0.02)
 
 
@@ -143,9 +143,9 @@ def weather(partitions, send, flush, *groups):
 
 def take_a_turn(member, committed, read, has_all):
     """A member goes on where the one before it has committed, reads a thousand records, commits and leaves."""
-    begins, count, now, give_up = {}, 0, None, time.monotonic() + PATIENCE
+    begins, count, now, deadline = {}, 0, None, time.monotonic() + TIMEOUT
     while now is None:
-        expect("is reading for too long", False, time.monotonic() > give_up)
+        expect("is reading for too long", False, time.monotonic() > deadline)
         for record in member.poll():
             begins.setdefault(record[0], record[1])
             read.add(record)
@@ -165,7 +165,7 @@ def attempt(call):
         return None
 
 
-def converse(client, calm, storm):
+def converse(client, fault_free, storm):
     """Holds all conversations, a few at a time. The process fails if one of them does."""
 
     def hold(what, conversation):
@@ -180,5 +180,5 @@ def converse(client, calm, storm):
             return False
 
     with ThreadPoolExecutor(4) as pool:
-        held = list(pool.map(hold, *zip(*(storm if sys.argv[2:] == ["storm"] else calm))))
+        held = list(pool.map(hold, *zip(*(storm if sys.argv[2:] == ["storm"] else fault_free))))
     sys.exit(not all(held))

@@ -10,7 +10,7 @@ from common import (
     A_MOMENT,
     COMPRESSIONS,
     LARGEST_VALUE,
-    PATIENCE,
+    TIMEOUT,
     SERVERS,
     STORM,
     converse,
@@ -34,7 +34,7 @@ def error_name(error):
 def created(topic, partitions=1, **config):
     """Makes a topic and returns its name."""
     names = {name.replace("_", "."): value for name, value in config.items()}
-    operator.create_topics([NewTopic(topic, partitions, 3, config=names)])[topic].result(PATIENCE)
+    operator.create_topics([NewTopic(topic, partitions, 3, config=names)])[topic].result(TIMEOUT)
     return topic
 
 
@@ -51,7 +51,7 @@ def write(topic, records, **config):
     producer = Producer({**COMMON, "linger.ms": 20, "message.max.bytes": 10_000_000, **names})
     for record in records:
         producer.produce(topic, **{"partition": 0, "on_delivery": told, **record})
-    expect("records left in the queue", 0, producer.flush(PATIENCE))
+    expect("records left in the queue", 0, producer.flush(TIMEOUT))
     return delivered
 
 
@@ -65,7 +65,7 @@ def read(topic, count, offset=confluent_kafka.OFFSET_BEGINNING, **config):
     """The next records of partition 0 from an offset on."""
     consumer = reader("nobody", **config)
     consumer.assign([TopicPartition(topic, 0, offset)])
-    messages = consumer.consume(count, PATIENCE)
+    messages = consumer.consume(count, TIMEOUT)
     consumer.close()
     for message in messages:
         expect("error of a message", None, message.error())
@@ -79,36 +79,36 @@ def values(messages):
 def topics():
     topic = created("confluent-topics", 2)
     again = operator.create_topics([NewTopic(topic, 2, 3)])[topic]
-    refused("a second topic of that name", "TOPIC_ALREADY_EXISTS", lambda: again.result(PATIENCE), error_name)
+    refused("a second topic of that name", "TOPIC_ALREADY_EXISTS", lambda: again.result(TIMEOUT), error_name)
     resource = ConfigResource(ConfigResource.Type.TOPIC, topic)
     change = ConfigEntry("retention.ms", "7000", incremental_operation=AlterConfigOpType.SET)
     resource.add_incremental_config(change)
-    operator.incremental_alter_configs([resource])[resource].result(PATIENCE)
-    retention = lambda: operator.describe_configs([resource])[resource].result(PATIENCE)["retention.ms"].value
+    operator.incremental_alter_configs([resource])[resource].result(TIMEOUT)
+    retention = lambda: operator.describe_configs([resource])[resource].result(TIMEOUT)["retention.ms"].value
     until("retention.ms", "7000", retention)
-    operator.create_partitions([NewPartitions(topic, 5)])[topic].result(PATIENCE)
-    described = lambda: operator.list_topics(topic, PATIENCE).topics[topic].partitions
+    operator.create_partitions([NewPartitions(topic, 5)])[topic].result(TIMEOUT)
+    described = lambda: operator.list_topics(topic, TIMEOUT).topics[topic].partitions
     until("replicas", [3] * 5, lambda: [len(partition.isrs) for partition in described().values()])
-    operator.delete_topics([topic])[topic].result(PATIENCE)
-    until("is there", False, lambda: topic in operator.list_topics(timeout=PATIENCE).topics)
+    operator.delete_topics([topic])[topic].result(TIMEOUT)
+    until("is there", False, lambda: topic in operator.list_topics(timeout=TIMEOUT).topics)
 
 
 def acks():
     topic = created("confluent-acks")
     numbers = [b"%d" % number for number in range(400)]
     records = [{"value": number} for number in numbers]
-    # acks=0 comes second: a leader that has not heard of its new topic yet drops such records, and nobody is told.
+    # acks=0 comes second: a leader that does not know its new topic yet drops such records silently.
     write(topic, records[:100], acks=1)
     write(topic, records[100:200], acks=0)
     until("end after acks=0", 200, lambda: end(topic))
     write(topic, records[200:300], acks="all")
     last = write(topic, records[300:], enable_idempotence=True)
-    expect("offsets told to the idempotent producer", list(range(300, 400)), [m.offset() for m in last])
+    expect("offsets returned to the idempotent producer", list(range(300, 400)), [m.offset() for m in last])
     expect("values", numbers, values(read(topic, 400)))
 
 
 def end(topic):
-    return reader("nobody").get_watermark_offsets(TopicPartition(topic, 0), PATIENCE)[1]
+    return reader("nobody").get_watermark_offsets(TopicPartition(topic, 0), TIMEOUT)[1]
 
 
 def compressions():
@@ -141,15 +141,15 @@ def places():
     write(topic, [{"value": b"%d" % n, "timestamp": A_MOMENT + n * 1000} for n in range(100)])
     expect("from the middle of the batch", [b"57", b"58"], values(read(topic, 2, 57)))
     consumer = reader("nobody")
-    at = lambda ms: consumer.offsets_for_times([TopicPartition(topic, 0, ms)], PATIENCE)[0].offset
+    at = lambda ms: consumer.offsets_for_times([TopicPartition(topic, 0, ms)], TIMEOUT)[0].offset
     expect("offset of a moment", 42, at(A_MOMENT + 41_001))
     expect("offset of the future", confluent_kafka.OFFSET_END, at(A_MOMENT + 1_000_000))
     consumer.assign([TopicPartition(topic, 0, 99)])
     for offset, value in [(99, b"99"), (confluent_kafka.OFFSET_BEGINNING, b"0"), (42, b"42")]:
         consumer.seek(TopicPartition(topic, 0, offset))
-        expect(f"after seeking {offset}", value, consumer.poll(PATIENCE).value())
+        expect(f"after seeking {offset}", value, consumer.poll(TIMEOUT).value())
     consumer.seek(TopicPartition(topic, 0, confluent_kafka.OFFSET_END))
-    while (message := consumer.poll(0.1)) is None:  # polls find the end, and nobody tells when
+    while (message := consumer.poll(0.1)) is None:  # polls find the end, without any notification
         write(topic, [{"value": b"new"}])
     expect("after seeking the end", b"new", message.value())
     consumer.close()
@@ -162,7 +162,7 @@ def times():
         records = [{"value": b"%d" % n, "timestamp": A_MOMENT + n * 1000} for n in range(100)]
         write(topic, records, compression_type=codec)
         place = TopicPartition(topic, 0)
-        at = lambda spec: operator.list_offsets({place: spec})[place].result(PATIENCE)
+        at = lambda spec: operator.list_offsets({place: spec})[place].result(TIMEOUT)
         found = at(admin.OffsetSpec.for_timestamp(A_MOMENT + 41_001))
         expect(f"place of a moment in {codec}", (42, A_MOMENT + 42_000), (found.offset, found.timestamp))
         expect(f"the latest moment in {codec}", 99, at(admin.OffsetSpec.max_timestamp()).offset)
@@ -214,23 +214,23 @@ def offsets():
     write(topic, [{"value": b"%d" % number} for number in range(10)])
     consumer = reader(topic)
     consumer.subscribe([topic])
-    consumer.consume(4, PATIENCE)
+    consumer.consume(4, TIMEOUT)
     place = TopicPartition(topic, 0, 4, metadata="four are done")
     consumer.commit(offsets=[place], asynchronous=False)
-    committed = consumer.committed([TopicPartition(topic, 0)], PATIENCE)[0]
+    committed = consumer.committed([TopicPartition(topic, 0)], TIMEOUT)[0]
     expect("committed", (4, "four are done"), (committed.offset, committed.metadata))
     expect("lag", 6, consumer.get_watermark_offsets(place)[1] - committed.offset)
     listed = lambda: [g.group_id for g in operator.list_consumer_groups().result().valid if g.group_id == topic]
     expect("listed", [topic], listed())
-    describe = lambda: operator.describe_consumer_groups([topic])[topic].result(PATIENCE)
+    describe = lambda: operator.describe_consumer_groups([topic])[topic].result(TIMEOUT)
     members = [member.assignment.topic_partitions for member in describe().members]
     expect("assignments described", [[TopicPartition(topic, 0)]], members)
-    delete = lambda: operator.delete_consumer_groups([topic])[topic].result(PATIENCE)
+    delete = lambda: operator.delete_consumer_groups([topic])[topic].result(TIMEOUT)
     refused("deletion of a group with members", "NON_EMPTY_GROUP", delete, error_name)
     consumer.close()
     resumed = reader(topic)
     resumed.subscribe([topic])
-    expect("first value after the commit", b"4", resumed.poll(PATIENCE).value())
+    expect("first value after the commit", b"4", resumed.poll(TIMEOUT).value())
     resumed.close()
     expect("state", confluent_kafka.ConsumerGroupState.EMPTY, describe().state)
     delete()
@@ -241,7 +241,7 @@ def deleted_records():
     topic = created("confluent-deleted")
     write(topic, [{"value": b"%d" % number} for number in range(10)])
     place = TopicPartition(topic, 0, 7)
-    expect("low watermark", 7, operator.delete_records([place])[place].result(PATIENCE).low_watermark)
+    expect("low watermark", 7, operator.delete_records([place])[place].result(TIMEOUT).low_watermark)
     expect("what is left", [b"7", b"8", b"9"], values(read(topic, 3)))
 
 
@@ -251,7 +251,7 @@ def compacted():
     refused("a record without a key", "INVALID_RECORD", lambda: write(topic, [{"value": b"v"}]), error_name)
     write(topic, [{"key": b"k", "value": b"v"}])
     place = TopicPartition(topic, 0, 1)
-    delete = lambda: operator.delete_records([place])[place].result(PATIENCE)
+    delete = lambda: operator.delete_records([place])[place].result(TIMEOUT)
     refused("deletion of records", "POLICY_VIOLATION", delete, error_name)
     expect("what is there", [b"v"], values(read(topic, 1)))
 
@@ -262,18 +262,18 @@ class Copier:
     def __init__(self, source, sink):
         self.sink = sink
         self.producer = Producer({**COMMON, "transactional.id": source})
-        self.producer.init_transactions(PATIENCE)
+        self.producer.init_transactions(TIMEOUT)
         self.consumer = reader(source, isolation_level="read_committed")
         self.consumer.subscribe([source])
 
     def copy(self, count, is_commit):
         self.producer.begin_transaction()
-        for message in self.consumer.consume(count, PATIENCE):
+        for message in self.consumer.consume(count, TIMEOUT):
             self.producer.produce(self.sink, message.value(), partition=0)
-        self.producer.flush(PATIENCE)  # what is aborted before it is sent is never sent
+        self.producer.flush(TIMEOUT)  # what is aborted before it is sent is never sent
         places = self.consumer.position(self.consumer.assignment())
-        self.producer.send_offsets_to_transaction(places, self.consumer.consumer_group_metadata(), PATIENCE)
-        (self.producer.commit_transaction if is_commit else self.producer.abort_transaction)(PATIENCE)
+        self.producer.send_offsets_to_transaction(places, self.consumer.consumer_group_metadata(), TIMEOUT)
+        (self.producer.commit_transaction if is_commit else self.producer.abort_transaction)(TIMEOUT)
 
     def close(self):
         self.consumer.close()
@@ -291,7 +291,7 @@ def transact():
     first, second = Copier(source, sink), Copier(source, sink)
     first.producer.begin_transaction()
     first.producer.produce(sink, b"late")
-    refused("a transaction of the one before", "_FENCED", lambda: first.producer.commit_transaction(PATIENCE), error_name)
+    refused("a transaction of the one before", "_FENCED", lambda: first.producer.commit_transaction(TIMEOUT), error_name)
     first.close()
     second.close()
 
@@ -300,7 +300,7 @@ class Member:
     """See `common.weather`.
 
     librdkafka 2.16 can stand still until it is restarted: if the coordinator moves while it asks where to go on
-    (its issue 5586), and if the broker that it asks about topics leaves the cluster. So whoever hears nothing begins anew."""
+    (its issue 5586), and if the broker that it asks about topics leaves the cluster. So a consumer that receives nothing restarts."""
 
     def __init__(self, topic, protocol):
         own = {"heartbeat_interval_ms": 500, "session_timeout_ms": 6000} if protocol == "classic" else {}
@@ -345,14 +345,14 @@ def storm():
         producer.poll(0)
 
     def flush():
-        expect("records left in the queue", 0, producer.flush(PATIENCE))
+        expect("records left in the queue", 0, producer.flush(TIMEOUT))
         expect("deliveries that failed", [], failed)
 
-    partitions = lambda: len(operator.list_topics(STORM, PATIENCE).topics[STORM].partitions)
+    partitions = lambda: len(operator.list_topics(STORM, TIMEOUT).topics[STORM].partitions)
     weather(partitions, send, flush, lambda: Member(topic, "classic"), lambda: Member(topic, "consumer"))
 
 
-CALM = [
+FAULT_FREE = [
     ("topics are created, altered, extended, deleted", topics),
     ("acks=0, 1, all and idempotent", acks),
     ("none, gzip, snappy, lz4, zstd", compressions),
@@ -373,4 +373,4 @@ CALM = [
 ]
 
 if __name__ == "__main__":
-    converse("confluent-kafka", CALM, [("writes and reads through the storm", storm)])
+    converse("confluent-kafka", FAULT_FREE, [("writes and reads through the storm", storm)])

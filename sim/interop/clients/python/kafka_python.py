@@ -13,7 +13,7 @@ from kafka.structs import OffsetAndMetadata, TopicPartition
 from common import (
     A_MOMENT,
     LARGEST_VALUE,
-    PATIENCE,
+    TIMEOUT,
     SERVERS,
     STORM,
     attempt,
@@ -44,7 +44,7 @@ def write(topic, records, **config):
     base = {"linger_ms": 20, "batch_size": 100_000, "max_request_size": 10_000_000}
     producer = kafka.KafkaProducer(bootstrap_servers=SERVERS, **{**base, **config})
     sent = [producer.send(topic, **{"partition": 0, **record}) for record in records]
-    offsets = [future.get(PATIENCE).offset for future in sent]
+    offsets = [future.get(TIMEOUT).offset for future in sent]
     producer.close()
     return offsets
 
@@ -100,13 +100,13 @@ def acks():
     numbers = [b"%d" % number for number in range(400)]
     records = [{"value": number} for number in numbers]
     place = TopicPartition(topic, 0)
-    # acks=0 comes second: a leader that has not heard of its new topic yet drops such records, and nobody is told.
+    # acks=0 comes second: a leader that does not know its new topic yet drops such records silently.
     write(topic, records[:100], acks=1, enable_idempotence=False)
     write(topic, records[100:200], acks=0, enable_idempotence=False)
     until("end after acks=0", 200, lambda: reader().end_offsets([place])[place])
     write(topic, records[200:300], acks="all", enable_idempotence=False)
     offsets = write(topic, records[300:], enable_idempotence=True)
-    expect("offsets told to the idempotent producer", list(range(300, 400)), offsets)
+    expect("offsets returned to the idempotent producer", list(range(300, 400)), offsets)
     expect("values", numbers, values(read(topic, 400)))
 
 
@@ -234,7 +234,7 @@ class Copier:
     def copy(self, count, is_commit):
         self.producer.begin_transaction()
         for record in take(self.consumer, count):
-            self.producer.send(self.sink, record.value, partition=0).get(PATIENCE)
+            self.producer.send(self.sink, record.value, partition=0).get(TIMEOUT)
         place = TopicPartition(self.source, 0)
         offsets = {place: OffsetAndMetadata(self.consumer.position(place), "", -1)}
         self.producer.send_offsets_to_transaction(offsets, self.consumer.group_metadata())
@@ -284,14 +284,14 @@ def storm():
 
     def flush():
         for future in sent:
-            future.get(PATIENCE)
+            future.get(TIMEOUT)
 
     send = lambda key, value: sent.append(producer.send(topic, value, key))
     partitions = lambda: len(operator.describe_topics([STORM])[0]["partitions"])
     weather(partitions, send, flush, lambda: Turn(topic))
 
 
-CALM = [
+FAULT_FREE = [
     ("topics are created, altered, extended, deleted", topics),
     ("acks=0, 1, all and idempotent", acks),
     ("none, gzip, snappy, lz4, zstd", lambda: compressions(created("kafka-python-compressions"), write, read)),
@@ -309,4 +309,4 @@ CALM = [
 ]
 
 if __name__ == "__main__":
-    converse("kafka-python", CALM, [("writes and reads through the storm", storm)])
+    converse("kafka-python", FAULT_FREE, [("writes and reads through the storm", storm)])
