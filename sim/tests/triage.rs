@@ -251,7 +251,7 @@ fn six_lines_name_the_mechanism_of_an_injected_defect() {
     for (known_bug, mechanism) in [
         ("R01-truncate-to-high-watermark", "to its own high watermark"),
         ("R06-no-maximal-isr", "have not reached that offset"),
-        ("K01-vote-not-durable", "before it is durable"),
+        ("K01-vote-not-durable", "before the vote is durable"),
     ] {
         let why = explained(&format!("museum/{known_bug}"), 2);
         assert!(

@@ -12,7 +12,7 @@ impl Report {
         let mut out = Vec::new();
         for check in &self.checks {
             if check.result == CheckResult::Held && check.evaluations == 0 {
-                out.push(format!("check {} held without any evaluation", check.name));
+                out.push(format!("check {} is reported as held but was never evaluated", check.name));
             }
         }
         // Only a loss needs a responsible event. A setting alone can explain the other anomalies.

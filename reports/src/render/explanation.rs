@@ -90,7 +90,7 @@ fn critical_event(explanation: &Explanation) -> String {
         (Some(CriticalEvent { step, before, after }), _) => {
             let node = if step.node == "fault" { String::new() } else { format!("{}: ", step.node) };
             format!(
-                "failures rise from {before} to {after} of {runs} at {}, event {}: {node}{}",
+                "failing reruns rise from {before} to {after} of {runs} at {}, event {}: {node}{}",
                 seconds(step.t_us),
                 step.event,
                 step.description
@@ -102,7 +102,7 @@ fn critical_event(explanation: &Explanation) -> String {
             let since = certain.map(|point| format!("; all {runs} fail from {} on", seconds(point.t_us)));
             format!("no single event decides whether the run fails{}", since.unwrap_or_default())
         }
-        (None, failed) => format!("{failed} of {runs} fail from the start, without any fault"),
+        (None, failed) => format!("{failed} of {runs} reruns fail from the start, without any fault"),
     }
 }
 

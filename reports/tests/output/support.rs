@@ -328,7 +328,7 @@ pub fn inconclusive() -> Report {
     report.reasons = vec![
         "fault kill-lone-leader had no effect: isr(orders/0) was [0,1,2] until the end".into(),
         "fault stop had no effect: no active_controller at 12.000s".into(),
-        "goal unclean_elections not reached: >= 1 wanted, 0 seen".into(),
+        "goal unclean_elections not reached: expected >= 1, seen 0".into(),
         "the run did not come to its end: event-budget".into(),
     ];
     let unfired = |id: &str, kind: &str, trigger: Option<&str>, reason, detail: &str| UnfiredFault {

@@ -28,5 +28,5 @@ pub const NAMES: &[(&str, &str)] = &[
 /// Returns help text if `name` is librdkafka's name for a client config.
 pub(super) fn help(name: &str) -> Option<String> {
     let (_, java) = NAMES.iter().find(|(other, _)| *other == name)?;
-    Some(format!("that is librdkafka's name; Java's client, which is simulated here, has {java}"))
+    Some(format!("that is librdkafka's name; the simulated Java client uses {java}"))
 }

@@ -52,7 +52,9 @@ pub(crate) fn duration(text: &str) -> Result<Micros, String> {
         return Err(format!("`{unit}` is not a unit of time"));
     };
     // Six decimals suffice for every unit. The result must still be a whole number of microseconds.
-    let scaled = decimal(number, 6).ok_or_else(|| format!("`{number}` is not a decimal number in range"))?;
+    let scaled = decimal(number, 6).ok_or_else(|| {
+        format!("`{number}` must be a number up to 18446744073709 with at most six decimals")
+    })?;
     let micros = u128::from(scaled) * u128::from(*size);
     if !micros.is_multiple_of(1_000_000) {
         return Err("durations have microsecond precision".to_owned());
@@ -71,7 +73,7 @@ pub(crate) fn rate(text: &str) -> Result<Rate, String> {
         "s" => Ok(Rate(milli)),
         "m" if milli.is_multiple_of(60) => Ok(Rate(milli / 60)),
         "m" => Err("a rate has a precision of 0.001 per second".to_owned()),
-        other => Err(format!("`{other}` is not a unit of rates, use `s` or `m`")),
+        other => Err(format!("`{other}` is not a time unit for a rate: use `s` or `m`")),
     }
 }
 

@@ -63,7 +63,7 @@ impl Walk<'_> {
             }
             let finding =
                 Diagnostic::error("scn::no_trigger", "this fault has no trigger").at(fields.span, "");
-            self.report(finding.help("say when it fires: at, every, when, on, or after"));
+            self.report(finding.help("add a trigger: at, every, when, on, or after"));
             return None;
         };
         if given.len() > 1 && !is_pair {

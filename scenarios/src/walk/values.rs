@@ -47,7 +47,7 @@ impl Walk<'_> {
             Val::Int(n) => match u64::try_from(*n) {
                 Ok(n) if (min..=max).contains(&n) => Some(n),
                 _ => {
-                    self.bad_value(node.span, format!("{n} is out of range: {min} to {max}"));
+                    self.bad_value(node.span, format!("{n} is out of range: expected {min} to {max}"));
                     None
                 }
             },

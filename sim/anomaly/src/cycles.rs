@@ -146,14 +146,20 @@ fn witness(order: &VersionOrder<'_>, cycle: &[(usize, Dependency)]) -> Witness {
             Ww => {
                 let writer =
                     history.seen(&next.sends).filter_map(|seen| previous_writer(order, seen)).find(is_own);
-                ("ww", format!("sent {}, just before a record of line {line}", sent(writer)))
+                (
+                    "ww",
+                    format!(
+                        "produced {}, which directly precedes a record produced in line {line}",
+                        sent(writer)
+                    ),
+                )
             }
             Wr => {
                 let writer = history
                     .seen(&next.reads)
                     .filter_map(|seen| order.record_infos[seen.record].writer)
                     .find(is_own);
-                ("wr", format!("sent {}, which was read in line {line}", sent(writer)))
+                ("wr", format!("produced {}, which was read in line {line}", sent(writer)))
             }
             Realtime => ("realtime", format!("completed before the operation of line {line} began")),
         };

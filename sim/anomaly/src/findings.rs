@@ -117,7 +117,7 @@ impl<'a> Findings<'a> {
         let history = self.history;
         let (op, what) = match step {
             Step::Access(Access { op, seen, is_read }) => {
-                (op, format!("{} {}", if is_read { "read" } else { "sent" }, history.describe(seen)))
+                (op, format!("{} {}", if is_read { "read" } else { "produced" }, history.describe(seen)))
             }
             Step::Described(op, description) => (op, description),
         };

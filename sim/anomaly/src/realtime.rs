@@ -82,7 +82,7 @@ impl<'a> CompletedState<'a> {
             if let Some((_, start)) = start.filter(|(_, start)| offset < *start) {
                 findings.error(Anomaly::AckedBelowLogStart, seen.key, || {
                     let description =
-                        format!("sent {} when the log start offset was {start}", history.describe(seen));
+                        format!("produced {} when the log start offset was {start}", history.describe(seen));
                     (
                         vec![Step::Described(number, description)],
                         json!({"log-start": start, "offset": offset}),

@@ -96,8 +96,10 @@ fn lost_writes(order: &VersionOrder<'_>, findings: &mut Findings<'_>) -> Vec<boo
         {
             is_lost[record] = true;
             findings.error(Anomaly::LostWrite, key, || {
-                let description =
-                    format!("sent {}, but the final log end offset was {end}", history.describe(writer.seen));
+                let description = format!(
+                    "produced {}, but the final log end offset was {end}",
+                    history.describe(writer.seen)
+                );
                 (
                     vec![Step::Described(writer.op, description)],
                     json!({"index": first, "log-end": end, "value": history.value(record)}),

@@ -268,7 +268,7 @@ pub const CHECKS: &[CheckDefinition] = &[
     row::<transaction::TransactionTimeouts>(
         "transaction-timeouts",
         CheckKind::State,
-        "the coordinator aborts an open transaction after transaction.timeout.ms, and not before",
+        "the transaction coordinator aborts an open transaction after transaction.timeout.ms, and not before",
         "KIP-98",
         &[Fault, Heal, Restart, Change],
         CheckerConfig::has_transactional_producers,

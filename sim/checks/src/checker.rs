@@ -41,10 +41,11 @@ pub trait Check: Send {
     /// Evaluates time bounds. It is called about once a second, at an event in which the leader of the
     /// metadata quorum commits a record (KIP-835), and so only while the quorum works.
     fn tick(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
-    /// Handles a client event that refers to a deleted topic rather than to the re-created topic of the same
+    /// Checks a client event that refers to a deleted topic rather than to the re-created topic of the same
     /// name.
     fn observe_deleted_topic(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
-    /// Handles the deletion of a topic, after which responses about its records no longer need to hold.
+    /// Updates the check's state when a topic is deleted, after which responses about its records no longer
+    /// need to hold.
     fn on_topic_deleted(
         &mut self,
         _deletion: &TopicDeletion,

@@ -95,7 +95,7 @@ impl ClusterDescription {
         }
         if self.topics.len() > 1 {
             self.note(format!(
-                "records are written to {} only: the first --topic selects it",
+                "records are produced only to {}, the first topic; choose another with --topic",
                 self.topics[0].name
             ));
         }

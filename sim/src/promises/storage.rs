@@ -181,9 +181,9 @@ fn exceeds_disk(topic: &Storage) -> Option<Setting> {
     let disk = topic.disk_bytes?;
     let all = topic.sizes.iter().filter_map(|(_, size)| *size).fold(0, u64::saturating_add);
     let because = match topic.sizes.iter().find(|(_, size)| size.is_none()) {
-        Some((name, _)) => format!("no retention.bytes in force for {name}"),
-        None if all >= disk => format!("retention.bytes and segment.bytes totalling {all}"),
+        Some((name, _)) => format!("no retention.bytes in effect for {name}"),
+        None if all >= disk => format!("retention.bytes and segment.bytes totalling {all} bytes"),
         None => return None,
     };
-    Some((because, format!("retention.bytes and segment.bytes totalling well below {disk}")))
+    Some((because, format!("retention.bytes and segment.bytes totalling well below {disk} bytes")))
 }

@@ -36,7 +36,7 @@ const RECIPES: &[(&str, &str, FailureMode, &str)] = &[
     ("P26-librdkafka-commits-early", "group billing", Rebalance, "enable.auto.commit=true"),
     ("P27-librdkafka-stays-paused", "group billing", Rebalance, "keeps a partition paused"),
     ("P30-backfill", "orders", ClockSkew, "retention.ms=604800000"),
-    ("P31-one-topic-fills-the-disk", "orders", LimitedDiskSpace, "retention.bytes in force for logs"),
+    ("P31-one-topic-fills-the-disk", "orders", LimitedDiskSpace, "retention.bytes in effect for logs"),
     ("P32-clock-ahead", "orders", ClockSkew, "retention.ms=1800000"),
     ("P33-record-from-the-future", "orders <- p-0", ClockSkew, "segment.ms=1000"),
     ("P34-disk-ignores-fsync", "orders", ClusterPowerLoss, "disks that ignore fsync"),
@@ -155,7 +155,10 @@ fn a_group_that_always_exceeds_max_poll_interval_is_at_risk() {
     };
     assert_eq!(because(""), None);
     let actual = because(", max.poll.interval.ms = 10000");
-    assert_eq!(actual.as_deref(), Some("max.poll.interval.ms=10000 is less than the work on one poll (20s)"));
+    assert_eq!(
+        actual.as_deref(),
+        Some("max.poll.interval.ms=10000 is less than the processing time per poll (20s)")
+    );
 }
 
 #[test]

@@ -136,8 +136,10 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
         missing.push(format!("fault {} did nothing: {}", fault.id, fault.detail));
     }
     for goal in evidence.reach.iter().filter(|goal| !goal.reached) {
-        missing
-            .push(format!("goal {} not reached: {} wanted, {} seen", goal.name, goal.condition, goal.actual));
+        missing.push(format!(
+            "goal {} not reached: expected {}, seen {}",
+            goal.name, goal.condition, goal.actual
+        ));
     }
     for phase in evidence.phases.iter().filter(|phase| !phase.is_met) {
         missing.push(format!("phase {} ended before its condition was met", phase.name));

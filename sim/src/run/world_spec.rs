@@ -74,6 +74,8 @@ pub(super) fn approximation_warnings(plan: &Plan) -> Vec<String> {
     };
     let unknown = all.filter(|(_, distribution)| !is_known(distribution));
     unknown
-        .map(|(place, _)| format!("{place}: taken as log-normal with the same median and 99th percentile"))
+        .map(|(place, _)| {
+            format!("{place}: approximated as log-normal with the same median and 99th percentile")
+        })
         .collect()
 }

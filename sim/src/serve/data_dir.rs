@@ -45,7 +45,8 @@ impl DataDir {
             Ok(theirs) => {
                 let (theirs, ours) = (theirs.trim_end(), ours.trim_end());
                 return Err(fail(format!(
-                    "it belongs to {theirs}, and this is {ours}; serve that cluster, or name another --data-dir"
+                    "it belongs to {theirs}, but the scenario describes {ours}; serve that cluster, or name \
+                     another --data-dir"
                 )));
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {

@@ -22,8 +22,10 @@ pub fn listen(plan: &Plan, options: ServeOptions<'_>) -> Result<(Vec<Endpoint>, 
             ))
         })?;
         let listener = TcpListener::bind((options.bind, port)).map_err(|error| {
-            let message =
-                format!("failed to listen on {}:{port}: {error}; choose others with --port", options.bind);
+            let message = format!(
+                "failed to listen on {}:{port}: {error}; choose other ports with --port",
+                options.bind
+            );
             ServeError::Socket(message)
         })?;
         let bound = listener.local_addr().ok();

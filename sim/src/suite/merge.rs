@@ -46,7 +46,7 @@ pub fn merge(dirs: &[PathBuf], out: &Path) -> Result<Merged, SuiteError> {
     let Some(reference) = majority_shard(&parts) else {
         let dirs = abbreviate(dirs.iter().map(|dir| dir.display().to_string())).join(", ");
         let message =
-            format!("there is no shard below {dirs}: name the --out of `kafkasim suite --shard M/N`");
+            format!("no shard found under {dirs}: pass the --out directory of `kafkasim suite --shard M/N`");
         return Err(SuiteError::Incomplete(vec![message]));
     };
     fail_if_any(parts.iter().filter_map(|part| part.mismatch_with(reference)))?;
@@ -180,7 +180,7 @@ fn missing_or_duplicated(parts: &[ShardOutput], count: u32) -> impl Iterator<Ite
     });
     let twice = parts.windows(2).filter(|pair| pair[0].shard == pair[1].shard).map(|pair| {
         let (one, other) = (pair[0].dir.display(), pair[1].dir.display());
-        format!("shard {} is there twice, in {one} and in {other}: leave one out", pair[0].shard)
+        format!("shard {} appears twice, in {one} and in {other}: leave one out", pair[0].shard)
     });
     missing.chain(twice)
 }

@@ -77,7 +77,8 @@ impl RegressionStatus {
             match outcome.conclusion.outcome {
                 Word::AsExpected if expects_no_failure => return Ok(RegressionStatus::Passes),
                 Word::AsExpected if has_another_reason(&parsed.scenario, &outcome) => {
-                    problem = problem.or(Some(format!("not for the reason in `about`; {why}")));
+                    problem =
+                        problem.or(Some(format!("reproduces, but not for the reason in `about`; {why}")));
                 }
                 Word::AsExpected => {
                     return Ok(if seed == own {

@@ -65,13 +65,13 @@ fn an_incomplete_merge_names_the_problem_and_writes_nothing() {
     };
     let shard = |rest: &str| ends(dir, &format!("suite s --seeds {rest}"), 0);
     shard("1..2 --shard 1/2 --out a");
-    refused("s", "there is no shard below s");
+    refused("s", "no shard found under s");
     refused("a", "shard 2/2 is missing");
     shard("1..3 --shard 2/2 --out b");
     refused("a b", "b/shard-2-of-2 is from another suite (other scenarios or seeds)");
     shard("1..2 --shard 2/2 --out b");
     shard("1..2 --shard 2/2 --out c");
-    refused("a b c", "shard 2/2 is there twice");
+    refused("a b c", "shard 2/2 appears twice");
     shard("1..2 --shard 3/3 --out d");
     refused("a b d", "d/shard-3-of-3 is from another number of shards");
     let journal = read(dir, "b/shard-2-of-2/journal.jsonl");

@@ -302,7 +302,8 @@ impl Reader {
         if lists_records && !history.seen(&invocation.sends).all(is_sent) {
             let line = history.events[invocation.last_event()].line;
             return Err(format!(
-                "this operation ends ok without a value that line {line} was to send: list the same keys and values in both lines"
+                "this ok line lacks a value that its invoke in line {line} produces: list the same keys and \
+                 values in both lines"
             ));
         }
         complete(&mut history.ops[number], op);

@@ -44,7 +44,7 @@ fn an_error_has_its_line_and_a_fix() {
             "backwards: 4 after 6 in line 2; take all times from one clock",
         ),
         (EDN.replacen(":ok", ":invoke", 1), 2, "line 1: give each client a unique name"),
-        (EDN.replace("[1N 2]", "[1 3]"), 2, "without a value that line 1 was to send"),
+        (EDN.replace("[1N 2]", "[1 3]"), 2, "lacks a value that its invoke in line 1 produces"),
         (EDN.replace("[[1 2]]", "[1 2]"), 4, "[[OFFSET, VALUE]"),
         (EDN.replace("[[1 2]]", "[[-5 2]]"), 4, "write null"),
         (EDN.replace(":error nil", ":error"), 4, "has no value"),

@@ -261,8 +261,8 @@ impl Coordinators {
         }
     }
 
-    /// Handles a committed transaction of this client. Once its producer epoch is beyond the lost ones, the
-    /// lost state explains no further anomalies.
+    /// Counts a committed transaction of this client toward closing the taints of its lost transaction state.
+    /// Once its producer epoch is beyond the lost ones, the lost state explains no further anomalies.
     fn recover(
         &mut self,
         client: HostId,

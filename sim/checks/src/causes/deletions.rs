@@ -113,7 +113,7 @@ impl Deletions {
             compacted.stale[stale..].iter().map(|at| (Expiry::EpochStart, Subject::Branch(index), at));
         for (expiry, subject, offsets) in markers.chain(stale) {
             let description =
-                format!("a follower of {} copies a compacted log", observed.model.log(index).id);
+                format!("a follower of {} replicates a compacted log", observed.model.log(index).id);
             let responsible = ContributingEvent::event(observed.event, description);
             taints.add(Taint::caused_by(
                 Cause::StateExpired(expiry),

@@ -159,8 +159,10 @@ fn fenced_by_new_coordinator(
 ) -> Option<Taint> {
     let Observed { event, model, .. } = observed;
     let (scope, log) = (Subject::Client(host).whole(), model.offsets_log(group)?);
-    let exit =
-        ContributingEvent::event(event, format!("{} is fenced by a new coordinator", model.name(host)));
+    let exit = ContributingEvent::event(
+        event,
+        format!("static member {} is fenced by a new group coordinator", model.name(host)),
+    );
     if is_persisted {
         let started = model.client(host).started as i64;
         let lost =
@@ -184,8 +186,10 @@ fn fenced_by_late_join(
     Observed { event, model, .. }: Observed<'_>,
 ) -> Option<Taint> {
     let session = model.config().groups.get(group)?.session_timeout.1;
-    let exit =
-        ContributingEvent::event(event, format!("{} is fenced by its previous process", model.name(host)));
+    let exit = ContributingEvent::event(
+        event,
+        format!("static member {} is fenced by a delayed join of its previous process", model.name(host)),
+    );
     let is_recent = model.undisturbed_since().is_none_or(|since| event.at <= since + session);
     is_recent.then(|| {
         Taint::caused_by(Cause::StaleAuthority(StaleRole::LateJoin), Subject::Client(host).whole(), exit)

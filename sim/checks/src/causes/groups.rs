@@ -243,8 +243,8 @@ impl Groups {
         }
     }
 
-    /// Handles a member that has stopped. Automatic commits may have covered the records that it was still
-    /// processing.
+    /// Taints the records that a stopped member was still processing, because automatic commits may have
+    /// covered them.
     fn on_member_stopped(
         &mut self,
         host: HostId,
@@ -259,7 +259,7 @@ impl Groups {
             let own = || {
                 ContributingEvent::event(
                     event,
-                    format!("{} stops while it processes {partition} from {from}", model.name(host)),
+                    format!("{} stops while it processes {partition} from offset {from}", model.name(host)),
                 )
             };
             let taint = Taint::new(
@@ -329,8 +329,7 @@ impl Groups {
         }
     }
 
-    /// Handles a member that continues at `offset` by `auto.offset.reset`, which may skip records that the
-    /// group has not committed.
+    /// Taints the uncommitted records that a member skips when `auto.offset.reset` moves it to `offset`.
     fn on_offset_reset(
         &self,
         key: &GroupPartition,
@@ -368,7 +367,8 @@ impl Groups {
         ));
     }
 
-    /// Handles a group that becomes active again after `offsets.retention.minutes` without members (KIP-211).
+    /// Records that a group's offsets may have expired, when it becomes active again after
+    /// `offsets.retention.minutes` without members (KIP-211).
     fn expire(&self, group: &Arc<str>, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let cause =
             Cause::StateExpired(Expiry::Offsets { minutes: model.config().offsets_retention.as_secs() / 60 });
@@ -391,7 +391,7 @@ impl Groups {
     }
 }
 
-/// Handles an OffsetFetch response. The offsets may be stale if the broker has been replaced as the
+/// Taints an OffsetFetch response that may have stale offsets: the broker has been replaced as the group
 /// coordinator, or had not yet committed what its predecessor wrote (`CoordinatorLoaderImpl`;
 /// `findings/deposed-coordinator-doubles.sh`).
 fn on_offset_fetch(

@@ -207,8 +207,8 @@ impl Sequences {
         epochs.len() > NUM_BATCHES_TO_RETAIN && epochs.first() < epochs.last()
     }
 
-    /// Handles a client that sees a different topic id for a topic name. With stale metadata that is the
-    /// deleted topic, which rejects the client's sequence numbers.
+    /// Taints a client's in-flight records if stale metadata gives it the id of a deleted topic, which
+    /// rejects the client's sequence numbers.
     fn on_topic_replaced(
         &mut self,
         host: HostId,
@@ -257,9 +257,9 @@ fn on_producer_expired(log: usize, batch: &BatchSummary, observed: Observed<'_>,
     }
 }
 
-/// Handles records that were deleted or compacted away. A replica that starts after them cannot detect the
-/// retry of a batch among them whose response was lost. Source: `truncateFullyAndStartAt`,
-/// `ProducerAppendInfo.checkSequence`.
+/// Taints the in-flight records of producers whose batches may have been deleted or compacted away. A replica
+/// that starts after them cannot detect the retry of a batch among them whose response was lost. Source:
+/// `truncateFullyAndStartAt`, `ProducerAppendInfo.checkSequence`.
 fn on_records_removed(log: usize, observed: Observed<'_>, taints: &mut Taints) {
     let Observed { step, model, .. } = observed;
     let (to, cause) = match (&step.deletion, step.removed.last()) {

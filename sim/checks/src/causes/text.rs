@@ -191,13 +191,13 @@ fn stale(authority: StaleRole) -> CauseDescription {
         StaleRole::ChangelogLeader => {
             without_remedy("a store was restored from a stale leader of its changelog")
         }
-        StaleRole::Coordinator => without_remedy("a stale coordinator returned an old offset"),
+        StaleRole::Coordinator => without_remedy("a stale group coordinator returned an old offset"),
         StaleRole::LateJoin => text(
             "group.instance.id, and a delayed JoinGroup request of the member's previous process",
             "a group without group.instance.id",
         ),
         StaleRole::UnpersistedMember => text(
-            "group.instance.id, and a coordinator that failed before it had persisted a new member",
+            "group.instance.id, and a group coordinator that failed before it had persisted a new member",
             "a group without group.instance.id",
         ),
     }

@@ -245,7 +245,7 @@ impl HighWatermarkVisible {
         }
     }
 
-    /// Handles a ListOffsets response with the end offset `end`.
+    /// Checks that the end offset `end` of a ListOffsets response is not below one that the client has seen.
     fn end_offset(
         &mut self,
         event: &TraceEvent,
@@ -270,8 +270,8 @@ impl HighWatermarkVisible {
         Some(anomaly)
     }
 
-    /// Handles an OffsetsForLeaderEpoch response that moved the position back to `end`, where the leader's
-    /// log diverges.
+    /// Records that an OffsetsForLeaderEpoch response moved the position back to `end`, where the leader's
+    /// log diverges. Returns an anomaly if the client had seen a higher end offset.
     fn on_truncation(
         &mut self,
         event: &TraceEvent,

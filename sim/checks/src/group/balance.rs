@@ -27,8 +27,8 @@ fn imbalance(assignment: &[(Arc<str>, Vec<TopicPartition>)], group: &GroupSpec) 
         assignment.iter().filter(|(_, many)| few.len() + 1 < many.len()).find_map(|(owner, many)| {
             let (partition, many, few) = (many.iter().find(may_take)?, many.len(), few.len());
             Some(format!(
-                "{owner} is assigned {many} partitions and {taker} {few}, although it could take {partition}; \
-                 expected a difference of at most 1"
+                "{owner} is assigned {many} partitions and {taker} only {few}, although {taker} could take \
+                 {partition}; expected a difference of at most 1"
             ))
         })
     })

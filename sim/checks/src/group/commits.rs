@@ -66,7 +66,7 @@ impl CommittedOffsetsDurable {
 fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, findings: &mut Findings) {
     if !model.commits(key).iter().rev().any(|commit| commit.offset == offset) {
         let summary = format!(
-            "group {}, {}: OffsetCommit for offset {offset} succeeded, but no coordinator stored it",
+            "group {}, {}: OffsetCommit for offset {offset} succeeded, but no group coordinator stored it",
             key.0, key.1
         );
         findings.anomaly(Anomaly::new(AnomalyKind::OffsetMissing, [], summary).in_log(model.log_of(&key.1)));

@@ -167,7 +167,7 @@ impl Check for RevocationsBounded {
                         findings.count_comparison(1);
                         let summary = format!(
                             "group {group}: {member} has not revoked its partitions after {} ms, expected \
-                             the coordinator to remove it after the rebalance timeout of {} ms",
+                             the group coordinator to remove it after the rebalance timeout of {} ms",
                             (event.at - revocation.since).as_millis(),
                             config.groups[&**group].rebalance_timeout.as_millis()
                         );

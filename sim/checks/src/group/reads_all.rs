@@ -476,7 +476,7 @@ mod tests {
 
     #[test]
     fn a_group_blocked_by_a_setting_leaves_the_rest_unread() {
-        let reason = "max.poll.interval.ms=300000 is less than the work on one poll (420s)";
+        let reason = "max.poll.interval.ms=300000 is less than the processing time per poll (420s)";
         let mut trace = started(config(|group| {
             (group.has_processing_time, group.blocking_setting) =
                 (true, Some((reason.to_owned(), String::new())));

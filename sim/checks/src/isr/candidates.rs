@@ -83,8 +83,8 @@ impl UncleanExclusion {
         (!has_all).then(|| {
             let committed = log.committed.end();
             format!(
-                "broker {node} lost the tail of its log but {role} {} with log end offset {end}; the committed offset is \
-                 {committed} and the leader's epoch starts at {start}",
+                "broker {node} lost the tail of its log but {role} {} with log end offset {end}; the log is \
+                 committed up to offset {committed} and the leader's epoch starts at offset {start}",
                 log.id
             )
         })

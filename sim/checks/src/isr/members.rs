@@ -164,8 +164,8 @@ impl IsrShrinks {
         }
     }
 
-    /// Handles a host that stops, pauses or resumes. The partitions that it leads then wait for the leader,
-    /// not for its followers.
+    /// Re-evaluates follower lag in the partitions whose leader stops, pauses or resumes. Those partitions
+    /// then wait for the leader, not for its followers.
     fn on_world_event(&mut self, host: HostId, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let led: Vec<usize> =
             (0..self.leader_state.len()).filter(|log| self.leader_state[*log].host == Some(host)).collect();

@@ -35,7 +35,8 @@ impl EpochsMonotone {
         findings.evaluations += 1;
         let before = self.brokers.insert(broker, epoch).filter(|before| *before >= epoch)?;
         Some(format!(
-            "broker {broker} registered with broker epoch {epoch}, expected one above its previous epoch {before}"
+            "broker {broker} registered with broker epoch {epoch}, expected an epoch higher than its \
+             previous epoch {before}"
         ))
     }
 

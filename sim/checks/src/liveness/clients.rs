@@ -106,7 +106,7 @@ impl GroupsConverge {
             + spec.commit_interval;
         let due = if accepted.0 >= read.0 { due.max(accepted.1) } else { due };
         let description = format!(
-            "group {group} has read {partition} up to offset {} but committed only {committed}",
+            "group {group} has read {partition} up to offset {} but committed only offset {committed}",
             read.0
         );
         (*committed < read.0).then_some((due, description))
@@ -269,7 +269,7 @@ impl Check for WritesResolve {
         for (host, client) in model.clients().filter(|(_, client)| client.newest.is_some()) {
             let (records, group) = (client.in_flight, model.config().group_of(host));
             let description =
-                format!("{} still waits for the outcome of {records} records", model.name(host));
+                format!("{} still waits for the outcome of {records} produced records", model.name(host));
             let subjects =
                 [Subject::Client(host)].into_iter().chain(group.map(|group| Subject::Group(group.into())));
             let scopes = subjects.map(Subject::whole).collect();

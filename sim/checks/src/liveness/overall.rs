@@ -211,7 +211,7 @@ mod tests {
             ("replicas-converge", "on broker 2 ends at offset 2", |trace| {
                 trace.write(0, &[1], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
             }),
-            ("replicas-converge", "is committed only up to offset 2 of 3", |trace| {
+            ("replicas-converge", "is 2, expected the log end offset 3", |trace| {
                 trace.write(0, &[1, 2], batch(2, 1, 0, 5)).wait(1_000);
             }),
             ("writes-resolve", "still waits for the outcome", |trace| {

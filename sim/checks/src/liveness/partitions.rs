@@ -144,8 +144,9 @@ fn replica_conditions(index: usize, log: &LogModel, end: &EndOfRun, model: &Mode
         )
     });
     let (committed, end) = (log.committed.end(), expected.end());
-    let uncommitted =
-        (committed < end).then(|| format!("{} is committed only up to offset {committed} of {end}", log.id));
+    let uncommitted = (committed < end).then(|| {
+        format!("the high watermark of {} is {committed}, expected the log end offset {end}", log.id)
+    });
     replicas.chain(uncommitted.map(|description| Condition::unmet(Some(index), description))).collect()
 }
 

@@ -236,7 +236,8 @@ impl Model {
         }
     }
 
-    /// Handles a failed log directory. The broker can then no longer prove a clean shutdown.
+    /// Marks the replicas in a failed log directory as offline. The broker can then no longer prove a clean
+    /// shutdown.
     pub(super) fn log_dir_failed(&mut self, event: &TraceEvent, host: HostId, path: &str, logs: &[LogId]) {
         self.unclean_shutdown(event, host, false);
         for log in self.logs.iter_mut().filter(|log| logs.contains(&log.id)) {

@@ -167,9 +167,9 @@ impl LogModel {
         before
     }
 
-    /// Handles a follower whose log ended at `end` and that has replicated this batch. If the marker of a
-    /// transaction that is open there was compacted away in between, the follower applies the producer's next
-    /// marker to that transaction, as in Kafka.
+    /// Records the transaction markers that a follower missed between its log end offset `end` and this
+    /// replicated batch. If the marker of a transaction that is open there was compacted away in between, the
+    /// follower applies the producer's next marker to that transaction, as in Kafka.
     pub(super) fn record_missed_markers(&mut self, host: HostId, end: Offset, batch: &BatchSummary) {
         let Some(open_from) = self
             .replica(host)
@@ -259,7 +259,7 @@ impl Model {
                     return;
                 }
                 let description = format!(
-                    "{} compacts {from}..{to} of {} and removes {} records",
+                    "{} compacts offsets {from}..{to} of {} and removes {} records",
                     self.name(host),
                     self.logs[index].id,
                     step.removed.len()

@@ -217,7 +217,7 @@ impl Model {
         }
     }
 
-    /// Handles a stale leader that advances its high watermark, which clients can still observe. The records
+    /// Records that a stale leader advanced its high watermark, which clients can still observe. The records
     /// are committed if the successor has them or has yet to take over after a clean election. Otherwise they
     /// are on a discarded branch.
     fn on_stale_leader_high_watermark(
@@ -245,7 +245,7 @@ impl Model {
         }
     }
 
-    /// Handles a node that becomes the leader of the metadata quorum.
+    /// Records in `step` whether a new leader of the metadata quorum lacks committed records.
     pub(super) fn on_quorum_leader(&mut self, host: HostId, epoch: LeaderEpoch, step: &mut Step) {
         let Some((_, log)) = self.metadata_log() else { return };
         let lacks = log.replica(host).is_none_or(|replica| !replica.chain.contains(&log.committed));
@@ -253,8 +253,8 @@ impl Model {
         step.is_quorum_incomplete = is_elected && log.committed.end() > 0 && lacks;
     }
 
-    /// Handles a broker that becomes leader. Its log is the reference from here on, so that each loss is
-    /// reported once.
+    /// Records the loss of any committed records that a new partition leader lacks. Its log is the reference
+    /// from here on, so that each loss is reported once.
     pub(super) fn on_become_leader(
         &mut self,
         index: usize,
@@ -285,7 +285,7 @@ impl Model {
         step.takeover = Some(loss);
     }
 
-    /// Handles the log start offset on `host` advancing to `to`.
+    /// Records that the log start offset on `host` advanced to `to`, and whether retention caused it.
     pub(super) fn on_log_start_advanced(
         &mut self,
         event: &TraceEvent,

@@ -70,8 +70,8 @@ fn exceeds_retention(since: Instant, now: Instant, model: &Model) -> bool {
 }
 
 impl GroupPresence {
-    /// Handles a member's host that starts or stops. If it is the first to run again, returns the time since
-    /// which none had.
+    /// Records that a member's host started or stopped. If it is the first to run again, returns the time
+    /// since which none had.
     fn on_host_event(&mut self, host: HostId, data: &WorldEvent, now: Instant) -> Option<Instant> {
         match data {
             WorldEvent::Started { .. } | WorldEvent::Resumed => {
@@ -89,8 +89,8 @@ impl GroupPresence {
         None
     }
 
-    /// Handles a coordinator's event about the group. If the group has a member again, returns the time from
-    /// which offset retention was measured.
+    /// Records the offset commits and membership changes that the group coordinator reports. If the group has
+    /// a member again, returns the time from which offset retention was measured.
     fn on_coordinator_event(&mut self, data: &Observation, now: Instant) -> Option<Instant> {
         match data {
             Observation::OffsetCommitAccepted { partition, .. } => {

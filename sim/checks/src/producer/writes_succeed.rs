@@ -89,7 +89,7 @@ impl Check for WritesSucceed {
                     let first = || {
                         ContributingEvent::event(
                             event,
-                            format!("records of {partition} are sent without waiting for a response"),
+                            format!("records are produced to {partition} with acks=0"),
                         )
                     };
                     let (_, sent) = self
@@ -159,7 +159,8 @@ impl Check for WritesSucceed {
             }
             let total = lost.len();
             for lost in lost.chunk_by(|one, next| one.0 + 1 == next.0) {
-                let summary = format!("{partition} lacks {total} of the records that were sent with acks=0");
+                let summary =
+                    format!("{partition} lacks {total} of the records that were produced with acks=0");
                 let ids = lost[0].0 as i64..lost[0].0 as i64 + lost.len() as i64;
                 let anomaly = Anomaly::new(AnomalyKind::Lost, [Subject::Records(None).over(ids)], summary);
                 findings.anomaly(

@@ -52,7 +52,8 @@ impl Check for QuorumLogMatching {
         findings.count_comparison(1);
         if (step.matches_leader == Some(false) || step.other_leader.is_some()) && self.reported.insert(host) {
             let summary = format!(
-                "{}: a batch differs from the one that the leader of its epoch wrote there (metadata log)",
+                "{}: a metadata log batch differs from the one that the leader of its epoch wrote at that \
+                 offset",
                 model.name(host)
             );
             findings.violation(Violation::detected_at(event, model, Some(index), summary));

@@ -69,8 +69,9 @@ impl PreVoteQuiet {
             **voter == node || others.zip(other).is_some_and(|((_, hosts), other)| hosts.contains(&other))
         };
         let (grants, all) = (voters.iter().filter(granted_pre_vote).count(), voters.len());
-        (2 * grants <= all)
-            .then(|| format!("bumps the epoch to {epoch} with pre-votes from only {grants} of {all} voters"))
+        (2 * grants <= all).then(|| {
+            format!("bumps the quorum epoch to {epoch} with pre-votes from only {grants} of {all} voters")
+        })
     }
 }
 

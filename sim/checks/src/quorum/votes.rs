@@ -133,7 +133,9 @@ impl Check for OneVote {
                 let key = (host, model.disk_generation(host), *epoch);
                 let known = *self.granted_votes.entry(key).or_insert(*candidate);
                 let early = (!self.on_disk.has(host, *epoch, *candidate, model)).then(|| {
-                    format!("grants its vote for epoch {epoch} to {candidate} before it is durable")
+                    format!(
+                        "grants its vote for epoch {epoch} to node {candidate} before the vote is durable"
+                    )
                 });
                 check_same_vote(known, *candidate, *epoch).or(early)
             }
@@ -168,7 +170,7 @@ impl QuorumEpochMonotone {
         let durable = self.on_disk.epochs.get(&(host, model.disk_generation(host))).copied();
         let before = step.quorum_state_before.map(|before| before.epoch);
         if let Some(newest) = before.max(durable).filter(|newest| *newest > epoch) {
-            return Some(format!("goes back to epoch {epoch} from epoch {newest}"));
+            return Some(format!("goes back to quorum epoch {epoch} from epoch {newest}"));
         }
         let needs_persisted_epoch =
             matches!(role, QuorumRole::Leader | QuorumRole::Candidate | QuorumRole::Follower);
@@ -189,7 +191,8 @@ impl Check for QuorumEpochMonotone {
         let problem = match observation {
             Observation::QuorumStatePersisted { epoch, .. } => {
                 let higher_epoch = self.on_disk.record_epoch(host, *epoch, model);
-                higher_epoch.map(|before| format!("persists epoch {epoch} after the newer epoch {before}"))
+                higher_epoch
+                    .map(|before| format!("persists quorum epoch {epoch} after the newer epoch {before}"))
             }
             Observation::QuorumRoleChanged { epoch, role, .. } => {
                 self.check_role_epoch(host, *epoch, *role, step, model)

@@ -59,7 +59,7 @@ impl StepFormatter<'_> {
             TruncationReason::Recovery => "torn by a crash",
             TruncationReason::Snapshot => "replaced by a snapshot",
         };
-        format!("truncates its log from {from} to {to} ({explanation})")
+        format!("truncates its log from offset {from} to {to} ({explanation})")
     }
 
     /// Describes a leader's ISR proposal.

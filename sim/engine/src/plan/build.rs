@@ -65,7 +65,7 @@ pub enum PlanError {
     #[error("client {client} uses the topic {topic}, which the scenario does not have")]
     UnknownTopic { client: String, topic: String },
     /// The scenario names an unknown defect.
-    #[error("there is no defect called {0}")]
+    #[error("unknown defect {0}")]
     UnknownDefect(String),
     /// A streams application is incompatible with the sampled topics.
     #[error("stream {name}: {reason}")]

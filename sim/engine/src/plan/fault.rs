@@ -57,7 +57,8 @@ pub enum PlannedTrigger {
     Every { every_us: u64, jitter_us: u64, count: Option<u32> },
     /// When the condition becomes true.
     When { condition: Condition, once: bool, within_us: Option<u64> },
-    /// When the other fault has completed, and the condition (if there is one) is true from then on.
+    /// Fires once the fault with the id `fault` has completed: immediately, or with a `condition`, the first
+    /// time that it is true afterwards.
     After { fault: String, condition: Option<Condition>, within_us: Option<u64> },
     /// When the injection point occurs on a node; with `after` only once that fault has completed, and with
     /// `from_us` not before that time.

@@ -317,7 +317,7 @@ fn an_impossible_plan_is_rejected_with_a_specific_error() {
     let error = refuse(|s| s.topics[0].assignment = Some(vec![vec![0, 7]]));
     assert_eq!(error, "topic orders is assigned to broker 7, which this seed's cluster does not have");
     let error = refuse(|s| s.defects = vec!["nonsense".into()]);
-    assert_eq!(error, "there is no defect called nonsense");
+    assert_eq!(error, "unknown defect nonsense");
     let error = refuse(|s| s.cluster.controllers = Some(Value::Fixed(4)));
     assert!(error.contains("isolated"), "{error}");
 }

@@ -39,7 +39,8 @@ pub struct CommittedMetadata {
 }
 
 impl CommittedMetadata {
-    /// Records an offset and returns whether this is its first report.
+    /// Records that a controller reported the metadata record at `offset` as committed. Returns `true` if the
+    /// offset is higher than every offset reported before, and `false` for a repeated report.
     pub fn is_first_report(&mut self, offset: Offset) -> bool {
         let is_first_report = self.last.is_none_or(|last| offset > last);
         self.last = self.last.max(Some(offset));

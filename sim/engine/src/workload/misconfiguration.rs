@@ -65,7 +65,7 @@ fn member_misconfiguration(member: &PlannedMember, broker: &BrokerConfig) -> Opt
     let is_too_long = Duration::from_micros(least) > config.max_poll_interval;
     is_too_long.then(|| {
         let reason = format!(
-            "max.poll.interval.ms={limit} is less than the work on one poll ({}s)",
+            "max.poll.interval.ms={limit} is less than the processing time per poll ({}s)",
             format_seconds(least)
         );
         (reason, format!("max.poll.interval.ms > {}", most.div_ceil(1_000)))
@@ -107,7 +107,8 @@ fn transaction_timeout_too_short(member: &PlannedMember) -> Option<(String, Stri
     let is_alone = member.config.typed().consumer.max_poll_records == 1;
     (Duration::from_micros(least) > timeout && !is_alone).then(|| {
         let (limit, work) = (timeout.as_millis(), format_seconds(least));
-        let reason = format!("transaction.timeout.ms={limit} is less than the work on one poll ({work}s)");
+        let reason =
+            format!("transaction.timeout.ms={limit} is less than the processing time per poll ({work}s)");
         (reason, format!("transaction.timeout.ms > {}", most.div_ceil(1_000)))
     })
 }
@@ -153,7 +154,7 @@ mod tests {
         assert_eq!(reason(member("earliest", 300_000, 420, true)), None);
         assert_eq!(
             reason(member("earliest", 300_000, 420, false)).as_deref(),
-            Some("max.poll.interval.ms=300000 is less than the work on one poll (420s)")
+            Some("max.poll.interval.ms=300000 is less than the processing time per poll (420s)")
         );
         assert_eq!(reason(member("none", 300_000, 1, false)).as_deref(), Some("auto.offset.reset=none"));
     }
@@ -192,7 +193,7 @@ mod tests {
         assert_eq!(reason(&copy), None, "it has no transactions");
         let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
         copy.transform = Some(PlannedTransform { keys: None, number: 0, to, transactional_id });
-        let wanted = "transaction.timeout.ms=60000 is less than the work on one poll (90s)";
+        let wanted = "transaction.timeout.ms=60000 is less than the processing time per poll (90s)";
         assert_eq!(reason(&copy).as_deref(), Some(wanted));
         let with = |name: &str, value: &str| {
             let mut copy = copy.clone();

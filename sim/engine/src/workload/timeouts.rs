@@ -44,7 +44,7 @@ pub fn quorum_misconfiguration(plan: &Plan) -> Option<Misconfiguration> {
         |what: String| format!("controller.quorum.request.timeout.ms={} with {what}", timeout.as_millis());
     let sync = Duration::from_micros(usual_range(&plan.disk.fsync).0);
     if timeout < farthest * TRIPS {
-        let reason = describe(format!("{} ms from controller to controller", farthest.as_millis()));
+        let reason = describe(format!("a latency of {} ms between controllers", farthest.as_millis()));
         return Some((
             reason,
             format!("a one-way latency of {} ms", timeout.as_millis() / u128::from(TRIPS)),

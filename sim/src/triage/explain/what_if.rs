@@ -91,9 +91,10 @@ fn row(
     let [best, worst] = [results.failed, results.failed + results.inconclusive]
         .map(|failed| Effect::of(failed, baseline, context.effort.runs));
     if results.inconclusive > 0 {
-        results
-            .other_problems
-            .insert(format!("in {} a fault never fired, or time ran out", results.inconclusive));
+        results.other_problems.insert(format!(
+            "in {} of the reruns a fault never fired, or time ran out",
+            results.inconclusive
+        ));
     }
     Experiment {
         change,

@@ -329,7 +329,7 @@ impl StatementParser {
     fn delegate<T>(&mut self, read: fn(&mut Parser<'static>) -> Result<T, ParserError>) -> Parsed<T> {
         read(&mut self.parser).map_err(|error| {
             let ParserError::ParserError(message) = error else {
-                return self.error("this is nested too deeply".to_owned());
+                return self.error("this statement is nested too deeply".to_owned());
             };
             let mut tokens =
                 (0..MAX_TOKENS).map(|n| self.parser.token_at(n)).take_while(|one| one.token != Token::EOF);
