@@ -77,8 +77,8 @@ fn an_incomplete_merge_names_the_problem_and_writes_nothing() {
     let journal = read(dir, "b/shard-2-of-2/journal.jsonl");
     for (text, why) in [
         (&journal[..journal.len() - 20], "lacks 1 run (tiny/seed-2)"),
-        (&journal[..20], "journal.jsonl:1 does not say"),
-        (&journal.replace("tiny/", "../"), "journal.jsonl:1 does not say"),
+        (&journal[..20], "journal.jsonl:1 is not a valid shard header"),
+        (&journal.replace("tiny/", "../"), "journal.jsonl:1 is not a valid shard header"),
         (&journal.replace(env!("CARGO_PKG_VERSION"), "0.0.0"), "another version (0.0.0 from sources b3:"),
         (&journal.replace("\"build\":\"b3:", "\"build\":\""), "another build"),
         (&journal.replace("[\"tiny/seed-2\"]", "[]"), "some runs are in no shard"),

@@ -324,7 +324,7 @@ pub fn sample(fixture: &Fixture, listener: Listener, api_key: ApiKey, version: i
         ApiKey::DescribeUserScramCredentials => DescribeUserScramCredentialsRequest::default().into(),
         ApiKey::DescribeClientQuotas => DescribeClientQuotasRequest::default().into(),
         ApiKey::AlterClientQuotas => {
-            alter_client_quota(&[("client-id", Some("somebody"))], &[("producer_byte_rate", 1e9)])
+            alter_client_quota(&[("client-id", Some("client-1"))], &[("producer_byte_rate", 1e9)])
         }
         ApiKey::UpdateFeatures => update_features("group.version", 1, version),
         ApiKey::AlterPartitionReassignments => reassign(TOPIC, None),
