@@ -108,7 +108,6 @@ impl Crashes {
 fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) -> Option<LossAllowance> {
     let own = log.replica(host)?.lost.as_ref().filter(|lost| lost.contains(from))?;
     let (node, has_elr) = (model.node_of(host)?, model.cluster().has_elr());
-    let is_only_isr_member = log.partition.as_ref()?.isr == [node];
     let Crashes { mut lossy, unclean, has_unregistered } = Crashes::of(log, from, model);
     // No replica was in sync or eligible, so the last known leader leads again (KIP-966).
     let is_last_resort = log.unclean_election.as_ref().is_some_and(|election| election.leader == node);
@@ -119,7 +118,7 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
         (2.., _) => LossRemedy::FlushOnReliableDisks,
         _ => remedy_with_copies(log, lossy.len() + unclean.len() * usize::from(is_last_resort) + 1, model),
     };
-    let reason = if !has_elr && own.is_last_in_sync.unwrap_or(is_only_isr_member) {
+    let reason = if !has_elr && own.is_last_in_sync.unwrap_or_else(|| log.is_last_candidate(node)) {
         LossReason::LastInSync { has_lost_disk: has_new_disk(log, host, model), remedy }
     } else if lossy.len() >= log.guaranteed_copies {
         let medium = match disks {

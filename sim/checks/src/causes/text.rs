@@ -66,7 +66,10 @@ impl Cause {
             Cause::Repartitioned(topic) => without_remedy(format!("partitions were added to {topic}")),
             Cause::NoEligibleLeader { setting, had_no_leader } => {
                 let state = if *had_no_leader { "the partition had no leader" } else { "the ISR was empty" };
-                text(format!("{setting} changed while {state}"), "changing it later")
+                text(
+                    format!("{setting} changed while {state}"),
+                    "postponing the config change until the ISR has recovered",
+                )
             }
             Cause::Blocked(block) => blocked(block),
             Cause::MetadataLost { lost: 0, .. } => {
@@ -150,7 +153,7 @@ fn loss_remedy(remedy: LossRemedy) -> String {
         LossRemedy::FlushOnReliableDisks => {
             "flush.messages=1 on disks that do not lose synced data".to_owned()
         }
-        LossRemedy::ChangeLater => "changing it later".to_owned(),
+        LossRemedy::ChangeLater => "postponing the config change until the ISR has recovered".to_owned(),
         LossRemedy::EnableElr(ReplicationKeys { min_isr, .. }, copies) => {
             format!("eligible.leader.replicas.version=1 with {min_isr}={copies}")
         }

@@ -60,9 +60,7 @@ impl Model {
     fn on_broker_registered(&mut self, broker: NodeId) {
         let Some(host) = self.host_of(broker) else { return };
         for log in &mut self.logs {
-            let is_last = log.partition.as_ref().is_some_and(|state| {
-                state.isr == [broker] || state.isr.is_empty() && state.elr.contains(&broker)
-            });
+            let is_last = log.is_last_candidate(broker);
             let replica = log.replicas.get_mut(&host);
             if let Some(lost) = replica.and_then(|replica| replica.lost.as_mut()) {
                 lost.is_last_in_sync.get_or_insert(is_last);

@@ -396,6 +396,14 @@ impl LogModel {
         self.committed.end()
     }
 
+    /// Returns whether the controller would elect this broker because no other one is in sync: it is the only
+    /// ISR member, or the ISR is empty and it is an eligible leader replica.
+    pub fn is_last_candidate(&self, broker: NodeId) -> bool {
+        self.partition
+            .as_ref()
+            .is_some_and(|state| state.isr == [broker] || state.isr.is_empty() && state.elr.contains(&broker))
+    }
+
     /// Returns the replica on a host.
     pub fn replica(&self, host: HostId) -> Option<&Replica> {
         self.replicas.get(&host)
