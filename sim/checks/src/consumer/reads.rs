@@ -193,6 +193,9 @@ impl Check for ReadsMonotonic {
 /// end later, either from ListOffsets or as a truncation below what it read. Also checks that no client reads
 /// a record that no broker ever reported as committed. Source: KIP-207, museum `HWMONO`, P-7, P-14, REP-11.
 ///
+/// ListOffsets returns no end offset above the high watermark, and a reset to `latest` continues exactly at
+/// the returned offset. Otherwise `auto.offset.reset` would be blamed for the skipped records.
+///
 /// High watermarks in Fetch responses are not checked: a new leader may return an older one there (Kafka
 /// protects only ListOffsets). A consumer that resumes at an offset that may have been committed or read in a
 /// deleted topic of the same name asks for the end of one of that topic's epochs, so the response says
@@ -214,6 +217,8 @@ struct ClientView {
     resume_offset: Option<Offset>,
     /// The client's position.
     position: Option<Offset>,
+    /// The end offset that ListOffsets returned, until the client has moved there.
+    reset_offset: Option<Offset>,
 }
 
 impl HighWatermarkVisible {
@@ -232,7 +237,7 @@ impl HighWatermarkVisible {
         let LogModel { id, max_high_watermark, .. } = model.log(log);
         let seen = self.seen(host, &id.partition);
         let end = if last >= seen.end.0 { (last + 1, event.event) } else { seen.end };
-        *seen = ClientView { end, has_restarted: false, resume_offset: None, position: Some(last + 1) };
+        *seen = ClientView { end, position: Some(last + 1), ..ClientView::default() };
         if last >= *max_high_watermark {
             let (name, partition) = (model.name(host), &id.partition);
             let summary = format!(
@@ -299,6 +304,30 @@ impl HighWatermarkVisible {
     }
 }
 
+/// Reports an end offset that no replica's high watermark has ever reached.
+fn check_end_is_committed(
+    event: &TraceEvent,
+    (host, index): (HostId, usize),
+    end: Offset,
+    model: &Model,
+    findings: &mut Findings,
+) {
+    let log = model.log(index);
+    let partition = &log.id.partition;
+    // A replica does not report the high watermark that it recovers from disk as a change.
+    let current = log.replicas.values().map(|replica| replica.high_watermark);
+    let highest = current.fold(log.max_high_watermark.max(log.start), Offset::max);
+    // A broker with stale metadata may respond for a deleted topic of the same name.
+    if end > highest && model.deleted_logs(partition).next().is_none() {
+        let summary = format!(
+            "{} received end offset {end} for {partition}, but only offsets below {highest} were ever committed",
+            model.name(host)
+        );
+        findings
+            .violation(Violation::detected_at(event, model, Some(index), summary).with_offsets(highest, end));
+    }
+}
+
 /// Returns the anomaly of a client that learns that `offsets` do not exist, after it saw every offset below
 /// `seen`.
 fn rewind((host, log): (HostId, usize), offsets: Range<Offset>, seen: Offset, model: &Model) -> Anomaly {
@@ -337,12 +366,26 @@ impl Check for HighWatermarkVisible {
                     .for_each(|(last, _)| self.on_poll(event, at, *last, model, findings));
                 None
             }
-            HistoryEvent::EndOffset { offset, .. } => self.end_offset(event, at, offset, model),
+            HistoryEvent::EndOffset { offset, .. } => {
+                self.seen(host, partition).reset_offset = Some(offset);
+                check_end_is_committed(event, at, offset, model, findings);
+                self.end_offset(event, at, offset, model)
+            }
             HistoryEvent::Positioned { offset, reason: PositionReason::TruncationDetected, .. } => {
                 self.on_truncation(event, at, offset, model)
             }
             HistoryEvent::Positioned { offset, reason, .. } => {
                 let seen = self.seen(host, partition);
+                if let Some(end) = seen.reset_offset.take()
+                    && end != offset
+                    && matches!(reason, PositionReason::Start | PositionReason::Reset)
+                {
+                    let summary = format!(
+                        "{} reset {partition} to offset {offset}, but ListOffsets returned {end}",
+                        model.name(host)
+                    );
+                    findings.violation(Violation::detected_at(event, model, Some(at.1), summary));
+                }
                 seen.position = Some(offset);
                 seen.resume_offset =
                     (reason == PositionReason::Committed).then_some(offset).or(seen.resume_offset);
@@ -598,6 +641,25 @@ mod tests {
                 .client(CONSUMER, observe_offsets(3))
                 .client(PRODUCER, observe_offsets(1));
             assert_eq!(trace.outcome(NAME), CheckResult::Held, "each client is tracked separately");
+        }
+
+        #[test]
+        fn an_end_offset_above_the_high_watermark_is_rejected() {
+            for (end, expected) in [(5, CheckResult::Held), (7, CheckResult::Violated)] {
+                let mut trace = committed();
+                trace.write(0, &[], batch(5, 2, 0, 2)).client(CONSUMER, observe_offsets(end));
+                assert_eq!(trace.outcome(NAME), expected, "{end}");
+            }
+        }
+
+        #[test]
+        fn a_reset_continues_at_the_returned_end_offset() {
+            for (offset, expected) in [(3, CheckResult::Held), (4, CheckResult::Violated)] {
+                let (mut trace, reason) = (committed(), PositionReason::Reset);
+                trace.client(CONSUMER, observe_offsets(3));
+                trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
+                assert_eq!(trace.outcome(NAME), expected, "{offset}");
+            }
         }
 
         #[test]
