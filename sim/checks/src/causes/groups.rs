@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset, TopicPartition};
-use broker::time::Instant;
+use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::history::{HistoryEvent, PositionReason, StaleAssignments};
 use engine::plan::HostId;
-use engine::trace::{EventData, StopKind, WorldEvent};
+use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::cause::{BlockReason, Carryover, Cause, ClientSetting, DeletionTarget, Expiry, StaleRole};
 use super::{Observed, Taint, Taints, resets};
@@ -16,6 +16,9 @@ use crate::anomaly::{Reader, Scope, Subject};
 use crate::model::{
     ContributingEvent, EventView, GroupPartition, LogModel, Model, OffsetExpiryTracker, TopicDeletion,
 };
+
+/// The longest that a coordinator takes to learn of a topic's deletion in a fault-free cluster. Source: ours.
+const PROPAGATION_TIME: Duration = Duration::from_secs(30);
 
 /// The tracked state of one group member.
 #[derive(Debug, Default)]
@@ -33,6 +36,8 @@ pub(super) struct Groups {
     members: VecMap<HostId, Member>,
     /// The operator's request for the last deletion of each topic, and the event of the deletion.
     deleted: VecMap<String, (ContributingEvent, u64)>,
+    /// The time of the last deletion of each topic.
+    deleted_at: VecMap<String, Instant>,
     /// The clients that had a position in a partition of a deleted topic.
     deleted_topic_readers: VecSet<(HostId, TopicPartition)>,
     /// The partitions that are assigned to a member that cannot read them. An entry is removed when a poll
@@ -54,7 +59,7 @@ fn input_from(group: &Arc<str>, partition: &TopicPartition, offset: Offset, mode
 impl Groups {
     pub(super) fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) {
         let Observed { event, step, model } = observed;
-        step.topic_deletion.iter().for_each(|deletion| self.on_topic_deleted(deletion, event.event));
+        step.topic_deletion.iter().for_each(|deletion| self.on_topic_deleted(deletion, event));
         self.track_deleted_topic_readers(observed);
         if !model.config().has_groups() {
             return;
@@ -70,7 +75,9 @@ impl Groups {
             ) if model.config().groups.get(&**group).is_some_and(|group| group.is_static) => {
                 self.static_assignments.observe(data);
             }
-            EventData::Node(Observation::OffsetForgotten { group, partition }) => {
+            EventData::Node(Observation::OffsetForgotten { group, partition })
+                if !self.is_deletion_applied(&partition.topic, model) =>
+            {
                 let Some((request, _)) = self.deleted.get(&*partition.topic) else { return };
                 let scope =
                     Subject::Commits(group.clone(), Some(partition.clone())).over(0..event.event as i64);
@@ -135,9 +142,18 @@ impl Groups {
         }
     }
 
-    fn on_topic_deleted(&mut self, deletion: &TopicDeletion, event: u64) {
+    /// Returns whether every coordinator must already have applied the last deletion of a topic.
+    fn is_deletion_applied(&self, topic: &str, model: &Model) -> bool {
+        let age = self.deleted_at.get(topic).map(|at| model.now() - *at);
+        age.is_some_and(|age| {
+            age > PROPAGATION_TIME && model.is_fault_free_for(age + resets::RECOVERY_TIME, &[])
+        })
+    }
+
+    fn on_topic_deleted(&mut self, deletion: &TopicDeletion, event: &TraceEvent) {
         self.deleted
-            .extend(deletion.request.clone().map(|request| (deletion.topic.clone(), (request, event))));
+            .extend(deletion.request.clone().map(|request| (deletion.topic.clone(), (request, event.event))));
+        self.deleted_at.insert(deletion.topic.clone(), event.at);
         self.static_assignments.on_topic_deleted(&deletion.topic);
         self.stuck.retain(|(_, partition), _| !deletion.includes(partition));
         for member in self.members.values_mut() {

@@ -8,7 +8,7 @@ use crate::model::{AppendedBatch, LogModel};
 use crate::{GroupSpec, Model};
 
 /// The longest that a response or a retried batch is delayed by a fault that has ended.
-const RECOVERY_TIME: Duration = Duration::from_secs(120);
+pub(super) const RECOVERY_TIME: Duration = Duration::from_secs(120);
 
 /// The longest that the two ListOffsets requests of a reset by duration take in a fault-free cluster.
 const MAX_LOOKUP_TIME: Duration = Duration::from_secs(2);

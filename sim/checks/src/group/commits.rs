@@ -516,6 +516,24 @@ mod tests {
         }
 
         #[test]
+        fn an_old_deletion_does_not_explain_removed_offsets_in_a_fault_free_cluster() {
+            for (wait_ms, has_fault, expected) in [
+                (29_000, false, CheckResult::PermittedLoss),
+                (31_000, false, CheckResult::Violated),
+                (31_000, true, CheckResult::PermittedLoss),
+            ] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).replace_topic(true).accepted("a", 1, 7).commit_acked(7);
+                if has_fault {
+                    trace.crash(2, CrashMode::Process);
+                }
+                let now = trace.wait(wait_ms).offset_deleted().at();
+                trace.offset_fetched(now, None);
+                assert_eq!(trace.outcome(NAME), expected, "{wait_ms} {has_fault}");
+            }
+        }
+
+        #[test]
         fn a_commit_acknowledged_after_a_deletion_belongs_to_the_old_topic() {
             for (knows_the_new_one, is_committed_again, wanted) in [
                 (false, false, CheckResult::Vacuous),
