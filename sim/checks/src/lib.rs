@@ -60,12 +60,12 @@
 //!         Interest::TRUNCATED
 //!     }
 //!
-//!     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, found: &mut Findings) {
+//!     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
 //!         let EventData::Node(Truncated { log, from, to, .. }) = &event.data else { return };
-//!         found.compared(1);
+//!         findings.count_comparison(1);
 //!         if to > from {
 //!             let summary = format!("{log} is truncated to offset {to}, expected at most {from}");
-//!             found.violation(Violation::seen_at(event, model, step.log, summary));
+//!             findings.violation(Violation::detected_at(event, model, step.log, summary));
 //!         }
 //!     }
 //! }

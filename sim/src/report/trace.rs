@@ -535,8 +535,8 @@ mod tests {
         let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
         let plan = Plan::build(&parsed, crate::seed::Seed(1)).unwrap();
         let record = MetadataEvent::BrokerFenced { broker: NodeId(0) };
-        let record = EventData::Node(Observation::MetadataCommitted { offset: 7, record });
-        let event = TraceEvent { event: 41, at: Instant(1_500_000), host: Some(HostId(0)), record };
+        let data = EventData::Node(Observation::MetadataCommitted { offset: 7, record });
+        let event = TraceEvent { event: 41, at: Instant(1_500_000), host: Some(HostId(0)), data };
         let mut printer = TracePrinter::new(&plan, Info);
         assert!(printer.line(&event).is_some_and(|line| line.contains("broker 0 fenced")));
         assert_eq!(printer.line(&event), None);
