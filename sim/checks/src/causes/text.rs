@@ -66,7 +66,10 @@ impl Cause {
             Cause::Repartitioned(topic) => without_remedy(format!("partitions were added to {topic}")),
             Cause::NoEligibleLeader { setting, had_no_leader } => {
                 let state = if *had_no_leader { "the partition had no leader" } else { "the ISR was empty" };
-                text(format!("{setting} changed while {state}"), "changing it later")
+                text(
+                    format!("{setting} changed while {state}"),
+                    "postponing the config change until the ISR has recovered",
+                )
             }
             Cause::Blocked(block) => blocked(block),
             Cause::MetadataLost { lost: 0, .. } => {
@@ -150,7 +153,7 @@ fn loss_remedy(remedy: LossRemedy) -> String {
         LossRemedy::FlushOnReliableDisks => {
             "flush.messages=1 on disks that do not lose synced data".to_owned()
         }
-        LossRemedy::ChangeLater => "changing it later".to_owned(),
+        LossRemedy::ChangeLater => "postponing the config change until the ISR has recovered".to_owned(),
         LossRemedy::EnableElr(ReplicationKeys { min_isr, .. }, copies) => {
             format!("eligible.leader.replicas.version=1 with {min_isr}={copies}")
         }
@@ -191,13 +194,13 @@ fn stale(authority: StaleRole) -> CauseDescription {
         StaleRole::ChangelogLeader => {
             without_remedy("a store was restored from a stale leader of its changelog")
         }
-        StaleRole::Coordinator => without_remedy("a stale coordinator returned an old offset"),
+        StaleRole::Coordinator => without_remedy("a stale group coordinator returned an old offset"),
         StaleRole::LateJoin => text(
             "group.instance.id, and a delayed JoinGroup request of the member's previous process",
             "a group without group.instance.id",
         ),
         StaleRole::UnpersistedMember => text(
-            "group.instance.id, and a coordinator that failed before it had persisted a new member",
+            "group.instance.id, and a group coordinator that failed before it had persisted a new member",
             "a group without group.instance.id",
         ),
     }

@@ -66,7 +66,7 @@ impl CommittedOffsetsDurable {
 fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, findings: &mut Findings) {
     if !model.commits(key).iter().rev().any(|commit| commit.offset == offset) {
         let summary = format!(
-            "group {}, {}: OffsetCommit for offset {offset} succeeded, but no coordinator stored it",
+            "group {}, {}: OffsetCommit for offset {offset} succeeded, but no group coordinator stored it",
             key.0, key.1
         );
         findings.anomaly(Anomaly::new(AnomalyKind::OffsetMissing, [], summary).in_log(model.log_of(&key.1)));
@@ -513,6 +513,24 @@ mod tests {
             let now = trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).offset_deleted().at();
             trace.offset_fetched(now, None);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        }
+
+        #[test]
+        fn an_old_deletion_does_not_explain_removed_offsets_in_a_fault_free_cluster() {
+            for (wait_ms, has_fault, expected) in [
+                (29_000, false, CheckResult::PermittedLoss),
+                (31_000, false, CheckResult::Violated),
+                (31_000, true, CheckResult::PermittedLoss),
+            ] {
+                let mut trace = TraceBuilder::started(group_config());
+                trace.coordinate(0).replace_topic(true).accepted("a", 1, 7).commit_acked(7);
+                if has_fault {
+                    trace.crash(2, CrashMode::Process);
+                }
+                let now = trace.wait(wait_ms).offset_deleted().at();
+                trace.offset_fetched(now, None);
+                assert_eq!(trace.outcome(NAME), expected, "{wait_ms} {has_fault}");
+            }
         }
 
         #[test]

@@ -4,6 +4,8 @@
 //! - `last-known-leader-kept` (P-16): a partition with no eligible replica keeps its last known leader.
 //! - `one-leader-per-epoch` (P-1): a partition has at most one leader per leader epoch.
 
+use std::collections::BTreeMap;
+
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
@@ -22,7 +24,7 @@ type Epochs = (LeaderEpoch, Option<PartitionEpoch>);
 pub struct EpochsMonotone {
     brokers: VecMap<NodeId, BrokerEpoch>,
     /// The epochs that each broker has applied, by log.
-    applied: VecMap<(usize, HostId), Epochs>,
+    applied: BTreeMap<(usize, HostId), Epochs>,
 }
 
 impl EpochsMonotone {
@@ -35,7 +37,8 @@ impl EpochsMonotone {
         findings.evaluations += 1;
         let before = self.brokers.insert(broker, epoch).filter(|before| *before >= epoch)?;
         Some(format!(
-            "broker {broker} registered with broker epoch {epoch}, expected one above its previous epoch {before}"
+            "broker {broker} registered with broker epoch {epoch}, expected an epoch higher than its \
+             previous epoch {before}"
         ))
     }
 
@@ -90,7 +93,7 @@ impl Check for EpochsMonotone {
             return;
         };
         let problem = match (observation, step.log) {
-            (Observation::MetadataCommitted { record: data, .. }, _) if step.is_new_metadata => match data {
+            (Observation::MetadataCommitted { record, .. }, _) if step.is_new_metadata => match record {
                 MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
                     self.check_broker_epoch(*broker, *broker_epoch, findings)
                 }

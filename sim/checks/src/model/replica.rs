@@ -182,7 +182,8 @@ impl EpochAppends {
 
     /// Returns the batch that ends at this offset.
     pub fn ending_at(&self, end: Offset) -> Option<&AppendedBatch> {
-        self.batches.get(self.batches.binary_search_by_key(&end, AppendedBatch::end).ok()?)
+        let last = self.batches.last().filter(|last| last.end() == end);
+        last.or_else(|| self.batches.get(self.batches.binary_search_by_key(&end, AppendedBatch::end).ok()?))
     }
 }
 
@@ -395,6 +396,14 @@ impl LogModel {
         self.committed.end()
     }
 
+    /// Returns whether the controller would elect this broker because no other one is in sync: it is the only
+    /// ISR member, or the ISR is empty and it is an eligible leader replica.
+    pub fn is_last_candidate(&self, broker: NodeId) -> bool {
+        self.partition
+            .as_ref()
+            .is_some_and(|state| state.isr == [broker] || state.isr.is_empty() && state.elr.contains(&broker))
+    }
+
     /// Returns the replica on a host.
     pub fn replica(&self, host: HostId) -> Option<&Replica> {
         self.replicas.get(&host)
@@ -447,6 +456,9 @@ impl LogModel {
     /// leader has nothing to compare that with. Source: KIP-107, `LeaderEpochFileCache.endOffsetFor`;
     /// `findings/in-sync-without-records.sh`.
     pub fn align_below_log_start(&mut self, host: HostId) {
+        if self.start == 0 {
+            return;
+        }
         let Some(replica) = self.replicas.get(&host).filter(|replica| replica.chain.end() <= self.start)
         else {
             return;
