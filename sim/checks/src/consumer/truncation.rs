@@ -8,7 +8,7 @@ use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
-use crate::model::LogModel;
+use crate::model::{HashChain, LogModel};
 use crate::{Check, Findings, Interest, Model, Step, TopicDeletion, Violation};
 
 /// A consumer's progress: its next offset, the hash of the log below that, and the leader epoch of the last
@@ -41,6 +41,13 @@ pub struct TruncationNoticed {
     positions: VecMap<(HostId, TopicPartition), ReadPosition>,
 }
 
+/// Returns the current and the remembered earlier contents of all replicas of a log.
+fn all_contents(log: &LogModel) -> impl Iterator<Item = &HashChain> {
+    let held =
+        log.replicas.values().flat_map(|replica| replica.before_truncations.iter().chain([&replica.chain]));
+    held.chain(&log.former_chains)
+}
+
 impl TruncationNoticed {
     /// Returns whether the records from `first` on belong to a log that diverges from what this consumer has
     /// read.
@@ -50,13 +57,9 @@ impl TruncationNoticed {
         if leader.is_some_and(|leader| position.next <= leader.start) {
             return false;
         }
-        let held = log
-            .replicas
-            .values()
-            .flat_map(|replica| replica.before_truncations.iter().chain([&replica.chain]));
-        let mut known = held.chain(&log.former_chains);
         !log.committed.has_hash_at(position.next, position.hash)
-            && !known.any(|chain| chain.has_hash_at(position.next, position.hash) && chain.end() > first)
+            && !all_contents(log)
+                .any(|chain| chain.has_hash_at(position.next, position.hash) && chain.end() > first)
     }
 
     /// Returns whether the consumer's last records were truncated, and position validation must have shown
@@ -66,6 +69,30 @@ impl TruncationNoticed {
             && log.forks.iter().any(|fork| fork.contains_batch(position.next - 1, position.epoch))
             && !log.has_resumed_epoch
             && model.deleted_logs(&log.id.partition).next().is_none()
+    }
+
+    /// Describes what is wrong if a consumer whose records were truncated moves to `offset` for this reason.
+    fn wrong_move(
+        position: ReadPosition,
+        offset: Offset,
+        reason: PositionReason,
+        log: &LogModel,
+    ) -> Option<String> {
+        match (reason, &log.forks[..]) {
+            (PositionReason::Reset, _) => Some(format!(
+                "reset its position to offset {offset}, expected a seek to the divergence offset"
+            )),
+            // Further forks and compaction can move the end offset that a leader returns for an epoch.
+            (PositionReason::TruncationDetected, [fork]) if log.compacted.end == 0 => {
+                let diverged =
+                    all_contents(log).filter(|chain| !chain.has_hash_at(position.next, position.hash));
+                let ends = diverged.map(|chain| chain.epoch_end(fork.epoch));
+                let highest = ends.fold(fork.offsets.start.max(log.start), Offset::max);
+                (highest < offset && offset < position.next)
+                    .then(|| format!("continued at offset {offset}, expected at most offset {highest}"))
+            }
+            _ => None,
+        }
     }
 
     /// Returns the anomaly of a consumer that continues at `first`. It has a scope only if no leader's
@@ -111,12 +138,12 @@ impl Check for TruncationNoticed {
             EventData::Client(HistoryEvent::Polled { partition, records }) => (partition, records),
             EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
                 if let Some(position) = self.positions.remove(&(host, partition.clone()))
-                    && *reason == PositionReason::Reset
                     && let Some(log) = model.log_of(partition)
                     && Self::must_seek(position, model.log(log), model)
+                    && let Some(problem) = Self::wrong_move(position, *offset, *reason, model.log(log))
                 {
                     let summary = format!(
-                        "{partition} was truncated below offset {}: {} reset its position to offset {offset}, expected a seek to the divergence offset",
+                        "{partition} was truncated below offset {}: {} {problem}",
                         position.next,
                         model.name(host)
                     );
@@ -237,6 +264,18 @@ mod tests {
             let reason = PositionReason::Reset;
             trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
             assert_eq!(trace.outcome("truncation-noticed") == CheckResult::Violated, epoch == 1);
+        }
+    }
+
+    #[test]
+    fn kip_320_a_seek_above_the_divergence_offset_is_rejected() {
+        for offset in [2, 3] {
+            let mut trace = TraceBuilder::started(config());
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2));
+            trace.commit(0, 0, 0, 4).poll(0, values(1..5)).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
+            let reason = PositionReason::TruncationDetected;
+            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
+            assert_eq!(trace.outcome("truncation-noticed") == CheckResult::Violated, offset == 3);
         }
     }
 
