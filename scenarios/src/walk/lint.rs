@@ -234,7 +234,7 @@ fn min_isr(walk: &mut Walk<'_>, scenario: &Scenario, topic: &Topic) {
             topic.name
         );
         let finding = Diagnostic::warning("scn::min_isr_above_rf", message).at(span, "");
-        walk.report(finding.help("every write with acks=all will be rejected"));
+        walk.report(finding.help("writes with acks=all are rejected as soon as any replica leaves the ISR"));
     }
     let acks_all = |config: &crate::model::ConfigMap| config.get("acks").is_none_or(|acks| acks == "all");
     let has_writer = scenario.producers.iter().any(|p| p.topic == topic.name && acks_all(&p.config));

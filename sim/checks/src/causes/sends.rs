@@ -17,7 +17,7 @@ use crate::anomaly::Subject;
 use crate::model::{Model, Rejection};
 use crate::{ProducerSpec, SendLimits};
 
-/// The detector of failed sends.
+/// Finds and records the cause of each failed send.
 #[derive(Debug, Default)]
 pub(super) struct Sends {
     /// By producer number and log: the send time and the failure time of the first batch that failed since

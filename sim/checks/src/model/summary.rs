@@ -31,8 +31,8 @@ pub struct Summary {
 enum Mergeable {
     /// No batch: the cleaner's copies and the outcomes of transactions are compared batch by batch.
     None,
-    /// The batches that every replica has deleted. The sizes and timestamps of the others decide what
-    /// retention may delete.
+    /// Merge only the batches that every replica has deleted. The sizes and timestamps of the others decide
+    /// what retention may delete.
     Deleted,
     /// All summarised batches.
     All,
