@@ -37,7 +37,7 @@ impl Storage {
     pub fn of(plan: &Plan, topic: &PlannedTopic, writer: &Writer) -> Storage {
         let broker = plan.first_broker_config();
         let config_of =
-            |topic: &PlannedTopic| TopicConfig::resolve(&broker, &topic.config).unwrap_or_default();
+            |topic: &PlannedTopic| TopicConfig::resolve(broker, &topic.config).unwrap_or_default();
         let ms = |time: Duration| time.as_millis() as i64;
         let (config, clock_skew) = (config_of(topic), clock_errors(plan).max_skew);
         let off = |own: Duration| ms(if config.log_append_time { clock_skew } else { clock_skew + own });

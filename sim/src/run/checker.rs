@@ -138,7 +138,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
         has_compaction: has_compaction(plan),
         has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
             || plan.members.iter().any(|member| member.stream.is_some()),
-        unclean_by_default: TopicConfig::resolve(&controller, &ConfigMap::new())
+        unclean_by_default: TopicConfig::resolve(controller, &ConfigMap::new())
             .is_ok_and(|config| config.unclean_leader_election),
         unclean_requests: operations(plan, |operation| operation.unclean_election_topic().map(str::to_owned)),
         quorum_fetch_timeout: controller.quorum_fetch_timeout,
@@ -161,7 +161,7 @@ fn checker_config(plan: &Plan) -> CheckerConfig {
 fn has_compaction(plan: &Plan) -> bool {
     let broker = plan.first_broker_config();
     let compacts = |own: &ConfigMap| {
-        TopicConfig::resolve(&broker, own).is_ok_and(|config| config.cleanup_policy.compacts)
+        TopicConfig::resolve(broker, own).is_ok_and(|config| config.cleanup_policy.compacts)
     };
     let is_altered = |action: &FaultAction| matches!(action, FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } if compacts(config));
     !plan.members.is_empty()
@@ -198,8 +198,8 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
             group.reset_duration = Some(age);
         }
         group.is_read_committed = config.is_read_committed;
-        group.session_timeout = session(&broker, &config);
-        let shortest = group.session_timeout.1.saturating_sub(heartbeat_interval(&broker, &config) * 2);
+        group.session_timeout = session(broker, config);
+        let shortest = group.session_timeout.1.saturating_sub(heartbeat_interval(broker, config) * 2);
         group.min_session_duration =
             if group.members.len() == 1 { shortest } else { shortest.min(group.min_session_duration) };
         group.rebalance_timeout = config.max_poll_interval;

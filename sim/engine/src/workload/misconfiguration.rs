@@ -15,8 +15,8 @@ pub fn group_misconfiguration(plan: &Plan, group: &str) -> Option<(String, Strin
     let brokers = plan.initial_broker_count();
     let all: Option<Vec<(String, String)>> = members
         .map(|member| {
-            missing_coordinator(member, &broker, brokers)
-                .or_else(|| member_misconfiguration(member, &broker))
+            missing_coordinator(member, broker, brokers)
+                .or_else(|| member_misconfiguration(member, broker))
                 .or_else(|| consumer_misconfiguration(plan, member.host, &member.config.typed().consumer))
         })
         .collect();
@@ -46,8 +46,7 @@ fn member_misconfiguration(member: &PlannedMember, broker: &BrokerConfig) -> Opt
         return Some(("auto.offset.reset=none".to_owned(), "auto.offset.reset=earliest".to_owned()));
     }
     // With the new protocol the coordinator sets the session timeout.
-    if let Some(refused) =
-        invalid_session_timeout(&config, broker).filter(|_| !config.is_assigned_by_broker())
+    if let Some(refused) = invalid_session_timeout(config, broker).filter(|_| !config.is_assigned_by_broker())
     {
         return Some(refused);
     }

@@ -32,7 +32,7 @@ impl NodeClock {
     }
 
     /// Returns the first simulated time at which this clock reads at least `deadline`.
-    pub(crate) fn to_world_time(&self, deadline: Instant) -> u64 {
+    pub(crate) fn to_world_time(self, deadline: Instant) -> u64 {
         if deadline == Instant::ZERO {
             return 0;
         }
