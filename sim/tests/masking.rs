@@ -172,6 +172,18 @@ fn list<'a>(table: &'a mut Table, key: &str) -> &'a mut Vec<Value> {
     table.entry(key).or_insert(Value::Array(Vec::new())).as_array_mut().expect("a list of tables")
 }
 
+/// Adds the entries of `added` to a table. Lists are concatenated, and other existing values are kept.
+fn merge(table: &mut Table, added: Table) {
+    for (key, added) in added {
+        match (table.get_mut(&key), added) {
+            (Some(Value::Array(list)), Value::Array(added)) => list.extend(added),
+            (Some(Value::Table(table)), Value::Table(added)) => merge(table, added),
+            (Some(_), _) => {}
+            (None, added) => _ = table.insert(key, added),
+        }
+    }
+}
+
 fn draw(name: &str, text: &str, seed: u64) -> Plan {
     let parsed = LANGUAGE.parse(name, text).unwrap_or_else(|error| panic!("{name}: {error}"));
     Plan::build(&parsed, Seed(seed)).unwrap_or_else(|error| panic!("{name}: {error}"))
@@ -182,9 +194,7 @@ impl Case {
         let mut scenario: Table = text.parse().expect("it has been parsed before");
         scenario.remove("variant");
         for (n, part) in parts.iter().enumerate() {
-            for (key, added) in part.fragment(&format!("{PRELUDE}{n}"), plan) {
-                list(&mut scenario, &key).extend(added.as_array().into_iter().flatten().cloned());
-            }
+            merge(&mut scenario, part.fragment(&format!("{PRELUDE}{n}"), plan));
         }
         let after = match parts {
             [Part { prelude, topic }] => format!("{} on {}", prelude.name, topic.name),

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
+use broker::time::Instant;
 use broker::trace::{AppendRole, BatchSummary, Observation};
 use engine::history::{HistoryEvent, Value};
 use engine::plan::HostId;
@@ -15,7 +16,7 @@ use super::cause::{Carryover, Cause, Expiry, ResetTrigger};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
 use crate::anomaly::Subject;
-use crate::model::Model;
+use crate::model::{Model, Replica};
 
 /// A broker recognises a retry of this many of a producer's last batches. Source:
 /// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
@@ -33,6 +34,19 @@ struct Appended {
     offset: Offset,
     epoch: LeaderEpoch,
     max_timestamp: i64,
+    event: u64,
+}
+
+impl Appended {
+    /// Returns whether a replica may have expired the producer whose last batch this is. Brokers expire
+    /// producers every `producer.id.expiration.check.interval.ms`, and when they rebuild a log's state.
+    fn may_have_expired(&self, replica: Option<&Replica>, model: &Model) -> bool {
+        let uptime = (model.now() - Instant::ZERO).saturating_add(model.config().max_clock_gain);
+        let mut nodes = model.config().settings.nodes.iter();
+        model.may_have_expired(self.max_timestamp)
+            && (nodes.any(|node| node.producer_id_expiration_check <= uptime)
+                || replica.is_some_and(|replica| replica.rebuilt_event > self.event))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -152,7 +166,7 @@ impl Sequences {
                 .iter()
                 .rev()
                 .find(is_in_log)
-                .is_none_or(|last| model.may_have_expired(last.max_timestamp))
+                .is_none_or(|last| last.may_have_expired(model.log(log).replica(host), model))
         {
             on_producer_expired(log, batch, observed, taints);
         }
@@ -161,7 +175,7 @@ impl Sequences {
             recent.pop_back();
         }
         let (offset, epoch, max_timestamp) = (batch.base_offset, batch.leader_epoch, batch.max_timestamp);
-        recent.push_back(Appended { identity, offset, epoch, max_timestamp });
+        recent.push_back(Appended { identity, offset, epoch, max_timestamp, event: observed.event.event });
         if recent.len() > RECENT_BATCHES {
             recent.pop_front();
         }

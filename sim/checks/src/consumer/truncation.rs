@@ -64,11 +64,12 @@ impl TruncationNoticed {
 
     /// Returns whether the consumer's last records were truncated, and position validation must have shown
     /// that. Without a new leader epoch nothing is validated, and the consumer may get `OFFSET_OUT_OF_RANGE`.
+    /// An epoch that a deleted topic of the same name had reached may not be new to the consumer.
     fn must_seek(position: ReadPosition, log: &LogModel, model: &Model) -> bool {
         log.start < position.next
             && log.forks.iter().any(|fork| fork.contains_batch(position.next - 1, position.epoch))
-            && !log.has_resumed_epoch
-            && model.deleted_logs(&log.id.partition).next().is_none()
+            && log.resumed_epoch < position.epoch
+            && model.deleted_logs(&log.id.partition).all(|deleted| deleted.newest_epoch < log.started_epoch)
     }
 
     /// Describes what is wrong if a consumer whose records were truncated moves to `offset` for this reason.

@@ -20,6 +20,12 @@ struct AckedBatch {
     hash: u64,
 }
 
+impl AckedBatch {
+    fn end(&self) -> Offset {
+        self.base + self.values.len() as Offset
+    }
+}
+
 /// The acknowledged batches of one log that have no producer id.
 #[derive(Debug, Clone, Default)]
 pub(super) struct AckedBatches {
@@ -56,20 +62,21 @@ impl LogModel {
     /// deleted or not.
     pub fn acked_records(&self) -> impl Iterator<Item = (Offset, Value)> {
         let kept = self.acked.batches.iter().filter(|batch| {
-            let end = batch.base + batch.values.len() as Offset;
+            let end = batch.end();
             match end <= self.committed.end() {
-                true => !self.committed.is_anchored() || self.committed.has_hash_at(end, batch.hash),
+                true if self.committed.is_anchored() => self.committed.has_hash_at(end, batch.hash),
+                true => !self.is_overwritten(batch),
                 false => self.is_deleted && !self.is_overwritten(batch),
             }
         });
         kept.flat_map(|batch| (batch.base..).zip(batch.values.iter().copied()))
     }
 
-    /// Returns whether a later leader began to append at or below a batch.
+    /// Returns whether a later leader began to append below the end of a batch.
     fn is_overwritten(&self, batch: &AckedBatch) -> bool {
         let mut later =
             self.appends_by_epoch.range(batch.epoch + 1..).filter_map(|(_, appends)| appends.batches.first());
-        later.any(|first| first.base <= batch.base)
+        later.any(|first| first.base < batch.end())
     }
 
     /// Returns the records of [`LogModel::delivered`] at one offset.

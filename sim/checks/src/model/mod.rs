@@ -461,6 +461,7 @@ impl Model {
                 let index = self.index(log);
                 step.log = Some(index);
                 self.on_log_opened(index, host, (*log_start, *log_end, *high_watermark), batches, step);
+                self.logs[index].replica_mut(host).rebuilt_event = event.event;
                 self.on_log_start_advanced(event, index, host, *log_start, step);
             }
             Observation::LogCreated { log } => {
@@ -489,6 +490,7 @@ impl Model {
                     step.high_watermark_before_truncation =
                         self.logs[index].replica(host).map(|replica| replica.high_watermark);
                     self.on_truncation(index, host, *to, *reason);
+                    self.logs[index].replica_mut(host).rebuilt_event = event.event;
                     if *reason == TruncationReason::OutOfRange {
                         self.on_log_start_advanced(event, index, host, *to, step);
                     }
@@ -538,7 +540,9 @@ impl Model {
                     format!("{} leads {log} in epoch {leader_epoch} from {epoch_start}", self.name(host));
                 self.record_evidence(event, Some(index), description);
                 let log = &mut self.logs[index];
-                log.has_resumed_epoch |= *leader_epoch <= log.started_epoch;
+                if *leader_epoch <= log.started_epoch {
+                    log.resumed_epoch = log.started_epoch;
+                }
                 log.started_epoch = log.started_epoch.max(*leader_epoch);
                 log.replicas.get_mut(&host).into_iter().for_each(|replica| replica.led_until = u64::MAX);
                 if *leader_epoch == log.newest_epoch {

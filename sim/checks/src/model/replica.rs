@@ -52,6 +52,8 @@ pub struct Replica {
     pub led_until: u64,
     /// The size of the last ISR that the replica, as leader, knew to be committed.
     pub known_isr_size: usize,
+    /// The event at which the log was last opened or truncated, which rebuilds its producer state.
+    pub rebuilt_event: u64,
 }
 
 impl Replica {
@@ -249,8 +251,9 @@ pub struct LogModel {
     pub newest_epoch: LeaderEpoch,
     /// The newest epoch that a leader has begun.
     pub started_epoch: LeaderEpoch,
-    /// Whether a broker ever began to lead without a new leader epoch, as a restarted leader can.
-    pub has_resumed_epoch: bool,
+    /// The newest epoch during which a broker began to lead without a new leader epoch, as a restarted leader
+    /// can.
+    pub resumed_epoch: LeaderEpoch,
     /// The start offset of the newest epoch, once its leader has taken over.
     pub epoch_start: Option<Offset>,
     /// The event at which a replica last became the leader.
@@ -319,7 +322,7 @@ impl LogModel {
             last_leader: None,
             newest_epoch: NO_EPOCH,
             started_epoch: NO_EPOCH,
-            has_resumed_epoch: false,
+            resumed_epoch: NO_EPOCH,
             epoch_start: None,
             last_takeover_event: 0,
             caught_up_at: None,

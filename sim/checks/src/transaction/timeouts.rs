@@ -17,7 +17,11 @@ use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 /// began. While the cluster is [fault-free](Model::fault_free_since), it does so at its next scan. Source:
 /// KIP-98; `TransactionCoordinator.abortTimedOutTransactions`.
 #[derive(Debug, Default)]
-pub struct TransactionTimeouts(VecMap<(HostId, Arc<str>), Reported>);
+pub struct TransactionTimeouts {
+    reported: VecMap<(HostId, Arc<str>), Reported>,
+    /// When each broker last loaded a partition of `__transaction_state` that was not empty.
+    loaded_at: VecMap<(HostId, usize), Instant>,
+}
 
 /// What one broker last reported of a transactional id.
 #[derive(Debug, Clone, Copy)]
@@ -25,7 +29,7 @@ struct Reported {
     coordinator_epoch: LeaderEpoch,
     producer: (ProducerId, ProducerEpoch),
     is_open: bool,
-    /// When this state was first reported.
+    /// When this state was first reported, or was loaded if no transaction is open.
     since: Instant,
     /// The time at which the previous state was reported. `None` if this coordinator loaded the state from
     /// the log.
@@ -53,16 +57,23 @@ fn violation(event: &TraceEvent, transactional_id: &str, description: &str, mode
 }
 
 impl TransactionTimeouts {
-    fn changed(&mut self, key: (HostId, Arc<str>), now: Reported) {
-        let before = self.0.get(&key).filter(|before| before.coordinator_epoch == now.coordinator_epoch);
+    fn changed(&mut self, key: (HostId, Arc<str>), mut now: Reported, model: &Model) {
+        let before =
+            self.reported.get(&key).filter(|before| before.coordinator_epoch == now.coordinator_epoch);
+        // A loaded state is reported when it is committed, and the next transaction can begin before that.
+        if before.is_none() && !now.is_open {
+            let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, &key.1);
+            now.since = log.and_then(|log| self.loaded_at.get(&(key.0, log))).copied().unwrap_or(now.since);
+        }
         if before.is_none_or(|before| !(before.is_open && now.is_open && before.producer == now.producer)) {
             let after = before.filter(|before| !before.is_open).map(|before| before.since);
-            self.0.insert(key, Reported { after, ..now });
+            self.reported.insert(key, Reported { after, ..now });
         }
     }
 
     fn timed_out(&self, event: &TraceEvent, key: (HostId, Arc<str>), model: &Model, findings: &mut Findings) {
-        let after = self.0.get(&key).filter(|reported| reported.is_open).and_then(|reported| reported.after);
+        let after =
+            self.reported.get(&key).filter(|reported| reported.is_open).and_then(|reported| reported.after);
         let Some((after, (timeout, error))) = after.zip(timeout(&key.1, model.config())) else { return };
         findings.count_comparison(1);
         if (event.at - after).saturating_add(error) < timeout {
@@ -85,8 +96,12 @@ impl Check for TransactionTimeouts {
         let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
         match data {
             // A broker that restarts can load the log again in the same epoch.
-            Observation::BecameLeader { .. } => {
-                self.0.retain(|(other, id), _| {
+            Observation::BecameLeader { log, epoch_start, .. }
+                if *log.partition.topic == *TRANSACTION_STATE_TOPIC =>
+            {
+                self.loaded_at
+                    .extend(step.log.filter(|_| *epoch_start > 0).map(|log| ((host, log), event.at)));
+                self.reported.retain(|(other, id), _| {
                     *other != host || model.coordinator_log(TRANSACTION_STATE_TOPIC, id) != step.log
                 });
             }
@@ -100,7 +115,7 @@ impl Check for TransactionTimeouts {
             } => {
                 let (producer, is_open) = ((producer_id, producer_epoch), state == TransactionState::Ongoing);
                 let now = Reported { coordinator_epoch, producer, is_open, since: event.at, after: None };
-                self.changed((host, transactional_id.clone()), now);
+                self.changed((host, transactional_id.clone()), now, model);
             }
             Observation::TransactionTimedOut { transactional_id } => {
                 self.timed_out(event, (host, transactional_id.clone()), model, findings)
@@ -111,7 +126,7 @@ impl Check for TransactionTimeouts {
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let config = model.config();
-        for ((_, id), reported) in self.0.iter_mut().filter(|(_, reported)| reported.is_open) {
+        for ((_, id), reported) in self.reported.iter_mut().filter(|(_, reported)| reported.is_open) {
             let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, id).map(|log| model.log(log));
             let log =
                 log.filter(|log| log.newest_epoch == reported.coordinator_epoch && model.is_writable(log));
