@@ -39,7 +39,7 @@ function table(caption, titles, rows) {
     const [first, ...rest] = cells;
     return make('tr', attributes, make('th', { scope: 'row' }, first), rest.map(cell => make('td', {}, cell)));
   };
-  return make('div', { class: 'scroll' },
+  return make('div', { class: 'scroll', tabindex: 0 },
     make('table', {},
       make('caption', {}, caption),
       make('thead', {}, make('tr', {}, head)),

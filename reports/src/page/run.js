@@ -122,7 +122,7 @@ class Controls {
       make('span', { class: 'buttons' },
         button('−', 'zoom out', () => run.zoom(2)),
         button('+', 'zoom in', () => run.zoom(0.5)),
-        button('all', 'show the whole run', () => run.zoom(Infinity))),
+        button('all', 'show all of the run', () => run.zoom(Infinity))),
       choice('isLag', 'show lag'),
       run.clients.length > CLIENTS ? choice('hasAllClients', `all ${run.clients.length} clients`) : null);
     this.list = partitions;
