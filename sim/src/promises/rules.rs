@@ -100,6 +100,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
             BrokerPowerLoss,
             ClusterPowerLoss,
             DiskLoss,
+            NodeOutage,
             ProducerRetry,
         ],
         effect: "may be lost without an error to the producer",
@@ -108,7 +109,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         source: "recipe P02",
     },
     Rule {
-        modes: CRASHES,
+        modes: &[BrokerCrash, MultipleBrokerCrashes, BrokerPowerLoss, ClusterPowerLoss, DiskLoss, NodeOutage],
         effect: "may be lost",
         setting: |log| {
             let is_alone = log.writer.config.acks == Acks::Leader && log.replicas > 1;
