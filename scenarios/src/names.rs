@@ -20,6 +20,23 @@ pub fn chaos_kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
     keys.filter(|key| key.need != crate::spec::Need::NotYet).map(|key| (key.name, key.doc))
 }
 
+/// The names that other tools use for a fault type, each with its name here.
+const SYNONYMS: [(&str, &str); 8] = [
+    ("kill", "crash"),
+    ("stop", "shutdown"),
+    ("isolate", "partition"),
+    ("netsplit", "partition"),
+    ("freeze", "pause"),
+    ("suspend", "pause"),
+    ("latency", "link"),
+    ("packet_loss", "link"),
+];
+
+/// Returns the key among `known` that has the same meaning as `word`.
+pub(crate) fn synonym(word: &str, known: &[&str]) -> Option<&'static str> {
+    SYNONYMS.iter().find(|(other, ours)| *other == word && known.contains(ours)).map(|(_, ours)| *ours)
+}
+
 /// Returns the candidate nearest to a misspelled word, if it is at most three edits away (fewer for short
 /// words).
 pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
@@ -59,6 +76,12 @@ pub(crate) fn current_name(name: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_synonym_is_suggested_only_where_it_is_valid() {
+        assert_eq!(synonym("kill", &["at", "crash"]), Some("crash"));
+        assert_eq!(synonym("kill", &["topic"]), None);
+    }
 
     #[test]
     fn nearest_tolerates_a_few_edits() {

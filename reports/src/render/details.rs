@@ -85,7 +85,7 @@ fn checks(checks: &[Check], style: &Style) -> String {
     let mut out = String::new();
     if !rows.is_empty() {
         let titles = format!(
-            "  {}  result             compared   examined  explained    skipped   violations",
+            "  {}  result             compared   examined  explained    skipped    anomalies",
             left("check", name_width)
         );
         out.push_str(&format!("{}\n", style.paint(Tone::Faint, &titles)));

@@ -56,7 +56,7 @@ use crate::Language;
 use crate::catalogue::Section;
 use crate::diagnostic::Diagnostic;
 use crate::model::Span;
-use crate::names::nearest;
+use crate::names::{nearest, synonym};
 use crate::spec::{Kind, Need, TableSpec};
 use crate::syntax::scanner::Reference;
 use crate::syntax::tree::{Entry, Node, Table as Tree, Val};
@@ -161,8 +161,8 @@ impl<'a> Walk<'a> {
         let finding =
             Diagnostic::error("scn::unknown_key", format!("{} has no key `{}`", spec.name, entry.key))
                 .at(entry.key_span, "");
-        let help = match (self.misplaced_config_hint(spec, entry), nearest(&entry.key, known.iter().copied()))
-        {
+        let meant = synonym(&entry.key, &known).or_else(|| nearest(&entry.key, known.iter().copied()));
+        let help = match (self.misplaced_config_hint(spec, entry), meant) {
             (Some(place), _) => place,
             (None, Some(name)) => format!("did you mean `{name}`?"),
             (None, None) => format!("valid keys: {}", spec.modelled().collect::<Vec<_>>().join(", ")),

@@ -131,8 +131,10 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
                         && index >= count
                     {
                         let last = count.saturating_sub(1);
-                        let message =
-                            format!("the partitions of `{}` are numbered from 0 to {last}", partition.topic);
+                        let message = format!(
+                            "`{}` has no partition {index}: its last partition is {last}",
+                            partition.topic
+                        );
                         walk.report(Diagnostic::error("scn::unknown_partition", message).at(span, ""));
                     }
                 }

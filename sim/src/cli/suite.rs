@@ -98,6 +98,11 @@ impl SuiteArgs {
 /// summary.
 pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     let out = &args.publish.out;
+    if args.dir().is_file() {
+        let file = args.dir().display();
+        let message = format!("{file} is a file, expected a directory; use `kafkasim run {file}`");
+        return Err(Failure::new(Exit::Usage, message));
+    }
     if args.prune {
         return regress::prune(args.dir(), args.jobs, &out.join("pruned"), screen);
     }

@@ -64,7 +64,13 @@ pub fn call(command: &str, variables: &BTreeMap<&str, String>) -> Result<(), Str
         Ok(status) => status.to_string(),
         Err(error) => error.to_string(),
     };
-    Err(format!("--on-fault failed to {} fault {}: {why}", variables["action"], variables["fault"]))
+    Err(format!("--on-fault failed to {}: {why}", describe(variables)))
+}
+
+/// Returns what a call with these variables does, for example `inject fault stop`.
+pub fn describe(variables: &BTreeMap<&str, String>) -> String {
+    let verb = if variables["action"] == "undo" { "undo" } else { "inject" };
+    format!("{verb} fault {}", variables["fault"])
 }
 
 /// Returns the addresses of the brokers that should be unreachable after this fault action.

@@ -324,7 +324,7 @@ impl<'a> Run<'a> {
             .into_iter()
             .filter(|(_, names)| !names.is_empty());
         let targets: String = targets.map(|(kind, names)| format!(", {kind} {names}")).collect();
-        self.log(&format!("{} {}: {}{targets}", variables["action"], variables["fault"], variables["verb"]));
+        self.log(&format!("{}: {}{targets}", hook::describe(&variables), variables["verb"]));
         self.recorder.line("fault", json!({"f": variables["verb"], "value": variables}));
         let own: Option<fn(&mut Client)> = match planned {
             FaultAction::Crash { .. } if !action.is_undo => Some(Client::kill),

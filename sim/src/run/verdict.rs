@@ -133,7 +133,7 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     }
     let mut missing = Vec::new();
     for fault in evidence.unfired.iter().filter(|_| !evidence.expect.accepts_unfired) {
-        missing.push(format!("fault {} did nothing: {}", fault.id, fault.detail));
+        missing.push(format!("fault `{}` had no effect: {}", fault.id, fault.detail));
     }
     for goal in evidence.reach.iter().filter(|goal| !goal.reached) {
         missing.push(format!(

@@ -51,7 +51,7 @@ impl Shell {
     /// Runs a documented command, then every `run` and `replay` command that it prints.
     fn follow(&self, line: &str) {
         let code = line.split_once("exit code ").map_or(0, |(_, code)| code.parse().unwrap());
-        let ended = self.run(&line.replace("--time 10m", "--time 5s"));
+        let ended = self.run(&line.replace("--time 10m", "--runs 30"));
         assert_eq!(ended.code, Some(code), "{line}: {}", ended.err);
         let start = |text: &str| text.find("kafkasim run ").or(text.find("kafkasim replay "));
         for printed in ended.out.lines().filter_map(|text| Some(&text[start(text)?..])) {
@@ -161,6 +161,13 @@ fn a_missing_path_selects_built_in_scenarios_and_says_so() {
         let ended = shell.run(line);
         assert!(ended.code == Some(0) && ended.err.contains("using the built-in"), "{line}: {ended:?}");
     }
+}
+
+#[test]
+fn a_suite_of_one_file_suggests_run() {
+    let dir = directory(&[("tiny.toml", TINY)]);
+    let ended = kafkasim(dir.path(), &["suite", "tiny.toml"]);
+    assert!(ended.code == Some(64) && ended.err.contains("kafkasim run tiny.toml"), "{ended:?}");
 }
 
 #[test]

@@ -157,7 +157,7 @@ fn a_fault_that_was_not_injected_is_inconclusive() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let (_served, address) = cluster(&[]);
     for (at, why) in
-        [("0s", "--on-fault failed to strike fault stop"), ("5s", "fault stop (at 5s) was never due")]
+        [("0s", "--on-fault failed to inject fault stop"), ("5s", "fault stop (at 5s) was never due")]
     {
         let ended = run_line(
             dir.path(),

@@ -72,7 +72,7 @@ fn skipped_inconclusive_and_failing_cells_are_reported() {
     assert!(ends(dir, grid, 0).out.contains("partial: no time for 2 more cells"));
     assert_eq!(sweep(dir, "tiny").cells[1].state, CellState::Invalid);
     let idle = ends(dir, "sweep tiny.toml --set fault.stop.pause=leader(t/0),non_isr(t/0) --seeds 1..1", 2);
-    assert!(idle.out.starts_with("INCONCLUSIVE: 1 of 2") && idle.out.contains("did nothing"), "{idle:?}");
+    assert!(idle.out.starts_with("INCONCLUSIVE: 1 of 2") && idle.out.contains("had no effect"), "{idle:?}");
     let blind =
         ends(dir, "sweep defect.toml --set checks.default=off --set defects=[],[\"R01\"] --seeds 1..1", 1);
     assert!(blind.out.starts_with("FAIL") && blind.out.contains("in 1 of 2"), "{blind:?}");

@@ -333,8 +333,7 @@ fn check_end_is_committed(
 fn rewind((host, log): (HostId, usize), offsets: Range<Offset>, seen: Offset, model: &Model) -> Anomaly {
     let (name, partition, end) = (model.name(host), &model.log(log).id.partition, offsets.start);
     let summary = format!(
-        "{name} received end offset {end} for {partition}, although it had already seen offset {}",
-        seen - 1
+        "{name} received end offset {end} for {partition}, expected at least {seen}, which it had seen before"
     );
     Anomaly::new(AnomalyKind::Rewind, [Subject::Branch(log).over(offsets)], summary)
         .at(log, end..seen)

@@ -162,7 +162,8 @@ impl Occurrences {
     fn difference(&self, topic: TopicId, at: Millis, subject: impl FnOnce() -> String) -> Option<Difference> {
         let (found, due) = (self.found, self.found.clamp(self.should, self.may));
         let cause = (self.must..self.should).contains(&found).then_some(DifferenceCause::Late);
-        let what = (found != due).then(|| format!("{}: found {found}, expected {due}", subject()))?;
+        let what = (found != due)
+            .then(|| format!("{}: the output has {found}, the query gives {due}", subject()))?;
         Some(Difference {
             topic,
             surplus: found - due,
