@@ -8,7 +8,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `target_cluster.rs` | [`TargetCluster`]: the cluster, and the topics that the run creates in it |
-//! | `unsupported.rs` | [`unsupported`]: the parts of a plan that need a simulated cluster |
+//! | `unsupported.rs` | [`unsupported_features`]: the parts of a plan that need a simulated cluster |
 //! | `run.rs` | [`drive`]: phases, healing and the final read |
 //! | `clients.rs`, `connection.rs` | the client state machines and their sockets |
 //! | `recorder.rs` | writes the clients' results as history lines |

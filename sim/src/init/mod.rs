@@ -8,7 +8,7 @@
 //! | `files.rs` | [`from_files`]: classifies and reads config files |
 //! | `cluster.rs` | [`from_cluster`]: queries a running cluster, read-only |
 //! | `write.rs` | [`scenario`]: generates the scenario file |
-//! | `variants.rs` | [`variants`]: five variants, each with its faults |
+//! | `variants.rs` | [`fault_variants`]: five variants, each with its faults |
 //!
 //! *Invariant:* a value is written or printed only if the simulator models its config and can parse it.
 //! Secrets therefore never are.

@@ -1,6 +1,6 @@
 //! Derives the guarantees of a configuration from its plan, without running it.
 //!
-//! A guarantee ([`Promise`]) says whether a topic or group survives one failure mode. If not, it names the
+//! A [`Guarantee`] says whether a topic or group survives one failure mode. If not, it names the
 //! settings responsible and their remedies. It must hold for the whole run, so config changes by an operator
 //! count. It covers one failure at a time: a second failure before the replicas are back in sync may do more
 //! harm. A loss that the checker permits (`sim/checks/src/causes/budget.rs`) must not be guaranteed against

@@ -56,7 +56,7 @@ impl KafkaChecker {
         })
     }
 
-    /// Like [`KafkaChecker::new`], but boxed for [`super::Stage`].
+    /// Like [`KafkaChecker::new`], but boxed for [`super::RunSetup`].
     pub fn boxed(plan: &Plan) -> Box<dyn RunChecker> {
         Box::new(KafkaChecker::new(plan))
     }

@@ -21,7 +21,7 @@
 //! | [`task`] | runs one partition of a sub-topology: aggregations, windows, joins |
 //! | [`driver`] | runs a whole topology without a cluster |
 //! | [`assignor`] | assigns tasks to instances |
-//! | [`reference`] | the checker's reference evaluator, which uses no processors and no stores |
+//! | [`mod@reference`] | the checker's reference evaluator, which uses no processors and no stores |
 //!
 //! # Example
 //!

@@ -232,7 +232,7 @@ impl<T> Cluster<T> {
         self.network.send(node, &request.into(), Tag::Own(tag), now, out);
     }
 
-    /// Like [`Cluster::call`], with an explicit timeout.
+    /// Like [`Cluster::send`], with an explicit timeout.
     pub fn send_with_timeout(
         &mut self,
         timeout: Duration,

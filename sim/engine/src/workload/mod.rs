@@ -10,7 +10,7 @@
 //! | `transform.rs` | [`TransformLoad`]: transforms records exactly once |
 //! | `stream.rs` | [`StreamLoad`]: runs a streams application |
 //! | `application.rs` | processes and commits polled records |
-//! | `misconfiguration.rs` | [`misconfiguration`]: configs with which a group can never process a record |
+//! | `misconfiguration.rs` | [`group_misconfiguration`]: configs with which a group can never process a record |
 //! | `timeouts.rs` | [`consumer_misconfiguration`], [`quorum_misconfiguration`]: timeouts that expire before any response can arrive |
 //! | `keys.rs` | [`Keys`]: no, uniform or skewed keys |
 //! | `gauge.rs` | [`Gauge`]: the progress of a workload, as the run observes it |
