@@ -66,6 +66,15 @@ fn each_recipe_is_at_risk_and_its_safe_variant_is_not() {
 }
 
 #[test]
+fn a_node_outage_puts_records_at_risk_without_acks_all() {
+    for (recipe, setting) in [("P01-acks-one", "acks=1"), ("P02-acks-zero", "acks=0")] {
+        let guarantee = promise_of(recipe, None, "orders", NodeOutage);
+        assert!(guarantee.reason.as_ref().is_some_and(|reason| reason.contains(setting)), "{guarantee:?}");
+        assert!(!guarantee.holds, "{guarantee:?}");
+    }
+}
+
+#[test]
 fn every_shipped_recipe_is_covered() {
     let shipped =
         scenarios::shipped::files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/recipes"));

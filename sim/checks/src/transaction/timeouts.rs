@@ -19,8 +19,16 @@ use crate::{Check, CheckerConfig, Findings, Interest, Model, Step, Violation};
 #[derive(Debug, Default)]
 pub struct TransactionTimeouts {
     reported: VecMap<(HostId, Arc<str>), Reported>,
-    /// When each broker last loaded a partition of `__transaction_state` that was not empty.
-    loaded_at: VecMap<(HostId, usize), Instant>,
+    /// Each broker's last load of a partition of `__transaction_state` that was not empty.
+    loads: VecMap<(HostId, usize), Load>,
+}
+
+/// The load of a partition by its new coordinator.
+#[derive(Debug, Clone, Copy)]
+struct Load {
+    at: Instant,
+    /// When the loaded states were reported. They are committed together, before any new state.
+    reported_at: Option<Instant>,
 }
 
 /// What one broker last reported of a transactional id.
@@ -61,9 +69,13 @@ impl TransactionTimeouts {
         let before =
             self.reported.get(&key).filter(|before| before.coordinator_epoch == now.coordinator_epoch);
         // A loaded state is reported when it is committed, and the next transaction can begin before that.
-        if before.is_none() && !now.is_open {
-            let log = model.coordinator_log(TRANSACTION_STATE_TOPIC, &key.1);
-            now.since = log.and_then(|log| self.loaded_at.get(&(key.0, log))).copied().unwrap_or(now.since);
+        if before.is_none()
+            && let Some(log) = model.coordinator_log(TRANSACTION_STATE_TOPIC, &key.1)
+            && let Some(load) = self.loads.get_mut(&(key.0, log))
+            && *load.reported_at.get_or_insert(now.since) == now.since
+            && !now.is_open
+        {
+            now.since = load.at;
         }
         if before.is_none_or(|before| !(before.is_open && now.is_open && before.producer == now.producer)) {
             let after = before.filter(|before| !before.is_open).map(|before| before.since);
@@ -99,8 +111,8 @@ impl Check for TransactionTimeouts {
             Observation::BecameLeader { log, epoch_start, .. }
                 if *log.partition.topic == *TRANSACTION_STATE_TOPIC =>
             {
-                self.loaded_at
-                    .extend(step.log.filter(|_| *epoch_start > 0).map(|log| ((host, log), event.at)));
+                let load = Load { at: event.at, reported_at: None };
+                self.loads.extend(step.log.filter(|_| *epoch_start > 0).map(|log| ((host, log), load)));
                 self.reported.retain(|(other, id), _| {
                     *other != host || model.coordinator_log(TRANSACTION_STATE_TOPIC, id) != step.log
                 });
@@ -162,39 +174,64 @@ impl Check for TransactionTimeouts {
 
 #[cfg(test)]
 mod tests {
-    use broker::ids::TopicId;
+    use broker::ids::{LogId, TopicId, TopicPartition};
 
     use super::*;
     use crate::CheckResult::{Held, Violated};
     use crate::fixture::*;
 
-    /// Returns a trace in which a transaction with a timeout of 60 s has just begun.
-    fn open() -> TraceBuilder {
+    /// Returns a trace in which broker 0 has loaded this many records of `__transaction_state`.
+    fn loaded(records: i64) -> TraceBuilder {
         let mut config = config();
         config.producers[0].transactional_id = Some("copy".to_owned());
         let mut trace = TraceBuilder::started(config);
-        trace.create(TRANSACTION_STATE_TOPIC, TopicId::from_u128(77), 0);
+        let topic_id = TopicId::from_u128(77);
+        let log = LogId { partition: TopicPartition::new(TRANSACTION_STATE_TOPIC, 0), topic_id };
+        trace.create(TRANSACTION_STATE_TOPIC, topic_id, records);
+        trace.node(
+            0,
+            Observation::BecameLeader { log, leader_epoch: 0, partition_epoch: 0, epoch_start: records },
+        );
+        trace
+    }
+
+    fn changed(transactional_id: &str, state: TransactionState) -> Observation {
+        Observation::TransactionChanged {
+            transactional_id: transactional_id.into(),
+            producer_id: 1,
+            producer_epoch: 0,
+            state,
+            coordinator_epoch: 0,
+            partitions: Vec::new(),
+        }
+    }
+
+    /// Begins a transaction with a timeout of 60 s.
+    fn begin(mut trace: TraceBuilder) -> TraceBuilder {
         for state in [TransactionState::Empty, TransactionState::Ongoing] {
-            let (transactional_id, partitions) = ("copy".into(), Vec::new());
-            trace.node(
-                0,
-                Observation::TransactionChanged {
-                    transactional_id,
-                    producer_id: 1,
-                    producer_epoch: 0,
-                    state,
-                    coordinator_epoch: 0,
-                    partitions,
-                },
-            );
+            trace.node(0, changed("copy", state));
         }
         trace
     }
 
     #[test]
+    fn only_a_loaded_state_is_dated_from_the_load() {
+        for (is_loaded, expected) in [(true, Held), (false, Violated)] {
+            let mut trace = loaded(1);
+            if !is_loaded {
+                trace.node(0, changed("other", TransactionState::Empty));
+            }
+            trace.wait(60_000);
+            let mut trace = begin(trace);
+            trace.node(0, Observation::TransactionTimedOut { transactional_id: "copy".into() });
+            assert_eq!(trace.outcome("transaction-timeouts"), expected, "loaded: {is_loaded}");
+        }
+    }
+
+    #[test]
     fn a_transaction_does_not_time_out_early() {
         for (ms, expected) in [(60_000, Held), (59_000, Violated)] {
-            let mut trace = open();
+            let mut trace = begin(loaded(0));
             trace.wait(ms).node(0, Observation::TransactionTimedOut { transactional_id: "copy".into() });
             assert_eq!(trace.outcome("transaction-timeouts"), expected, "{ms} ms");
         }
@@ -203,7 +240,7 @@ mod tests {
     #[test]
     fn an_expired_transaction_is_aborted_at_the_next_scan() {
         for (seconds, expected) in [(79, Held), (82, Violated)] {
-            let mut trace = open();
+            let mut trace = begin(loaded(0));
             run_quorum(&mut trace, 0..seconds);
             assert_eq!(trace.outcome("transaction-timeouts"), expected, "{seconds} s");
         }
