@@ -1,5 +1,7 @@
 //! A compact map for nearly dense integer keys.
 
+use std::ops::Range;
+
 use broker::collections::VecMap;
 
 const PAGE_SIZE: u64 = 256;
@@ -30,16 +32,21 @@ impl DenseMap {
         Some(page[(key % PAGE_SIZE) as usize]).filter(|value| *value != VACANT)
     }
 
-    /// Frees the pages of which every entry is old, and passes each of their keys to `removed`.
-    pub fn remove(&mut self, is_old: impl Fn(u64, u64) -> bool, mut removed: impl FnMut(u64)) {
+    /// Frees the pages of which every entry is old, and passes their keys, as ranges, to `removed`.
+    pub fn remove(&mut self, is_old: impl Fn(u64, u64) -> bool, mut removed: impl FnMut(Range<u64>)) {
         self.closed.retain(|number, page| {
-            let entries =
-                || (number * PAGE_SIZE..).zip(page.iter().copied()).filter(|(_, value)| *value != VACANT);
-            let is_needed = entries().any(|(key, value)| !is_old(key, value));
-            if !is_needed {
-                entries().for_each(|(key, _)| removed(key));
+            let mut start = number * PAGE_SIZE;
+            if (start..).zip(page.iter()).any(|(key, value)| *value != VACANT && !is_old(key, *value)) {
+                return true;
             }
-            is_needed
+            for run in page.split(|value| *value == VACANT) {
+                let end = start + run.len() as u64;
+                if start < end {
+                    removed(start..end);
+                }
+                start = end + 1;
+            }
+            false
         });
     }
 
@@ -74,9 +81,11 @@ mod tests {
     #[test]
     fn a_page_is_freed_when_all_its_entries_are_old() {
         let (mut table, mut removed) = (DenseMap::default(), Vec::new());
-        [1, 2, PAGE_SIZE, PAGE_SIZE + 1, 2 * PAGE_SIZE].into_iter().for_each(|key| _ = table.set(key, key));
-        table.remove(|_, value| value <= PAGE_SIZE, |key| removed.push(key));
-        assert_eq!((removed, table.closed.len()), (vec![1, 2], 1));
+        [1, 2, 5, PAGE_SIZE, PAGE_SIZE + 1, 2 * PAGE_SIZE]
+            .into_iter()
+            .for_each(|key| _ = table.set(key, key));
+        table.remove(|_, value| value <= PAGE_SIZE, |keys| removed.push(keys));
+        assert_eq!((removed, table.closed.len()), (vec![1..3, 5..6], 1));
         assert_eq!([2, PAGE_SIZE].map(|key| table.get(key)), [None, Some(PAGE_SIZE)]);
     }
 }

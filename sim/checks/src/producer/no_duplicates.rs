@@ -295,9 +295,10 @@ impl Check for NoDuplicates {
         let ends: Vec<Option<Offset>> = self.partitions.iter().map(end).collect();
         let is_old = |(number, offset): (usize, Offset)| ends[number].is_some_and(|end| offset < end);
         for (producer, locations) in self.locations.iter_mut() {
+            let id = |n| Value::new(*producer, n).0 as i64;
             locations.remove(
                 |_, location| is_old(Self::decode(location)),
-                |n| _ = self.summarised.insert(Value::new(*producer, n).0 as i64),
+                |numbers| self.summarised.insert_range(id(numbers.start), id(numbers.end)),
             );
         }
     }
