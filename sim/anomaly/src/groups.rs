@@ -85,7 +85,12 @@ impl Progress {
         if history.ops[first].process == op.process {
             return;
         }
-        let commit = self.ignored_commit(&history.ops, op, seen);
+        // A commit from before the record's first delivery is about an earlier record at that offset, which
+        // was truncated, or it skipped the offset. Both are anomalies of their own.
+        let first_began = history.ops[first].invoked.or(history.ops[first].completed);
+        let commit = self
+            .ignored_commit(&history.ops, op, seen)
+            .filter(|(_, commit)| history.ops[*commit].completed >= first_began);
         let severity = if commit.is_some() { Severity::Error } else { Severity::Info };
         findings.add(Anomaly::GroupDoubleDelivery, severity, Some(seen.key), || {
             let read = |op| Some(Step::Access(Access::read(op, seen)));

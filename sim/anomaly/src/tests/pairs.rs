@@ -183,6 +183,20 @@ fn a_resent_value_is_an_anomaly_only_if_it_is_stored_twice() {
 }
 
 #[test]
+fn a_commit_of_a_truncated_record_does_not_cover_the_record_that_replaced_it() {
+    let severity = |commit: &str| {
+        let report = checked(&format!(
+            "8 ok +x0=a; 1 ok g1 x0=a; 1 ok commit g1 @x1; 8 ok +x0=b; 2 ok g2 x0=b; {commit} 3 ok g3 x0=b"
+        ));
+        let found = |anomaly: Anomaly| report.anomalies.iter().find(|found| found.anomaly == anomaly.name());
+        assert_eq!(found(InconsistentOffsets).unwrap().severity, Error);
+        found(GroupDoubleDelivery).unwrap().severity
+    };
+    assert_eq!(severity(""), Info);
+    assert_eq!(severity("2 ok commit g2 @x1;"), Error);
+}
+
+#[test]
 fn a_record_skipped_by_a_seek_is_not_known_to_be_lost() {
     let report =
         checked(r#"{"kind":"header","has_end":true}; 0 ok +x0=a; 0 ok +x1=b; 1 ok seek @x1; 1 ok x1=b"#);
