@@ -43,6 +43,7 @@ pub struct ProducerState {
 }
 
 impl ProducerState {
+    /// Returns the retained batch that has the producer epoch and sequence range of this one (KIP-98).
     fn find_duplicate(&self, header: &BatchHeader) -> Option<&ProducerBatch> {
         let ends = (header.base_sequence, last_sequence(header));
         let is_same = |batch: &&ProducerBatch| (batch.first_sequence, batch.last_sequence) == ends;

@@ -436,7 +436,7 @@ impl CheckerConfig {
         !self.groups.is_empty()
     }
 
-    /// Returns whether any group uses server-side assignment (KIP-848).
+    /// Returns whether any group uses server-side assignment (KIP-848, KIP-1071).
     pub fn has_consumer_groups(&self) -> bool {
         self.groups.values().any(|group| group.feature.is_some())
     }

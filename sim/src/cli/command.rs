@@ -111,7 +111,7 @@ pub enum Command {
 /// A command for developers of kafkasim.
 #[derive(Debug, Subcommand)]
 pub enum DevCommand {
-    /// Verify that the checks detect every known Kafka bug.
+    /// Verify that the checks detect each built-in bug.
     Museum(museum::MuseumArgs),
     /// Measure the speed and memory use of the simulator.
     Bench(bench::BenchArgs),

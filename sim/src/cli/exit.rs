@@ -71,7 +71,7 @@ impl Exit {
     pub fn meaning(self) -> &'static str {
         match self {
             Exit::AsExpected => "all results are as expected",
-            Exit::Unexpected => "an unexpected violation occurred, or an expected one did not",
+            Exit::Unexpected => "an unexpected violation or anomaly, or a missing expected one",
             Exit::Inconclusive => {
                 "inconclusive: a fault never fired, a goal was not reached, or a limit was hit"
             }

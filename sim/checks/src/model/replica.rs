@@ -260,7 +260,7 @@ pub struct LogModel {
     pub last_takeover_event: u64,
     /// The time at which the newest leader's high watermark reached the start of its epoch.
     pub caught_up_at: Option<Instant>,
-    /// The time since which a leader has had uncommitted records.
+    /// Since when a leader has had records above its high watermark without advancing it.
     uncommitted_since: Option<Instant>,
     /// The last time that the high watermark advanced after being stuck below the log end offset for a second
     /// or more.

@@ -23,7 +23,7 @@ pub struct Summary {
     /// The model merges the batches below this offset in the next round, after the checks have summarised
     /// them.
     mergeable: Offset,
-    /// The high watermark at which old records are next compressed.
+    /// The high watermark at which old records are next merged into offset ranges.
     next_round: Offset,
 }
 
@@ -39,7 +39,7 @@ enum Mergeable {
 }
 
 impl Model {
-    /// Summarises more of a log if enough was committed since the last time.
+    /// Merges a log's old records into offset ranges to save memory, if enough new ones were committed.
     #[inline]
     pub(super) fn summarise(&mut self, index: usize, step: &mut Step) {
         let log = &self.logs[index];

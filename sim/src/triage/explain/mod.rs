@@ -130,7 +130,7 @@ impl ExplainContext<'_> {
                 .any(|one| has_fired(self.firings(), &one.id) && !has_fired(&outcome.stats.faults, &one.id))
     }
 
-    /// Returns short descriptions of the side effects of a continuation that did not fail.
+    /// Describes what else went wrong in a rerun that avoided the original failure.
     fn side_effects(&self, outcome: &Outcome) -> Vec<String> {
         let worst = Symptom::all(outcome).into_iter().next().map(|symptom| match symptom.anomaly() {
             Some(anomaly) => format!("records {anomaly}"),
