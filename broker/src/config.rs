@@ -148,26 +148,30 @@ fn fail<T>(name: &str, value: &str, expected: &'static str) -> Result<T, ConfigE
     Err(ConfigError { name: name.into(), value: value.into(), expected })
 }
 
-/// Parses a duration in milliseconds.
+/// The longest duration of a config, 100 years. Longer ones, such as `Long.MAX_VALUE` ms, are reduced to it:
+/// no run lasts that long, and sums and multiples of it do not overflow.
+const LONGEST: Duration = Duration::from_secs(100 * 365 * 86_400);
+
+/// Parses a duration in milliseconds. The result is at most 100 years.
 ///
 /// # Errors
 ///
-/// Fails unless the value is a non-negative integer within range.
+/// Fails unless the value is a non-negative integer.
 pub fn ms(name: &str, value: &str) -> Result<Duration, ConfigError> {
-    match value.trim().parse::<u64>() {
-        Ok(n) if n <= i64::MAX as u64 / 1_000 => Ok(Duration::from_millis(n)),
+    match value.trim().parse() {
+        Ok(n) => Ok(Duration::from_millis(n).min(LONGEST)),
         _ => fail(name, value, "a whole number of milliseconds"),
     }
 }
 
-/// Parses a duration in seconds.
+/// Parses a duration in seconds. The result is at most 100 years.
 ///
 /// # Errors
 ///
-/// Fails unless the value is a non-negative 32-bit integer.
+/// Fails unless the value is a non-negative integer.
 pub fn seconds(name: &str, value: &str) -> Result<Duration, ConfigError> {
-    match value.trim().parse::<u32>() {
-        Ok(n) => Ok(Duration::from_secs(u64::from(n))),
+    match value.trim().parse() {
+        Ok(n) => Ok(Duration::from_secs(n).min(LONGEST)),
         _ => fail(name, value, "a whole number of seconds"),
     }
 }

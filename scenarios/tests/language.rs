@@ -30,7 +30,7 @@ fn an_almost_empty_file_has_the_documented_defaults() {
     assert_eq!(scenario.cluster.mode, Value::Fixed(Mode::Combined));
     assert_eq!(scenario.topics[0].partitions, Value::Fixed(1));
     assert_eq!(scenario.topics[0].replication_factor, Value::Fixed(1));
-    assert_eq!(scenario.producers[0].rate, Value::Fixed(Rate(50_000)));
+    assert_eq!(scenario.producers[0].rate, Value::Fixed(Rate::per_second(50)));
     let names: Vec<&str> = scenario.producers.iter().map(|p| p.name.as_str()).collect();
     assert_eq!((names, scenario.consumers[0].name.as_str()), (vec!["p", "p2"], "c"));
     assert_eq!(scenario.checks.level("liveness"), Level::Error);
@@ -86,7 +86,10 @@ fn values_keep_their_ranges_and_configs_are_canonical() {
     let acks: Vec<&str> = scenario.producers.iter().map(|p| p.config["acks"].as_str()).collect();
     assert_eq!(acks, ["all", "all", "1"]);
     assert_eq!(scenario.broker_config["broker.heartbeat.interval.ms"], "1000");
-    assert_eq!(scenario.producers[1].rate, Value::Uniform { min: Rate(20_000), max: Rate(50_500) });
+    assert_eq!(
+        scenario.producers[1].rate,
+        Value::Uniform { min: Rate::per_second(20), max: Rate { millionths_per_day: 50_500_000 * 86_400 } }
+    );
     assert_eq!(scenario.producers[0].keys, Keys::Zipf { n: 1_000, s: Milli(1_100) });
     assert_eq!(scenario.network.loss, Ppm(100));
     assert_eq!(scenario.swarm.enable_each, Ppm(500_000));

@@ -85,7 +85,7 @@ pub struct Report {
     pub coverage: Coverage,
     /// The configs without effect, and the digest of the defaults.
     pub config: Config,
-    /// Warnings for the user, e.g. about a config that has no effect.
+    /// Warnings for the user, e.g. about a phase that ended early.
     pub warnings: Vec<String>,
 }
 

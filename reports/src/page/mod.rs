@@ -35,6 +35,8 @@ use crate::render::{self, Style};
 /// The data embedded in the page of a run.
 #[derive(Serialize)]
 struct RunData<'a> {
+    /// The notice about configs that are not simulated.
+    unmodelled: Option<String>,
     /// The verdict label, e.g. `PASS` or `EXPECTED LOSS`.
     verdict: &'a str,
     /// The reason for the verdict.
@@ -67,6 +69,7 @@ pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Opt
     let (verdict, _, summary) = render::verdict::first_line(report);
     let (cluster_events, omitted) = findings::cluster_events(report);
     let data = RunData {
+        unmodelled: render::unmodelled::notice(&report.config.unmodelled),
         verdict,
         summary: &summary,
         about,

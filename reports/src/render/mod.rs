@@ -50,6 +50,7 @@ mod suite;
 pub(crate) mod sweep;
 mod terminal;
 pub(crate) mod timeline;
+pub(crate) mod unmodelled;
 pub(crate) mod verdict;
 pub(crate) mod witness;
 
@@ -65,4 +66,5 @@ pub use style::{Style, counted};
 pub use suite::{failure_details, suite};
 pub use sweep::{csv, sweep};
 pub use terminal::{run, written};
+pub use unmodelled::unmodelled;
 pub use verdict::is_about_records;

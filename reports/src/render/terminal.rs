@@ -9,7 +9,7 @@ use crate::time::seconds;
 
 /// Renders a run report for the terminal. Empty sections are omitted.
 pub fn run(report: &Report, style: &Style) -> String {
-    let mut out = verdict::section(report, style);
+    let mut out = super::unmodelled(&report.config.unmodelled, style) + &verdict::section(report, style);
     let mut sections = vec![timeline_section(report, style), summary(report, style)];
     if style.has_details {
         sections.extend(details::sections(report, style));

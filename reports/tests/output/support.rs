@@ -195,7 +195,6 @@ pub fn pass() -> Report {
     ];
     report.groups.insert("reader".into(), Group { rebalances: 1, ..Group::default() });
     report.warnings = vec!["broker config `log.dirs` is known and has no effect here".into()];
-    report.config.unmodelled = vec!["log.dirs".into()];
     report.guarantees = guarantees();
     report
 }

@@ -22,7 +22,7 @@ table! {
         /// Topic to write to.
         topic: String = topic_name() as Text;
         /// Records per second of each producer.
-        rate: Value<Rate> = rate_draw() as RateDraw, "50/s", Value::Fixed(Rate(50_000));
+        rate: Value<Rate> = rate_draw() as RateDraw, "50/s", Value::Fixed(Rate::per_second(50));
         /// Distribution of record keys.
         keys: Keys = keys() as Keys, "none", Keys::None;
         /// Size of values in bytes.
@@ -176,10 +176,25 @@ pub struct Processing {
     pub failures: Ppm,
 }
 
-/// A rate in thousandths of a record per second (`50/s` is 50,000).
+/// A rate of records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Rate(pub u64);
+pub struct Rate {
+    /// Millionths of a record per day, in which `0.5/s`, `1/m` and `1/h` are all exact.
+    pub millionths_per_day: u64,
+}
+
+impl Rate {
+    /// Returns the rate of this many records per second.
+    pub const fn per_second(records: u64) -> Rate {
+        Rate { millionths_per_day: records * 86_400 * 1_000_000 }
+    }
+
+    /// Returns the time between two records in microseconds, at least 1.
+    pub fn interval_us(self) -> u64 {
+        (Rate::per_second(1_000_000).millionths_per_day / self.millionths_per_day.max(1)).max(1)
+    }
+}
 
 /// The distribution of record keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

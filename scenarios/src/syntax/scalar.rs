@@ -62,19 +62,21 @@ pub(crate) fn duration(text: &str) -> Result<Micros, String> {
     u64::try_from(micros / 1_000_000).map(Micros).map_err(|_| format!("`{text}` is too long"))
 }
 
-/// Parses a rate such as `50/s`, `0.5/s` or `30/m`.
+/// Parses a rate such as `50/s`, `0.5/s`, `1/m`, `1/h` or `1/d`.
 pub(crate) fn rate(text: &str) -> Result<Rate, String> {
     let Some((number, unit)) = text.trim().split_once('/') else {
         return Err(format!("`{text}` has no unit: per second or per minute?"));
     };
-    let milli = decimal(number.trim(), 3)
-        .ok_or_else(|| format!("`{number}` is not a number with at most three decimals"))?;
-    match unit.trim() {
-        "s" => Ok(Rate(milli)),
-        "m" if milli.is_multiple_of(60) => Ok(Rate(milli / 60)),
-        "m" => Err("a rate has a precision of 0.001 per second".to_owned()),
-        other => Err(format!("`{other}` is not a time unit for a rate: use `s` or `m`")),
-    }
+    let millionths = decimal(number.trim(), 6)
+        .ok_or_else(|| format!("`{number}` is not a number with at most six decimals"))?;
+    let units_per_day = match unit.trim() {
+        "s" => 86_400,
+        "m" | "min" => 1_440,
+        "h" => 24,
+        "d" => 1,
+        other => return Err(format!("`{other}` is not a time unit for a rate: use `s`, `m`, `h` or `d`")),
+    };
+    Ok(Rate { millionths_per_day: millionths.saturating_mul(units_per_day) })
 }
 
 /// Parses a positive bandwidth such as `1Mbit` or `64 kbit` into bits per second.
@@ -162,9 +164,12 @@ mod tests {
         for text in ["nan", "inf", "1e-3", "-1", ".5", "1.", "0.0000001", "", "+1"] {
             assert_eq!(decimal(text, 6), None, "{text}");
         }
-        assert_eq!(rate("0.5/s"), Ok(Rate(500)));
-        assert_eq!(rate("30/m"), Ok(Rate(500)));
-        assert!(rate("50").is_err() && rate("50/h").is_err() && rate("0.0001/s").is_err());
+        for (text, seconds) in
+            [("0.5/s", 2), ("1/m", 60), ("1.5/h", 2_400), ("1/d", 86_400), ("0.0001/s", 10_000)]
+        {
+            assert_eq!(rate(text).map(Rate::interval_us), Ok(seconds * 1_000_000), "{text}");
+        }
+        assert!(rate("50").is_err() && rate("50/y").is_err() && rate("-1/s").is_err());
     }
 
     #[test]

@@ -173,7 +173,9 @@ impl Walk<'_> {
                     None
                 }
             },
-            Val::Int(_) | Val::Decimal(_) => self.decimal(node, 3, "a rate per second").map(Rate),
+            Val::Int(_) | Val::Decimal(_) => self
+                .decimal(node, 6, "a rate per second")
+                .map(|millionths| Rate { millionths_per_day: millionths.saturating_mul(86_400) }),
             _ => {
                 self.wrong_type(node, "a rate must be a string such as \"50/s\"");
                 None

@@ -75,6 +75,7 @@ type Task = (usize, Option<EnumerationQuery>);
 /// Runs all tasks, prints the certificate and compares it with the one of `--expect`.
 pub fn certify(args: &CertifyArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (origin, seed) = args.selection.choice()?.load()?;
+    screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
     let scenario = &origin.parsed.scenario;
     let out = args.out.join(scenario_key(&scenario.name, scenario.variant.as_deref()));
     let expected = args.expect.as_deref().map(|path| expected_certificate(path, args, &out)).transpose()?;

@@ -86,6 +86,7 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
     }
     let first = args.first.or(choice.seed).unwrap_or(FIRST_SEED);
     let (origin, _) = choice.load()?;
+    screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
     let search_space = SearchSpace::of(&origin.parsed).map_err(Failure::explore)?;
     // Reject an unsuitable scenario once, instead of in each worker.
     search_space.certified_faults(Seed(first)).map_err(Failure::explore)?;

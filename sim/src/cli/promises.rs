@@ -30,6 +30,7 @@ pub struct PromisesArgs {
 /// values.
 pub fn promises(args: &PromisesArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (origin, seed) = args.selection.choice()?.load()?;
+    screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
     let promises = crate::promises::promises(&select::plan(&origin, seed)?);
     match args.format {
         Format::Json => {

@@ -86,6 +86,7 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let Some(range) = args.seeds else {
         return run_single_seed(&batch, Item::new(&origin, seed)?, args, screen);
     };
+    screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
     let items = range.seeds().map(|seed| Item::new(&origin, seed)).collect::<Result<Vec<_>, _>>()?;
     let results = batch.run(&items, false)?.into_iter().flatten();
     let (entries, impacts): (Vec<_>, Vec<_>) = results.map(|done| (done.entry, done.impact)).unzip();

@@ -62,6 +62,13 @@ impl Screen {
         self.print(&document.to_json())
     }
 
+    /// Names a scenario's configs that are not simulated, on standard error. Commands that print no run report
+    /// call it before their result.
+    pub fn warn_unmodelled(&self, configs: &[String]) {
+        let style = Style { colour: self.has_colour_on_errors, ..self.style };
+        eprint!("{}", reports::render::unmodelled(configs, &style));
+    }
+
     /// Renders the diagnostics of a scenario file for standard error.
     pub fn render_diagnostics(&self, report: &scenarios::Report) -> String {
         if self.has_colour_on_errors {

@@ -93,7 +93,13 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
         reports::render::counted(servers.len() as u64, "broker")
     );
     let outcome = cluster.run(args.page.html.is_some())?;
-    let report = verify_consistency(report(&outcome, &origin));
+    let mut report = verify_consistency(report(&outcome, &origin));
+    // Socket limits have an effect here, though not in other runs.
+    let limits = broker::config::SocketLimits::ROWS;
+    report
+        .config
+        .unmodelled
+        .retain(|config| !limits.iter().any(|row| *config == format!("broker: {}", row.name)));
     let about = &origin.parsed.scenario.about;
     page::write_run(&args.page, &report, page::recording(&outcome).as_ref(), about)?;
     if let Some(dir) = &args.out {

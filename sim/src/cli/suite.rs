@@ -244,5 +244,7 @@ fn origins(args: &SuiteArgs, screen: &Screen) -> Result<Vec<Arc<ScenarioSource>>
         }
     }
     args.publish.annotate_errors(&errors, screen)?;
+    let unmodelled = origins.iter().flat_map(|origin| origin.parsed.unmodelled_configs.clone());
+    screen.warn_unmodelled(&Vec::from_iter(std::collections::BTreeSet::from_iter(unmodelled)));
     if errors.is_empty() { Ok(origins) } else { Err(Failure::diagnostics(errors)) }
 }

@@ -5,10 +5,13 @@ use crate::run::Outcome;
 
 pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
     let findings = &origin.parsed.warnings;
-    let of_file = findings.diagnostics.iter().map(|finding| {
-        let (line, _) = findings.position(finding.start());
-        format!("line {line}: {}", finding.message)
-    });
+    // Configs that are not simulated are in `config.unmodelled`, and are shown before the verdict.
+    let of_file = findings.diagnostics.iter().filter(|finding| finding.code != "scn::unmodelled_config").map(
+        |finding| {
+            let (line, _) = findings.position(finding.start());
+            format!("line {line}: {}", finding.message)
+        },
+    );
     let mut warnings: Vec<String> = of_file.collect();
     warnings.extend(outcome.warnings.iter().cloned());
     warnings.extend(outcome.failure.clone());

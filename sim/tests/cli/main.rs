@@ -18,5 +18,6 @@ mod support;
 mod sweep;
 mod tables;
 mod triage;
+mod values;
 mod version_1;
 mod witness;

@@ -183,7 +183,8 @@ impl ProducerConfig {
             }
             config.enable_idempotence = false;
         }
-        let one_attempt = config.linger + config.request_timeout;
+        // Source: `KafkaProducer.configureDeliveryTimeout`, which limits the sum to an `int`.
+        let one_attempt = (config.linger + config.request_timeout).min(Duration::from_millis(INT_MAX));
         if config.delivery_timeout < one_attempt {
             if let Some(given) = values.get("delivery.timeout.ms") {
                 return Err(invalid("delivery.timeout.ms", given, "at least linger.ms + request.timeout.ms"));

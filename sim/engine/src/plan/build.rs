@@ -364,13 +364,12 @@ fn producer(
     number: u32,
     seed: Seed,
 ) -> Result<PlannedProducer, PlanError> {
-    // The rate is in thousandths of a record per second.
-    let rate = sample_value(&table.rate, &mut seed.stream(&format!("plan/client/{name}/rate"))).0;
+    let rate = sample_value(&table.rate, &mut seed.stream(&format!("plan/client/{name}/rate")));
     Ok(PlannedProducer {
         host,
         number,
         topic: table.topic.clone(),
-        interval_us: (1_000_000_000 / rate.max(1)).max(1),
+        interval_us: rate.interval_us(),
         keys: table.keys,
         value_bytes: table.value_bytes,
         values: table.values.clone(),

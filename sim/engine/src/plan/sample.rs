@@ -147,6 +147,9 @@ fn between(min: u64, max: u64, stream: &mut ChaCha8Rng) -> u64 {
 
 /// A scenario value that converts to and from an integer, so that it can be sampled from a range.
 pub(super) trait Scalar: Copy {
+    /// A range whose bounds are multiples of this is sampled in such steps.
+    const STEP: u64 = 1;
+
     fn number(self) -> u64;
     fn of(number: u64) -> Self;
 }
@@ -160,7 +163,19 @@ macro_rules! scalar {
     )+};
 }
 
-scalar!(Micros(u64), Milli(u64), Rate(u64), Ppm(u32));
+scalar!(Micros(u64), Milli(u64), Ppm(u32));
+
+impl Scalar for Rate {
+    /// 0.001 records per second.
+    const STEP: u64 = Rate::per_second(1).millionths_per_day / 1_000;
+
+    fn number(self) -> u64 {
+        self.millionths_per_day
+    }
+    fn of(millionths_per_day: u64) -> Self {
+        Rate { millionths_per_day }
+    }
+}
 
 impl Scalar for u32 {
     fn number(self) -> u64 {
@@ -198,13 +213,22 @@ pub(super) fn weighted<'a, T>(entries: &'a [(T, u32)], stream: &mut ChaCha8Rng) 
 
 /// Samples a scenario value. An empty list, which the parser rejects, gives zero.
 pub(super) fn sample_value<T: Scalar>(value: &Value<T>, stream: &mut ChaCha8Rng) -> T {
+    let in_steps = |min: &T, max: &T| {
+        let step =
+            if [min, max].iter().all(|bound| bound.number().is_multiple_of(T::STEP)) { T::STEP } else { 1 };
+        (min.number() / step, max.number() / step, step)
+    };
     match value {
         Value::Fixed(value) => *value,
-        Value::Uniform { min, max } => T::of(between(min.number(), max.number(), stream)),
+        Value::Uniform { min, max } => {
+            let (low, high, step) = in_steps(min, max);
+            T::of(between(low, high, stream) * step)
+        }
         Value::LogUniform { min, max } => {
-            let (low, high) = (min.number().max(1), max.number().max(1));
+            let (low, high, step) = in_steps(min, max);
+            let (low, high) = (low.max(1), high.max(1));
             let exponent = ((log2(high) - log2(low)) * i128::from(stream.next_u32())) >> BITS;
-            T::of(scaled_power(low, exponent).clamp(low, high))
+            T::of(scaled_power(low, exponent).clamp(low, high) * step)
         }
         Value::Choice(values) => match values.get(below(values.len() as u64, stream) as usize) {
             Some(value) => *value,

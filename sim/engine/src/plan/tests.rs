@@ -49,7 +49,7 @@ pub(crate) fn scenario() -> Scenario {
             name: "p".into(),
             count: Value::Fixed(2),
             topic: "orders".into(),
-            rate: Value::Uniform { min: Rate(10_000), max: Rate(90_000) },
+            rate: Value::Uniform { min: Rate::per_second(10), max: Rate::per_second(90) },
             keys: Keys::None,
             value_bytes: SizeRange { min: 100, max: 100 },
             records: None,

@@ -2,7 +2,7 @@
 //! be changed independently.
 
 use reports::model::Fault as Firing;
-use scenarios::model::{Fault, FaultAction, Halves, Micros, PartitionShape, Point, Target, Trigger};
+use scenarios::model::{Fault, FaultAction, Halves, Micros, PartitionShape, Point, Rate, Target, Trigger};
 
 use super::case::{Case, Edit, time};
 use crate::nemesis::{ClusterView, point_of, random_sides, target_of};
@@ -16,10 +16,9 @@ pub(super) fn values(case: &Case) -> Vec<Edit> {
     let plan = case.plan();
     let counts = counts(case).into_iter().map(|(path, count)| (path, count.to_string()));
     let mut values: Vec<(String, String)> = counts.collect();
-    // A rate is sampled in thousandths.
-    for (n, rate) in rates(case) {
+    for (n, interval_us) in intervals(case) {
         values.retain(|(path, _)| *path != format!("producer.{n}.rate"));
-        values.push((format!("producer.{n}.rate"), format!("\"{}.{:03}/s\"", rate / 1_000, rate % 1_000)));
+        values.push((format!("producer.{n}.rate"), rate(interval_us)));
     }
     let is_combined = plan.controllers().iter().any(|host| plan.brokers().contains(host));
     values.push(("cluster.mode".to_owned(), quoted(if is_combined { "combined" } else { "isolated" })));
@@ -71,17 +70,26 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
         counts.push((format!("producer.{n}.count"), clients(&table.name)));
         counts.extend(table.records.map(|records| (format!("producer.{n}.records"), records)));
     }
-    counts.extend(rates(case).map(|(n, rate)| (format!("producer.{n}.rate"), rate / 1_000)));
+    counts.extend(intervals(case).map(|(n, us)| (format!("producer.{n}.rate"), 1_000_000 / us)));
     counts
 }
 
-/// Returns the index of each producer table with the rate of its first producer, in thousandths of a record
-/// per second.
-fn rates(case: &Case) -> impl Iterator<Item = (usize, u64)> {
+/// Returns a rate, in TOML, that gives this time between records.
+fn rate(interval_us: u64) -> String {
+    let thousandths = 1_000_000_000 / interval_us;
+    if 1_000_000_000u64.checked_div(thousandths) == Some(interval_us) {
+        return format!("\"{}.{:03}/s\"", thousandths / 1_000, thousandths % 1_000);
+    }
+    let millionths = Rate::per_second(1_000_000).millionths_per_day / interval_us;
+    format!("\"{}.{:06}/d\"", millionths / 1_000_000, millionths % 1_000_000)
+}
+
+/// Returns the index of each producer table with the microseconds between the records of its first producer.
+fn intervals(case: &Case) -> impl Iterator<Item = (usize, u64)> {
     case.parsed.scenario.producers.iter().enumerate().filter_map(|(n, table)| {
         let host = case.plan().client(&format!("{}-0", table.name))?;
         let first = case.plan().producers.iter().find(|one| one.host == host)?;
-        Some((n, 1_000_000_000 / first.interval_us))
+        Some((n, first.interval_us))
     })
 }
 

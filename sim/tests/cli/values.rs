@@ -1,0 +1,104 @@
+//! Every valid value is accepted, and a config that is not simulated is named before the verdict.
+
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::run::{RunOptions, RunSetup, simulate};
+use kafkasim::seed::Seed;
+use scenarios::Overrides;
+use scenarios::catalogue::{ConfigKind, Effect, Section};
+
+use crate::support::{TINY, directory, kafkasim, read};
+
+/// A short scenario with groups, transactions, compaction, retention and a restart.
+const BUSY: &str = r#"
+format = 1
+name = "largest-values"
+time_limit = "20s"
+cluster = { brokers = 2, controllers = 1, machine = "instant" }
+topic = [
+  { name = "in", replication_factor = 2, config = { cleanup.policy = "compact,delete", segment.ms = 500 } },
+  { name = "out", replication_factor = 2 },
+]
+producer = [{ topic = "in", rate = "2/s", keys = { dist = "uniform", n = 2 } }]
+group = [{ id = "g", topics = ["in"], config = { auto.offset.reset = "earliest" } }]
+transform = [{ name = "copy", from = "in", to = "out", config = { auto.offset.reset = "earliest" } }]
+phase = [{ name = "run", for = "6s" }]
+fault = [{ at = "4s", crash = "broker(1)", for = "1s" }]
+
+[broker.config]
+broker.heartbeat.interval.ms = 500
+broker.session.timeout.ms = 1500
+group.initial.rebalance.delay.ms = 0
+log.cleaner.backoff.ms = 1000
+log.initial.task.delay.ms = 0
+log.retention.check.interval.ms = 1000
+offsets.topic.num.partitions = 1
+offsets.topic.replication.factor = 2
+transaction.state.log.min.isr = 1
+transaction.state.log.num.partitions = 1
+transaction.state.log.replication.factor = 2
+"#;
+
+/// Returns a plan for each time and size config, in which that config has its largest value.
+fn plans_with_largest_values() -> Vec<(String, Plan)> {
+    let mut plans = Vec::new();
+    for (section, table) in [
+        (Section::Broker, "broker"),
+        (Section::Topic, "topic.0"),
+        (Section::Producer, "producer.0"),
+        (Section::Transform, "transform.0"),
+    ] {
+        for config in LANGUAGE.configs.of(section) {
+            let ConfigKind::Int { max, .. } = config.kind else { continue };
+            // A heartbeat interval must be shorter than its session.
+            let is_bounded = config.name.ends_with("heartbeat.interval.ms");
+            if config.effect != Effect::Modelled || ["count", "none"].contains(&config.unit) || is_bounded {
+                continue;
+            }
+            let path = format!("{table}.config.{}", config.name);
+            let overrides = Overrides { variant: None, set: vec![(path.clone(), max.to_string())] };
+            let parsed = LANGUAGE
+                .parse_with("busy.toml", BUSY, &overrides)
+                .unwrap_or_else(|report| panic!("{report}"));
+            let plan = Plan::build(&parsed, Seed(1)).unwrap_or_else(|error| panic!("{path}: {error}"));
+            plans.push((path, plan));
+        }
+    }
+    assert!(plans.len() > 100, "only {} configs were found", plans.len());
+    plans
+}
+
+fn assert_no_overflow((path, plan): &(String, Plan)) {
+    let outcome = simulate(plan, &RunSetup::kafka(), RunOptions::default());
+    assert!(
+        outcome.stats.panics.is_empty() && outcome.failure.is_none(),
+        "{path}: {:?} {:?}",
+        outcome.stats.panics,
+        outcome.failure
+    );
+}
+
+#[test]
+fn every_time_and_size_config_accepts_its_largest_value() {
+    plans_with_largest_values()
+        .iter()
+        .filter(|(path, _)| path.starts_with("producer"))
+        .for_each(assert_no_overflow);
+}
+
+#[test]
+#[ignore = "one run for each config"]
+fn no_largest_value_overflows_in_a_run() {
+    plans_with_largest_values().iter().for_each(assert_no_overflow);
+}
+
+#[test]
+fn a_config_that_is_not_simulated_is_named_before_the_verdict() {
+    let dir = directory(&[("a.toml", &format!("{TINY}[broker.config]\nnum.io.threads = 1\n"))]);
+    let notice = "NOT SIMULATED: num.io.threads (broker).";
+    let out = kafkasim(dir.path(), &["run", "a.toml", "--html", "a.html"]).out;
+    let (before, after) = out.split_once("\nPASS").expect(&out);
+    assert!(before.starts_with(notice) && !after.contains("num.io.threads"), "{out}");
+    assert!(read(dir.path(), "a.html").contains(notice));
+    assert!(kafkasim(dir.path(), &["promises", "a.toml"]).err.starts_with(notice));
+}
