@@ -8,25 +8,32 @@ use reports::write::write_atomically;
 
 use super::screen::Screen;
 use super::{Exit, Failure};
-use crate::init::{ClusterDescription, fault_variants, from_cluster, from_files, scenario};
+use crate::init::{
+    ClusterDescription, ImportError, assume_nodes, fault_variants, from_cluster, from_files, scenario,
+};
 use crate::language::LANGUAGE;
 use crate::remote::parse_address;
 
 const HELP: &str = "\
-Reads .properties files or queries a running cluster. The scenario has five variants, each with a common \
-fault.
+Reads files or queries a running cluster. Files can be Kafka properties, Strimzi resources, Compose files, \
+Helm values, Spring Boot configuration, .env files and the output of kafka-topics --describe. The scenario \
+has five variants, each with a common fault.
 
 Examples:
   kafkasim init --from server.properties --from producer.properties
+  kafkasim init --from kafka.yaml topics.txt application.yml --profile prod
   kafkasim init --bootstrap localhost:9092 --topic orders";
 
 /// The arguments of `init`.
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true, after_help = HELP)]
 pub struct InitArgs {
-    /// Read the .properties file of a broker, controller, producer or consumer (repeatable).
+    /// Read these files; the format of each is detected from its content (repeatable).
     #[arg(long, value_name = "FILE", num_args = 1..)]
     from: Vec<PathBuf>,
+    /// Use these Spring profiles instead of spring.profiles.active.
+    #[arg(long, value_name = "NAME", value_delimiter = ',', requires = "from")]
+    profile: Vec<String>,
     /// Query a running cluster through a PLAINTEXT listener. The cluster is not modified.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = parse_address)]
     bootstrap: Vec<Address>,
@@ -78,10 +85,12 @@ fn description(args: &InitArgs) -> Result<ClusterDescription, Failure> {
         Err(error) => Err(Failure::new(Exit::Io, format!("failed to read {}: {error}", path.display()))),
     };
     let files = args.from.iter().map(read).collect::<Result<Vec<_>, _>>()?;
-    let mut description = from_files(&files, args.brokers.map(usize::from))
-        .map_err(|why| Failure::new(Exit::ScenarioInvalid, why.to_string()))?;
+    let invalid = |why: ImportError| Failure::new(Exit::ScenarioInvalid, why.to_string());
+    let mut description = from_files(&files, &args.profile).map_err(invalid)?;
     match (description.has_brokers(), args.bootstrap.is_empty()) {
-        (true, true) => {}
+        (_, true) if !files.is_empty() => {
+            assume_nodes(&mut description, args.brokers.map(usize::from)).map_err(invalid)?
+        }
         (false, false) => from_cluster(&mut description, args.bootstrap.clone(), &args.topic)
             .map_err(|error| Failure::new(Exit::Io, error.to_string()))?,
         _ => {

@@ -3,10 +3,8 @@
 use std::collections::BTreeSet;
 
 use broker::collections::{sort_by, sort_by_key};
-use broker::group::OFFSETS_TOPIC;
 use broker::io::Address;
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::wire::messages::metadata_response::MetadataResponseTopic;
 use broker::wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use broker::wire::messages::{
@@ -60,24 +58,20 @@ pub fn from_cluster(
         topic(description, &mut remote, one)?;
     }
     sort_by_key(&mut metadata.brokers, |broker| broker.node_id);
-    let has_controller_file = !description.controller.is_empty();
     for broker in &metadata.brokers {
         let mut broker_client = ClusterClient::new(vec![address_of(broker)], ClusterClient::TIMEOUT);
         let mut config = broker_config(description, &mut broker_client, broker.node_id.0)?;
         config.extend(metadata.topics.iter().filter_map(internal_topic_configs).flatten());
-        description
-            .brokers
-            .insert(broker.node_id.0, Broker { rack: broker.rack.as_ref().map(ToString::to_string), config });
+        description.brokers.insert(
+            broker.node_id.0,
+            Broker { rack: broker.rack.as_ref().map(ToString::to_string), config, is_ephemeral: false },
+        );
         if let Err(error) = groups(description, &mut broker_client) {
             description.note(format!("groups may be missing: {error}"));
         }
     }
     sort_by(&mut description.groups, |a, b| a.id.cmp(&b.id));
     add_absent_brokers(description);
-    if !description.is_combined() && !has_controller_file {
-        description
-            .note("brokers do not report the controllers' static configs: add --from controller.properties");
-    }
     Ok(())
 }
 
@@ -116,10 +110,11 @@ fn topic(
     }
     let assignment =
         partitions.iter().map(|one| one.replica_nodes[..replication_factor].iter().map(|id| id.0).collect());
+    description.topics.retain(|known| known.name != name);
     description.topics.push(Topic {
         name,
-        partitions: partitions.len(),
-        replication_factor,
+        partitions: Some(partitions.len()),
+        replication_factor: Some(replication_factor),
         assignment: assignment.collect(),
         config,
     });
@@ -129,14 +124,8 @@ fn topic(
 /// Returns the configs with which an internal topic was created. Later changes to the broker configs do not
 /// affect it.
 fn internal_topic_configs(topic: &MetadataResponseTopic) -> Option<[(String, String); 2]> {
-    let family = match name_of(topic) {
-        OFFSETS_TOPIC => "offsets.topic",
-        TRANSACTION_STATE_TOPIC => "transaction.state.log",
-        _ => return None,
-    };
     let replicas = topic.partitions.iter().map(|one| one.replica_nodes.len()).min()?;
-    let sizes = [("num.partitions", topic.partitions.len()), ("replication.factor", replicas)];
-    Some(sizes.map(|(name, size)| (format!("{family}.{name}"), size.to_string())))
+    super::topics::internal_topic_configs(name_of(topic), topic.partitions.len(), replicas)
 }
 
 /// Returns a broker's configs that are set explicitly or whose default differs from that of the simulated
@@ -190,7 +179,7 @@ fn add_absent_brokers(description: &mut ClusterDescription) {
     for id in absent {
         description
             .note(format!("broker {id} has replicas but is not running: in the scenario it runs, with the first broker's configs"));
-        description.brokers.insert(id, Broker { rack: None, config: config.clone() });
+        description.brokers.insert(id, Broker { config: config.clone(), ..Broker::default() });
     }
 }
 

@@ -7,10 +7,34 @@ use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use scenarios::catalogue::{ConfigKind, ConfigRole, Effect, Section};
 use scenarios::model::ConfigMap;
 
+use super::FileError;
+use super::formats::yaml;
+use super::nodes::Hints;
 use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::language::LANGUAGE;
 
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
+
+/// The broker configs that decide whether data survives. A file that sets one in an unknown way is refused.
+const RISKY: [&str; 4] =
+    [MIN_ISR, "unclean.leader.election", "default.replication.factor", "offsets.topic.replication.factor"];
+
+/// Parts of the names of configs for security, monitoring and throughput. A scenario omits these unless they
+/// are modelled.
+const IRRELEVANT: [&str; 10] = [
+    "ssl.",
+    "sasl.",
+    "security.",
+    "token.",
+    "metric",
+    "socket.",
+    "buffer.",
+    ".threads",
+    "compression.",
+    "share.",
+];
+
+const INVALID: &str = "with a value that is not understood";
 
 /// The description of a real cluster, using its real node ids.
 #[derive(Debug, Default)]
@@ -22,9 +46,12 @@ pub struct ClusterDescription {
     pub(super) features: BTreeMap<String, i16>,
     /// The topics. The generated variants target the first.
     pub(super) topics: Vec<Topic>,
-    pub(super) producers: Vec<ConfigMap>,
+    pub(super) producers: Vec<Producer>,
     pub(super) consumers: Vec<ConfigMap>,
     pub(super) groups: Vec<Group>,
+    pub(super) hints: Hints,
+    /// The name of a modelled config whose value is not valid.
+    pub(super) invalid: Option<String>,
     /// Notes for the user on assumptions and on surprising configs.
     notes: Vec<String>,
     /// The names of the configs and groups that were not imported, by reason.
@@ -35,13 +62,21 @@ pub struct ClusterDescription {
 pub(super) struct Broker {
     pub rack: Option<String>,
     pub config: ConfigMap,
+    /// Whether the broker has an empty disk when its pod is replaced.
+    pub is_ephemeral: bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
+pub(super) struct Producer {
+    pub topic: Option<String>,
+    pub config: ConfigMap,
+}
+
+#[derive(Debug, Default)]
 pub(super) struct Topic {
     pub name: String,
-    pub partitions: usize,
-    pub replication_factor: usize,
+    pub partitions: Option<usize>,
+    pub replication_factor: Option<usize>,
     /// The replica assignment; empty if unknown.
     pub assignment: Vec<Vec<i32>>,
     pub config: ConfigMap,
@@ -72,16 +107,15 @@ impl ClusterDescription {
     }
 
     /// Fills in defaults for whatever is unknown, and drops configs that Kafka ignores. `topics` names the
-    /// topics to assume if none is known. Requires at least one broker.
+    /// topics to include; empty means all. Requires at least one broker.
     pub fn complete(&mut self, topics: &[String]) {
         if self.voters.is_empty() {
             self.voters = (-3..0).collect();
             self.note("the controllers are not known: 3 separate ones are assumed");
         }
-        if self.topics.is_empty() {
-            self.assume_topics(topics);
-        }
+        self.complete_topics(topics);
         if !self.is_combined() {
+            self.assume_controller_configs();
             self.separate_roles();
         }
         let racks = self.brokers.values().filter(|broker| broker.rack.is_some()).count();
@@ -90,12 +124,22 @@ impl ClusterDescription {
             self.skip("known for only some brokers", "broker.rack");
         }
         if self.producers.is_empty() {
-            self.producers.push(ConfigMap::new());
+            self.producers.push(Producer::default());
             self.note("producers have the defaults of the Java client: add --from producer.properties");
+        }
+        if self.groups.is_empty()
+            && self.brokers.len() > 1
+            && self.highest("offsets.topic.replication.factor") == Some(1)
+        {
+            self.note(
+                "a consumer group is assumed, to show the effect of offsets.topic.replication.factor=1",
+            );
+            let config = ConfigMap::from([("auto.offset.reset".into(), "earliest".into())]);
+            self.groups.push(Group { id: "readers".into(), config, ..Group::default() });
         }
         if self.topics.len() > 1 {
             self.note(format!(
-                "records are produced only to {}, the first topic; choose another with --topic",
+                "the variants, and clients whose topic is not known, use {}, the first topic; choose another with --topic",
                 self.topics[0].name
             ));
         }
@@ -113,17 +157,91 @@ impl ClusterDescription {
         }
     }
 
+    pub(super) fn note_variables(&mut self) {
+        self.note(
+            "variables are assumed to have their defaults, unless a file such as --from .env sets them",
+        );
+    }
+
+    /// Notes a name that is not imported. Whatever follows it in a malformed key may be a secret, and is cut off.
     pub(super) fn skip(&mut self, why: &'static str, name: &str) {
+        let name = name
+            .split(|c| "=:".contains(c) || c == ' ' && !name.starts_with("(line "))
+            .next()
+            .unwrap_or_default();
         self.skipped.entry(why).or_default().insert(name.to_owned());
     }
 
-    /// Returns the configs that the simulator models, and notes the names of the others.
+    /// Returns those `defaults` of an image or chart that `settings` do not override, and notes them.
+    pub(super) fn assume_defaults(
+        &mut self,
+        owner: &str,
+        defaults: &[(&str, &str)],
+        settings: &ConfigMap,
+    ) -> ConfigMap {
+        let used = defaults.iter().filter(|(name, _)| !settings.contains_key(*name));
+        let list = Vec::from_iter(used.clone().map(|(name, value)| format!("{name}={value}")));
+        if !list.is_empty() {
+            self.note(format!("{owner} is assumed to set {}", list.join(", ")));
+        }
+        used.map(|(name, value)| (name.to_string(), value.to_string())).collect()
+    }
+
+    /// Fails if a part of a file names a risky config that was neither imported nor noted.
+    pub(super) fn require_read(&self, part: &serde_json::Value) -> Result<(), FileError> {
+        let configs = self
+            .brokers
+            .values()
+            .map(|broker| &broker.config)
+            .chain(self.topics.iter().map(|topic| &topic.config));
+        let known = configs
+            .chain([&self.controller])
+            .flat_map(ConfigMap::keys)
+            .chain(&self.notes)
+            .chain(self.skipped.values().flatten());
+        let unread = RISKY
+            .into_iter()
+            .find(|name| !known.clone().any(|text| text.contains(name)) && yaml::mentions(part, name));
+        unread.map_or(Ok(()), |name| Err(FileError::Unread(name)))
+    }
+
+    pub(super) fn add_producer(&mut self, topic: Option<String>, mut settings: ConfigMap) {
+        // The real id is often made from variables, and only has to be unique.
+        if let Some(id) = settings.get_mut("transactional.id").filter(|id| !id.is_empty()) {
+            *id = format!("producer-{}", self.producers.len());
+        }
+        let config = self.import_configs(Section::Producer, settings);
+        self.producers.push(Producer { topic, config });
+    }
+
+    /// Adds a group of `members` consumers, or one consumer if there is no `group.id`.
+    pub(super) fn add_consumer(&mut self, members: usize, mut settings: ConfigMap) {
+        let (id, is_static) = (settings.remove("group.id"), settings.remove("group.instance.id").is_some());
+        let config = self.import_configs(Section::Consumer, settings);
+        match id.map(|id| id.replace('$', "group")) {
+            Some(id) => self.groups.push(Group { id, members, is_static, config, ..Group::default() }),
+            None => self.consumers.push(config),
+        }
+    }
+
+    /// Returns the configs for the scenario, and notes the names of the others. A config that is not modelled
+    /// but may matter is kept, so that each run names it.
     pub(super) fn import_configs(&mut self, section: Section, settings: ConfigMap) -> ConfigMap {
         let mut taken = ConfigMap::new();
         for (name, value) in settings {
-            match import_value(section, &name, &value) {
+            match import_value(section, &name, &value)
+                .or_else(|why| unmodelled_value(section, &name, &value).ok_or(why))
+            {
                 Ok(value) => _ = taken.insert(name, value),
-                Err(why) => self.skip(why, &name),
+                Err(why) => {
+                    // Plugins and paths can be valid without being understood.
+                    let is_open =
+                        ["assign", ".class", ".dir", ".rack"].iter().any(|part| name.contains(part));
+                    self.skip(why, &name);
+                    if why == INVALID && !is_open && !value.is_empty() {
+                        self.invalid = Some(name);
+                    }
+                }
             }
         }
         taken
@@ -135,19 +253,19 @@ impl ClusterDescription {
         configs.filter_map(|config| config.get(name)?.parse().ok()).max()
     }
 
-    fn assume_topics(&mut self, names: &[String]) {
-        let partitions = self.highest("num.partitions").unwrap_or(1);
-        let replication_factor =
-            self.highest("default.replication.factor").unwrap_or(3).min(self.brokers.len());
-        for name in names.iter().cloned().chain(names.is_empty().then(|| "orders".to_owned())) {
-            self.note(format!("topic {name} is assumed, with partitions = {partitions} and replication_factor = {replication_factor}"));
-            self.topics.push(Topic {
-                name,
-                partitions,
-                replication_factor,
-                assignment: Vec::new(),
-                config: ConfigMap::new(),
-            });
+    /// Gives controllers without a file the brokers' configs, so that a risky one is not lost. For the same
+    /// reason, they get `min.insync.replicas` only if they are known to share the brokers' file.
+    fn assume_controller_configs(&mut self) {
+        let is_shared = self.hints.has_shared_config;
+        if !is_shared && !self.hints.has_controller_file {
+            self.note("the controllers are assumed to have the brokers' configs, except min.insync.replicas: add --from controller.properties");
+        }
+        let sources =
+            self.brokers.iter().filter(|(id, _)| !self.hints.has_controller_file || self.voters.contains(id));
+        for (name, value) in sources.flat_map(|(_, broker)| &broker.config) {
+            if LANGUAGE.configs.role(name) != ConfigRole::Brokers && (is_shared || name != MIN_ISR) {
+                self.controller.entry(name.clone()).or_insert_with(|| value.clone());
+            }
         }
     }
 
@@ -171,24 +289,44 @@ impl ClusterDescription {
             let default = LANGUAGE.configs.default(Section::Controller, &name).unwrap_or_default();
             let effective = self.controller.get(&name).map_or(default, String::as_str);
             if effective != value {
-                self.note(format!("{name}={value} in a broker's file has NO EFFECT: the separate controllers' value applies, here {effective}"));
+                let is_known = self.hints.has_controller_file || self.controller.contains_key(&name);
+                let certainty = if is_known { "here" } else { "assumed to be" };
+                self.note(format!("{name}={value} in a broker's file has NO EFFECT: the separate controllers' value applies, {certainty} {effective}"));
             }
         }
         let is_ignored = |name: &String, _: &mut String| LANGUAGE.configs.role(name) == ConfigRole::Brokers;
         for (name, _) in self.controller.extract_if(.., is_ignored).collect::<Vec<_>>() {
-            self.skip("without effect in a controller's file", &name);
+            if !self.brokers.values().any(|broker| broker.config.contains_key(&name)) {
+                self.skip("without effect in a controller's file", &name);
+            }
         }
     }
 }
 
+/// Returns whether a config affects the simulation.
+pub(super) fn is_modelled(section: Section, name: &str) -> bool {
+    LANGUAGE.configs.find(section, name).is_some_and(|config| config.effect == Effect::Modelled)
+}
+
+/// Returns the value of a config that is not modelled, if it may matter and cannot be a secret.
+fn unmodelled_value(section: Section, name: &str, value: &str) -> Option<String> {
+    let spec = LANGUAGE.configs.find(section, name).filter(|spec| spec.effect == Effect::NoEffect)?;
+    let is_omitted = matches!(spec.kind, ConfigKind::Text | ConfigKind::List)
+        || IRRELEVANT.iter().any(|part| name.contains(part));
+    spec.kind.canonical(value).ok().filter(|value| !is_omitted && value != spec.default)
+}
+
 /// Returns a config value in the form that a scenario uses, or the reason it is not imported.
 pub(super) fn import_value(section: Section, name: &str, value: &str) -> Result<String, &'static str> {
-    const VALUE: &str = "with a value that is not understood";
     let spec = LANGUAGE.configs.find(section, name).ok_or("not known")?;
     if spec.effect != Effect::Modelled {
         return Err("not simulated");
     }
-    let value = spec.kind.canonical(value).map_err(|_| VALUE)?;
+    let value = spec
+        .kind
+        .canonical(value)
+        .or_else(|_| spec.kind.canonical(&value.to_ascii_lowercase()))
+        .map_err(|_| INVALID)?;
     let alone = ConfigMap::from([(name.to_owned(), value.clone())]);
     // Class names can be validated only by the config parser that uses them.
     let is_known = !matches!(spec.kind, ConfigKind::Text | ConfigKind::List)
@@ -198,5 +336,5 @@ pub(super) fn import_value(section: Section, name: &str, value: &str) -> Result<
             Section::Consumer if name != "group.remote.assignor" => ConsumerConfig::from_map(&alone).is_ok(),
             _ => true,
         };
-    (is_known && !value.contains("${")).then_some(value).ok_or(VALUE)
+    (is_known && !value.contains(['$', '{'])).then_some(value).ok_or(INVALID)
 }

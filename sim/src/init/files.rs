@@ -1,189 +1,204 @@
-//! Reads `.properties` files and detects whether each belongs to a broker, controller, producer or consumer.
+//! Detects the format of each file from its content, and passes the files of each format to its reader.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use broker::collections::sort;
-use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
-use scenarios::catalogue::Section;
+use broker::collections::sort_by_key;
 use scenarios::model::ConfigMap;
+use serde_json::Value;
 
-use super::description::{Broker, ClusterDescription, Group};
-use super::properties;
-use crate::language::LANGUAGE;
+use super::formats::{compose, environment, helm, properties, spring, strimzi, topic_list, yaml};
+use super::{ClusterDescription, FileError, ImportError};
 
-/// What the nodes' files reveal about nodes that have no file.
+/// The formats that describe all nodes of a cluster.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Deployment {
+    Compose,
+    Helm,
+    Strimzi,
+}
+
+enum Content {
+    Deployment(Deployment, Vec<Value>),
+    Spring(Vec<ConfigMap>),
+    TopicList,
+    Variables(ConfigMap),
+    Properties(ConfigMap),
+}
+
+/// The names and documents of files that are read together.
+type Files<'a, T> = Vec<(&'a str, Vec<T>)>;
+
+/// The files that others may refer to: variables and properties.
 #[derive(Default)]
-struct Hints {
-    /// The number of controllers that are listed without their ids (KIP-853).
-    controllers: usize,
-    has_controller_file: bool,
-    has_combined_file: bool,
+pub(super) struct SideFiles {
+    variables: Vec<(String, ConfigMap)>,
+    properties: Vec<(String, ConfigMap)>,
+    used: BTreeSet<String>,
 }
 
-/// The reason why a set of properties files does not describe a cluster.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ImportError {
-    /// The file with this name is not understood.
-    #[error("{name}: {error}")]
-    File { name: String, error: FileError },
-    /// The files describe this many brokers, which is more than the user specified.
-    #[error("the files describe {0} brokers; --brokers cannot be less")]
-    TooFewBrokers(usize),
+impl SideFiles {
+    /// Returns the variables of all files. Those of this process are not used.
+    pub fn variables(&mut self) -> ConfigMap {
+        self.used.extend(self.variables.iter().map(|(name, _)| name.clone()));
+        self.variables.iter().flat_map(|(_, variables)| variables.clone()).collect()
+    }
+
+    /// Returns the contents of the file whose path has the longest ending in common with `path`.
+    pub fn find(&mut self, path: &str) -> Option<ConfigMap> {
+        let common = |name: &str| {
+            Path::new(name).iter().rev().zip(Path::new(path).iter().rev()).take_while(|(a, b)| a == b).count()
+        };
+        let candidates = self.variables.iter().chain(&self.properties).filter(|(name, _)| common(name) > 0);
+        let (name, contents) = candidates.max_by_key(|(name, _)| common(name))?;
+        self.used.insert(name.clone());
+        Some(contents.clone())
+    }
 }
 
-/// The reason why a properties file is not understood.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum FileError {
-    /// No line sets a known config.
-    #[error("the file contains no Kafka config; expected lines such as process.roles=broker or acks=all")]
-    NoConfig,
-    /// The configs fit more than one of broker, producer and consumer.
-    #[error("cannot determine what the file configures; put broker, producer or consumer into its name")]
-    Ambiguous,
-    /// `controller.quorum.voters` is malformed.
-    #[error("controller.quorum.voters must be a list of ID@HOST:PORT")]
-    Voters,
-    /// `process.roles` names no known role.
-    #[error("process.roles must be broker, controller or both")]
-    Roles,
-    /// Two files have this `node.id`.
-    #[error("another file has node.id={0} too; give each node's file once")]
-    DuplicateNodeId(i32),
-}
-
-/// Builds a cluster description from the files (name and text) of brokers, controllers, producers and
-/// consumers. `brokers` is the broker count, if the user gave one. Brokers without a file get the first
-/// broker's configs.
+/// Builds a cluster description from files (name and text). `profiles` are the active Spring profiles, if the
+/// user chose any.
 ///
 /// # Errors
 ///
-/// Fails if a file is not understood, or the files describe more than `brokers` brokers.
+/// Fails if a file, or a setting that affects the result, is not understood.
 pub fn from_files(
     files: &[(String, String)],
-    brokers: Option<usize>,
+    profiles: &[String],
 ) -> Result<ClusterDescription, ImportError> {
-    let (mut description, mut hints) = (ClusterDescription::default(), Hints::default());
+    let (mut description, mut side) = (ClusterDescription::default(), SideFiles::default());
+    let mut deployments: BTreeMap<Deployment, Files<Value>> = BTreeMap::new();
+    let mut applications: BTreeMap<&Path, Files<ConfigMap>> = BTreeMap::new();
     for (name, text) in files {
-        let in_file = |error| ImportError::File { name: name.clone(), error };
-        let settings = properties::parse(text);
-        match classify(name, &settings).map_err(in_file)? {
-            Section::Producer => {
-                let config = description.import_configs(Section::Producer, settings);
-                description.producers.push(config);
+        let text = text.trim_start_matches('\u{feff}');
+        let values = deployments.get(&Deployment::Helm).map(|files| &files[0].1[0]);
+        match read(&mut description, name, |_| detect(text, values))? {
+            Content::Deployment(kind, documents) => {
+                deployments.entry(kind).or_default().push((name, documents))
             }
-            Section::Consumer => consumer(&mut description, settings),
-            _ => node(&mut description, &mut hints, settings).map_err(in_file)?,
+            Content::Spring(documents) => {
+                applications.entry(application_of(name).0).or_default().push((name, documents))
+            }
+            Content::TopicList => read(&mut description, name, |into| topic_list::read(into, text))?,
+            Content::Variables(variables) => side.variables.push((name.clone(), variables)),
+            Content::Properties(settings) => side.properties.push((name.clone(), settings)),
         }
     }
-    add_nodes_without_files(&mut description, &hints, brokers)?;
+    for (kind, files) in deployments {
+        read(&mut description, &names(&files), |into| deployment(into, kind, files, &mut side))?;
+    }
+    for files in applications.into_values() {
+        read(&mut description, &names(&files), |into| application(into, files, profiles, &side.variables()))?;
+    }
+    for (name, settings) in side.properties.iter().filter(|(name, _)| !side.used.contains(name)) {
+        read(&mut description, name, |into| properties::read(into, name, settings.clone()))?;
+    }
+    for (name, variables) in &side.variables {
+        let is_node =
+            variables.keys().any(|key| key.ends_with("PROCESS_ROLES") || key.ends_with("_LISTENERS"));
+        if side.used.contains(name) && (description.hints.has_all_brokers || !is_node) {
+            continue;
+        }
+        let settings = environment::broker_settings(&mut description, "", variables);
+        read(&mut description, name, |into| properties::read(into, name, settings))?;
+    }
     Ok(description)
 }
 
-/// Classifies a file by the section that knows most of its config names, or by its file name on a tie.
-fn classify(file: &str, settings: &ConfigMap) -> Result<Section, FileError> {
-    let called = Path::new(file).file_name().unwrap_or_default().to_string_lossy();
-    let mut ranks = [Section::Broker, Section::Producer, Section::Consumer].map(|section| {
-        let known = settings.keys().filter(|name| LANGUAGE.configs.find(section, name).is_some()).count();
-        ((known, called.contains(section.name())), section)
-    });
-    sort(&mut ranks);
-    match ranks {
-        [.., ((0, false), _)] => Err(FileError::NoConfig),
-        [_, (second, _), (first, _)] if first == second => Err(FileError::Ambiguous),
-        [.., (_, section)] => Ok(section),
-    }
+fn names<T>(files: &Files<T>) -> String {
+    Vec::from_iter(files.iter().map(|(name, _)| *name)).join(", ")
 }
 
-fn consumer(description: &mut ClusterDescription, mut settings: ConfigMap) {
-    let (id, is_static) = (settings.remove("group.id"), settings.remove("group.instance.id").is_some());
-    let config = description.import_configs(Section::Consumer, settings);
-    match id {
-        Some(id) => description.groups.push(Group { id, is_static, config, ..Group::default() }),
-        None => description.consumers.push(config),
-    }
-}
-
-fn node(
+/// Runs a reader, and fails with the file's name if it fails or has met an invalid value.
+fn read<T>(
     description: &mut ClusterDescription,
-    hints: &mut Hints,
-    mut settings: ConfigMap,
+    name: &str,
+    reader: impl FnOnce(&mut ClusterDescription) -> Result<T, FileError>,
+) -> Result<T, ImportError> {
+    let result = reader(description);
+    let result = description.invalid.take().map_or(result, |config| Err(FileError::Value(config)));
+    result.map_err(|error| ImportError::File { name: name.to_owned(), error })
+}
+
+/// Detects a format. `values` are earlier Helm values, whose overrides may have no characteristic key.
+fn detect(text: &str, values: Option<&Value>) -> Result<Content, FileError> {
+    if topic_list::is_topic_list(text) {
+        return Ok(Content::TopicList);
+    }
+    if let Some(variables) = environment::parse(text) {
+        return Ok(Content::Variables(variables));
+    }
+    let is_flat = properties::is_flat(text);
+    let documents = properties::documents(text);
+    if is_flat && documents.iter().any(spring::is_spring) {
+        return Ok(Content::Spring(documents));
+    }
+    let documents =
+        yaml::documents(text).or_else(|error| if is_flat { Ok(Vec::new()) } else { Err(error) })?;
+    let flattened = Vec::from_iter(documents.iter().map(yaml::flatten));
+    let overrides = |document: &Value| {
+        values.is_some_and(|values| yaml::entries(document).any(|(key, _)| !values[key].is_null()))
+    };
+    if documents.iter().any(strimzi::is_strimzi) {
+        Ok(Content::Deployment(Deployment::Strimzi, documents))
+    } else if flattened.iter().any(spring::is_spring) {
+        Ok(Content::Spring(flattened))
+    } else if documents.iter().any(compose::is_compose) {
+        Ok(Content::Deployment(Deployment::Compose, documents))
+    } else if documents.iter().any(|document| helm::is_helm(document) || overrides(document)) {
+        Ok(Content::Deployment(Deployment::Helm, documents))
+    } else if is_flat {
+        Ok(Content::Properties(properties::parse(text)))
+    } else {
+        Err(FileError::NoConfig)
+    }
+}
+
+fn deployment(
+    description: &mut ClusterDescription,
+    kind: Deployment,
+    files: Files<Value>,
+    side: &mut SideFiles,
 ) -> Result<(), FileError> {
-    let mut take = |name| settings.remove(name).filter(|value| !value.is_empty());
-    let roles = take("process.roles").unwrap_or_else(|| "broker".into());
-    let id = take("node.id").or(take("broker.id")).and_then(|id| id.parse().ok()).filter(|id| *id >= 0);
-    for voter in take("controller.quorum.voters").iter().flat_map(|voters| voters.split(',')) {
-        let id = voter.split_once('@').and_then(|(id, _)| id.trim().parse().ok());
-        description.voters.insert(id.ok_or(FileError::Voters)?);
+    if description.has_brokers() {
+        return Err(FileError::SeveralClusters);
     }
-    let servers = take("controller.quorum.bootstrap.servers").map_or(0, |servers| servers.split(',').count());
-    hints.controllers = hints.controllers.max(servers);
-    if take("zookeeper.connect").is_some() {
-        description.features.insert(ELIGIBLE_LEADER_REPLICAS.into(), 0);
-        description.note("ZooKeeper is not simulated: this is the cluster after a migration to KRaft");
+    let documents = Vec::from_iter(files.into_iter().flat_map(|(_, documents)| documents));
+    match kind {
+        Deployment::Compose => compose::read(description, &documents, side)?,
+        Deployment::Helm => helm::read(description, &documents, side)?,
+        Deployment::Strimzi => strimzi::read(description, &documents)?,
     }
-    let rack = take("broker.rack");
-    let config = description.import_configs(Section::Broker, settings);
-    let (is_broker, is_controller) = (roles.contains("broker"), roles.contains("controller"));
-    let voter =
-        description.voters.iter().copied().find(|id| is_controller && !description.brokers.contains_key(id));
-    let id = id.or(voter).unwrap_or_else(|| free_id(description));
-    if is_controller {
-        description.voters.insert(id);
-    }
-    if is_broker {
-        hints.has_combined_file |= is_controller;
-        if description.brokers.insert(id, Broker { rack, config }).is_some() {
-            return Err(FileError::DuplicateNodeId(id));
-        }
-    } else if !is_controller {
-        return Err(FileError::Roles);
-    } else if !std::mem::replace(&mut hints.has_controller_file, true) {
-        description.controller = config;
-    } else if description.controller != config {
-        description.note("the controllers' files differ: the first one is used for all");
-    }
+    description.hints.has_all_brokers = description.has_brokers();
     Ok(())
 }
 
-fn free_id(description: &ClusterDescription) -> i32 {
-    let is_free = |id: &i32| !description.brokers.contains_key(id) && !description.voters.contains(id);
-    let first = description.brokers.keys().next().copied().unwrap_or(0);
-    (first..i32::MAX).chain(0..first).find(is_free).expect("there are more ids than nodes")
+/// Returns a path that identifies a Spring file's application, and the profile of `application-PROFILE.yml`.
+fn application_of(name: &str) -> (&Path, Option<&str>) {
+    let path = Path::new(name);
+    match path.file_stem().and_then(|stem| stem.to_str()?.strip_prefix("application")) {
+        Some(rest) => (path.parent().unwrap_or(path), rest.strip_prefix('-')),
+        None => (path, None),
+    }
 }
 
-fn add_nodes_without_files(
+/// Reads the files of one Spring application. Giving the file of only one profile activates that profile.
+fn application(
     description: &mut ClusterDescription,
-    hints: &Hints,
-    requested_brokers: Option<usize>,
-) -> Result<(), ImportError> {
-    let Some(first) = description.brokers.values().next() else { return Ok(()) };
-    let (template, files) = (Broker { rack: None, ..first.clone() }, description.brokers.len());
-    while description.voters.len() < hints.controllers {
-        description.voters.insert(free_id(description));
+    mut files: Files<ConfigMap>,
+    profiles: &[String],
+    variables: &ConfigMap,
+) -> Result<(), FileError> {
+    let profile = |name: &str| application_of(name).1.map(str::to_owned);
+    let given = Vec::from_iter(files.iter().filter_map(|(name, _)| profile(name)));
+    let profiles = if profiles.is_empty() && given.len() == 1 { &given } else { profiles };
+    sort_by_key(&mut files, |(name, _)| profile(name).map(|own| profiles.iter().position(|one| *one == own)));
+    let mut all = Vec::new();
+    for (name, documents) in files {
+        for mut document in documents {
+            document.extend(profile(name).map(|profile| (spring::ON_PROFILE.to_owned(), profile)));
+            all.push(document);
+        }
     }
-    if hints.has_combined_file && !hints.has_controller_file {
-        description
-            .voters
-            .iter()
-            .for_each(|id| _ = description.brokers.entry(*id).or_insert_with(|| template.clone()));
-    } else if !hints.has_controller_file {
-        description.note("the controllers have Kafka's defaults: add --from controller.properties");
-    }
-    let known = description.brokers.len();
-    let usual = if files == 1 && !hints.has_combined_file { 3 } else { known };
-    let count = requested_brokers.unwrap_or_else(|| {
-        usual.max(description.highest("default.replication.factor").unwrap_or(0).min(100))
-    });
-    if count < known {
-        return Err(ImportError::TooFewBrokers(known));
-    }
-    for _ in known..count {
-        description.brokers.insert(free_id(description), template.clone());
-    }
-    if count > files {
-        description.note(format!(
-            "{count} brokers are assumed (--brokers); those without a file get the first broker's configs"
-        ));
-    }
-    Ok(())
+    spring::read(description, &all, profiles, variables)
 }

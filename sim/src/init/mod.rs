@@ -4,24 +4,30 @@
 //! | file | contents |
 //! |---|---|
 //! | `description.rs` | [`ClusterDescription`]: nodes, topics, clients and their relevant configs |
-//! | `properties.rs` | a parser for Java's `.properties` |
-//! | `files.rs` | [`from_files`]: classifies and reads config files |
+//! | `files.rs` | [`from_files`]: detects the format of each file |
+//! | `formats/` | a reader for each format |
+//! | `nodes.rs`, `topics.rs` | add nodes and topics, and assume what the files leave open |
 //! | `cluster.rs` | [`from_cluster`]: queries a running cluster, read-only |
 //! | `write.rs` | [`scenario`]: generates the scenario file |
 //! | `variants.rs` | [`fault_variants`]: five variants, each with its faults |
 //!
-//! *Invariant:* a value is written or printed only if the simulator models its config and can parse it.
-//! Secrets therefore never are.
+//! *Invariant:* a config's value is written or printed only if the simulator models the config, or Kafka defines
+//! it as a number, a boolean or one of some words. Secrets therefore never are.
 
 mod cluster;
 mod description;
+mod error;
 mod files;
-mod properties;
+mod formats;
+mod nodes;
+mod topics;
 mod variants;
 mod write;
 
 pub use cluster::from_cluster;
 pub use description::ClusterDescription;
-pub use files::{FileError, ImportError, from_files};
+pub use error::{FileError, ImportError};
+pub use files::from_files;
+pub use nodes::assume_nodes;
 pub use variants::{FaultVariant, fault_variants};
 pub use write::scenario;

@@ -5,6 +5,7 @@ use broker::config::BrokerConfig;
 
 use super::ClusterDescription;
 use super::write::sanitize;
+use crate::remote::in_scenario_order;
 
 /// A variant of the scenario that `init` generates, which adds one common failure such as a leader crash.
 pub struct FaultVariant {
@@ -36,7 +37,7 @@ pub fn fault_variants(description: &ClusterDescription) -> [FaultVariant; 5] {
             r#"at = "10s", partition = {{ isolate = "{leader}", from = "brokers", links = "replication" }}, for = "{}s""#,
             time + 1
         );
-        (topic.replication_factor > 1)
+        (topic.replication_factor > Some(1))
             .then_some(isolation)
             .into_iter()
             .chain([crash(10 + time, &leader, mode)])
@@ -54,11 +55,7 @@ pub fn fault_variants(description: &ClusterDescription) -> [FaultVariant; 5] {
             "How long are partitions unavailable when a leader crashes?",
             vec![crash(10, &leader, "process")],
         ),
-        (
-            "rolling-restart",
-            "Does a rolling restart affect clients?",
-            vec![r#"at = "10s", rolling_restart = { target = "brokers" }"#.to_owned()],
-        ),
+        ("rolling-restart", "Does a rolling restart affect clients?", rolling_restart(description, down)),
         (
             "slow-followers",
             "What if a leader crashes while its followers are behind?",
@@ -72,4 +69,26 @@ pub fn fault_variants(description: &ClusterDescription) -> [FaultVariant; 5] {
         ("power-loss", title, vec![crash(10, &power_target, "power")]),
     ]
     .map(|(name, title, faults)| FaultVariant { name, title, faults })
+}
+
+/// Returns the faults of a rolling restart, in which a broker with ephemeral storage loses its disk. Such a
+/// restart takes `down` seconds.
+fn rolling_restart(description: &ClusterDescription, down: usize) -> Vec<String> {
+    if !description.brokers.values().any(|broker| broker.is_ephemeral) {
+        return vec![r#"at = "10s", rolling_restart = { target = "brokers" }"#.to_owned()];
+    }
+    let (mut faults, mut trigger) = (Vec::new(), r#"at = "10s""#.to_owned());
+    for (n, id) in
+        in_scenario_order(description.brokers.keys().copied(), &description.voters).iter().enumerate()
+    {
+        if description.brokers[id].is_ephemeral {
+            faults.push(format!(r#"id = "stop-{n}", {trigger}, shutdown = "broker({n})""#));
+            faults.push(format!(r#"id = "replace-{n}", after = "stop-{n}", when = "state(broker({n})) == down", crash = {{ target = "broker({n})", mode = "wipe" }}, for = "{down}s""#));
+        } else {
+            faults
+                .push(format!(r#"id = "replace-{n}", {trigger}, shutdown = "broker({n})", for = "{down}s""#));
+        }
+        trigger = format!(r#"after = "replace-{n}", when = "state(broker({n})) == running && all_isr_full""#);
+    }
+    faults
 }

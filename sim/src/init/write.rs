@@ -80,10 +80,8 @@ fn topics(description: &ClusterDescription, ids: &[i32]) -> String {
     for topic in &description.topics {
         out += &format!("\n[[topic]]\nname = {}\n", json!(topic.name));
         if topic.assignment.is_empty() {
-            out += &format!(
-                "partitions = {}\nreplication_factor = {}\n",
-                topic.partitions, topic.replication_factor
-            );
+            out.extend(topic.partitions.map(|count| format!("partitions = {count}\n")));
+            out.extend(topic.replication_factor.map(|count| format!("replication_factor = {count}\n")));
         } else {
             out += &format!("assignment = {:?}\n", Vec::from_iter(topic.assignment.iter().map(numbers)));
         }
@@ -100,12 +98,14 @@ fn clients(description: &ClusterDescription) -> String {
             .map(|(name, value)| (name, if name == "client.rack" { sanitize(value) } else { value.clone() }));
         table(title, settings).trim_start().to_owned()
     };
-    for config in &description.producers {
+    for producer in &description.producers {
+        let own = description.topics.iter().find(|topic| Some(&topic.name) == producer.topic.as_ref());
+        let topic = own.map_or(topic.clone(), |own| json!(own.name));
         // With keys, every partition receives records continuously.
         out += &format!(
             "\n[[producer]]\ntopic = {topic}\nrate = \"50/s\"\nkeys = {{ dist = \"uniform\", n = 1000 }}\n"
         );
-        out += table("producer.config", config).trim_start();
+        out += table("producer.config", &producer.config).trim_start();
     }
     for config in &description.consumers {
         out += &format!("\n[[consumer]]\ntopic = {topic}\n{}", of_reader("consumer.config", config));

@@ -4,6 +4,7 @@ mod certify;
 mod exits;
 mod explore;
 mod guides;
+mod init;
 mod installed;
 mod jobs;
 mod museum;

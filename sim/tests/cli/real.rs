@@ -208,7 +208,7 @@ fn invalid_input_is_reported_with_a_remedy_and_writes_nothing() {
         ("check cut.edn --tolerate unsen", 64, "unseen"),
         ("init --from cut.edn", 65, "cut.edn: the file contains no Kafka config"),
         ("init --from node node", 65, "node: another file has node.id=1"),
-        ("init --from p", 64, "--from server.properties"),
+        ("init --from node p --bootstrap STRANGER", 64, "--from server.properties"),
         ("init --from node --out tiny.toml", 74, "--force"),
         ("init --bootstrap kafka", 64, "expected HOST:PORT"),
         ("init --bootstrap STRANGER", 74, "PLAINTEXT"),

@@ -1,0 +1,51 @@
+//! The reasons why files are refused. No message quotes a value, because it may be a secret.
+
+/// The reason why a set of files does not describe a cluster.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ImportError {
+    /// The file with this name is not understood.
+    #[error("{name}: {error}")]
+    File { name: String, error: FileError },
+    /// The files describe this many brokers, which contradicts the user's count.
+    #[error("the files describe {0} brokers; omit --brokers")]
+    BrokerCount(usize),
+}
+
+/// The reason why a file is not understood.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum FileError {
+    /// The file has none of the supported formats.
+    #[error(
+        "the file contains no Kafka config in a known format; expected Kafka properties, Strimzi resources, a \
+         Compose file, Helm values, Spring Boot configuration or the output of kafka-topics --describe"
+    )]
+    NoConfig,
+    /// The YAML is invalid at this line.
+    #[error(
+        "line {0} is not valid YAML, or is nested too deeply; if the file is a Helm template, use the output of `helm template`"
+    )]
+    Yaml(usize),
+    /// The configs fit more than one of broker, producer and consumer.
+    #[error("cannot determine what the file configures; put broker, producer or consumer into its name")]
+    Ambiguous,
+    /// This setting affects the result, and has no usable value.
+    #[error(
+        "the value of {0} is missing or not valid; for a variable of Compose or Spring, add --from .env with a line NAME=VALUE"
+    )]
+    Value(String),
+    /// This setting affects the result, and is in a place that is not read.
+    #[error("{0} is set in a way that is not understood; use the properties that Kafka receives instead")]
+    Unread(&'static str),
+    /// The configs are in another file, of this kind, which was not given.
+    #[error("Kafka's configs are in {0}; add that file with --from")]
+    Elsewhere(&'static str),
+    /// The file uses a feature that is not read.
+    #[error("{what} cannot be imported; {remedy}")]
+    Unsupported { what: &'static str, remedy: &'static str },
+    /// The nodes belong to more than one cluster.
+    #[error("the files describe more than one cluster; give those of one")]
+    SeveralClusters,
+    /// Two nodes have this `node.id`.
+    #[error("another file has node.id={0} too; give each node once")]
+    DuplicateNodeId(i32),
+}

@@ -1,0 +1,25 @@
+//! One reader for each file format. A reader translates its format into Kafka's config names, and adds nodes,
+//! topics and clients to the description.
+
+pub mod compose;
+pub mod environment;
+pub mod helm;
+pub mod properties;
+pub mod spring;
+pub mod strimzi;
+pub mod topic_list;
+pub mod yaml;
+
+use super::FileError;
+
+/// Returns a name in lower case and without separators, so that all its spellings are equal.
+fn letters(name: &str) -> String {
+    name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase()
+}
+
+/// Parses a number of nodes, partitions or replicas, if there is one. `name` is used in the error.
+fn count(text: Option<&str>, name: &str) -> Result<Option<usize>, FileError> {
+    let parse =
+        |text: &str| text.trim().parse::<u16>().map(usize::from).map_err(|_| FileError::Value(name.into()));
+    text.map(parse).transpose()
+}

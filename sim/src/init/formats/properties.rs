@@ -1,0 +1,135 @@
+//! Reads the `.properties` of a broker, controller, producer or consumer. Source: `java.util.Properties.load`.
+//! Escapes are left as they are, because no imported config contains any.
+
+use std::path::Path;
+
+use broker::collections::sort;
+use scenarios::catalogue::Section;
+use scenarios::model::ConfigMap;
+
+use super::letters;
+use crate::init::nodes::add_node;
+use crate::init::{ClusterDescription, FileError};
+use crate::language::LANGUAGE;
+
+/// Returns the line number, key and remainder of each property, with continued lines joined.
+fn lines(text: &str) -> Vec<(usize, String, String)> {
+    let (mut lines, mut all) = ((1..).zip(text.lines().map(str::trim_start)), Vec::new());
+    while let Some((number, line)) = lines.find(|(_, line)| !line.is_empty() && !line.starts_with(['#', '!']))
+    {
+        let mut line = line.to_owned();
+        while line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1 {
+            line.pop();
+            line += lines.next().map_or("", |(_, next)| next);
+        }
+        let rest = line.split_off(line.find(['=', ':', ' ', '\t']).unwrap_or(line.len()));
+        all.push((number, line, rest));
+    }
+    all
+}
+
+fn value(rest: &str) -> String {
+    rest.trim_start().strip_prefix(['=', ':']).unwrap_or(rest).trim().to_owned()
+}
+
+/// Returns whether a text has none of the nesting of YAML, JSON, TOML, XML or source code.
+pub fn is_flat(text: &str) -> bool {
+    !lines(text).iter().any(|(_, key, rest)| {
+        let rest = rest.split(" #").next().unwrap_or_default().trim();
+        key.starts_with(['-', '{', '[', '<'])
+            || rest == ":"
+            || rest.ends_with('{')
+            || [": {", ": |", ": &", ": \"", ": '"].iter().any(|start| rest.starts_with(start))
+    })
+}
+
+/// Parses all properties; the last of duplicate keys wins. A key that does not look like a config name may be
+/// part of a secret, so it is replaced by its line number.
+pub fn parse(text: &str) -> ConfigMap {
+    let property = |(number, name, rest): (usize, String, String)| {
+        let is_plain =
+            name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "._-".contains(c));
+        let is_name = is_plain
+            && !rest.is_empty()
+            && (name.contains('.') || ["acks", "retries", "listeners", "partitioner"].contains(&&*name));
+        (if is_name { name } else { format!("(line {number})") }, value(&rest))
+    };
+    lines(text).into_iter().map(property).collect()
+}
+
+/// Parses Spring's properties, in which `#---` separates documents and keys have any spelling.
+pub fn documents(text: &str) -> Vec<ConfigMap> {
+    let document = |text: &str| lines(text).into_iter().map(|(_, key, rest)| (key, value(&rest))).collect();
+    text.replace('\r', "").split("\n#---\n").map(document).collect()
+}
+
+/// Adds the node or the clients that the properties configure.
+pub fn read(description: &mut ClusterDescription, file: &str, settings: ConfigMap) -> Result<(), FileError> {
+    if settings.keys().filter(|name| name.starts_with('(')).count() * 2 > settings.len() {
+        return Err(FileError::NoConfig);
+    }
+    if ["application.id", "key.converter", "connector.class"].iter().any(|name| settings.contains_key(*name))
+    {
+        return Err(FileError::Unsupported {
+            what: "the properties of Kafka Streams and Kafka Connect",
+            remedy: "describe those clients in the scenario",
+        });
+    }
+    let section = classify(file, &settings)?;
+    if section == Section::Broker {
+        return if description.hints.has_all_brokers {
+            Err(FileError::SeveralClusters)
+        } else {
+            add_node(description, settings)
+        };
+    }
+    for name in ["acks", "enable.idempotence", "enable.auto.commit", "auto.offset.reset"] {
+        if settings.keys().any(|key| {
+            key != name && !key.starts_with("request.required") && letters(key).ends_with(&letters(name))
+        }) {
+            return Err(FileError::Unread(name));
+        }
+    }
+    // One file may configure both kinds of client.
+    for (own, other) in [(Section::Producer, Section::Consumer), (Section::Consumer, Section::Producer)] {
+        let is_only = |one, not, name: &str| {
+            LANGUAGE.configs.find(one, name).is_some() && LANGUAGE.configs.find(not, name).is_none()
+        };
+        if own == section || settings.keys().any(|name| is_only(own, other, name)) {
+            let mut settings = settings.clone();
+            settings.retain(|name, _| !is_only(other, own, name));
+            match own {
+                Section::Producer => description.add_producer(None, settings),
+                _ => description.add_consumer(1, settings),
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Classifies a file by the section that knows most of its config names, or by its file name on a tie.
+fn classify(file: &str, settings: &ConfigMap) -> Result<Section, FileError> {
+    let called = Path::new(file).file_name().unwrap_or_default().to_string_lossy();
+    let mut ranks = [Section::Broker, Section::Producer, Section::Consumer].map(|section| {
+        let known = settings.keys().filter(|name| LANGUAGE.configs.find(section, name).is_some()).count();
+        ((known, called.contains(section.name())), section)
+    });
+    sort(&mut ranks);
+    match ranks {
+        [.., ((0, false), _)] => Err(FileError::NoConfig),
+        [_, (second, _), (first, _)] if first == second && !settings.contains_key("group.id") => {
+            Err(FileError::Ambiguous)
+        }
+        [.., (_, section)] => Ok(section),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn lines_are_read_as_java_reads_them() {
+        let read = super::parse("# a.a=1\\\n a.b = 1 \r\n!x\na.c:2,\\\n   3\na.d 4=5\nMIIEvQ==\na.b=6\\");
+        let read: Vec<_> = read.iter().map(|(name, value)| format!("{name} {value}")).collect();
+        assert_eq!(read, ["(line 7) =", "a.b 6", "a.c 2,3", "a.d 4=5"]);
+    }
+}

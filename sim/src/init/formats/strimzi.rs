@@ -1,0 +1,121 @@
+//! Reads Strimzi's `Kafka`, `KafkaNodePool` and `KafkaTopic` resources.
+
+use scenarios::model::ConfigMap;
+use serde_json::Value;
+
+use super::count;
+use super::yaml::{flatten, items, text};
+use crate::init::nodes::{Pool, add_pool, assume_racks, set_version};
+use crate::init::{ClusterDescription, FileError};
+
+/// The prefixes of the configs that the operator ignores, and the exceptions. Source: Strimzi's
+/// `KafkaClusterSpec`; only those that matter here.
+const FORBIDDEN: [&str; 6] =
+    ["broker.", "controller.", "cordoned.log.dirs", "log.dir", "node.id", "process.roles"];
+const EXCEPTIONS: [&str; 5] = [
+    "broker.session.",
+    "broker.heartbeat.",
+    "controller.socket.",
+    "controller.quorum.election.",
+    "controller.quorum.fetch.timeout.",
+];
+
+/// Returns the items of a `List`, as `kubectl get -o yaml` prints it, or else the document itself.
+fn resources(document: &Value) -> &[Value] {
+    items(document.get("items").unwrap_or(document))
+}
+
+fn is_imported(resource: &Value) -> bool {
+    text(&resource["apiVersion"]).starts_with("kafka.strimzi.io/")
+        && ["Kafka", "KafkaNodePool", "KafkaTopic"].iter().any(|kind| resource["kind"] == *kind)
+}
+
+/// Returns whether a document has a resource that describes nodes or a topic.
+pub fn is_strimzi(document: &Value) -> bool {
+    resources(document).iter().any(is_imported)
+}
+
+/// Adds the nodes and topics of one cluster.
+pub fn read(description: &mut ClusterDescription, documents: &[Value]) -> Result<(), FileError> {
+    let (own, others): (Vec<_>, Vec<_>) =
+        documents.iter().flat_map(resources).partition(|one| is_imported(one));
+    others
+        .iter()
+        .filter_map(|other| other["kind"].as_str())
+        .for_each(|kind| description.skip("other resources", kind));
+    let of_kind = |kind: &str| Vec::from_iter(own.iter().copied().filter(|one| one["kind"] == kind));
+    let (clusters, pools) = (of_kind("Kafka"), of_kind("KafkaNodePool"));
+    let is_foreign = |kafka: &Value, other: &Value| {
+        other["kind"] != "Kafka"
+            && other["metadata"]["labels"]
+                .get("strimzi.io/cluster")
+                .is_some_and(|name| *name != kafka["metadata"]["name"])
+    };
+    match clusters[..] {
+        [] if pools.is_empty() => {}
+        [] => return Err(FileError::Elsewhere("the Kafka resource")),
+        [kafka] if !own.iter().any(|other| is_foreign(kafka, other)) => {
+            nodes(description, &kafka["spec"], &pools)?
+        }
+        _ => return Err(FileError::SeveralClusters),
+    }
+    for topic in of_kind("KafkaTopic") {
+        let spec = &topic["spec"];
+        let size = |key| count(spec[key].as_str(), key);
+        let name = text(spec.get("topicName").unwrap_or(&topic["metadata"]["name"]));
+        description.add_topic(&name, size("partitions")?, size("replicas")?, flatten(&spec["config"]))?;
+    }
+    Ok(())
+}
+
+/// Adds the nodes. The operator writes `spec.kafka.config` for brokers and controllers alike.
+fn nodes(description: &mut ClusterDescription, spec: &Value, pools: &[&Value]) -> Result<(), FileError> {
+    let kafka = &spec["kafka"];
+    let mut settings = flatten(&kafka["config"]);
+    let matches = |name: &str, prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
+    for (name, _) in
+        settings.extract_if(.., |name, _| matches(name, &FORBIDDEN) && !matches(name, &EXCEPTIONS))
+    {
+        description.skip("ignored by Strimzi", &name);
+    }
+    if !kafka["tieredStorage"].is_null() {
+        settings.insert("remote.log.storage.system.enable".into(), "true".into());
+    }
+    if !kafka["quotas"].is_null() {
+        description.skip("not simulated", "spec.kafka.quotas");
+    }
+    let has_controllers = pools.iter().any(|pool| text(&pool["spec"]["roles"]).contains("controller"));
+    if !has_controllers {
+        let Some(servers) = count(spec["zookeeper"]["replicas"].as_str(), "replicas")? else {
+            return Err(FileError::Elsewhere("a KafkaNodePool with the role `controller`"));
+        };
+        description.hints.controllers = servers;
+        settings.insert("zookeeper.connect".into(), "zookeeper".into());
+    }
+    set_version(description, "", kafka["metadataVersion"].as_str().or(kafka["version"].as_str()));
+    for pool in pools.iter().map(|pool| &pool["spec"]).chain(pools.is_empty().then_some(kafka)) {
+        add_pool(description, node_pool(pool, settings.clone())?)?;
+    }
+    if !description.has_brokers() {
+        return Err(FileError::Elsewhere("a KafkaNodePool with the role `broker`"));
+    }
+    if !kafka["rack"].is_null() {
+        assume_racks(description);
+    }
+    description.require_read(kafka)
+}
+
+fn node_pool(spec: &Value, mut settings: ConfigMap) -> Result<Pool, FileError> {
+    let volumes = items(spec["storage"].get("volumes").unwrap_or(&spec["storage"]));
+    let roles = text(&spec["roles"]);
+    if volumes.len() > 1 && roles != "controller" {
+        let paths = (0..volumes.len()).map(|n| format!("/var/lib/kafka/data-{n}"));
+        settings.insert("log.dirs".into(), Vec::from_iter(paths).join(","));
+    }
+    settings.insert("process.roles".into(), roles);
+    Ok(Pool {
+        size: count(spec["replicas"].as_str(), "replicas")?.ok_or(FileError::Value("replicas".into()))?,
+        is_ephemeral: volumes.iter().any(|volume| volume["type"] == "ephemeral"),
+        settings,
+    })
+}

@@ -1,0 +1,215 @@
+//! Turns the configs of nodes into brokers and voters, and assumes the nodes that no file describes.
+
+use std::collections::BTreeSet;
+
+use broker::config::split_list;
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use scenarios::catalogue::Section;
+use scenarios::model::ConfigMap;
+
+use super::description::{Broker, ClusterDescription};
+use super::{FileError, ImportError};
+
+/// The configs of internal topics in Kafka's sample `server.properties`.
+pub const SINGLE_REPLICA: [(&str, &str); 3] = [
+    ("offsets.topic.replication.factor", "1"),
+    ("transaction.state.log.replication.factor", "1"),
+    ("transaction.state.log.min.isr", "1"),
+];
+
+/// What the files reveal about nodes that have no file.
+#[derive(Debug, Default)]
+pub struct Hints {
+    /// The number of controllers (KIP-853) or ZooKeeper servers that are listed without ids.
+    pub controllers: usize,
+    /// The brokers that are named in replica assignments.
+    pub replica_holders: BTreeSet<i32>,
+    /// The broker configs that give internal topics their known sizes.
+    pub internal_topics: ConfigMap,
+    /// Whether the files describe a deployment with all its brokers.
+    pub has_all_brokers: bool,
+    pub has_controller_file: bool,
+    /// Whether the controllers have the brokers' configs: with ZooKeeper, or in a managed service.
+    pub has_shared_config: bool,
+    has_combined_file: bool,
+}
+
+/// A number of nodes with the same configs.
+pub struct Pool {
+    pub size: usize,
+    pub settings: ConfigMap,
+    /// Whether a replaced pod has an empty disk.
+    pub is_ephemeral: bool,
+}
+
+/// Adds the nodes of a pool, whose operator or chart assigns their ids.
+pub fn add_pool(description: &mut ClusterDescription, mut pool: Pool) -> Result<(), FileError> {
+    if pool.size > 1_000 {
+        return Err(FileError::Value("replicas".into()));
+    }
+    pool.settings
+        .retain(|name, _| !["node.id", "broker.id", "controller.quorum.voters"].contains(&name.as_str()));
+    for _ in 0..pool.size {
+        let mut settings = pool.settings.clone();
+        let is_broker = settings.get("process.roles").is_none_or(|roles| roles != "controller");
+        let id = free_id(description, is_broker);
+        settings.insert("node.id".into(), id.to_string());
+        add_node(description, settings)?;
+        description.brokers.entry(id).and_modify(|broker| broker.is_ephemeral = pool.is_ephemeral);
+        if pool.is_ephemeral {
+            description.note(match is_broker {
+                true => "storage is ephemeral: in rolling-restart each such broker returns with an empty disk, and the next is assumed to wait for full ISRs",
+                false => "the controllers' storage is ephemeral: a replaced pod loses its metadata log, which no variant covers",
+            });
+        }
+    }
+    Ok(())
+}
+
+/// Adds a broker, a controller or a node with both roles.
+pub fn add_node(description: &mut ClusterDescription, mut settings: ConfigMap) -> Result<(), FileError> {
+    let names_zookeeper = settings.keys().any(|name| name.starts_with("zookeeper."));
+    let mut take = |name| settings.remove(name).filter(|value| !value.is_empty());
+    let roles = take("process.roles");
+    let id = take("node.id").or(take("broker.id")).and_then(|id| id.parse().ok()).filter(|id| *id >= 0);
+    for voter in take("controller.quorum.voters").iter().flat_map(|voters| split_list(voters)) {
+        let id = voter.split_once('@').and_then(|(id, _)| id.trim().parse().ok());
+        description.voters.insert(id.ok_or(FileError::Value("controller.quorum.voters".into()))?);
+    }
+    let is_controller = roles.as_ref().is_some_and(|roles| roles.contains("controller"));
+    let is_broker = roles.as_ref().is_none_or(|roles| roles.contains("broker"));
+    let zookeeper = take("zookeeper.connect").filter(|_| !is_controller);
+    if zookeeper.is_some() || roles.is_none() && names_zookeeper {
+        description.features.insert(ELIGIBLE_LEADER_REPLICAS.into(), 0);
+        description
+            .note("ZooKeeper is not simulated: KRaft controllers with the brokers' configs replace it");
+    }
+    if roles.is_none() && zookeeper.is_none() {
+        description.note("a managed cluster is assumed, whose configs also apply to its controllers. Other configs have Kafka's defaults, not the service's: check unclean.leader.election.enable and min.insync.replicas");
+    }
+    description.hints.has_shared_config |= roles.is_none() || zookeeper.is_some();
+    let servers = take("controller.quorum.bootstrap.servers")
+        .or(zookeeper)
+        .map_or(0, |servers| split_list(&servers).count());
+    description.hints.controllers = description.hints.controllers.max(servers);
+    let rack = take("broker.rack");
+    if rack.as_ref().is_some_and(|rack| rack.contains(['$', '{'])) {
+        return Err(FileError::Value("broker.rack".into()));
+    }
+    let config = description.import_configs(Section::Broker, settings);
+    let voter =
+        description.voters.iter().copied().find(|id| is_controller && !description.brokers.contains_key(id));
+    let id = id.or(voter).unwrap_or_else(|| free_id(description, is_broker));
+    description.voters.extend(is_controller.then_some(id));
+    if is_broker {
+        description.hints.has_combined_file |= is_controller;
+        if description.brokers.insert(id, Broker { rack, config, is_ephemeral: false }).is_some() {
+            return Err(FileError::DuplicateNodeId(id));
+        }
+    } else if !is_controller {
+        return Err(FileError::Value("process.roles".into()));
+    } else if !std::mem::replace(&mut description.hints.has_controller_file, true) {
+        description.controller = config;
+    } else if description.controller != config {
+        description.note("the controllers' configs differ: the first value of each is used for all");
+        config.into_iter().for_each(|(name, value)| _ = description.controller.entry(name).or_insert(value));
+    }
+    Ok(())
+}
+
+/// Returns an unused id. A broker gets one that holds replicas, if there is one.
+fn free_id(description: &ClusterDescription, is_broker: bool) -> i32 {
+    let holders = &description.hints.replica_holders;
+    let is_free = |id: &i32| !description.brokers.contains_key(id) && !description.voters.contains(id);
+    let first = description.brokers.keys().next().copied().unwrap_or(0);
+    let others = (first..i32::MAX).chain(0..first).filter(|id| !holders.contains(id));
+    holders
+        .iter()
+        .copied()
+        .filter(|_| is_broker)
+        .chain(others)
+        .find(is_free)
+        .expect("there are more ids than nodes")
+}
+
+/// Disables eligible leader replicas for versions before Kafka 4.1, which made them the default (KIP-966).
+/// Confluent Platform 8.1 has Kafka 4.1.
+pub fn set_version(description: &mut ClusterDescription, image: &str, tag: Option<&str>) {
+    // Some tags start with the version of Scala or Strimzi.
+    let tag = tag.unwrap_or_default().rsplit("kafka-").next().unwrap_or_default().trim_start_matches("2.13-");
+    let mut numbers = tag.split(['.', '-']).map_while(|number| number.parse::<u32>().ok());
+    let first_with_elr = if image.contains("confluentinc/") { (8, 1) } else { (4, 1) };
+    if numbers.next().is_some_and(|major| (major, numbers.next().unwrap_or(0)) < first_with_elr) {
+        description.features.insert(ELIGIBLE_LEADER_REPLICAS.into(), 0);
+        description.note("the version is before Kafka 4.1: eligible leader replicas are off, and the rest is assumed to behave as in 4.4");
+    }
+}
+
+/// Spreads the brokers over three racks, for deployments that take the rack from the Kubernetes node.
+pub fn assume_racks(description: &mut ClusterDescription) {
+    description.note("the brokers are assumed to be spread evenly over 3 zones");
+    for (broker, zone) in description.brokers.values_mut().zip(["a", "b", "c"].into_iter().cycle()) {
+        broker.rack = Some(format!("zone-{zone}"));
+    }
+}
+
+/// Adds the brokers and controllers that no file describes. `requested` is the user's count of brokers.
+///
+/// # Errors
+///
+/// Fails if `requested` contradicts the files.
+pub fn assume_nodes(
+    description: &mut ClusterDescription,
+    requested: Option<usize>,
+) -> Result<(), ImportError> {
+    let files = description.brokers.len();
+    let template = Broker { rack: None, ..description.brokers.values().next().cloned().unwrap_or_default() };
+    while description.voters.len() < description.hints.controllers {
+        description.voters.insert(free_id(description, description.hints.has_combined_file));
+    }
+    let hints = &description.hints;
+    if hints.has_all_brokers {
+        return if requested.is_none_or(|count| count == files) {
+            Ok(())
+        } else {
+            Err(ImportError::BrokerCount(files))
+        };
+    }
+    let combined =
+        description.voters.iter().filter(|_| hints.has_combined_file && !hints.has_controller_file);
+    for id in combined.chain(&hints.replica_holders) {
+        description.brokers.entry(*id).or_insert_with(|| template.clone());
+    }
+    let known = description.brokers.len();
+    let usual =
+        if files <= 1 && !hints.has_combined_file && hints.replica_holders.len() < 2 { 3 } else { known };
+    let factors = description.topics.iter().filter_map(|topic| topic.replication_factor);
+    let needed = factors.chain(description.highest("default.replication.factor")).max().unwrap_or(0);
+    let count = requested.unwrap_or(usual.max(needed.min(100)));
+    if count < known {
+        return Err(ImportError::BrokerCount(known));
+    }
+    for _ in known..count {
+        description.brokers.insert(free_id(description, true), template.clone());
+    }
+    if files == 0 {
+        description.hints.has_shared_config = true;
+        description.note(format!("{count} brokers with Kafka's defaults are assumed (--brokers): add the cluster's files with --from"));
+        let members = description.groups.iter().map(|group| group.members).fold(1, usize::max);
+        for (name, value) in [
+            ("default.replication.factor", count.min(3)),
+            ("offsets.topic.replication.factor", count.min(3)),
+            ("num.partitions", members),
+        ] {
+            description
+                .brokers
+                .values_mut()
+                .for_each(|broker| _ = broker.config.insert(name.into(), value.to_string()));
+        }
+    } else if count > files {
+        description.note(format!(
+            "{count} brokers are assumed (--brokers); those without a file get the first broker's configs"
+        ));
+    }
+    Ok(())
+}

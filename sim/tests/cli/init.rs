@@ -1,0 +1,181 @@
+//! `init` with each file format. `real.rs` tests it with a running cluster.
+
+use crate::support::{CommandOutput, directory, kafkasim};
+
+const STRIMZI: &str = include_str!("init/strimzi.yaml");
+const COMPOSE: &str = include_str!("init/compose.yaml");
+const SPRING: &str = include_str!("init/application.yml");
+const MANAGED: &str = include_str!("init/managed.properties");
+
+/// The value of every secret in these tests.
+const SECRET: &str = "not-a-real-password";
+
+/// Runs `init` on the files, asserts that no secret is revealed, and returns the scenario if one is written.
+fn init(files: &[(&str, &str)], options: &[&str]) -> (CommandOutput, Option<String>) {
+    let (dir, names) = (directory(files), Vec::from_iter(files.iter().map(|(name, _)| *name)));
+    let ended = kafkasim(dir.path(), &[&["init"], options, &["--from"], &names].concat());
+    let result = (ended, std::fs::read_to_string(dir.path().join("my-cluster.toml")).ok());
+    assert!(!format!("{result:?}").contains(SECRET), "{result:?}");
+    result
+}
+
+/// Asserts the scenario's values, given as `PATH=VALUE` words in which `-` is no value, and returns its text.
+#[track_caller]
+fn assert_imports(files: &[(&str, &str)], options: &[&str], expected: &str) -> String {
+    let (ended, text) = init(files, options);
+    let text = text.expect(&ended.err);
+    let scenario: serde_json::Value = toml::from_str(&text).unwrap();
+    for (path, value) in expected.split_whitespace().map(|word| word.split_once('=').unwrap()) {
+        let found = scenario.pointer(&format!("/{}", path.replace('.', "/")));
+        assert_eq!(
+            found.map_or("-".into(), ToString::to_string).replace('"', ""),
+            value,
+            "{path} in\n{text}"
+        );
+    }
+    text
+}
+
+#[test]
+fn strimzi_configs_apply_to_controllers() {
+    let expected = "cluster.brokers=4 cluster.controllers=3 cluster.mode=isolated cluster.racks.zone-a=[0,3]
+        controller.config.min.insync.replicas=2 topic.0.name=payments topic.0.partitions=12
+        topic.0.replication_factor=3 topic.0.config.cleanup.policy=compact";
+    assert!(!assert_imports(&[("a", STRIMZI)], &[], expected).contains("NO EFFECT"));
+    let parts = Vec::from_iter(["a", "b", "c", "d"].into_iter().zip(STRIMZI.rsplit("---\n")));
+    assert_imports(&parts, &[], expected);
+}
+
+#[test]
+fn a_rolling_restart_loses_a_single_ephemeral_replica() {
+    let single =
+        STRIMZI.replace("12\n  replicas: 3", "1\n  replicas: 1").replace("replicas: 4", "replicas: 1");
+    for (storage, is_lost) in [("ephemeral", true), ("persistent-claim", false)] {
+        let text = assert_imports(&[("a", &single.replace("ephemeral", storage))], &[], "cluster.brokers=1");
+        let out = kafkasim(directory(&[("a.toml", &text)]).path(), &["run", "a.toml@rolling-restart"]);
+        assert_eq!((out.code, out.out.starts_with("PERMITTED")), (Some(is_lost.into()), is_lost), "{out:?}");
+    }
+}
+
+#[test]
+fn compose_resolves_anchors_variables_and_overrides() {
+    let expected = "cluster.brokers=2 cluster.controllers=2 cluster.mode=combined topic.0.partitions=3
+        topic.0.replication_factor=1 broker.config.offsets.topic.replication.factor=1 group.0.members=1";
+    assert_imports(&[("a", COMPOSE)], &[], expected);
+    let more = "services:
+  second: { environment: [KAFKA_LOG_RETENTION_MS=5, KAFKA_CFG_MIN_INSYNC_REPLICAS=2] }
+  setup: { image: apache/kafka, command: kafka-topics.sh --create --topic t --replication-factor=2 }";
+    let expected = "cluster.brokers=2 topic.0.name=t topic.0.partitions=5 topic.0.replication_factor=2
+        broker.override.0.config.log.retention.ms=5 broker.override.0.config.min=-";
+    let text = assert_imports(&[("a", COMPOSE), ("b", more), (".env", "PARTITIONS=5")], &[], expected);
+    assert!(text.contains("KAFKA_CFG_MIN_INSYNC_REPLICAS has NO EFFECT"));
+}
+
+#[test]
+fn compose_uses_the_defaults_of_the_image_or_a_mounted_file() {
+    let file = "services:\n k:\n  image: bitnami/kafka:3.9\n  environment: [KAFKA_CFG_NUM_PARTITIONS=2]\n";
+    let expected = "topic.0.partitions=2 cluster.features.eligible.leader.replicas.version=0
+        broker.config.offsets.topic.replication.factor=1";
+    assert_imports(&[("a", file)], &[], expected);
+    let mounted = format!("{file}  volumes: ['./k.conf:/bitnami/kafka/config/server.properties']");
+    let expected = "cluster.brokers=1 broker.config.log.roll.ms=7 broker.config.offsets=-";
+    assert_imports(&[("a", &mounted), ("k.conf", "log.roll.ms=7")], &[], expected);
+}
+
+#[test]
+fn helm_values_get_the_defaults_of_their_chart() {
+    let pools = format!(
+        "controller: {{ controllerOnly: true }}
+broker: {{ replicaCount: 4 }}
+extraConfig: |
+  unclean.leader.election.enable=true
+  ssl.key.password={SECRET}
+provisioning: {{ enabled: true, topics: [{{ name: t, partitions: 6 }}] }}"
+    );
+    let expected =
+        "cluster.brokers=5 cluster.controllers=3 controller.config.unclean.leader.election.enable=true
+        topic.0.partitions=6 topic.0.replication_factor=1";
+    assert_imports(&[("a", &pools), ("b", "broker:\n  replicaCount: 5")], &[], expected);
+    for (values, expected) in [
+        ("kafka:\n replicaCount: 2", "cluster.brokers=2 broker.config.offsets.topic.replication.factor=1"),
+        ("logRetentionBytes: _1_000", "cluster.brokers=1 broker.config.log.retention.bytes=1000"),
+        ("configurationOverrides:\n num.partitions: 2", "cluster.brokers=3 topic.0.partitions=2"),
+        ("kafkaConfig:\n numPartitions: 2", "cluster.mode=combined topic.0.replication_factor=3"),
+    ] {
+        assert_imports(&[("a", values)], &[], expected);
+    }
+}
+
+#[test]
+fn an_assumption_keeps_risky_settings() {
+    let unclean = "controller.config.unclean.leader.election.enable=true";
+    let text =
+        assert_imports(&[("a", MANAGED)], &[], &format!("{unclean} broker.config.min.insync.replicas=2"));
+    assert!(!text.contains("NO EFFECT"));
+    let broker = format!("{MANAGED}process.roles=broker\nremote.log.storage.system.enable=true");
+    let expected =
+        format!("{unclean} controller.config.min=- broker.config.remote.log.storage.system.enable=true");
+    assert_imports(&[("a", &broker)], &[], &expected);
+}
+
+#[test]
+fn spring_listeners_commit_after_processing() {
+    let expected = "producer.0.topic=invoices producer.0.config.acks=1 producer.0.config.linger.ms=50
+        group.0.id=invoicing group.0.members=4 group.0.config.auto.offset.reset=earliest
+        group.0.config.max.poll.records=200 group.0.config.enable.auto.commit=false";
+    assert_imports(&[("a", SPRING)], &[], expected);
+}
+
+#[test]
+fn spring_profiles_placeholders_and_spellings_are_resolved() {
+    let production = "spring.kafka.producer.acks=${ACKS:${shop.acks}}
+        shop.acks=0
+        spring.kafka.producer.batchSize=2KB
+        spring.kafka.producer.linger-ms=7
+        spring.kafka.consumer.fetch_max_wait=2s
+        spring.kafka.properties[session.timeout.ms]=10000";
+    let base =
+        format!("{SPRING}---\nspring.config.activate.on-profile: test\nspring.kafka.producer.retries: 3");
+    let files = [("application-prod.properties", production), ("application.yml", &base)];
+    let expected = "producer.0.config.acks=0 producer.0.config.batch.size=2048 producer.0.config.linger.ms=50
+        producer.0.config.retries=- group.0.config.fetch.max.wait.ms=2000 group.0.config.session.timeout.ms=10000";
+    assert_imports(&files, &[], expected);
+    assert_imports(&files, &["--profile", "test"], "producer.0.config.acks=1 producer.0.config.retries=3");
+}
+
+#[test]
+fn a_topic_list_gives_brokers_assignments_and_internal_topics() {
+    let list = "Topic: t\tPartitionCount: 2\tReplicationFactor: 2\tConfigs: cleanup.policy=compact,delete,segment.ms=9
+        Topic: t\tPartition: 0\tLeader: 4\tReplicas: 4,1\tIsr: 4,1\tElr: \tLastKnownElr:
+        Topic: t  Partition: 1  Leader: 2  Replicas: 1,2,3  Isr: 2,3  Adding Replicas: 1
+        Topic:__consumer_offsets PartitionCount:50 ReplicationFactor:1 Configs:";
+    let expected =
+        "cluster.brokers=4 topic.0.assignment=[[3,0],[1,2]] topic.0.config.cleanup.policy=compact,delete
+        topic.0.config.segment.ms=9 topic.1=- broker.config.offsets.topic.replication.factor=1";
+    for other in [MANAGED, SPRING, STRIMZI] {
+        assert_imports(&[("a", other), ("b", list)], &["--topic", "t"], expected);
+    }
+}
+
+#[test]
+fn a_file_that_is_not_understood_is_refused() {
+    for (text, message) in [
+        ("kind: ConfigMap\ndata:\n  min.insync.replicas: 2", "no Kafka config in a known format"),
+        ("resource \"a\" {\nnum.partitions=2\nmin.insync.replicas=2\n}", "no Kafka config"),
+        (&format!("a:\n  b: {SECRET}: c"), "line 2 is not valid YAML"),
+        (&format!("min.insync.replicas={SECRET}"), "the value of min.insync.replicas"),
+        (&COMPOSE.replace(":-3", ""), "the value of num.partitions"),
+        (&format!("{COMPOSE}  k: {{ image: apache/kafka, env_file: k.env }}"), "in an env_file"),
+        (&STRIMZI.replace("replicas: 2", "replicas: {{ .Values.min }}"), "helm template"),
+        (&STRIMZI.replace("[controller]", "[broker]"), "with the role `controller`"),
+        (&format!("{STRIMZI}---\n{STRIMZI}"), "more than one cluster"),
+        ("kafka:\n replicaCount: 3\n own: { uncleanLeaderElection: true }", "unclean.leader.election is set"),
+        ("linger.ms=5\nproducer.acks=0", "acks is set"),
+    ] {
+        let (ended, scenario) = init(&[("a", text)], &[]);
+        assert!(
+            ended.code == Some(65) && ended.err.contains(message) && scenario.is_none(),
+            "{text}\n{ended:?}"
+        );
+    }
+}
