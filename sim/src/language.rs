@@ -225,15 +225,51 @@ mod tests {
     }
 
     #[test]
-    fn librdkafka_config_names_map_to_known_java_names() {
-        let is_known = |name: &str| {
-            [Section::Producer, Section::Consumer]
-                .iter()
-                .any(|one| LANGUAGE.configs.find(*one, name).is_some())
-        };
-        for (name, java) in scenarios::catalogue::LIBRDKAFKA_NAMES {
-            assert!(!is_known(name), "{name}");
-            assert!(java.split('`').nth(1).is_some_and(is_known), "{java}");
+    fn librdkafka_clients_have_the_measured_defaults() {
+        use scenarios::catalogue::librdkafka::{java_name, java_value, properties};
+        let (library, none) = (scenarios::model::ClientLibrary::Librdkafka, Default::default());
+        let mut different = std::collections::BTreeSet::new();
+        for (section, own) in [
+            (Section::Producer, library.producer_config(&none)),
+            (Section::Consumer, library.member_config(&none)),
+        ] {
+            for property in properties() {
+                let spec = LANGUAGE.configs.find(section, java_name(property.name));
+                let Some((spec, default)) =
+                    spec.filter(|spec| spec.effect == Effect::Modelled).zip(property.default)
+                else {
+                    continue;
+                };
+                let measured = spec.kind.canonical(&java_value(property.name, default).unwrap()).unwrap();
+                if own.get(spec.name).map_or(spec.default, String::as_str) != measured {
+                    different.insert(property.name);
+                }
+            }
+        }
+        // In librdkafka, metadata.max.age.ms is not the refresh interval. `library.rs` explains the others.
+        assert_eq!(
+            Vec::from_iter(different),
+            ["check.crcs", "metadata.max.age.ms", "metadata.recovery.strategy", "socket.timeout.ms"]
+        );
+    }
+
+    #[test]
+    fn librdkafka_clients_start_with_the_configs_that_librdkafka_starts_with() {
+        for line in include_str!("../interop/librdkafka/starts.tsv").lines().skip(1) {
+            let cells: Vec<&str> = line.split('\t').collect();
+            let table = if cells[0] == "producer" {
+                "[[producer]]\ntopic = 't'"
+            } else {
+                "[[group]]\nid = 'g'\ntopics = ['t']"
+            };
+            let config = cells[1].replace('=', "='").replace(' ', "',");
+            let text = format!(
+                "format = 1\nname = 'a'\n[[topic]]\nname = 't'\n{table}\nclient = 'librdkafka'\nconfig = {{ {config}' }}\n"
+            );
+            let parsed = LANGUAGE.parse("a.toml", &text);
+            let plan =
+                parsed.map(|parsed| crate::plan::Plan::build(&parsed, crate::seed::Seed(1)).expect(line));
+            assert_eq!(plan.is_ok(), cells[2] == "starts", "{line}");
         }
     }
 

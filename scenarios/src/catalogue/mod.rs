@@ -10,7 +10,7 @@
 //! | `librdkafka.rs` | librdkafka's names for client configs |
 //! | `value.rs` | value types and their canonical text |
 
-mod librdkafka;
+pub mod librdkafka;
 mod own;
 mod value;
 
@@ -18,7 +18,6 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-pub use librdkafka::NAMES as LIBRDKAFKA_NAMES;
 pub use value::{ConfigKind, InvalidValue, by_duration};
 
 use crate::names::nearest;
@@ -193,7 +192,8 @@ impl Configs {
     pub fn help_for_unknown(&self, section: Section, name: &str) -> String {
         let is_client =
             matches!(section, Section::Producer | Section::Consumer | Section::Transform | Section::Stream);
-        if let Some(help) = librdkafka::help(name).filter(|_| is_client) {
+        let is_java = self.find(Section::Transform, name).is_some();
+        if let Some(help) = librdkafka::help(name).filter(|_| is_client && !is_java) {
             return help;
         }
         let elsewhere = Section::ALL.into_iter().find(|other| self.find(*other, name).is_some());

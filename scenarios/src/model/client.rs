@@ -38,10 +38,20 @@ table! {
         records: Option<u64> = int(1, 1 << 53) as Int, "no limit";
         /// Whether the application resends a record, as a new one, after its send has failed.
         resends: bool = boolean() as Bool, "false", false;
+        /// Whether the application waits for its buffered records before it exits. A crash never does.
+        /// It exits on a `shutdown` fault, after `records`, and at the end of the run.
+        flush_on_exit: bool = boolean() as Bool, "true", true;
+        /// With `transactional.id`: the time from the start of a transaction to its commit.
+        commit_interval: Micros = duration() as Duration, "5s", Micros::from_secs(5);
+        /// With `transactional.id`: whether a checkpointed transaction is committed after a restart, as in Flink.
+        checkpoints: bool = boolean() as Bool, "false", false;
+        /// With `checkpoints`: how long before its commit a transaction is checkpointed.
+        commit_delay: Option<Micros> = duration() as Duration, "commit_interval (the worst case)";
         /// The client library whose behaviour and defaults the producers have.
         client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the producer.
         config: ConfigMap = producer_config(&client) as Config(Section::Producer), "{}", ConfigMap::new();
+        rule transaction_rules(&config, &checkpoints, &resends);
         ..span
     }
 }
@@ -102,20 +112,53 @@ table! {
         backlog: Option<u32> = small_int(1, 1_000_000) as Int, "no limit";
         /// Probability that processing a record fails. The member then seeks back and retries it.
         failures: Ppm = probability() as Probability, "0", Ppm(0);
+        /// One record whose processing always fails. Without `processing`, a poll then takes 100 ms.
+        poison: Option<Poison> = table(&POISON) as Table(&POISON.spec), "none";
         /// The client library whose behaviour and defaults the members have.
         client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the members.
-        config: ConfigMap = config(Section::Consumer) as Config(Section::Consumer), "{}", ConfigMap::new();
-        rule group_rules(&config, &classic_members, &in_background);
+        config: ConfigMap = member_config(&client, &classic_members) as Config(Section::Consumer), "{}", ConfigMap::new();
+        rule group_rules(&config, &in_background);
         ..span
     }
+}
+
+const REACTIONS: &[&str] = &["retry", "crash", "skip"];
+
+table! {
+    /// A record whose processing always fails. The first producer of the group's topics writes it.
+    POISON "poison" => struct Poison {
+        /// When the producer sends the record, if nothing delays it.
+        at: Micros = duration() as Duration, "10s", Micros::from_secs(10);
+        /// What a member does each time: seek back to the record, exit without closing, or continue after it.
+        on_failure: OnFailure = one_of(REACTIONS) as Word(REACTIONS), "retry", OnFailure::Retry;
+    }
+}
+
+/// What an application does when it fails to process a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OnFailure {
+    /// It seeks back to the record, without a limit on attempts.
+    Retry,
+    /// It exits without committing or leaving its group.
+    Crash,
+    /// It continues with the next record.
+    Skip,
 }
 
 impl Group {
     /// Returns how the members process records, if processing takes time.
     pub fn processing(&self) -> Option<Processing> {
         let Group { in_background, backlog, failures, .. } = *self;
-        self.processing.clone().map(|time| Processing { time, in_background, backlog, failures })
+        let default = self.poison.as_ref().map(|_| Distribution::constant(Micros::from_millis(100)));
+        self.processing.clone().or(default).map(|time| Processing {
+            time,
+            in_background,
+            backlog,
+            failures,
+            poison: None,
+        })
     }
 }
 
@@ -146,7 +189,7 @@ table! {
         /// The client library whose behaviour and defaults the members have.
         client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
         /// Kafka configs of the members' consumers and producers.
-        config: ConfigMap = transform_config() as Config(Section::Transform), "{}", ConfigMap::new();
+        config: ConfigMap = transform_config(&client) as Config(Section::Transform), "{}", ConfigMap::new();
         not_yet batch;
         not_yet abort_ratio;
         not_yet zombie_ratio;
@@ -174,6 +217,9 @@ pub struct Processing {
     /// `failures`: the probability that processing a record fails, after which the application seeks back to
     /// it. Default 0.
     pub failures: Ppm,
+    /// The id of the record whose processing always fails, and the reaction. Set when a run is planned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub poison: Option<(u64, OnFailure)>,
 }
 
 /// A rate of records.

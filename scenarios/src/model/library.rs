@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::ConfigMap;
+use crate::catalogue::librdkafka;
 
 pub(super) const LIBRARIES: &[&str] = &["java", "librdkafka"];
 
@@ -20,8 +21,34 @@ pub const CLASSIC_STREAMS_CONFIGS: [&str; 4] = [
     "probing.rebalance.interval.ms",
 ];
 
-/// A client library. Configs always use Java's names. Source of the defaults: librdkafka's
-/// `CONFIGURATION.md`.
+/// The defaults of librdkafka's producer that differ from Java's, under Java's names.
+///
+/// Differs from Kafka: librdkafka does bootstrap again, but accepts records meanwhile, as Java does with
+/// `metadata.recovery.strategy=none`. Requests time out after 30 s, not 60 s.
+const LIBRDKAFKA_PRODUCER: &[(&str, &str)] = &[
+    ("batch.size", "1000000"),
+    ("buffer.memory", "1073741824"),
+    ("delivery.timeout.ms", "300000"),
+    ("enable.idempotence", "false"),
+    ("max.in.flight.requests.per.connection", "1000000"),
+    ("max.request.size", "1000000"),
+    ("metadata.recovery.strategy", "none"),
+    ("partitioner", "consistent_random"),
+    ("reconnect.backoff.max.ms", "10000"),
+    ("reconnect.backoff.ms", "100"),
+];
+
+/// The defaults of librdkafka's consumer that differ from Java's, under Java's names.
+///
+/// Differs from Kafka: `check.crcs` stays on. Requests time out after 30 s, not 60 s.
+const LIBRDKAFKA_CONSUMER: &[(&str, &str)] = &[
+    ("isolation.level", "read_committed"),
+    ("partition.assignment.strategy", "range,roundrobin"),
+    ("reconnect.backoff.max.ms", "10000"),
+    ("reconnect.backoff.ms", "100"),
+];
+
+/// A client library. A parsed scenario has the configs of every library under Java's names.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ClientLibrary {
@@ -38,22 +65,43 @@ impl ClientLibrary {
         *self == ClientLibrary::Java
     }
 
-    /// Returns the given producer configs over this library's defaults. librdkafka's producer is not
-    /// idempotent by default, and accepts records during an outage.
+    /// Returns the given producer configs over this library's defaults.
     pub fn producer_config(self, given: &ConfigMap) -> ConfigMap {
-        let is_idempotent = given.get("enable.idempotence").is_some_and(|it| it == "true");
-        let defaults = [
-            ("delivery.timeout.ms", "300000"),
-            ("enable.idempotence", "false"),
-            ("max.in.flight.requests.per.connection", if is_idempotent { "5" } else { "1000000" }),
-            ("metadata.recovery.strategy", "none"),
-        ];
-        self.with_defaults(&defaults, given)
+        self.writer_config(given, given.contains_key("transactional.id"))
+    }
+
+    /// Returns the given configs of a group member that writes in transactions over this library's defaults.
+    pub fn transform_config(self, given: &ConfigMap) -> ConfigMap {
+        self.member_config(&self.writer_config(given, true))
+    }
+
+    fn writer_config(self, given: &ConfigMap, is_transactional: bool) -> ConfigMap {
+        let mut config = given.clone();
+        if self.is_java() {
+            return config;
+        }
+        let mut imply = |name: &str, value: String| _ = config.entry(name.to_owned()).or_insert(value);
+        if is_transactional || given.get("enable.idempotence").is_some_and(|it| it == "true") {
+            imply("enable.idempotence", "true".to_owned());
+            imply("max.in.flight.requests.per.connection", "5".to_owned());
+        }
+        if is_transactional {
+            imply("delivery.timeout.ms", librdkafka::number(given, "transaction.timeout.ms").to_string());
+        }
+        // librdkafka shortens each wait to what is left of the record's timeout, where Java refuses to start.
+        let mut left = librdkafka::number(&config, "delivery.timeout.ms");
+        for (name, reserved) in [("linger.ms", 1), ("request.timeout.ms", 0)] {
+            if librdkafka::number(&config, name) > left - reserved {
+                config.insert(name.to_owned(), (left - reserved).to_string());
+            }
+            left -= librdkafka::number(&config, name);
+        }
+        self.with_defaults(LIBRDKAFKA_PRODUCER, &config)
     }
 
     /// Returns the given configs of a group member over this library's defaults.
     pub fn member_config(self, given: &ConfigMap) -> ConfigMap {
-        self.with_defaults(&[("isolation.level", "read_committed")], given)
+        self.with_defaults(LIBRDKAFKA_CONSUMER, given)
     }
 
     fn with_defaults(self, defaults: &[(&str, &str)], given: &ConfigMap) -> ConfigMap {

@@ -45,7 +45,9 @@ pub use chaos::{
     Chaos, ChaosClock, ChaosCrash, ChaosDisk, ChaosHold, ChaosLink, ChaosNodes, ChaosPartition, ChaosPause,
     ChaosShape, ClockMode, LinkEffect, MaxDown, Swarm, Weighted,
 };
-pub use client::{Consumer, Group, Keys, Processing, Producer, Rate, SizeRange, Timestamps, Transform};
+pub use client::{
+    Consumer, Group, Keys, OnFailure, Poison, Processing, Producer, Rate, SizeRange, Timestamps, Transform,
+};
 pub use cluster::{
     BrokerOverride, Cluster, ConfigMap, Disk, MachineProfile, Mode, Network, NetworkLink, Topic,
     default_controller_count,

@@ -51,8 +51,53 @@ impl Walk<'_> {
         node: &Node,
         client: &Option<ClientLibrary>,
     ) -> Option<ConfigMap> {
+        if *client == Some(ClientLibrary::Librdkafka) {
+            return self.librdkafka_config(node, Section::Producer);
+        }
         let config = self.config(node, Section::Producer)?;
-        self.producer_rules(&client.unwrap_or_default().producer_config(&config), node);
+        self.producer_rules(&config, node);
+        if config.contains_key("transactional.id") {
+            self.transform_rules(&config, node);
+        }
+        Some(config)
+    }
+
+    /// Reports a producer's keys that conflict with its `transactional.id`, or require one.
+    pub(crate) fn transaction_rules(
+        &mut self,
+        fields: &Fields<'_>,
+        config: &Option<ConfigMap>,
+        checkpoints: &Option<bool>,
+        resends: &Option<bool>,
+    ) {
+        let is_transactional = config.as_ref().is_some_and(|config| config.contains_key("transactional.id"));
+        for (key, is_broken, message) in [
+            ("commit_interval", !is_transactional, "requires `transactional.id` in `config`"),
+            ("checkpoints", !is_transactional, "requires `transactional.id` in `config`"),
+            ("commit_delay", *checkpoints != Some(true), "requires `checkpoints = true`"),
+            (
+                "resends",
+                is_transactional && *resends == Some(true),
+                "cannot be combined with `transactional.id`",
+            ),
+        ] {
+            if let Some(node) = fields.node(key).filter(|_| is_broken) {
+                self.bad_value(node.span, format!("`{key}` {message}"));
+            }
+        }
+    }
+
+    pub(crate) fn member_config(
+        &mut self,
+        node: &Node,
+        client: &Option<ClientLibrary>,
+        classic_members: &Option<u32>,
+    ) -> Option<ConfigMap> {
+        if *client == Some(ClientLibrary::Librdkafka) {
+            return self.librdkafka_config(node, Section::Consumer);
+        }
+        let config = self.config(node, Section::Consumer)?;
+        self.member_rules(&config, node, classic_members.unwrap_or(0));
         Some(config)
     }
 
@@ -66,7 +111,16 @@ impl Walk<'_> {
         Some(config)
     }
 
-    pub(crate) fn transform_config(&mut self, node: &Node) -> Option<ConfigMap> {
+    pub(crate) fn transform_config(
+        &mut self,
+        node: &Node,
+        client: &Option<ClientLibrary>,
+    ) -> Option<ConfigMap> {
+        if *client == Some(ClientLibrary::Librdkafka) {
+            return self
+                .librdkafka_config(node, Section::Transform)
+                .inspect(|config| self.transform_rules(config, node));
+        }
         let config = self.config(node, Section::Transform)?;
         self.producer_rules(&config, node);
         self.member_rules(&config, node, 0);
@@ -108,6 +162,13 @@ impl Walk<'_> {
                 ": lower `request.timeout.ms` too",
             ),
         ];
+        for name in ["partitioner", "sticky.partitioning.linger.ms"]
+            .into_iter()
+            .filter(|name| config.contains_key(*name))
+        {
+            let help = "set `client = \"librdkafka\"`, or leave it out".to_owned();
+            self.report_conflict(node, name, &format!("the Java client has no config `{name}`"), help);
+        }
         for (name, is_broken, message, remedy) in rules {
             if is_broken {
                 self.report_conflict(
@@ -260,7 +321,6 @@ impl Walk<'_> {
         &mut self,
         fields: &Fields<'_>,
         config: &Option<ConfigMap>,
-        classic_members: &Option<u32>,
         in_background: &Option<bool>,
     ) {
         let protocol = config.as_ref().and_then(|config| config.get("group.protocol"));
@@ -281,9 +341,7 @@ impl Walk<'_> {
         if let (Some(node), Some(other)) = (fields.node("subscriptions"), other) {
             self.bad_value(node.span, format!("`subscriptions` cannot be combined with `{other}`"));
         }
-        if let (Some(config), Some(node)) = (config, fields.node("config")) {
-            self.member_rules(config, node, classic_members.unwrap_or(0));
-        }
+
         let work = ["in_background", "backlog", "failures"].into_iter().find_map(|key| fields.node(key));
         if let (Some(node), None) = (work, fields.node("processing")) {
             self.bad_value(node.span, "this key requires `processing`");

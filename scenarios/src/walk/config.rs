@@ -28,6 +28,12 @@ impl Walk<'_> {
     }
 
     pub(crate) fn config(&mut self, node: &Node, section: Section) -> Option<ConfigMap> {
+        let entries = self.config_entries(node)?;
+        Some(self.config_values(&entries, section))
+    }
+
+    /// Returns the name, its span and the value of each config of a table, in file order.
+    pub(super) fn config_entries<'t>(&mut self, node: &'t Node) -> Option<Vec<(String, Span, &'t Node)>> {
         let Some(table) = node.as_table() else {
             self.wrong_type(node, "configs are a table of Kafka config names");
             return None;
@@ -35,9 +41,14 @@ impl Walk<'_> {
         let mut flat = Vec::new();
         self.flatten(table, "", &mut flat);
         flat.sort_by_key(|(_, span, _)| *span);
+        Some(flat)
+    }
+
+    /// Checks configs against the catalogue, and returns the valid ones with canonical values.
+    pub(super) fn config_values(&mut self, flat: &[(String, Span, &Node)], section: Section) -> ConfigMap {
         let mut seen: Vec<(&str, Span)> = Vec::new();
         let mut configs = ConfigMap::new();
-        for (name, span, node) in &flat {
+        for (name, span, node) in flat {
             if let Some((_, first)) = seen.iter().find(|(other, _)| other == name) {
                 let finding = Diagnostic::error(
                     "scn::duplicate_config",
@@ -68,7 +79,7 @@ impl Walk<'_> {
                 self.report(finding.help(help));
             }
         }
-        Some(configs)
+        configs
     }
 
     /// Like [`Walk::config`], but also validates that a topic or broker can be created with these configs.
@@ -92,8 +103,13 @@ impl Walk<'_> {
         };
         let ignored: Vec<(&str, Span)> =
             accepted.iter().copied().filter(|(name, _)| has_effect(name)).collect();
+        self.warn_ignored(section, &ignored, what);
+    }
+
+    /// Records configs that the simulator ignores, and warns that they have `what`.
+    pub(super) fn warn_ignored(&mut self, section: Section, ignored: &[(&str, Span)], what: &str) {
         self.unmodelled_configs.extend(ignored.iter().map(|(name, _)| format!("{}: {name}", section.name())));
-        let [(first, span), others @ ..] = ignored.as_slice() else { return };
+        let [(first, span), others @ ..] = ignored else { return };
         let message = match others {
             [] => format!("`{first}` is accepted and has {what}"),
             [(second, _)] => format!("`{first}` and `{second}` are accepted and have {what}"),

@@ -15,6 +15,7 @@
 //! | `config.rs` | tables of Kafka configs |
 //! | `cluster.rs` | cluster and topics |
 //! | `client.rs` | producers, consumers, groups |
+//! | `librdkafka.rs` | the configs of librdkafka clients |
 //! | `stream.rs` | stream applications, record values |
 //! | `fault.rs` | scripted faults |
 //! | `network.rs` | network faults |
@@ -35,6 +36,7 @@ mod distribution;
 mod expression;
 mod fault;
 mod goal;
+mod librdkafka;
 mod lint;
 mod message;
 mod names;

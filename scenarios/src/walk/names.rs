@@ -16,6 +16,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     unique(walk, root, "variant", "variant", "name");
     unique_clients(walk, scenario);
     unique_groups(walk, scenario);
+    unique_transactional_ids(walk, scenario);
     references(walk, scenario);
     phases_of_faults(walk, scenario, root);
     after_cycles(walk, scenario);
@@ -83,6 +84,21 @@ fn unique_groups(walk: &mut Walk<'_>, scenario: &Scenario) {
     }
 }
 
+fn unique_transactional_ids(walk: &mut Walk<'_>, scenario: &Scenario) {
+    for producer in &scenario.producers {
+        let Some(id) = producer.config.get("transactional.id") else { continue };
+        if producer.count.max() > Some(1)
+            || transactional_ids(scenario).filter(|other| other == id).count() > 1
+        {
+            let message =
+                format!("producers that share transactional.id={id} fence each other (PRODUCER_FENCED)");
+            let finding =
+                Diagnostic::error("scn::config_conflict", message).at(walk.first_line(producer.span), "");
+            walk.report(finding.help("give each its own [[producer]] table and `transactional.id`"));
+        }
+    }
+}
+
 /// The internal topic that stores committed offsets.
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The internal topic that stores transaction state.
@@ -122,7 +138,8 @@ fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
             Reference::Partition(partition)
                 if partition.topic == OFFSETS_TOPIC && scenario.group_ids().next().is_some() => {}
             Reference::Partition(partition)
-                if partition.topic == TRANSACTION_STATE_TOPIC && !scenario.transforms.is_empty() => {}
+                if partition.topic == TRANSACTION_STATE_TOPIC
+                    && transactional_ids(scenario).next().is_some() => {}
             Reference::Partition(partition) => match partitions(&partition.topic) {
                 None => walk.unknown_word("scn::unknown_topic", "topic", &partition.topic, &topics, span),
                 Some(count) => {
@@ -216,14 +233,21 @@ fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
         .collect()
 }
 
-/// Returns the transactional id of each transform's first member.
+/// Returns the transactional id of each producer and of each transform's first member.
 fn transactional_ids(scenario: &Scenario) -> impl Iterator<Item = String> {
-    scenario.transforms.iter().map(|transform| transform.transactional_id(&format!("{}-0", transform.name)))
+    let producers = scenario.producers.iter().filter_map(|one| one.config.get("transactional.id").cloned());
+    producers.chain(
+        scenario
+            .transforms
+            .iter()
+            .map(|transform| transform.transactional_id(&format!("{}-0", transform.name))),
+    )
 }
 
 fn has_transactional_id(scenario: &Scenario, id: &str) -> bool {
     let mut streams = scenario.streams.iter().filter(|stream| stream.is_exactly_once());
     streams.any(|stream| is_client(id, &stream.name, stream.instances.max().unwrap_or(0)))
+        || transactional_ids(scenario).any(|own| own == id)
         || scenario.transforms.iter().any(|transform| match &transform.transactional_id {
             Some(own) => own == id,
             None => is_client(id, &transform.name, transform.members.max().unwrap_or(0)),

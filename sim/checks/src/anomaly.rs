@@ -70,6 +70,8 @@ pub enum AnomalyKind {
     StaleResult,
     /// A result that depends on the order of processing (a window, a table) differs.
     ChangedResult,
+    /// A transaction did not commit, and its application does not send its records again.
+    Uncommitted,
 }
 
 impl AnomalyKind {
@@ -144,6 +146,8 @@ pub enum Subject {
     Group(Arc<str>),
     /// The metadata quorum. No range.
     Quorum,
+    /// The keys that both of these producers send, given by their numbers in ascending order. No range.
+    SharedKeys(u32, u32),
 }
 
 /// A subject and a range within it, such as offsets 5..9 of one log: where an anomaly was seen, or what a

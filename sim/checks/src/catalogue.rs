@@ -100,7 +100,7 @@ pub const CHECKS: &[CheckDefinition] = &[
     row::<producer::KeyOrder>(
         "key-order",
         CheckKind::History,
-        "a producer's records with the same key go to the same partition, so they are read in order",
+        "records with the same key go to the same partition, so they are read in order",
         "H-5; KIP-195",
         &[Fault, Heal, Restart, Change, Append, Read],
         CheckerConfig::has_keys,
@@ -273,13 +273,25 @@ pub const CHECKS: &[CheckDefinition] = &[
         &[Fault, Heal, Restart, Change],
         CheckerConfig::has_transactional_producers,
     ),
+    row::<transaction::TransactionsCommit>(
+        "transactions-commit",
+        CheckKind::History,
+        "the records of a transactional producer are committed, unless its application replays them",
+        "KIP-98, KIP-939",
+        &[Fault, Heal, Restart, Change],
+        CheckerConfig::has_standalone_transactions,
+    ),
     row::<transaction::NoAbortedReads>(
         "no-aborted-reads",
         CheckKind::History,
         "a read_committed consumer receives no records of aborted transactions",
         "T-4; KIP-98",
         &[Fault, Heal, Restart, Change, Read],
-        |config| config.has_transactions() || config.streams.values().any(|one| one.is_exactly_once),
+        |config| {
+            config.has_transactions()
+                || config.has_standalone_transactions()
+                || config.streams.values().any(|one| one.is_exactly_once)
+        },
     ),
     row::<stream::StreamResults>(
         "stream-results",

@@ -8,8 +8,9 @@ use broker::config::BrokerConfig;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::metadata::STREAMS_VERSION;
 use broker::time::Duration;
+use engine::config::KeyHash;
 use engine::history::{Acks, Value};
-use engine::plan::{HostId, HostKind};
+use engine::plan::{HostId, HostKind, PlannedTransactions};
 use engine::trace::{EventData, TraceEvent, WorldEvent};
 use scenarios::model::{AlterTarget, ConfigMap, Level};
 
@@ -132,6 +133,10 @@ pub struct ProducerSpec {
     pub resends: bool,
     /// Whether the key of a record decides its partition.
     pub partitions_by_key: bool,
+    /// The hash that maps keys to partitions; `None` if keys are ignored.
+    pub key_hash: Option<KeyHash>,
+    /// When the producer commits, if it writes in transactions and is in no group.
+    pub transactions: Option<PlannedTransactions>,
     /// The settings that can make a send fail.
     pub limits: SendLimits,
     /// `transactional.id`. A producer that has one keeps its producer id across restarts.
@@ -196,6 +201,8 @@ pub struct GroupSpec {
     pub feature: Option<&'static str>,
     /// Whether the application takes time to process the records that a poll returns.
     pub has_processing_time: bool,
+    /// Whether the scenario has a record that the application cannot process.
+    pub has_poison: bool,
     /// Whether the application keeps polling while it processes records.
     pub processes_in_background: bool,
     /// `enable.auto.commit`.
@@ -484,6 +491,11 @@ impl CheckerConfig {
     /// Returns whether some producer has a `transactional.id`.
     pub fn has_transactional_producers(&self) -> bool {
         self.producers.iter().any(|producer| producer.transactional_id.is_some())
+    }
+
+    /// Returns whether a producer that is in no group writes in transactions.
+    pub fn has_standalone_transactions(&self) -> bool {
+        self.producers.iter().any(|producer| producer.transactions.is_some())
     }
 
     /// Returns whether any group runs a transactional consume-transform-produce loop.

@@ -112,6 +112,8 @@ pub fn config() -> CheckerConfig {
             retries_in_order: false,
             resends: false,
             partitions_by_key: false,
+            key_hash: None,
+            transactions: None,
             limits: default_limits(),
             transactional_id: None,
             transaction_timeout: Duration::from_secs(60),

@@ -177,10 +177,12 @@ impl Interest {
             | HistoryEvent::GroupRevoked { .. }
             | HistoryEvent::GroupFenced { .. }
             | HistoryEvent::LeftPaused { .. }
+            | HistoryEvent::ProcessingFailed { .. }
             | HistoryEvent::OffsetsCommitted { .. }
             | HistoryEvent::OffsetsFetched { .. } => Interest::GROUP_CLIENT,
             HistoryEvent::Derived { .. }
             | HistoryEvent::TransactionBegun
+            | HistoryEvent::TransactionCheckpointed
             | HistoryEvent::TransactionEnded { .. } => Interest::TRANSACTION,
             HistoryEvent::Stream(_) => Interest::STREAM,
             _ => Interest::OTHER_CLIENT,

@@ -190,7 +190,7 @@ pub(super) fn may_lose_disk(plan: &Plan, host: HostId) -> bool {
 
 /// Returns the kinds of messages that this plan's clients cause.
 fn client_messages(plan: &Plan) -> Vec<Message> {
-    let has_transactions = plan.members.iter().any(|member| member.transactional_id().is_some());
+    let has_transactions = plan.has_transactions();
     let is_sent = |message: &Message| match &message.api {
         name if name.contains("Txn") => has_transactions,
         name if name.contains("Group") || name.contains("Offset") => !plan.members.is_empty(),

@@ -57,7 +57,8 @@ impl Storage {
                 .members
                 .iter()
                 .flat_map(|member| &member.transform)
-                .any(|copy| copy.to == topic.name),
+                .any(|copy| copy.to == topic.name)
+                || writer.config.transactional_id.is_some(),
             disk_bytes,
             sizes: sharing
                 .map(|one| (one.name.clone(), max_topic_bytes(&config_of(one), one.partitions)))

@@ -420,6 +420,10 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
             let why = if *is_lost { "lost, no longer a member" } else { "revoked by a rebalance" };
             (Info, format!("partitions in group {group} {why}"))
         }
+        HistoryEvent::ProcessingFailed { partition, offset, .. } => {
+            (Debug, format!("fails to process offset {offset} of {partition}"))
+        }
+        HistoryEvent::TransactionCheckpointed => (Debug, "checkpoints its transaction".to_owned()),
         HistoryEvent::LeftPaused { partition } => {
             (Info, format!("is assigned {partition} again, still paused"))
         }

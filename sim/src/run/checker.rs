@@ -165,6 +165,7 @@ fn has_compaction(plan: &Plan) -> bool {
     };
     let is_altered = |action: &FaultAction| matches!(action, FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } if compacts(config));
     !plan.members.is_empty()
+        || plan.has_transactions()
         || plan.topics.iter().any(|topic| compacts(&topic.config))
         || plan.faults.iter().any(|fault| is_altered(&fault.action))
 }
@@ -178,6 +179,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.is_static = member.is_static;
         // A transform has processed a record only once its transaction commits.
         group.has_processing_time = member.processing.is_some() && member.transform.is_none();
+        group.has_poison |= member.processing.as_ref().is_some_and(|work| work.poison.is_some());
         group.output_topic = member.transform.as_ref().map(|transform| transform.to.clone());
         group.exits_when_fenced = !member.client.is_java();
         group.processes_in_background = member.works_in_background();

@@ -140,6 +140,9 @@ fn produce(plan: &Plan, producer: &PlannedProducer) -> ProduceLoad {
         values: producer.values.clone(),
         total: producer.records,
         resends: producer.resends,
+        exit: producer.exit,
+        transactions: producer.transactions,
+        checkpoint: Default::default(),
         start_at: Instant::ZERO,
         gauge: Gauge::default(),
     }

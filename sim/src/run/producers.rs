@@ -32,6 +32,7 @@ fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerSpec {
         has_keys,
     );
     spec.resends = producer.resends;
+    spec.transactions = producer.transactions;
     spec.limits.max_record_bytes +=
         if producer.values.is_some() { LARGEST_ROW } else { producer.value_bytes.max.into() };
     shift_timestamps(&mut spec.limits, [producer]);
@@ -80,7 +81,9 @@ fn configured(
         not_idempotent: not_idempotent(config),
         retries_in_order: config.acks == Acks::All && config.max_in_flight_requests_per_connection == 1,
         resends: false,
-        partitions_by_key: has_keys && !config.partitioner_ignore_keys,
+        partitions_by_key: has_keys && config.key_hash().is_some(),
+        key_hash: config.key_hash(),
+        transactions: None,
         limits: SendLimits {
             delivery_timeout: config.delivery_timeout,
             max_block: config.max_block,
@@ -95,7 +98,7 @@ fn configured(
             timestamps_behind: apart,
             timestamps_ahead: apart,
         },
-        transactional_id: None,
+        transactional_id: config.transactional_id.clone(),
         transaction_timeout: config.transaction_timeout,
     }
 }

@@ -153,6 +153,8 @@ impl RunStats {
             | HistoryEvent::GroupRevoked { .. }
             | HistoryEvent::GroupFenced { .. }
             | HistoryEvent::LeftPaused { .. }
+            | HistoryEvent::ProcessingFailed { .. }
+            | HistoryEvent::TransactionCheckpointed
             | HistoryEvent::OffsetsCommitted { .. }
             | HistoryEvent::OffsetsFetched { .. }
             | HistoryEvent::Operated { .. }

@@ -149,6 +149,23 @@ pub const CAUSES: &[CauseRow] = &[
         source: "`processing.guarantee`",
     },
     CauseRow {
+        kind: ClientSetting,
+        recorded_when: "Two producers of a topic hash keys differently.",
+        scope: "That pair of producers.",
+        closes: "Never.",
+        explains: "A key that they send to different partitions",
+        source: "librdkafka's `partitioner`",
+    },
+    CauseRow {
+        kind: ClientSetting,
+        recorded_when: "A transaction of a `[[producer]]` times out; or, unless it is checkpointed, its \
+            producer stops or gets an error.",
+        scope: "The records of that transaction.",
+        closes: "Never.",
+        explains: "That they are not committed",
+        source: "KIP-98, KIP-939",
+    },
+    CauseRow {
         kind: SendFailed,
         recorded_when: "A send fails, and a configured limit was reached: `delivery.timeout.ms`, \
             `max.block.ms`, `retries`, a size or timestamp limit, or a missing key in a \
@@ -215,6 +232,14 @@ pub const CAUSES: &[CauseRow] = &[
             application restarts.",
         explains: "Unresolved sends, unread records, clients that stall or exit",
         source: "KIP-13, KIP-447, KIP-814",
+    },
+    CauseRow {
+        kind: Blocked,
+        recorded_when: "A member fails to process a `poison` record, or any record with `failures = 1`.",
+        scope: "That record. With `retry`, the rest of its partition; with `crash`, the exit and the group.",
+        closes: "When the group gets past the record, except for the record itself.",
+        explains: "Unread records, members that exit",
+        source: "",
     },
     CauseRow {
         kind: MetadataLost,

@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
+use broker::ids::{Offset, TopicPartition};
+use engine::config::KeyHash;
 use engine::history::Acks;
 use engine::plan::ReplicationKeys;
 use reports::model::CauseKind;
+use scenarios::model::OnFailure;
 
 use crate::NotIdempotent;
 pub(super) use crate::anomaly::QueryRule;
@@ -171,6 +174,21 @@ pub enum ClientSetting {
     /// `processing.guarantee=at_least_once`, and a zombie instance may have written after its successor.
     /// `is_in_changelog` is set if it wrote to a changelog.
     ZombieWrite { is_in_changelog: bool },
+    /// Two producers of one topic hash keys differently: the name and the hash of each.
+    Partitioners([(String, KeyHash); 2]),
+    /// A transaction was aborted, and its application does not send the records again.
+    Aborted(AbortReason),
+}
+
+/// Why a transaction was aborted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AbortReason {
+    /// The process ended, and had not stored the transaction in a checkpoint.
+    Exit,
+    /// `transaction.timeout.ms` passed.
+    Timeout { ms: u128, is_checkpointed: bool },
+    /// The application got an error; with its cause if it was a failed send.
+    Error(Option<Box<Cause>>),
 }
 
 /// A failed send: the error that the application got, and the limit that the checker found to be reached.
@@ -234,6 +252,8 @@ pub enum BlockReason {
     OutputDeleted(Arc<str>),
     /// The application exited with this error.
     Exited(String),
+    /// The group fails to process this record every time.
+    PoisonRecord { group: Arc<str>, partition: TopicPartition, offset: Offset, reaction: OnFailure },
 }
 
 impl Cause {

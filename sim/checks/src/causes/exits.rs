@@ -103,8 +103,7 @@ impl Incarnation {
         let Observed { event, model, .. } = observed;
         self.end_transaction(host, model);
         let (config, scope) = (model.config(), Subject::Client(host).whole());
-        let (name, producer) =
-            (config.group_of(host)?, config.producers.iter().find(|one| one.host == host)?);
+        let (name, producer) = (config.group_of(host), config.producers.iter().find(|one| one.host == host)?);
         let exit = ContributingEvent::event(event, format!("{} exits: {error}", model.name(host)));
         let cause = if let Some(failure) = self.failures.get(error) {
             failure.clone()?
@@ -113,7 +112,7 @@ impl Incarnation {
                 error: error.to_owned(),
                 limit: exceeded_size_limit(&producer.limits, producer.limits.max_record_bytes)?,
             })
-        } else if let Some(stream) = config.streams.get(name) {
+        } else if let Some(stream) = name.and_then(|name| config.streams.get(name)) {
             // The assignor ends an application whose topics are missing or no longer co-partitioned.
             stream
                 .topology
@@ -122,7 +121,7 @@ impl Incarnation {
                 .any(|topic| was_changed(&topic.name, model, taints))
                 .then_some(())?;
             Cause::Blocked(BlockReason::Exited(error.to_owned()))
-        } else if config.groups[name].exits_when_fenced && self.has_timed_out {
+        } else if name.is_none_or(|name| config.groups[name].exits_when_fenced) && self.has_timed_out {
             Cause::Blocked(BlockReason::Exited(error.to_owned()))
         } else {
             // A coordinator that has lost the producer's epoch fences it.

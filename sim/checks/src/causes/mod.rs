@@ -21,11 +21,13 @@
 //! | `retries.rs` | retries of producers without idempotence |
 //! | `sequences.rs` | sequence resets and expired producers |
 //! | `sends.rs`, `exits.rs` | failed sends, and clients that exit with an error |
+//! | `aborts.rs`, `poison.rs` | aborted transactions of producers, and records that cannot be processed |
 //! | `resets.rs` | how far `auto.offset.reset` can move a group |
 //! | `groups.rs` | offset resets, early commits, expired offsets, stale coordinators and re-created topics |
 //! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
 //! | `blocked.rs` | clients that cannot make progress |
 
+mod aborts;
 mod blocked;
 mod budget;
 mod catalogue;
@@ -36,6 +38,7 @@ mod exits;
 mod forks;
 mod groups;
 mod planned;
+mod poison;
 mod quotas;
 mod resets;
 mod retries;
@@ -82,6 +85,8 @@ pub struct Causes {
     weak_acks: weak_acks::WeakAcks,
     quotas: quotas::Quotas,
     exits: exits::Exits,
+    aborts: aborts::Aborts,
+    poison: poison::PoisonRecords,
     groups: groups::Groups,
     streams: streams::Streams,
     /// Whether the quorum has lost committed metadata, because the disks of voters were replaced.
@@ -138,7 +143,9 @@ impl Causes {
         self.streams.observe(observed, branch, &self.forks, taints);
         let failure = self.sends.observe(observed, &self.quotas, taints);
         self.sequences.observe(observed, branch, failure.as_ref(), taints);
+        self.aborts.observe(observed, failure.as_ref(), taints);
         if !matches!(event.data, EventData::Node(_)) {
+            self.poison.observe(observed, taints);
             self.quotas.observe(observed);
             self.exits.observe(observed, failure, taints);
         }
@@ -178,7 +185,9 @@ fn is_routine(Observed { event, step, model }: Observed<'_>) -> bool {
             | Observation::MetadataApplied { .. }
             | Observation::FetchSessionPartitions { .. },
         ) => true,
-        EventData::Client(HistoryEvent::Sent { .. }) => !model.config().has_streams(),
+        EventData::Client(HistoryEvent::Sent { .. }) => {
+            !model.config().has_streams() && !model.config().has_standalone_transactions()
+        }
         _ => false,
     };
     is_frequent && step.fork.is_none() && step.deletion.is_none()

@@ -32,6 +32,24 @@ pub(super) fn record(config: &CheckerConfig, taints: &mut Taints) {
                 records(),
             );
         }
+        for other in config
+            .producers
+            .iter()
+            .filter(|other| other.topic == producer.topic && other.number > producer.number)
+        {
+            if let Some((hash, other_hash)) =
+                producer.key_hash.zip(other.key_hash).filter(|(one, other)| one != other)
+            {
+                let name =
+                    |one: &ProducerSpec| config.names.get(one.host.0 as usize).cloned().unwrap_or_default();
+                let setting =
+                    ClientSetting::Partitioners([(name(producer), hash), (name(other), other_hash)]);
+                add(
+                    Cause::ClientSetting(setting),
+                    Subject::SharedKeys(producer.number, other.number).whole(),
+                );
+            }
+        }
         if producer.resends {
             add(Cause::ClientSetting(ClientSetting::Resend), records());
         }

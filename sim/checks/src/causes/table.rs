@@ -2,7 +2,7 @@
 
 use reports::model::Anomaly as Harm;
 
-use super::cause::{Cause, ClientSetting, Expiry, QueryRule, StaleRole};
+use super::cause::{AbortReason, Cause, ClientSetting, Expiry, QueryRule, StaleRole};
 use crate::anomaly::AnomalyKind::{self, *};
 
 /// A kind of anomaly, and how a report lists it. `None`: it is only counted, because it harms no application
@@ -44,6 +44,7 @@ fn row(cause: &Cause) -> &'static [&'static [Entry]] {
             &[(Lost, LOST), (Incomplete, None), (Rewind, None), (Skipped, None), (Exited, None)],
             &[
                 (OffsetRewound, LOST),
+                (Uncommitted, LOST),
                 (OffsetMissing, LOST),
                 (OlderOffsetMissing, None),
                 (AbortedRead, ABORTED),
@@ -109,6 +110,9 @@ fn of_setting(setting: &ClientSetting) -> &'static [&'static [Entry]] {
         ClientSetting::NotIdempotent { may_duplicate: false, .. } => &[&[(Reordered, REORDERED)]],
         ClientSetting::NotIdempotent { may_reorder: false, .. } => &[&[(Duplicate, DUPLICATED)]],
         ClientSetting::NotIdempotent { .. } => &[&[(Duplicate, DUPLICATED), (Reordered, REORDERED)]],
+        ClientSetting::Partitioners(_) => &[&[(Reordered, REORDERED)]],
+        ClientSetting::Aborted(AbortReason::Error(_)) => &[&[(Uncommitted, FAILED)]],
+        ClientSetting::Aborted(_) => &[&[(Uncommitted, LOST)]],
         ClientSetting::Resend => &[&[(Resent, DUPLICATED)]],
         ClientSetting::OffsetReset { .. } | ClientSetting::EarlyCommit => {
             &[&[(Unread, UNREAD), (OutputNotProduced, None)]]

@@ -2,11 +2,13 @@
 
 use engine::history::{Acks, STALE_ASSIGNMENT, STAYS_PAUSED};
 use engine::plan::ReplicationKeys;
+use scenarios::model::OnFailure;
 use streams::reference::DifferenceCause;
 
 use super::cause::{
-    BlockReason, Carryover, Cause, ClientSetting, CopyLimit, Delay, DeletionTarget, Expiry, Limit,
-    LossReason, LossRemedy, QueryRule, ResetTrigger, RetentionRule, SendFailure, StaleRole, StorageFailure,
+    AbortReason, BlockReason, Carryover, Cause, ClientSetting, CopyLimit, Delay, DeletionTarget, Expiry,
+    Limit, LossReason, LossRemedy, QueryRule, ResetTrigger, RetentionRule, SendFailure, StaleRole,
+    StorageFailure,
 };
 use super::taint::{Consequence, Taint};
 use crate::NotIdempotent;
@@ -237,6 +239,15 @@ fn reset(trigger: &ResetTrigger) -> CauseDescription {
 fn client_setting(setting: &ClientSetting) -> CauseDescription {
     match setting {
         ClientSetting::NotIdempotent { reason, .. } => not_idempotent(*reason),
+        ClientSetting::Partitioners([(one, hash), (other, other_hash)]) => text(
+            format!(
+                "{one} partitions keys by {} and {other} by {}, so the order of a key is not kept",
+                hash.name(),
+                other_hash.name()
+            ),
+            "partitioner=murmur2_random",
+        ),
+        ClientSetting::Aborted(reason) => aborted(reason),
         ClientSetting::Resend => without_remedy(
             "the application resent records whose send had failed, although they had been written",
         ),
@@ -256,6 +267,32 @@ fn client_setting(setting: &ClientSetting) -> CauseDescription {
         }
         ClientSetting::AtLeastOnce | ClientSetting::ZombieWrite { .. } => {
             text("processing.guarantee=at_least_once", "processing.guarantee=exactly_once_v2")
+        }
+    }
+}
+
+fn aborted(reason: &AbortReason) -> CauseDescription {
+    match reason {
+        AbortReason::Exit => without_remedy(
+            "the producer stopped before its commit, so its transaction was aborted (with `checkpoints = true` \
+             it commits after the restart, as Flink does, unless transaction.timeout.ms has passed)",
+        ),
+        AbortReason::Timeout { ms, is_checkpointed } => {
+            let which = if *is_checkpointed { "a checkpointed" } else { "an open" };
+            text(
+                format!("{which} transaction was aborted after transaction.timeout.ms={ms}"),
+                "a longer transaction.timeout.ms",
+            )
+        }
+        AbortReason::Error(None) => {
+            without_remedy("the producer got an error, and its transaction was aborted")
+        }
+        AbortReason::Error(Some(cause)) => {
+            let failed = cause.text();
+            CauseDescription {
+                reason: format!("a transaction was aborted after {}", failed.reason),
+                ..failed
+            }
         }
     }
 }
@@ -331,6 +368,16 @@ fn blocked(block: &BlockReason) -> CauseDescription {
         BlockReason::Setting { setting, remedy } => text(setting, remedy),
         BlockReason::FeatureOff(name) => text(format!("{name}=0"), format!("{name}=1")),
         BlockReason::Quota(name, rate) => text(format!("{name}={rate}"), format!("a larger {name}")),
+        BlockReason::PoisonRecord { group, partition, offset, reaction } => {
+            let effect = match reaction {
+                OnFailure::Retry => "retries it for ever, which blocks the partition",
+                OnFailure::Crash => "each member that is assigned the partition exits",
+                OnFailure::Skip => "skips it",
+            };
+            without_remedy(format!(
+                "group {group} always fails to process offset {offset} of {partition}, and {effect}"
+            ))
+        }
         BlockReason::LeftPaused => text(STAYS_PAUSED.0, STAYS_PAUSED.1),
         BlockReason::StaticAssignment => text(STALE_ASSIGNMENT.0, STALE_ASSIGNMENT.1),
         BlockReason::OutputDeleted(topic) => without_remedy(format!("deletion of {topic} by request")),

@@ -8,6 +8,7 @@ use broker::ids::{Offset, TopicPartition};
 use engine::history::{HistoryEvent, PositionReason, Value};
 use engine::plan::HostId;
 use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use scenarios::model::OnFailure;
 
 use super::expected_starts::ExpectedStarts;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
@@ -30,6 +31,8 @@ struct GroupProgress {
     reached: Offset,
     /// The ranges that the group skipped without receiving them, in ascending order, each with the event.
     jumps: Vec<(Range<Offset>, u64)>,
+    /// The offset of the last record whose processing always fails.
+    poison: Option<Offset>,
 }
 
 impl GroupProgress {
@@ -117,8 +120,21 @@ impl GroupReadsAll {
 
     /// Ends a member's work on what it has received, and marks those records as done if `is_done`.
     fn finish_processing(&mut self, host: HostId, group: &str, is_done: bool) {
-        for (partition, from, to) in self.in_progress.remove(&host).filter(|_| is_done).unwrap_or_default() {
-            self.progress_mut(group, &partition).done.insert_range(from, to);
+        let mut failing = Vec::new();
+        for (partition, from, mut to) in
+            self.in_progress.remove(&host).filter(|_| is_done).unwrap_or_default()
+        {
+            if failing.contains(&partition) {
+                continue;
+            }
+            let read = self.progress_mut(group, &partition);
+            if let Some(poison) = read.poison.filter(|poison| (from..to).contains(poison)) {
+                to = poison;
+                failing.push(partition);
+            }
+            if from < to {
+                read.done.insert_range(from, to);
+            }
         }
     }
 
@@ -194,6 +210,14 @@ impl Check for GroupReadsAll {
                 let in_progress = self.in_progress.entry(host).or_default();
                 in_progress.retain(|(other, first, _)| other != partition || !(*from..*to).contains(first));
             }
+            EventData::Client(HistoryEvent::ProcessingFailed { partition, offset, reaction }) => {
+                self.progress_mut(group, partition).poison = Some(*offset);
+                let continues = *reaction == OnFailure::Skip;
+                self.in_progress
+                    .entry(host)
+                    .or_default()
+                    .retain(|(other, first, _)| other != partition || continues && first > offset);
+            }
             EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {
                 self.finish_processing(host, group, *is_committed != Some(false));
             }
@@ -232,6 +256,11 @@ impl Check for GroupReadsAll {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (group, spec) in &model.config().groups {
+            if spec.has_poison
+                && !self.read.iter().any(|((own, _), read)| **own == **group && read.poison.is_some())
+            {
+                findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");
+            }
             // A running member will finish the records that it has received.
             spec.members.iter().for_each(|member| self.finish_processing(*member, group, true));
             for (log, _) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {

@@ -378,7 +378,9 @@ impl Check for AckedDurable {
             };
             // Two leaders, or one that took a batch for a retry, may have acknowledged different records at
             // one offset.
-            let is_ambiguous = log.appends_by_epoch.len() > 1 || model.config().has_transactions();
+            let is_ambiguous = log.appends_by_epoch.len() > 1
+                || model.config().has_transactions()
+                || model.config().has_standalone_transactions();
             let final_records =
                 end.logs.get(&log.id.partition).filter(|_| is_ambiguous).map_or(&[][..], Vec::as_slice);
             self.split(index, replica.chain.divergence_offset(&log.committed));

@@ -1,6 +1,6 @@
 //! Checks that records are stored in the order in which they were sent.
 //!
-//! - `key-order` (H-5): the records that a producer sends with one key are in one partition.
+//! - `key-order` (H-5): the records with one key are in one partition.
 //! - `producer-order` (H-5): a producer's records are stored in the order in which they were sent.
 
 use broker::collections::{VecMap, VecSet};
@@ -15,7 +15,7 @@ use crate::dense_map::DenseMap;
 use crate::model::LogModel;
 use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Model, Step, TopicDeletion, WHOLE_TOPIC};
 
-/// The records that one producer sends with one key are in one partition, so that they are read in order.
+/// The records with one key are in one partition, so that they are read in order.
 /// Source: H-5, KIP-195.
 ///
 /// The anomaly counts the records that are in another partition than the first of their key and producer. It
@@ -146,6 +146,36 @@ fn keyed(end: &EndOfRun, topic: &str, model: &Model, findings: &mut Findings) ->
     keyed
 }
 
+/// Reports the records in a partition to which the first producer of their key never sent that key.
+fn compare_producers(sent: &[KeyedRecord], topic: &str, config: &CheckerConfig, findings: &mut Findings) {
+    // If the partition count changes, producers with the same hash differ until they learn of it.
+    let is_resized =
+        config.partition_additions.values().chain(config.topic_deletions.values()).any(|one| one == topic);
+    let hash = |value: Value| config.producer_of(value).map(|producer| producer.key_hash);
+    let mut displaced: VecMap<(u32, u32), (u32, u64)> = VecMap::new();
+    for of_one_key in sent.chunk_by(|a, b| a.0 == b.0) {
+        let (key, first, _) = of_one_key[0];
+        let (own, others) =
+            of_one_key.split_at(of_one_key.partition_point(|(_, value, _)| value.load() == first.load()));
+        let partitions: VecSet<i32> = own.iter().map(|(.., partition)| *partition).collect();
+        for (_, value, partition) in others {
+            if !partitions.contains(partition) && (!is_resized || hash(*value) != hash(first)) {
+                displaced.entry((first.load(), value.load())).or_insert((key, 0)).1 += 1;
+            }
+        }
+    }
+    for ((one, other), (key, records)) in displaced {
+        let summary = format!(
+            "{topic}: producers {one} and {other} sent key k{key} to different partitions, expected one"
+        );
+        let anomaly =
+            Anomaly::new(AnomalyKind::Reordered, [Subject::SharedKeys(one, other).whole()], summary);
+        findings.anomaly(
+            anomaly.reported_under(TopicPartition::new(topic, WHOLE_TOPIC)).with_record_count(records),
+        );
+    }
+}
+
 impl Check for KeyOrder {
     fn interest(&self) -> Interest {
         Interest::POLLED
@@ -165,7 +195,9 @@ impl Check for KeyOrder {
         let writers = model.config().producers.iter().filter(|one| one.partitions_by_key);
         let topics: VecSet<&str> = writers.map(|one| one.topic.as_str()).collect();
         for topic in topics.into_iter().filter(|topic| model.partition_count(topic) > 1) {
-            let moved = self.moved(&keyed(end, topic, model, findings), findings);
+            let sent = keyed(end, topic, model, findings);
+            compare_producers(&sent, topic, model.config(), findings);
+            let moved = self.moved(&sent, findings);
             let kind =
                 if model.config().is_read(topic) { AnomalyKind::Reordered } else { AnomalyKind::Conflict };
             for (load, records) in &moved.by_workload {

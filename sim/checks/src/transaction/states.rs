@@ -74,6 +74,7 @@ fn is_fencing_abort(
             config.producers.iter().find(|one| one.transactional_id.as_deref() == Some(transactional_id));
         let group = producer.and_then(|producer| config.group_of(producer.host));
         group.is_some_and(|group| config.groups[group].keeps_producer_epoch)
+            || producer.and_then(|producer| producer.transactions).is_some_and(|own| own.version < 2)
     }
 }
 

@@ -11,7 +11,7 @@ use broker::settings;
 use broker::time::Duration;
 use scenarios::catalogue::by_duration;
 
-use super::{Assignor, Backoff};
+use super::{Assignor, Backoff, KeyHash, Partitioning};
 
 /// The producer's `acks` setting: what an acknowledgement guarantees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -63,7 +63,13 @@ settings! {
         rebootstraps: bool = recovery("metadata.recovery.strategy", "rebootstrap", "none", ConfigKind::OneOf(&["none", "rebootstrap"])),
         /// Whether record keys are ignored when choosing a partition.
         partitioner_ignore_keys: bool = flag("partitioner.ignore.keys", "false", "none", ConfigKind::Bool),
-        /// Time after which the coordinator aborts a transaction and fences its producer; applies to a `[[transform]]`.
+        /// librdkafka only: how keys map to partitions; by default consistent_random (CRC32). Java uses murmur2.
+        partitioner: Option<Partitioning> = partitioner("partitioner", "null", "none", ConfigKind::OneOf(Partitioning::NAMES)),
+        /// librdkafka only: how long records without a key go to the same partition.
+        sticky_linger: Duration = ms("sticky.partitioning.linger.ms", "10", "ms", INT),
+        /// The identity of a producer that writes in transactions, which it keeps across restarts.
+        transactional_id: Option<String> = optional_text("transactional.id", "null", "none", ConfigKind::Text),
+        /// Time after which the coordinator aborts a transaction and fences its producer.
         transaction_timeout: Duration = ms("transaction.timeout.ms", "60000", "ms", INT),
     }
 }
@@ -197,6 +203,13 @@ impl ProducerConfig {
     /// Returns the backoff between retries.
     pub fn retry(&self) -> Backoff {
         Backoff { initial: self.retry_backoff, max: self.retry_backoff_max }
+    }
+
+    /// Returns the hash that decides the partition of a key; `None` if keys are ignored.
+    pub fn key_hash(&self) -> Option<KeyHash> {
+        self.partitioner
+            .map_or(Some(KeyHash::Murmur2), |own| own.hash)
+            .filter(|_| !self.partitioner_ignore_keys)
     }
 }
 
@@ -351,6 +364,17 @@ fn recovery(name: &str, value: &str) -> Result<bool, ConfigError> {
 
 fn text(_name: &str, value: &str) -> Result<String, ConfigError> {
     Ok(value.trim().to_string())
+}
+
+fn optional_text(_name: &str, value: &str) -> Result<Option<String>, ConfigError> {
+    Ok(Some(value.trim()).filter(|text| !matches!(*text, "" | "null")).map(str::to_owned))
+}
+
+fn partitioner(name: &str, value: &str) -> Result<Option<Partitioning>, ConfigError> {
+    let find = |text: String| {
+        Partitioning::find(&text).ok_or_else(|| invalid(name, value, "a partitioner of librdkafka"))
+    };
+    optional_text(name, value)?.map(find).transpose()
 }
 
 fn isolation(name: &str, value: &str) -> Result<bool, ConfigError> {

@@ -4,10 +4,12 @@ mod assignor;
 mod backoff;
 mod client;
 mod parsed;
+mod partitioning;
 mod streams;
 
 pub use assignor::Assignor;
 pub use backoff::Backoff;
 pub use client::{Acks, AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
 pub use parsed::{Configs, FromConfigMap, MemberConfig};
+pub use partitioning::{KeyHash, Partitioning};
 pub use streams::StreamsConfig;

@@ -25,6 +25,8 @@
 //! | [`HistoryEvent::Operated`] | an operator task finished |
 //! | [`HistoryEvent::Derived`] | the application derived a record from another |
 //! | [`HistoryEvent::TransactionBegun`], [`HistoryEvent::TransactionEnded`] | the records sent in between are committed atomically |
+//! | [`HistoryEvent::TransactionCheckpointed`] | the application relies on the commit of its open transaction |
+//! | [`HistoryEvent::ProcessingFailed`] | the application cannot process a record |
 //! | [`HistoryEvent::Stream`] | task events of a streams application |
 //!
 //! [`InFlightRecords`] tracks the records whose outcome is still pending. [`StaleAssignments`] tracks the
@@ -40,6 +42,7 @@ use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
 use broker::log::Record;
 use broker::time::{Duration, Instant};
 use broker::wire::ErrorCode;
+use scenarios::model::OnFailure;
 
 pub use crate::config::Acks;
 pub use in_flight::InFlightRecords;
@@ -214,6 +217,10 @@ pub enum HistoryEvent {
     /// A batch, given by its first and last record, will be sent again after this error. Only reported where
     /// a retry can matter to the application: without idempotence, or with a limit on `retries`.
     Retried { partition: TopicPartition, records: (Value, Value), error: String },
+    /// The application failed to process the record at this offset, as it will every time.
+    ProcessingFailed { partition: TopicPartition, offset: Offset, reaction: OnFailure },
+    /// The application stored the open transaction in a checkpoint, and will not send its records again.
+    TransactionCheckpointed,
 }
 
 /// The default of `retries`, with which only `delivery.timeout.ms` ends the attempts (KIP-91).

@@ -160,7 +160,7 @@ impl ConsumerReads {
 /// that its groups and transactions need.
 fn topics_of(plan: &Plan) -> VecSet<String> {
     let own = plan.topics.iter().map(|topic| topic.name.clone());
-    let has_transactions = plan.members.iter().any(|member| member.transactional_id().is_some());
+    let has_transactions = plan.has_transactions();
     let caused = [(!plan.members.is_empty(), OFFSETS_TOPIC), (has_transactions, TRANSACTION_STATE_TOPIC)];
     own.chain(caused.into_iter().filter(|(is_so, _)| *is_so).map(|(_, topic)| topic.to_owned())).collect()
 }
@@ -492,6 +492,8 @@ impl ClusterView {
             HistoryEvent::FromOtherTopic { .. }
             | HistoryEvent::GroupFenced { .. }
             | HistoryEvent::LeftPaused { .. }
+            | HistoryEvent::ProcessingFailed { .. }
+            | HistoryEvent::TransactionCheckpointed
             | HistoryEvent::Throttled { .. }
             | HistoryEvent::Stream(_)
             | HistoryEvent::Derived { .. }

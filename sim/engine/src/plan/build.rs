@@ -13,6 +13,7 @@ use scenarios::model::{
     Producer, RollingMode, Scenario, Topic, Trigger, default_controller_count,
 };
 
+use super::application::{PlannedTransactions, ProducerExit, processing};
 use super::sample::{below, sample_value};
 use super::stream::{StreamPlanner, commits_us};
 use super::transform::transforms;
@@ -20,7 +21,7 @@ use super::{
     FaultScope, HostId, HostKind, Plan, PlannedConsumer, PlannedDisk, PlannedFault, PlannedHost, PlannedLink,
     PlannedMember, PlannedNetwork, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger, chaos,
 };
-use crate::config::{Configs, FromConfigMap};
+use crate::config::{Configs, FromConfigMap, ProducerConfig};
 use crate::seed::{ChaCha8Rng, Seed};
 
 /// The node id of the first dedicated controller. Source: ours.
@@ -75,6 +76,9 @@ pub enum PlanError {
         /// A description of the problem.
         reason: String,
     },
+    /// A client cannot run as the scenario describes it.
+    #[error("client {name}: {reason}")]
+    Client { name: String, reason: String },
     /// A config value is invalid.
     #[error("{place}: {source}")]
     Config {
@@ -118,7 +122,7 @@ impl Plan {
         let setup = push_client(&mut hosts, "setup".into());
         let producers = producers(scenario, seed, &mut hosts)?;
         let consumers = consumers(scenario, seed, &mut hosts)?;
-        let mut members = members(scenario, seed, &mut hosts)?;
+        let mut members = members(scenario, seed, &producers, &mut hosts)?;
         members.extend(transforms(scenario, seed, producers.len() as u32, &mut hosts)?);
         StreamPlanner {
             hosts: &mut hosts,
@@ -167,6 +171,8 @@ impl Plan {
             settle_within_us: settle_within(scenario).saturating_add(clients_lag_us),
         };
         plan.check_cordons()?;
+        plan.check_transactional_producers()?;
+        plan.plan_producer_exits();
         if needs_operator(scenario) {
             plan.add_operator();
         }
@@ -351,13 +357,14 @@ fn producers(
         for n in 0..count {
             let name = format!("{}-{n}", table.name);
             let host = push_client(hosts, name.clone());
-            all.push(producer(table, &name, host, all.len() as u32 + 1, seed)?);
+            all.push(producer(scenario, table, &name, host, all.len() as u32 + 1, seed)?);
         }
     }
     Ok(all)
 }
 
 fn producer(
+    scenario: &Scenario,
     table: &Producer,
     name: &str,
     host: HostId,
@@ -365,6 +372,7 @@ fn producer(
     seed: Seed,
 ) -> Result<PlannedProducer, PlanError> {
     let rate = sample_value(&table.rate, &mut seed.stream(&format!("plan/client/{name}/rate")));
+    let config: Configs<ProducerConfig> = parse_configs(name, table.client.producer_config(&table.config))?;
     Ok(PlannedProducer {
         host,
         number,
@@ -377,7 +385,13 @@ fn producer(
         resends: table.resends,
         tombstones: table.tombstones,
         timestamps: table.timestamps.clone(),
-        config: parse_configs(name, table.client.producer_config(&table.config))?,
+        exit: (!table.flush_on_exit).then_some(ProducerExit::WithoutFlush),
+        transactions: config
+            .typed()
+            .transactional_id
+            .as_ref()
+            .map(|_| PlannedTransactions::of(table, scenario)),
+        config,
     })
 }
 
@@ -402,7 +416,11 @@ fn consumers(
         }
     }
     for topic in &scenario.topics {
-        let is_copied_to = scenario.transforms.iter().any(|transform| transform.to == topic.name);
+        let is_transactional = scenario.transforms.iter().any(|transform| transform.to == topic.name)
+            || scenario
+                .producers
+                .iter()
+                .any(|one| one.topic == topic.name && one.config.contains_key("transactional.id"));
         // `exactly-once` needs a consumer that receives all committed output.
         let sees_all = |consumer: &PlannedConsumer| {
             let has = |name: &str, value: &str| consumer.config.get(name).is_some_and(|set| set == value);
@@ -410,13 +428,13 @@ fn consumers(
                 && has("isolation.level", "read_committed")
                 && has("auto.offset.reset", "earliest")
         };
-        let is_read = all.iter().any(|one| one.topic == topic.name && (!is_copied_to || sees_all(one)));
+        let is_read = all.iter().any(|one| one.topic == topic.name && (!is_transactional || sees_all(one)));
         if !is_read {
             let mut config = ConfigMap::from([("auto.offset.reset".to_string(), "earliest".to_string())]);
             if adds_partitions(scenario) {
                 config.insert(MAX_AGE.0.to_string(), VERIFIER_MAX_AGE_MS.to_string());
             }
-            if is_copied_to || scenario.stream_topics.contains_key(&topic.name) {
+            if is_transactional || scenario.stream_topics.contains_key(&topic.name) {
                 config.insert("isolation.level".to_string(), "read_committed".to_string());
             }
             all.push(PlannedConsumer {
@@ -434,6 +452,7 @@ fn consumers(
 fn members(
     scenario: &Scenario,
     seed: Seed,
+    producers: &[PlannedProducer],
     hosts: &mut Vec<PlannedHost>,
 ) -> Result<Vec<PlannedMember>, PlanError> {
     let mut all = Vec::new();
@@ -456,7 +475,7 @@ fn members(
                 pattern: group.pattern.clone().filter(|_| !is_classic),
                 client: group.client,
                 is_static: group.is_static,
-                processing: group.processing(),
+                processing: processing(group, producers)?,
                 transform: None,
                 stream: None,
                 config: parse_configs(&group.id, config)?,

@@ -16,10 +16,12 @@
 //! | `stream.rs` | streams applications and their topics |
 //! | `transform.rs` | transactional read-process-write applications |
 //! | `clocks.rs` | bounds on clock and timestamp errors |
+//! | `application.rs` | transactions and exits of producers, and poison records |
 //! | `chaos.rs` | random faults: swarm subset, rates, times |
 //! | `external_clients.rs` | [`Plan::with_external_clients`]: a plan for external clients |
 //! | `sample.rs` | integer sampling of ranges and distributions |
 
+mod application;
 mod build;
 mod chaos;
 mod clocks;
@@ -32,6 +34,7 @@ mod sample;
 mod stream;
 mod transform;
 
+pub use application::{PlannedTransactions, ProducerExit};
 pub use build::PlanError;
 pub use clocks::{ClockErrors, clock_errors, clock_errors_of, max_timestamp_age};
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};

@@ -175,6 +175,12 @@ pub struct PlannedProducer {
     /// Whether the application resends failed records as new records.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub resends: bool,
+    /// How the process ends; `None`: it runs until the end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exit: Option<super::ProducerExit>,
+    /// When the producer commits, if it has a `transactional.id`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<super::PlannedTransactions>,
     /// Producer configs.
     pub config: Configs<ProducerConfig>,
 }

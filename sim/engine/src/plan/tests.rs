@@ -54,6 +54,10 @@ pub(crate) fn scenario() -> Scenario {
             value_bytes: SizeRange { min: 100, max: 100 },
             records: None,
             resends: false,
+            flush_on_exit: true,
+            commit_interval: Micros::from_secs(5),
+            checkpoints: false,
+            commit_delay: None,
             tombstones: None,
             values: None,
             timestamps: None,
@@ -272,6 +276,7 @@ fn the_settle_timeout_covers_lost_join_group_responses() {
             in_background: false,
             backlog: None,
             failures: Ppm(0),
+            poison: None,
             config: config.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect(),
             span: Span::default(),
         });

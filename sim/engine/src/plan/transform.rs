@@ -23,7 +23,7 @@ pub(super) fn transforms(
         for n in 0..count {
             let name = format!("{}-{n}", table.name);
             let transactional_id = table.transactional_id(&name);
-            let mut config = table.client.member_config(&table.config);
+            let mut config = table.client.transform_config(&table.config);
             // Offsets are committed with the transactions.
             config.insert("enable.auto.commit".to_owned(), "false".to_owned());
             let work = |time: &Distribution| Processing {
@@ -31,6 +31,7 @@ pub(super) fn transforms(
                 in_background: false,
                 backlog: None,
                 failures: Ppm(0),
+                poison: None,
             };
             all.push(PlannedMember {
                 host: push_client(hosts, name),

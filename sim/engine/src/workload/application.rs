@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
+use broker::io::Effect;
 use broker::time::{Duration, Instant};
-use scenarios::model::{Ppm, Processing};
+use scenarios::model::{OnFailure, Ppm, Processing};
 
 use crate::client::{GroupConsumer, Polled};
 use crate::history::HistoryEvent;
@@ -20,6 +21,8 @@ struct Work {
     records: Polled,
     /// The offset of the record whose processing will fail, if any.
     fails_at: Option<Offset>,
+    /// The offset of a record whose processing always fails, and the reaction to that.
+    poison: Option<(Offset, OnFailure)>,
 }
 
 /// An application that polls, processes the records, and commits them unless auto-commit is enabled. When
@@ -35,6 +38,7 @@ pub(super) struct Application {
     /// Partitions that are paused until their backlog shrinks.
     paused: Vec<TopicPartition>,
     is_stopping: bool,
+    has_crashed: bool,
 }
 
 impl Application {
@@ -47,6 +51,7 @@ impl Application {
             in_progress: VecDeque::new(),
             paused: Vec::new(),
             is_stopping: false,
+            has_crashed: false,
         }
     }
 
@@ -60,14 +65,15 @@ impl Application {
         self.finish_work(consumer, now, out);
         while self.may_poll(consumer) {
             self.apply_backpressure(consumer);
+            let history_len = out.history.len();
             let polled = consumer.poll(now, out);
             if polled.is_empty() {
                 break;
             }
-            self.begin_work(polled, now);
+            self.begin_work(polled, &out.history[history_len..], now);
             self.finish_work(consumer, now, out);
         }
-        if self.is_stopping && self.in_progress.is_empty() && !consumer.is_committing() {
+        if self.is_stopping && !self.has_crashed && self.in_progress.is_empty() && !consumer.is_committing() {
             consumer.close(now, out);
         }
     }
@@ -77,10 +83,10 @@ impl Application {
     fn may_poll(&self, consumer: &GroupConsumer) -> bool {
         let is_free = self.in_progress.is_empty() && !(self.commits && consumer.is_committing());
         let polls_on = self.processing.as_ref().is_some_and(|processing| processing.in_background);
-        !self.is_stopping && (is_free || polls_on)
+        !self.is_stopping && !self.has_crashed && (is_free || polls_on)
     }
 
-    fn begin_work(&mut self, polled: Vec<Polled>, now: Instant) {
+    fn begin_work(&mut self, polled: Vec<Polled>, events: &[HistoryEvent], now: Instant) {
         let time = match &self.processing {
             Some(processing) => Duration::from_micros(sample(&processing.time, &mut self.rng)),
             None => Duration::ZERO,
@@ -88,8 +94,25 @@ impl Application {
         let before = self.in_progress.back().map_or(now, |work| work.done_at);
         for records in polled {
             let fails_at = self.failure(&records);
-            self.in_progress.push_back(Work { done_at: before.max(now + time), records, fails_at });
+            let poison = self
+                .poison(&records, events)
+                .filter(|(offset, _)| fails_at.is_none_or(|other| *offset <= other));
+            self.in_progress.push_back(Work { done_at: before.max(now + time), records, fails_at, poison });
         }
+    }
+
+    /// Returns the first of these records whose processing always fails. `events` are those of their poll.
+    fn poison(&self, polled: &Polled, events: &[HistoryEvent]) -> Option<(Offset, OnFailure)> {
+        let processing = self.processing.as_ref()?;
+        if processing.failures == Ppm::ONE {
+            return Some((polled.first, OnFailure::Retry));
+        }
+        let (id, reaction) = processing.poison?;
+        let mut records = events.iter().flat_map(|event| match event {
+            HistoryEvent::Polled { partition, records } if *partition == polled.partition => &records[..],
+            _ => &[],
+        });
+        records.find(|(_, value)| value.0 == id).map(|(offset, _)| (*offset, reaction))
     }
 
     /// Samples the first record whose processing will fail.
@@ -119,13 +142,36 @@ impl Application {
 
     fn finish_work(&mut self, consumer: &mut GroupConsumer, now: Instant, out: &mut Outputs) {
         let mut done = Vec::new();
-        while let Some(Work { records, fails_at, .. }) =
+        while let Some(Work { records, mut fails_at, poison, .. }) =
             self.in_progress.pop_front_if(|work| work.done_at <= now)
         {
-            let partition = records.partition;
+            let (partition, mut first) = (records.partition, records.first);
+            if let Some((offset, reaction)) = poison {
+                if first < offset {
+                    out.history.push(HistoryEvent::Processed {
+                        partition: partition.clone(),
+                        offsets: (first, offset),
+                    });
+                }
+                out.history.push(HistoryEvent::ProcessingFailed {
+                    partition: partition.clone(),
+                    offset,
+                    reaction,
+                });
+                first = offset + 1;
+                match reaction {
+                    OnFailure::Skip => {}
+                    OnFailure::Retry => fails_at = Some(offset),
+                    OnFailure::Crash => {
+                        self.has_crashed = true;
+                        let reason = format!("an uncaught exception: offset {offset} of {partition}");
+                        return out.effects.push(Effect::Halt { reason });
+                    }
+                }
+            }
             let position = (fails_at.unwrap_or(records.next), records.leader_epoch);
-            if self.processing.is_some() && position.0 > records.first {
-                let (partition, offsets) = (partition.clone(), (records.first, position.0));
+            if self.processing.is_some() && position.0 > first {
+                let (partition, offsets) = (partition.clone(), (first, position.0));
                 out.history.push(HistoryEvent::Processed { partition, offsets });
             }
             if fails_at.is_some() {

@@ -5,6 +5,7 @@
 //! | `operator.rs` | [`OperatorProgram`]: runs the operator that executes administrative actions |
 //! | `setup.rs` | [`Setup`]: creates the scenario's topics |
 //! | `produce.rs` | [`ProduceLoad`]: produces records with unique ids at a fixed rate |
+//! | `transactions.rs` | commits and checkpoints a producer's transactions |
 //! | `consume.rs` | [`ConsumeLoad`]: reads partitions continuously |
 //! | `subscribe.rs` | [`SubscribeLoad`]: reads as a member of a group |
 //! | `transform.rs` | [`TransformLoad`]: transforms records exactly once |
@@ -34,6 +35,7 @@ mod setup;
 mod stream;
 mod subscribe;
 mod timeouts;
+mod transactions;
 mod transform;
 
 pub use consume::ConsumeLoad;
@@ -46,4 +48,5 @@ pub use setup::Setup;
 pub use stream::StreamLoad;
 pub use subscribe::SubscribeLoad;
 pub use timeouts::{consumer_misconfiguration, quorum_misconfiguration};
+pub use transactions::Checkpoint;
 pub use transform::TransformLoad;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use broker::defects::DefectSet;
-use broker::io::{Address, Disk, Input};
+use broker::io::{Address, Disk, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
 use bytes::Bytes;
 use rand::Rng;
@@ -12,10 +12,11 @@ use scenarios::model::{Field, Ppm, Timestamps};
 
 use super::gauge::Gauge;
 use super::keys::{KeySampler, Keys};
-use crate::client::{NewRecord, Producer, ProducerConfig, SendError};
+use super::transactions::{Checkpoint, Transactions};
+use crate::client::{NewRecord, Producer, ProducerConfig, SendError, TransactionStage};
 use crate::history::{HistoryEvent, Value};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::plan::random_json_value;
+use crate::plan::{PlannedTransactions, ProducerExit, random_json_value};
 use crate::seed::{ChaCha8Rng, Seed};
 use crate::world::StartError;
 
@@ -56,6 +57,12 @@ pub struct ProduceLoad {
     /// Whether failed records are sent again as new records with the same key, like an application that
     /// treats a timeout as a failure.
     pub resends: bool,
+    /// How the process ends; `None`: it flushes and stays idle.
+    pub exit: Option<ProducerExit>,
+    /// When transactions are committed, if the producer has a `transactional.id`.
+    pub transactions: Option<PlannedTransactions>,
+    /// The checkpoint that all incarnations share.
+    pub checkpoint: Checkpoint,
     /// The earliest time of the first record, by the machine's own clock.
     pub start_at: Instant,
     /// The progress counters that the run reads.
@@ -81,7 +88,13 @@ impl Program for ProduceLoad {
         producer.enable_defects(&self.defects);
         producer.add_topic(&self.topic);
         self.gauge.set_done(false);
+        if let (Some(id), Some(settings)) = (&self.config.transactional_id, self.transactions) {
+            producer = producer.transactional(id, settings.version);
+        }
+        let start =
+            |settings| Transactions::start(settings, self.checkpoint.clone(), &mut producer, boot.out);
         let mut machine = ProduceMachine {
+            transactions: self.transactions.map(start),
             producer,
             number,
             keys: KeySampler::new(&self.keys),
@@ -115,6 +128,7 @@ struct Pending {
 struct ProduceMachine {
     load: ProduceLoad,
     producer: Producer,
+    transactions: Option<Transactions>,
     number: u32,
     keys: KeySampler,
     rng: ChaCha8Rng,
@@ -135,12 +149,21 @@ struct ProduceMachine {
 impl ProduceMachine {
     /// Passes the records that are due to the producer and lets it send them.
     fn advance(&mut self, now: Instant, out: &mut Outputs) {
-        while let Some(record) =
-            self.pending.take().or_else(|| self.next_resend(now)).or_else(|| self.next_record(now))
+        self.handle_transaction_outcome(now, out);
+        while self.may_send()
+            && let Some(record) =
+                self.pending.take().or_else(|| self.next_resend(now)).or_else(|| self.next_record(now))
         {
             if !self.try_send(record, now, out) {
                 break;
             }
+        }
+        let is_at_end = self.is_at_end();
+        if is_at_end && self.load.exit == Some(ProducerExit::WithoutFlush) {
+            return self.exit("controlled shutdown".to_owned(), out);
+        }
+        if let Some(transactions) = &mut self.transactions {
+            transactions.commit_if_due(is_at_end, &mut self.producer, now, out);
         }
         // An application that sends failed records again needs its producer until the last one is
         // acknowledged.
@@ -149,7 +172,32 @@ impl ProduceMachine {
             self.producer.close();
         }
         self.producer.pump(now, out);
-        self.load.gauge.set_done(self.is_at_end() && self.producer.is_idle());
+        self.handle_transaction_outcome(now, out);
+        let stage = self.producer.transaction();
+        let is_done = is_at_end
+            && self.producer.is_idle()
+            && matches!(stage, None | Some(TransactionStage::Starting | TransactionStage::Ready));
+        self.load.gauge.set_done(is_done);
+        if stage == Some(TransactionStage::Fenced) {
+            self.exit("PRODUCER_FENCED".to_owned(), out);
+        } else if is_done && self.is_stopped && self.load.exit.is_some() {
+            self.exit("controlled shutdown".to_owned(), out);
+        }
+    }
+
+    fn exit(&self, reason: String, out: &mut Outputs) {
+        self.load.gauge.set_done(true);
+        out.effects.push(Effect::Halt { reason });
+    }
+
+    fn handle_transaction_outcome(&mut self, now: Instant, out: &mut Outputs) {
+        if let Some(transactions) = &mut self.transactions {
+            transactions.handle_outcome(&mut self.producer, now, out);
+        }
+    }
+
+    fn may_send(&self) -> bool {
+        self.transactions.as_ref().is_none_or(|own| own.accepts_records(&self.producer))
     }
 
     fn is_at_end(&self) -> bool {
@@ -213,6 +261,9 @@ impl ProduceMachine {
 
     /// Passes a record to the producer. Returns `false` if the application is now blocked.
     fn try_send(&mut self, record: Pending, now: Instant, out: &mut Outputs) -> bool {
+        if let Some(transactions) = &mut self.transactions {
+            transactions.begin(&mut self.producer, now, out);
+        }
         let timestamp_ms = self.timestamp_ms(now);
         // After the id the buffer only ever contains zeros.
         self.value.resize(record.value_bytes, 0);
@@ -304,13 +355,15 @@ impl Machine for ProduceMachine {
 
     fn next_deadline(&self) -> Option<Instant> {
         let own = match &self.pending {
+            _ if !self.may_send() => None,
             Some(record) => Some(record.since + self.load.config.max_block),
             None if self.is_at_end() => None,
             // At full speed, responses drive the next records.
             None if self.load.interval.is_zero() => (self.count == 0).then_some(self.next_at),
             None => Some(self.next_at),
         };
-        earliest(own, self.producer.next_deadline())
+        let commit = self.transactions.as_ref().and_then(|own| own.next_deadline(&self.producer));
+        earliest(earliest(own, commit), self.producer.next_deadline())
     }
 }
 
@@ -353,6 +406,9 @@ mod tests {
             value_bytes: (8, 40),
             total: None,
             resends: false,
+            exit: None,
+            transactions: None,
+            checkpoint: Default::default(),
             start_at: Instant(2_000_000),
             gauge: Gauge::default(),
         }

@@ -1,7 +1,8 @@
 //! Chooses a record's partition (`BuiltInPartitioner`, KIP-794).
 //!
-//! A keyed record goes to the partition given by murmur2 of its key, as in the Java producer. Records without
-//! a key stick to one partition for `batch.size` bytes, then another is chosen at random.
+//! A keyed record goes to the partition given by a hash of its key. Records without a key stick to one
+//! partition, for `batch.size` bytes in Java and for `sticky.partitioning.linger.ms` in librdkafka; then
+//! another is chosen at random.
 //!
 //! Differs from Kafka: behaves as if `partitioner.adaptive.partitioning.enable` were false; partitions are
 //! chosen uniformly.
@@ -9,28 +10,42 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
+use broker::time::{Duration, Instant};
 use rand::Rng;
 
 use crate::client::metadata::TopicMetadata;
+use crate::config::{KeyHash, ProducerConfig};
 use crate::seed::ChaCha8Rng;
 
 #[derive(Debug)]
 struct Sticky {
     partition: i32,
     bytes: usize,
+    since: Instant,
 }
 
 /// Chooses partitions for one producer.
 #[derive(Debug)]
 pub(super) struct Partitioner {
     batch_size: usize,
+    hash: Option<KeyHash>,
+    hashes_keyless: bool,
+    /// How long a partition is kept, if time decides that.
+    sticky_time: Option<Duration>,
     sticky: VecMap<Arc<str>, Sticky>,
     rng: ChaCha8Rng,
 }
 
 impl Partitioner {
-    pub(super) fn new(batch_size: usize, rng: ChaCha8Rng) -> Self {
-        Partitioner { batch_size, sticky: VecMap::new(), rng }
+    pub(super) fn new(config: &ProducerConfig, rng: ChaCha8Rng) -> Self {
+        Partitioner {
+            batch_size: config.batch_size as usize,
+            hash: config.key_hash(),
+            hashes_keyless: config.partitioner.is_some_and(|own| !own.spreads_keyless),
+            sticky_time: config.partitioner.map(|_| config.sticky_linger),
+            sticky: VecMap::new(),
+            rng,
+        }
     }
 
     /// Returns the partition for a record; `None` if the topic has no partitions.
@@ -39,18 +54,20 @@ impl Partitioner {
         name: &Arc<str>,
         topic: &TopicMetadata,
         key: Option<&[u8]>,
+        now: Instant,
     ) -> Option<i32> {
         if topic.partitions.is_empty() {
             return None;
         }
-        if let Some(key) = key {
-            return Some((murmur2(key) & 0x7fff_ffff) as i32 % topic.partitions.len() as i32);
+        if let Some(hash) = self.hash.filter(|_| key.is_some() || self.hashes_keyless) {
+            return Some((hash_of(hash, key.unwrap_or_default()) % topic.partitions.len() as u32) as i32);
         }
-        if let Some(sticky) = self.sticky.get(name) {
+        let is_kept = |sticky: &&Sticky| self.sticky_time.is_none_or(|time| now < sticky.since + time);
+        if let Some(sticky) = self.sticky.get(name).filter(is_kept) {
             return Some(sticky.partition);
         }
         let partition = self.random_partition(topic);
-        self.sticky.insert(name.clone(), Sticky { partition, bytes: 0 });
+        self.sticky.insert(name.clone(), Sticky { partition, bytes: 0, since: now });
         Some(partition)
     }
 
@@ -71,6 +88,18 @@ impl Partitioner {
         let all = || topic.partitions.keys().copied().collect();
         let candidates: Vec<i32> = if available.is_empty() { all() } else { available };
         candidates[self.rng.gen_range(0..candidates.len())]
+    }
+}
+
+/// Returns the hash of a key, made non-negative as the clients do.
+fn hash_of(hash: KeyHash, key: &[u8]) -> u32 {
+    match hash {
+        KeyHash::Murmur2 => murmur2(key) & 0x7fff_ffff,
+        KeyHash::Crc32 => crc32fast::hash(key),
+        KeyHash::Fnv1a => {
+            let mix = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+            (key.iter().fold(0x811c_9dc5, mix) as i32).unsigned_abs()
+        }
     }
 }
 
@@ -126,15 +155,35 @@ mod tests {
     #[test]
     fn without_a_key_a_partition_is_kept_for_a_batch() {
         let name: Arc<str> = Arc::from("t");
-        let mut partitioner = Partitioner::new(100, Seed(3).stream("test"));
+        let mut partitioner = Partitioner::new(
+            &ProducerConfig { batch_size: 100, ..ProducerConfig::default() },
+            Seed(3).stream("test"),
+        );
         let mut chosen = Vec::new();
         for _ in 0..400 {
-            let partition = partitioner.choose(&name, &topic(4), None).unwrap();
+            let partition = partitioner.choose(&name, &topic(4), None, Instant::ZERO).unwrap();
             chosen.push(partition);
             partitioner.appended(&name, 50, true);
         }
         assert!(chosen.chunks(2).all(|pair| pair[0] == pair[1]));
         let used: broker::collections::VecSet<_> = chosen.iter().collect();
         assert_eq!(used.len(), 4);
+    }
+
+    #[test]
+    fn partitions_are_those_measured_with_librdkafka() {
+        for line in include_str!("../../../../interop/librdkafka/partitions.tsv").lines().skip(1) {
+            let (name, measured) = line.split_once('\t').unwrap();
+            let mut config = ProducerConfig::default();
+            config.set("partitioner", name).unwrap();
+            let mut partitioner = Partitioner::new(&config, Seed(3).stream("test"));
+            let mut choose = |key: Option<&[u8]>, n: u64| {
+                partitioner.choose(&Arc::from("t"), &topic(12), key, Instant(n * 10_000)).unwrap().to_string()
+            };
+            let keyed: Vec<_> = (0..20).map(|n| choose(Some(format!("k{n}").as_bytes()), 0)).collect();
+            let first = choose(None, 0);
+            let keyless = if (1..50).all(|n| choose(None, n) == first) { &first } else { "any" };
+            assert_eq!(format!("{}\t{keyless}", keyed.join(" ")), measured, "{name}");
+        }
     }
 }

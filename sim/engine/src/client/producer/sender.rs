@@ -130,7 +130,7 @@ impl Producer {
             transactions: None,
             retry,
             rng: Seed(seed).stream("producer/retry"),
-            partitioner: Partitioner::new(batch_size, Seed(seed).stream("producer/partitioner")),
+            partitioner: Partitioner::new(&config, Seed(seed).stream("producer/partitioner")),
             requests: 0,
             seen_metadata: 0,
             is_closed: false,
@@ -212,10 +212,10 @@ impl Producer {
         }
         self.cluster.add_topic(topic);
         let known = self.cluster.metadata().topic(topic).ok_or(SendError::NoMetadata)?;
-        let hashed = if self.config.partitioner_ignore_keys { None } else { key };
-        let is_keyed = hashed.is_some();
-        let number =
-            number.or_else(|| self.partitioner.choose(topic, known, hashed)).ok_or(SendError::NoMetadata)?;
+        let is_keyed = key.is_some() && self.config.key_hash().is_some();
+        let number = number
+            .or_else(|| self.partitioner.choose(topic, known, key, now))
+            .ok_or(SendError::NoMetadata)?;
         let partition = TopicPartition::new(topic.clone(), number);
         let is_full = self.accumulator.append(&partition, record, now).ok_or(SendError::BufferFull)?;
         if !is_keyed {

@@ -1,6 +1,6 @@
 //! The application API of a transactional producer.
 
-use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use broker::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition};
 use broker::time::Instant;
 
 use super::state::{Coordinator, PendingOffsets};
@@ -72,6 +72,20 @@ impl Producer {
     pub fn commit(&mut self, now: Instant, out: &mut Outputs) {
         self.transition(TransactionStage::Open, TransactionStage::Committing);
         self.pump(now, out);
+    }
+
+    /// Returns the producer id and epoch, once the producer has them.
+    pub fn identity(&self) -> Option<(ProducerId, ProducerEpoch)> {
+        self.sequences.as_ref()?.producer()
+    }
+
+    /// Commits the transaction that an earlier process left open under this identity. It skips
+    /// InitProducerId, which would abort it. Call it before the first step. Source: Flink's `KafkaCommitter`.
+    pub fn resume_commit(&mut self, (id, epoch): (ProducerId, ProducerEpoch), out: &mut Outputs) {
+        let Some(transactions) = &mut self.transactions else { return };
+        (transactions.stage, transactions.is_begun) = (TransactionStage::Committing, true);
+        self.sequences = Some(Sequences::of(id, epoch));
+        out.history.push(HistoryEvent::TransactionBegun);
     }
 
     /// Aborts the transaction that is open or has failed (`abortTransaction`).

@@ -1,0 +1,110 @@
+//! Why a transaction of a producer that is in no group may be aborted.
+
+use std::ops::Range;
+
+use broker::collections::VecMap;
+use broker::time::Instant;
+use broker::trace::Observation;
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{EventData, StopKind, WorldEvent};
+
+use super::cause::{AbortReason, Cause, ClientSetting};
+use super::{Observed, Taint, Taints};
+use crate::ProducerSpec;
+use crate::anomaly::Subject;
+use crate::model::ContributingEvent;
+
+#[derive(Debug)]
+struct Transaction {
+    /// The identities of its records.
+    records: Range<i64>,
+    began: Instant,
+    is_checkpointed: bool,
+}
+
+/// The transaction of each producer that has neither ended nor a reason to be aborted.
+#[derive(Debug, Default)]
+pub(super) struct Aborts(VecMap<HostId, Transaction>);
+
+impl Aborts {
+    /// Processes an event. If it is a failed send, `failure` is its cause.
+    pub(super) fn observe(&mut self, observed: Observed<'_>, failure: Option<&Cause>, taints: &mut Taints) {
+        let Observed { event, model, .. } = observed;
+        let is_subject = |producer: &&ProducerSpec| match &event.data {
+            EventData::Node(Observation::TransactionTimedOut { transactional_id }) => {
+                producer.transactional_id.as_deref() == Some(transactional_id)
+            }
+            _ => event.host == Some(producer.host),
+        };
+        let mut producers =
+            model.config().producers.iter().filter(|producer| producer.transactions.is_some());
+        let Some(producer) = producers.find(is_subject) else { return };
+        let host = producer.host;
+        match (&event.data, self.0.get_mut(&host)) {
+            // A checkpointed transaction takes no more records, so this one begins another.
+            (
+                EventData::Client(HistoryEvent::Sent { value, .. }),
+                None | Some(Transaction { is_checkpointed: true, .. }),
+            ) => {
+                let records = value.0 as i64..value.0 as i64 + 1;
+                self.0.insert(host, Transaction { records, began: event.at, is_checkpointed: false });
+            }
+            (EventData::Client(HistoryEvent::Sent { value, .. }), Some(open)) => {
+                open.records.end = value.0 as i64 + 1
+            }
+            (EventData::Client(HistoryEvent::TransactionCheckpointed), Some(open)) => {
+                open.is_checkpointed = true
+            }
+            (EventData::Client(HistoryEvent::TransactionEnded { is_committed: Some(true) }), _) => {
+                _ = self.0.remove(&host)
+            }
+            (_, Some(open)) => {
+                let Some((reason, what)) = open.abort_reason(producer, observed, failure) else { return };
+                let cause = Cause::ClientSetting(ClientSetting::Aborted(reason));
+                let responsible = ContributingEvent::event(
+                    event,
+                    format!("the transaction of {} {what}", model.name(host)),
+                );
+                taints.add(Taint::caused_by(
+                    cause,
+                    Subject::Records(None).over(open.records.clone()),
+                    responsible,
+                ));
+                self.0.remove(&host);
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Transaction {
+    /// Returns why this event lets the transaction be aborted, and what happens to it.
+    fn abort_reason(
+        &self,
+        producer: &ProducerSpec,
+        Observed { event, model, .. }: Observed<'_>,
+        failure: Option<&Cause>,
+    ) -> Option<(AbortReason, &'static str)> {
+        let Transaction { began, is_checkpointed, .. } = *self;
+        let clock_error = model.nodes_clock_gain().saturating_add(model.config().max_clock_skew);
+        let is_old = (event.at - began).saturating_add(clock_error) >= producer.transaction_timeout;
+        match &event.data {
+            EventData::Node(_) if is_old => Some((
+                AbortReason::Timeout { ms: producer.transaction_timeout.as_millis(), is_checkpointed },
+                "times out",
+            )),
+            _ if is_checkpointed => None,
+            EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
+                Some((AbortReason::Exit, "is left open"))
+            }
+            EventData::Client(HistoryEvent::Failed { .. }) => {
+                Some((AbortReason::Error(Some(Box::new(failure?.clone()))), "fails"))
+            }
+            EventData::Client(HistoryEvent::TransactionEnded { .. }) => {
+                Some((AbortReason::Error(None), "fails"))
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Records whose processing always fails, and what each keeps its group from reading.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::Offset;
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{EventData, WorldEvent};
+use scenarios::model::OnFailure;
+
+use super::cause::{BlockReason, Cause};
+use super::{Observed, Taint, Taints};
+use crate::anomaly::{Reader, Subject};
+use crate::model::ContributingEvent;
+
+#[derive(Debug, Default)]
+pub(super) struct PoisonRecords {
+    /// By group and log, the offset that the group cannot get past and what that blocks.
+    blocks: VecMap<(Arc<str>, usize), (Offset, Taint)>,
+    /// The members that are about to exit, each with the cause.
+    exits: VecMap<HostId, Taint>,
+}
+
+impl PoisonRecords {
+    /// Processes a client or world event.
+    pub(super) fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
+        let Some(host) = event.host else { return };
+        let key =
+            |partition| model.config().group_of(host).map(Arc::<str>::from).zip(model.log_of(partition));
+        match &event.data {
+            EventData::Client(HistoryEvent::ProcessingFailed { partition, offset, reaction }) => {
+                let Some((group, log)) = key(partition) else { return };
+                let reads = Subject::Reads(log, Reader::Group(group.clone()));
+                let what = format!("{} fails to process offset {offset} of {partition}", model.name(host));
+                let cause = Cause::Blocked(BlockReason::PoisonRecord {
+                    group: group.clone(),
+                    offset: *offset,
+                    partition: partition.clone(),
+                    reaction: *reaction,
+                });
+                let taint =
+                    Taint::caused_by(cause, reads.clone().at(*offset), ContributingEvent::event(event, what));
+                let blocked = match reaction {
+                    OnFailure::Skip => None,
+                    OnFailure::Retry => Some(reads.over(*offset..Offset::MAX)),
+                    // The partition moves from member to member, and ends each of them.
+                    OnFailure::Crash => {
+                        self.exits.insert(host, taint.derive(Subject::Client(host).whole()));
+                        Some(Subject::Group(group.clone()).whole())
+                    }
+                };
+                if let Some(scope) = blocked {
+                    self.blocks.entry((group, log)).or_insert_with(|| (*offset, taint.derive(scope)));
+                }
+                taints.add(taint);
+            }
+            // Retention, an automatic commit or a member of another version can take the group past the record.
+            EventData::Client(
+                HistoryEvent::Positioned { partition, offset: next, .. }
+                | HistoryEvent::Processed { partition, offsets: (_, next) },
+            ) => {
+                self.blocks
+                    .retain(|own, (offset, _)| *next <= *offset || Some(own) != key(partition).as_ref());
+            }
+            EventData::World(WorldEvent::Stopped { .. }) => {
+                self.exits.remove(&host).into_iter().for_each(|taint| taints.add_for_current_event(taint));
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns what is blocked now.
+    pub(super) fn blocks(&self) -> impl Iterator<Item = Taint> {
+        self.blocks.values().map(|(_, taint)| taint.clone())
+    }
+}

@@ -1,0 +1,112 @@
+//! Plans what applications do besides sending and polling: transactions, exits and poison records.
+
+use broker::metadata::find_feature;
+use scenarios::model::{FaultAction, Group, Processing, Producer, RollingMode, Scenario};
+use serde::{Deserialize, Serialize};
+
+use super::{Plan, PlanError, PlannedProducer};
+use crate::history::Value;
+
+/// How a producer's process ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ProducerExit {
+    /// When told to stop, it waits for its records and commits its transaction.
+    AfterFlush,
+    /// When told to stop, or after its last record, it exits at once.
+    WithoutFlush,
+}
+
+/// When a producer with a `transactional.id` commits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedTransactions {
+    /// The `transaction.version` that the producer uses.
+    pub version: i16,
+    /// The time from the start of a transaction to its commit, in microseconds.
+    pub commit_interval_us: u64,
+    /// The time from the checkpoint of a transaction to its commit, in microseconds; `None` without checkpoints.
+    pub commit_delay_us: Option<u64>,
+}
+
+impl PlannedTransactions {
+    /// Plans the transactions of a producer. librdkafka does not implement KIP-890.
+    pub(super) fn of(table: &Producer, scenario: &Scenario) -> Self {
+        const FEATURE: &str = "transaction.version";
+        let level = scenario
+            .cluster
+            .features
+            .get(FEATURE)
+            .copied()
+            .or(find_feature(FEATURE).map(|feature| feature.initial));
+        PlannedTransactions {
+            version: level.filter(|_| table.client.is_java()).unwrap_or(0),
+            commit_interval_us: table.commit_interval.0,
+            commit_delay_us: table.checkpoints.then(|| table.commit_delay.unwrap_or(table.commit_interval).0),
+        }
+    }
+}
+
+/// Returns how the members of a group process records, with the id of its poison record.
+pub(super) fn processing(
+    group: &Group,
+    producers: &[PlannedProducer],
+) -> Result<Option<Processing>, PlanError> {
+    let Some(poison) = &group.poison else { return Ok(group.processing()) };
+    let producer = producers.iter().find(|producer| group.topics.contains(&producer.topic));
+    let producer = producer.ok_or_else(|| PlanError::Client {
+        name: group.id.clone(),
+        reason: "`poison` needs a [[producer]] that writes to one of the group's topics".to_owned(),
+    })?;
+    let n =
+        (poison.at.0 / producer.interval_us).min(producer.records.map_or(u64::MAX, |records| records - 1));
+    let poison = Some((Value::new(producer.number * Value::INCARNATIONS, n).0, poison.on_failure));
+    Ok(group.processing().map(|processing| Processing { poison, ..processing }))
+}
+
+impl Plan {
+    /// Returns whether any client writes in transactions.
+    pub fn has_transactions(&self) -> bool {
+        self.producers.iter().any(|producer| producer.transactions.is_some())
+            || self.members.iter().any(|member| member.transactional_id().is_some())
+    }
+
+    /// Lets the producers that a fault shuts down by name exit, so that they can be started again.
+    pub(super) fn plan_producer_exits(&mut self) {
+        let targets = self.faults.iter().flat_map(|fault| match &fault.action {
+            FaultAction::Shutdown { target, .. }
+            | FaultAction::RollingRestart { target, mode: RollingMode::Shutdown, .. } => {
+                self.static_members(target)
+            }
+            _ => Vec::new(),
+        });
+        let targets: Vec<_> = targets.collect();
+        for producer in self.producers.iter_mut().filter(|producer| targets.contains(&producer.host)) {
+            producer.exit.get_or_insert(ProducerExit::AfterFlush);
+        }
+    }
+
+    /// Checks that the brokers' configs let every transactional producer get a producer id.
+    pub(super) fn check_transactional_producers(&self) -> Result<(), PlanError> {
+        let (broker, brokers) = (self.first_broker_config(), self.initial_broker_count());
+        let (allowed, replicas) =
+            (broker.transaction_max_timeout_ms, broker.transaction_topic_replication_factor);
+        for producer in self.producers.iter().filter(|producer| producer.transactions.is_some()) {
+            let timeout = producer.config.typed().transaction_timeout.as_millis();
+            let reason = if timeout > allowed as u128 {
+                format!(
+                    "initTransactions fails with INVALID_TRANSACTION_TIMEOUT: lower transaction.timeout.ms={timeout}, \
+                     or raise the brokers' transaction.max.timeout.ms={allowed}"
+                )
+            } else if replicas as usize > brokers {
+                format!(
+                    "initTransactions finds no coordinator: lower transaction.state.log.replication.factor={replicas} \
+                     to the number of brokers, {brokers}"
+                )
+            } else {
+                continue;
+            };
+            return Err(PlanError::Client { name: self.host_name(producer.host).to_owned(), reason });
+        }
+        Ok(())
+    }
+}
