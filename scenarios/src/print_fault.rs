@@ -105,9 +105,12 @@ fn action(action: &FaultAction) -> String {
             Some(_) => on(target),
         },
         FaultAction::Crash { target, mode, .. } => on(target).with("mode", keyword(mode)),
-        FaultAction::RollingRestart { target, mode, gap, down } => {
-            on(target).with("mode", keyword(mode)).with("gap", duration(*gap)).with("down", duration(*down))
-        }
+        FaultAction::RollingRestart { target, mode, gap, down, replace_with, surge } => on(target)
+            .with("mode", keyword(mode))
+            .with("gap", duration(*gap))
+            .with("down", duration(*down))
+            .text("replace_with", replace_with)
+            .optional("surge", surge.then(|| "true".to_owned())),
         FaultAction::Partition { shape, one_way, links, bind: _ } => partition_shape(shape)
             .optional("one_way", one_way.map(keyword))
             .optional("links", (*links != Links::All).then(|| keyword(links))),

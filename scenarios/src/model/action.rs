@@ -22,7 +22,17 @@ pub enum FaultAction {
     Shutdown { target: Target, bind: Option<String> },
     /// `rolling_restart = { target, mode, gap, down }`: restarts the nodes one by one, each once the previous
     /// one is back in service and `gap` has passed.
-    RollingRestart { target: Target, mode: RollingMode, gap: Micros, down: Micros },
+    /// With `replace_with`, the members of that `[[group]]` table start in their place.
+    RollingRestart {
+        target: Target,
+        mode: RollingMode,
+        gap: Micros,
+        down: Micros,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        replace_with: Option<String>,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        surge: bool,
+    },
     /// `pause = "TARGET"` or `pause = { target, as }`: the process is suspended and keeps its memory (a GC
     /// pause).
     Pause { target: Target, bind: Option<String> },
@@ -220,6 +230,10 @@ table! {
         gap = duration() as Duration, "5s", Micros::from_secs(5);
         /// How long each node is down.
         down = duration() as Duration, "1s", Micros::from_secs(1);
+        /// For a rolling update: the `name` of the `[[group]]` table whose members replace the targets.
+        replace_with = name() as Text, "none";
+        /// With `replace_with`: whether each new member starts `gap` before an old one stops.
+        surge = boolean() as Bool, "false", false;
     }
 }
 

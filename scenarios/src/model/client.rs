@@ -89,21 +89,27 @@ table! {
 table! {
     /// Consumer groups. Member i of a group named g is the client g-i.
     GROUP "[[group]]" => struct Group {
-        /// The `group.id`, which is also the name prefix of the members.
+        /// The `group.id`. Tables with the same `id` describe different members of one group.
         id: String = name() as Text;
+        /// Name prefix of the members.
+        name: Option<String> = name() as Text, "the id";
+        /// Whether the members stay down until a `restart` fault starts them. `replace_with` implies it.
+        standby: bool = boolean() as Bool, "false", false;
         /// Number of members.
         members: Value<u32> = int_draw(0, CLIENTS_MAX) as IntDraw, "1", Value::Fixed(1);
         /// With `group.protocol = "consumer"`: how many of the first members use the classic protocol.
         classic_members: u32 = small_int(0, CLIENTS_MAX) as Int, "0", 0;
         /// Topics that the members subscribe to.
         topics: Vec<String> = topic_names() as Texts;
-        /// With `group.protocol = "consumer"`: the subset of `topics` for each of the first members.
+        /// The subset of `topics` for each of the first members.
         subscriptions: Vec<Vec<String>> = subscriptions(&topics) as TextLists, "[]", Vec::new();
         /// With `group.protocol = "consumer"`: a regex to subscribe by; `topics` lists its matches.
         pattern: Option<String> = text() as Text, "none";
         /// Whether members are static, with their name as `group.instance.id`.
         /// They keep their assignment across a restart (KIP-345).
         is_static "static": bool = boolean() as Bool, "false", false;
+        /// With `static`: the name of the table whose `group.instance.id`s these members take over.
+        instances_of: Option<String> = name() as Text, "none";
         /// How long a member processes the records of one poll before it polls again.
         processing: Option<Distribution> = distribution() as Distribution, "no time";
         /// Whether members keep polling while they process records.
@@ -148,6 +154,11 @@ pub enum OnFailure {
 }
 
 impl Group {
+    /// Returns the name prefix of the members.
+    pub fn name(&self) -> &str {
+        self.name.as_deref().unwrap_or(&self.id)
+    }
+
     /// Returns how the members process records, if processing takes time.
     pub fn processing(&self) -> Option<Processing> {
         let Group { in_background, backlog, failures, .. } = *self;

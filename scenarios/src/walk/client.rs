@@ -330,7 +330,6 @@ impl Walk<'_> {
                 "classic_members",
                 "`classic_members` has no effect: all members already use the classic protocol",
             ),
-            ("subscriptions", "members of a classic group must all subscribe to the same topics"),
         ] {
             if let (Some(node), true) = (fields.node(key), protocol.is_none_or(|word| word != "consumer")) {
                 let finding = Diagnostic::error("scn::config_conflict", message).at(node.span, "");

@@ -16,6 +16,7 @@
 //! | `cluster.rs` | cluster and topics |
 //! | `client.rs` | producers, consumers, groups |
 //! | `librdkafka.rs` | the configs of librdkafka clients |
+//! | `deployment.rs` | groups of several tables, and rolling updates |
 //! | `stream.rs` | stream applications, record values |
 //! | `fault.rs` | scripted faults |
 //! | `network.rs` | network faults |
@@ -32,6 +33,7 @@ mod chaos;
 mod client;
 mod cluster;
 mod config;
+mod deployment;
 mod distribution;
 mod expression;
 mod fault;

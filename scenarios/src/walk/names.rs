@@ -16,6 +16,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     unique(walk, root, "variant", "variant", "name");
     unique_clients(walk, scenario);
     unique_groups(walk, scenario);
+    super::deployment::check(walk, scenario);
     unique_transactional_ids(walk, scenario);
     references(walk, scenario);
     phases_of_faults(walk, scenario, root);
@@ -47,7 +48,7 @@ fn unique_clients(walk: &mut Walk<'_>, scenario: &Scenario) {
     let producers = scenario.producers.iter().map(|producer| (producer.name.as_str(), producer.span));
     let consumers = scenario.consumers.iter().map(|consumer| (consumer.name.as_str(), consumer.span));
     let mut seen: BTreeMap<&str, Span> = BTreeMap::new();
-    let groups = scenario.groups.iter().map(|group| (group.id.as_str(), group.span));
+    let groups = scenario.groups.iter().map(|group| (group.name(), group.span));
     let transforms = scenario.transforms.iter().map(|transform| (transform.name.as_str(), transform.span));
     let streams = scenario.streams.iter().map(|stream| (stream.name.as_str(), stream.span));
     for (name, span) in producers.chain(consumers).chain(groups).chain(transforms).chain(streams) {
@@ -222,7 +223,7 @@ fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
         .chain(
             scenario.consumers.iter().map(|consumer| (consumer.name.as_str(), upper_bound(&consumer.count))),
         )
-        .chain(scenario.groups.iter().map(|group| (group.id.as_str(), upper_bound(&group.members))))
+        .chain(scenario.groups.iter().map(|group| (group.name(), upper_bound(&group.members))))
         .chain(scenario.streams.iter().map(|stream| (stream.name.as_str(), upper_bound(&stream.instances))))
         .chain(
             scenario

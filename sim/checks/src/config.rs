@@ -189,6 +189,10 @@ pub struct GroupSpec {
     pub topics: Vec<String>,
     /// The subset of `topics` that at least one member does not subscribe to.
     pub partial_topics: Vec<String>,
+    /// Each member with the topics that it subscribes to.
+    pub subscriptions: Vec<(HostId, Vec<String>)>,
+    /// Whether some members start only when a fault starts them, possibly to replace others.
+    pub has_standby_members: bool,
     /// Whether any member uses the classic protocol.
     pub has_classic_members: bool,
     /// Whether its members subscribe by name and use the `uniform` assignor (KIP-848).
@@ -250,6 +254,7 @@ impl GroupSpec {
         }
         self.topics.extend(new);
         self.members.push(host);
+        self.subscriptions.push((host, topics.to_vec()));
     }
 
     /// Returns whether every member subscribes to this topic.

@@ -11,6 +11,9 @@ pub fn unsupported_features(plan: &Plan) -> Vec<String> {
     if plan.members.iter().any(|member| member.stream.is_some()) {
         all.push("a [[stream]] needs a simulated cluster: leave it out".into());
     }
+    if plan.members.iter().any(|member| plan.standby.contains(&member.host)) {
+        all.push("group members that start later need a simulated cluster: leave their table out".into());
+    }
     if plan.faults.iter().any(|fault| fault.is_chaos) {
         all.push("random faults ([chaos]) need a simulated cluster: use `every` and `random(brokers)`, or pass --no-faults".into());
     }

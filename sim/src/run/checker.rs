@@ -176,39 +176,45 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
     for member in &plan.members {
         let group = groups.entry(member.group.clone()).or_default();
         group.add_member(member.host, &member.topics);
-        group.is_static = member.is_static;
+        group.is_static |= member.is_static;
         // A transform has processed a record only once its transaction commits.
         group.has_processing_time = member.processing.is_some() && member.transform.is_none();
         group.has_poison |= member.processing.as_ref().is_some_and(|work| work.poison.is_some());
         group.output_topic = member.transform.as_ref().map(|transform| transform.to.clone());
         group.exits_when_fenced = !member.client.is_java();
-        group.processes_in_background = member.works_in_background();
+        group.processes_in_background |= member.works_in_background();
         // An invalid config was already rejected when the member's program was created.
         let config = &member.config.typed().consumer;
         group.feature = group.feature.or(config.protocol.feature());
         group.has_classic_members |= config.protocol == GroupProtocol::Classic;
         let assignor = config.remote_assignor.as_ref().or(broker.group_consumer_assignors.first());
-        group.is_uniform = config.protocol == GroupProtocol::Consumer
+        group.is_uniform = (group.is_uniform || group.members.len() == 1 || group.has_classic_members)
+            && config.protocol == GroupProtocol::Consumer
             && member.pattern.is_none()
             && assignor.is_some_and(|name| name == "uniform");
+        group.has_standby_members |= plan.standby.contains(&member.host);
         group.keeps_producer_epoch = transaction_version(plan, member) < 2;
         group.auto_commits = config.enable_auto_commit;
-        group.commit_interval =
-            if config.enable_auto_commit { config.auto_commit_interval } else { Duration::ZERO };
+        if config.enable_auto_commit {
+            group.commit_interval = group.commit_interval.max(config.auto_commit_interval);
+        }
         group.skipping_reset_policy = config.skipping_reset_policy();
         if let OffsetReset::ByDuration(age) = config.auto_offset_reset {
             group.reset_duration = Some(age);
         }
         group.is_read_committed = config.is_read_committed;
-        group.session_timeout = session(broker, config);
-        let shortest = group.session_timeout.1.saturating_sub(heartbeat_interval(broker, config) * 2);
+        let session = session(broker, config);
+        let shortest = session.1.saturating_sub(heartbeat_interval(broker, config) * 2);
+        if session.0 != group.session_timeout.0 || session.1 > group.session_timeout.1 {
+            group.session_timeout = session;
+        }
         group.min_session_duration =
             if group.members.len() == 1 { shortest } else { shortest.min(group.min_session_duration) };
-        group.rebalance_timeout = config.max_poll_interval;
+        group.rebalance_timeout = config.max_poll_interval.max(group.rebalance_timeout);
         group.partition_discovery_time =
             if config.is_assigned_by_broker() { Duration::ZERO } else { config.metadata_max_age };
         let work = member.processing.as_ref().map_or(0, |processing| usual_range(&processing.time).1);
-        group.max_processing_time = Duration::from_micros(work);
+        group.max_processing_time = Duration::from_micros(work).max(group.max_processing_time);
     }
     groups.iter_mut().for_each(|(id, group)| group.blocking_setting = group_misconfiguration(plan, id));
     groups

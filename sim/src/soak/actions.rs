@@ -73,6 +73,8 @@ impl FaultGenerator<'_> {
             mode: self.rng.pick(modes),
             gap: Micros::from_millis(self.rng.pick(&[100, 1_000, 3_000])),
             down: Micros::from_secs(1),
+            replace_with: None,
+            surge: false,
         }
     }
 

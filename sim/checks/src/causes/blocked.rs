@@ -83,7 +83,7 @@ impl Causes {
         for (name, spec) in &config.groups {
             all.extend(self.group_blocks(&name.as_str().into(), spec, &all, model));
         }
-        all.extend(self.poison.blocks().map(Blocking::permanent));
+        all.extend(self.poison.blocks().chain(self.deployments.blocks(model)).map(Blocking::permanent));
         for (key, taint) in &self.groups.stuck {
             let is_over = matches!(taint.cause, Cause::TopicReplaced(_, Carryover::LeaderEpoch))
                 && !model.is_below_deleted_topic_epoch(&key.1);

@@ -242,6 +242,14 @@ pub const CAUSES: &[CauseRow] = &[
         source: "",
     },
     CauseRow {
+        kind: Blocked,
+        recorded_when: "In a group with standby members, no running member subscribes to a topic.",
+        scope: "The group's reads of that topic.",
+        closes: "When a subscriber starts.",
+        explains: "Unread records",
+        source: "",
+    },
+    CauseRow {
         kind: MetadataLost,
         recorded_when: "A voter's disk was replaced, and the voter has not fetched the committed metadata \
             again.",

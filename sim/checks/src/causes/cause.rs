@@ -252,6 +252,8 @@ pub enum BlockReason {
     OutputDeleted(Arc<str>),
     /// The application exited with this error.
     Exited(String),
+    /// No running member of the group subscribes to the topic.
+    NoSubscriber { group: String, topic: String },
     /// The group fails to process this record every time.
     PoisonRecord { group: Arc<str>, partition: TopicPartition, offset: Offset, reaction: OnFailure },
 }

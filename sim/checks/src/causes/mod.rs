@@ -22,6 +22,7 @@
 //! | `sequences.rs` | sequence resets and expired producers |
 //! | `sends.rs`, `exits.rs` | failed sends, and clients that exit with an error |
 //! | `aborts.rs`, `poison.rs` | aborted transactions of producers, and records that cannot be processed |
+//! | `deployments.rs` | groups whose members differ |
 //! | `resets.rs` | how far `auto.offset.reset` can move a group |
 //! | `groups.rs` | offset resets, early commits, expired offsets, stale coordinators and re-created topics |
 //! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
@@ -34,6 +35,7 @@ mod catalogue;
 mod cause;
 mod coordinators;
 mod deletions;
+mod deployments;
 mod exits;
 mod forks;
 mod groups;
@@ -86,6 +88,7 @@ pub struct Causes {
     quotas: quotas::Quotas,
     exits: exits::Exits,
     aborts: aborts::Aborts,
+    deployments: deployments::Deployments,
     poison: poison::PoisonRecords,
     groups: groups::Groups,
     streams: streams::Streams,
@@ -146,6 +149,7 @@ impl Causes {
         self.aborts.observe(observed, failure.as_ref(), taints);
         if !matches!(event.data, EventData::Node(_)) {
             self.poison.observe(observed, taints);
+            self.deployments.observe(event);
             self.quotas.observe(observed);
             self.exits.observe(observed, failure, taints);
         }

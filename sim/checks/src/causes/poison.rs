@@ -52,6 +52,8 @@ impl PoisonRecords {
                 };
                 if let Some(scope) = blocked {
                     self.blocks.entry((group, log)).or_insert_with(|| (*offset, taint.derive(scope)));
+                } else {
+                    self.blocks.remove(&(group, log));
                 }
                 taints.add(taint);
             }

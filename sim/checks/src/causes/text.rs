@@ -378,6 +378,9 @@ fn blocked(block: &BlockReason) -> CauseDescription {
                 "group {group} always fails to process offset {offset} of {partition}, and {effect}"
             ))
         }
+        BlockReason::NoSubscriber { group, topic } => {
+            without_remedy(format!("no running member of group {group} subscribes to {topic}"))
+        }
         BlockReason::LeftPaused => text(STAYS_PAUSED.0, STAYS_PAUSED.1),
         BlockReason::StaticAssignment => text(STALE_ASSIGNMENT.0, STALE_ASSIGNMENT.1),
         BlockReason::OutputDeleted(topic) => without_remedy(format!("deletion of {topic} by request")),

@@ -36,7 +36,7 @@ struct ActiveEffect {
 pub struct ActiveFaults {
     active_effects: Vec<ActiveEffect>,
     healed: Vec<(String, u32)>,
-    /// Standby machines that have never run and stay down until a fault starts them.
+    /// Standby machines that have never run or were replaced, and stay down until a fault starts them.
     standby: Vec<HostId>,
     /// Machines that are shutting down and will be restarted once they are down.
     pending_restarts: Vec<HostId>,
@@ -55,6 +55,12 @@ impl ActiveFaults {
     /// Returns whether the machine is still in standby. Healing does not start such a machine.
     pub(super) fn is_standby(&self, host: HostId) -> bool {
         self.standby.contains(&host)
+    }
+
+    /// Puts a machine that is being replaced in standby, so that nothing but a `restart` fault starts it again.
+    pub(super) fn retire(&mut self, host: HostId) {
+        self.started(host);
+        self.standby.push(host);
     }
 
     /// Records the effects of the `n`-th firing of a fault.

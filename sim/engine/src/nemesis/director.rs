@@ -281,7 +281,7 @@ impl Director {
     }
 
     fn start_clients(&self, control: &mut dyn Control) {
-        for host in self.plan.clients() {
+        for host in self.plan.clients().into_iter().filter(|host| !self.plan.standby.contains(host)) {
             control.start(host);
         }
     }
@@ -589,7 +589,7 @@ impl Director {
     /// Advances the rolling restarts.
     fn advance_rolling_restarts(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
         for mut rolling in std::mem::take(&mut self.rolling) {
-            if rolling.step(view, now, control) {
+            if rolling.step(view, now, &mut self.active_faults, control) {
                 self.complete_rolling_restart(&rolling, now);
             } else {
                 self.rolling.push(rolling);

@@ -155,7 +155,10 @@ impl Injection<'_> {
             FaultAction::Crash { target, mode, .. } => process::crash(self, target, *mode),
             FaultAction::Restart { target } => process::restart(self, target),
             FaultAction::Shutdown { target, .. } => process::shutdown(self, target),
-            FaultAction::RollingRestart { target, mode, gap, down } => {
+            FaultAction::RollingRestart { target, mode, gap, down, replace_with: Some(name), surge } => {
+                super::update::begin(self, target, name, *surge, RollingParams::new(*mode, *gap, *down))
+            }
+            FaultAction::RollingRestart { target, mode, gap, down, .. } => {
                 process::rolling_restart(self, target, *mode, *gap, *down)
             }
             FaultAction::Pause { target, .. } => process::pause(self, target),

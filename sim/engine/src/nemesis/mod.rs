@@ -17,6 +17,7 @@
 //! | `active_faults.rs` | [`ActiveFaults`]: active fault effects, and how to undo them |
 //! | `injection.rs` | dispatch by fault type; limits of random faults |
 //! | `rolling.rs` | `Rolling`: a rolling restart |
+//! | `update.rs` | `RollingUpdate`: replaces the members of a group |
 //! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `heal.rs` | the fault families |
 //!
 //! To add a fault type, add a variant of [`scenarios::model::FaultAction`] with its row, a function in this
@@ -38,6 +39,7 @@ mod record;
 mod rolling;
 mod target;
 mod trigger;
+mod update;
 mod view;
 
 #[cfg(test)]

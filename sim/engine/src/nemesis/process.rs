@@ -1,7 +1,6 @@
 //! Faults of processes: crash, restart, shutdown, rolling restart, pause.
 
 use broker::io::Input;
-use broker::time::Duration;
 use scenarios::model::{CrashMode, Micros, RollingMode, Target};
 
 use super::active_faults::Undo;
@@ -93,8 +92,8 @@ pub(super) fn rolling_restart(
         RollingMode::Power => "power losses",
     };
     let what = format!("rolling restart of {} ({label})", injection.names(&targets));
-    let (gap, down) = (Duration::from_micros(gap.0), Duration::from_micros(down.0));
-    InjectionOutcome::RollingRestartStarted { targets, what, params: RollingParams { mode, gap, down } }
+
+    InjectionOutcome::RollingRestartStarted { targets, what, params: RollingParams::new(mode, gap, down) }
 }
 
 /// Pauses the running targets.

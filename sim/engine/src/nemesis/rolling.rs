@@ -4,10 +4,11 @@ use std::collections::VecDeque;
 
 use broker::io::Input;
 use broker::time::{Duration, Instant};
-use scenarios::model::RollingMode;
+use scenarios::model::{Micros, RollingMode};
 
 use super::ClusterView;
 use super::active_faults::ActiveFaults;
+use super::update::RollingUpdate;
 use crate::plan::HostId;
 use crate::trace::CrashMode;
 use crate::world::{Control, HostState};
@@ -37,6 +38,7 @@ pub(super) struct RollingRestart {
     down: Duration,
     remaining: VecDeque<HostId>,
     current: Option<(HostId, Stage)>,
+    update: Option<RollingUpdate>,
 }
 
 /// The parameters of a rolling restart.
@@ -45,29 +47,62 @@ pub(super) struct RollingParams {
     pub mode: RollingMode,
     pub gap: Duration,
     pub down: Duration,
+    /// The steps that replace the machines, if they are not restarted.
+    pub update: Option<RollingUpdate>,
+}
+
+impl RollingParams {
+    /// Returns the parameters of a restart in place.
+    pub fn new(mode: RollingMode, gap: Micros, down: Micros) -> Self {
+        RollingParams {
+            mode,
+            gap: Duration::from_micros(gap.0),
+            down: Duration::from_micros(down.0),
+            update: None,
+        }
+    }
+}
+
+/// Stops a machine in this way.
+pub(super) fn stop(host: HostId, mode: RollingMode, control: &mut dyn Control) {
+    match mode {
+        RollingMode::Shutdown => control.deliver(host, Input::ShutdownRequested),
+        RollingMode::Process => _ = control.crash(host, CrashMode::Process),
+        RollingMode::Power => _ = control.crash(host, CrashMode::Power),
+    }
 }
 
 impl RollingRestart {
     /// Creates a rolling restart that has not stopped any machine yet.
     pub fn new(fault: usize, n: u32, params: &RollingParams, hosts: &[HostId]) -> RollingRestart {
-        let RollingParams { mode, gap, down } = *params;
+        let RollingParams { mode, gap, down, update } = params.clone();
         RollingRestart {
             fault,
             n,
             mode,
             gap,
             down,
-            remaining: hosts.iter().copied().collect(),
+            remaining: hosts.iter().copied().filter(|_| update.is_none()).collect(),
+            update,
             current: None,
         }
     }
 
     /// Performs the actions that are due. Returns whether all machines have been restarted.
-    pub fn step(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) -> bool {
+    pub fn step(
+        &mut self,
+        view: &ClusterView,
+        now: Instant,
+        active_faults: &mut ActiveFaults,
+        control: &mut dyn Control,
+    ) -> bool {
+        if let Some(update) = &mut self.update {
+            return update.step(self.mode, active_faults, control);
+        }
         loop {
             let Some((host, stage)) = self.current else {
                 let Some(host) = self.remaining.pop_front() else { return true };
-                self.stop(host, control);
+                stop(host, self.mode, control);
                 self.current = Some((host, Stage::Stopping));
                 continue;
             };
@@ -91,20 +126,11 @@ impl RollingRestart {
         }
     }
 
-    fn stop(&self, host: HostId, control: &mut dyn Control) {
-        match self.mode {
-            RollingMode::Shutdown => control.deliver(host, Input::ShutdownRequested),
-            RollingMode::Process => {
-                control.crash(host, CrashMode::Process);
-            }
-            RollingMode::Power => {
-                control.crash(host, CrashMode::Power);
-            }
-        }
-    }
-
     /// Returns the next time at which an action is due.
     pub fn wake(&self) -> Option<Instant> {
+        if let Some(update) = &self.update {
+            return update.wake();
+        }
         match self.current?.1 {
             Stage::Stopping => None,
             Stage::Down(at) | Stage::InService(at) => Some(at),

@@ -168,7 +168,7 @@ fn topics_of(plan: &Plan) -> VecSet<String> {
 fn groups_of(plan: &Plan) -> Vec<GroupReads> {
     let mut groups: Vec<GroupReads> = Vec::new();
     for member in &plan.members {
-        match groups.last_mut().filter(|group| group.name == member.group) {
+        match groups.iter_mut().find(|group| group.name == member.group) {
             Some(group) => {
                 group.members.insert(member.host);
                 group.topics.extend(member.topics.iter().cloned());

@@ -1,10 +1,12 @@
-//! Plans what applications do besides sending and polling: transactions, exits and poison records.
+//! Plans what applications do besides sending and polling: transactions, exits, poison records and late starts.
 
 use broker::metadata::find_feature;
-use scenarios::model::{FaultAction, Group, Processing, Producer, RollingMode, Scenario};
+use scenarios::model::{
+    Distribution, FaultAction, Group, Micros, Processing, Producer, RollingMode, Scenario,
+};
 use serde::{Deserialize, Serialize};
 
-use super::{Plan, PlanError, PlannedProducer};
+use super::{HostId, Plan, PlanError, PlannedProducer};
 use crate::history::Value;
 
 /// How a producer's process ends.
@@ -49,8 +51,16 @@ impl PlannedTransactions {
 /// Returns how the members of a group process records, with the id of its poison record.
 pub(super) fn processing(
     group: &Group,
+    scenario: &Scenario,
     producers: &[PlannedProducer],
 ) -> Result<Option<Processing>, PlanError> {
+    // The checks need all members of a group to report what they have processed, or none.
+    let is_timed = |other: &Group| other.id == group.id && other.processing().is_some();
+    if !is_timed(group) && scenario.groups.iter().any(is_timed) {
+        return Ok(
+            Group { processing: Some(Distribution::constant(Micros(0))), ..group.clone() }.processing()
+        );
+    }
     let Some(poison) = &group.poison else { return Ok(group.processing()) };
     let producer = producers.iter().find(|producer| group.topics.contains(&producer.topic));
     let producer = producer.ok_or_else(|| PlanError::Client {
@@ -68,6 +78,23 @@ impl Plan {
     pub fn has_transactions(&self) -> bool {
         self.producers.iter().any(|producer| producer.transactions.is_some())
             || self.members.iter().any(|member| member.transactional_id().is_some())
+    }
+
+    /// Returns the clients of the scenario's table with this name.
+    pub fn clients_of_table(&self, name: &str) -> Vec<HostId> {
+        (0..).map_while(|n| self.client(&format!("{name}-{n}"))).collect()
+    }
+
+    /// Puts the members in standby that a fault starts later. The first table of a group runs from the start even
+    /// if a rollback names it.
+    pub(super) fn add_standby_members(&mut self, scenario: &Scenario) {
+        for (index, group) in scenario.groups.iter().enumerate() {
+            let is_later = scenario.groups[..index].iter().any(|other| other.id == group.id);
+            let starts_it = |action: &FaultAction| matches!(action, FaultAction::RollingRestart { replace_with: Some(name), .. } if name == group.name());
+            if group.standby || is_later && scenario.faults.iter().any(|fault| starts_it(&fault.action)) {
+                self.standby.extend(self.clients_of_table(group.name()));
+            }
+        }
     }
 
     /// Lets the producers that a fault shuts down by name exit, so that they can be started again.

@@ -173,6 +173,7 @@ impl Plan {
         plan.check_cordons()?;
         plan.check_transactional_producers()?;
         plan.plan_producer_exits();
+        plan.add_standby_members(scenario);
         if needs_operator(scenario) {
             plan.add_operator();
         }
@@ -461,7 +462,7 @@ fn members(
             known_topic(scenario, &group.id, topic)?;
         }
         let count =
-            sample_value(&group.members, &mut seed.stream(&format!("plan/client/{}/count", group.id)));
+            sample_value(&group.members, &mut seed.stream(&format!("plan/client/{}/count", group.name())));
         for n in 0..count {
             let is_classic = n < group.classic_members;
             let mut config = group.client.member_config(&group.config);
@@ -469,13 +470,14 @@ fn members(
                 config.insert("group.protocol".to_owned(), "classic".to_owned());
             }
             all.push(PlannedMember {
-                host: push_client(hosts, format!("{}-{n}", group.id)),
+                host: push_client(hosts, format!("{}-{n}", group.name())),
                 group: group.id.clone(),
                 topics: group.subscriptions.get(n as usize).unwrap_or(&group.topics).clone(),
                 pattern: group.pattern.clone().filter(|_| !is_classic),
                 client: group.client,
                 is_static: group.is_static,
-                processing: processing(group, producers)?,
+                instance_id: group.instances_of.as_ref().map(|name| format!("{name}-{n}")),
+                processing: processing(group, scenario, producers)?,
                 transform: None,
                 stream: None,
                 config: parse_configs(&group.id, config)?,

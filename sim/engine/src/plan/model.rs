@@ -46,7 +46,7 @@ pub struct Plan {
     /// The client that executes administrative actions, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operator: Option<HostId>,
-    /// Brokers that do not boot until a fault restarts them.
+    /// Brokers and group members that do not boot until a fault starts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub standby: Vec<HostId>,
     /// Controllers that are not voters until the operator adds them (KIP-853).
@@ -218,6 +218,9 @@ pub struct PlannedMember {
     pub client: ClientLibrary,
     /// Whether the member is static, with its host name as `group.instance.id` (KIP-345).
     pub is_static: bool,
+    /// The `group.instance.id` of a static member that takes over that of another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instance_id: Option<String>,
     /// How the application processes records; `None`: instantly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub processing: Option<Processing>,

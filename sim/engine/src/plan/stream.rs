@@ -111,6 +111,7 @@ impl StreamPlanner<'_> {
                     topics: sources.clone().map(|source| topology.topics[*source].name.to_string()).collect(),
                     pattern: None,
                     is_static: false,
+                    instance_id: None,
                     processing: None,
                     transform: None,
                     stream: Some(stream),

@@ -40,6 +40,7 @@ pub(super) fn transforms(
                 pattern: None,
                 client: table.client,
                 is_static: table.is_static,
+                instance_id: None,
                 processing: table.processing.as_ref().map(work),
                 transform: Some(PlannedTransform {
                     number: producers + all.len() as u32 + 1,

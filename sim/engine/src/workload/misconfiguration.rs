@@ -138,6 +138,7 @@ mod tests {
             topics: vec!["t".to_owned()],
             pattern: None,
             is_static: false,
+            instance_id: None,
             processing: Some(Processing {
                 time,
                 in_background,

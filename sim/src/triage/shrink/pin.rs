@@ -54,7 +54,11 @@ pub(super) fn counts(case: &Case) -> Vec<(String, u64)> {
             .map(|(n, one)| (format!("consumer.{n}.count"), clients(&one.name))),
     );
     counts.extend(
-        scenario.groups.iter().enumerate().map(|(n, one)| (format!("group.{n}.members"), clients(&one.id))),
+        scenario
+            .groups
+            .iter()
+            .enumerate()
+            .map(|(n, one)| (format!("group.{n}.members"), clients(one.name()))),
     );
     counts.extend(
         scenario

@@ -230,6 +230,15 @@ impl Coordinator {
         self.cluster.request_update();
     }
 
+    /// Sets the topics that the member assigns as the leader: those that any member subscribes to.
+    pub fn set_group_topics(&mut self, topics: Vec<Arc<str>>) {
+        topics
+            .iter()
+            .filter(|topic| !self.topics.contains(topic))
+            .for_each(|topic| self.cluster.add_topic(topic));
+        self.topics = topics;
+    }
+
     /// Returns the partition counts of the subscribed topics that are known.
     pub fn partition_counts(&self) -> VecMap<Arc<str>, i32> {
         let count = |topic: &Arc<str>| Some(self.cluster.metadata().topic(topic)?.partitions.len() as i32);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use broker::collections::VecSet;
 use broker::defects::Defect;
 use broker::time::Instant;
 use broker::wire::messages::{JoinGroupResponse, SyncGroupResponse};
@@ -86,6 +87,11 @@ impl Membership {
         coordinator.on_success(now);
         self.member_id = Arc::from(response.member_id.as_str());
         self.generation = response.generation_id;
+        if let Some(assignor) = response.protocol_name.as_deref().and_then(Assignor::find) {
+            let others = response.members.iter().flat_map(|member| subscriber(assignor, member).topics);
+            let topics: VecSet<_> = others.chain(self.member.topics.iter().cloned()).collect();
+            coordinator.set_group_topics(topics.into_iter().collect());
+        }
         if *response.leader == *response.member_id && !coordinator.knows_topics() {
             coordinator.request_update();
             self.deferred_assignment = Some(DeferredAssignment {
@@ -143,8 +149,6 @@ impl Membership {
     }
 
     /// Computes the assignment of all members, as the group leader.
-    ///
-    /// Differs from Kafka: the leader assigns only the topics that it subscribes to itself.
     fn compute_assignment(
         &self,
         assignor: Assignor,

@@ -195,6 +195,7 @@ fn reads_of_a_former_member_do_not_count_for_settling() {
         topics,
         pattern,
         is_static: false,
+        instance_id: None,
         processing,
         transform,
         stream: None,

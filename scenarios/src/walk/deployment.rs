@@ -1,0 +1,76 @@
+//! Checks groups that several `[[group]]` tables describe, and the rolling updates between those tables.
+
+use super::Walk;
+use crate::catalogue::Section;
+use crate::diagnostic::Diagnostic;
+use crate::model::{FaultAction, Group, Scenario, Span};
+
+pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
+    let names: Vec<&str> = scenario.groups.iter().map(Group::name).collect();
+    for fault in &scenario.faults {
+        let FaultAction::RollingRestart { replace_with, surge, .. } = &fault.action else { continue };
+        match replace_with {
+            Some(name) if !names.contains(&name.as_str()) => {
+                walk.unknown_word(
+                    "scn::unknown_group",
+                    "[[group]] name",
+                    name,
+                    &names,
+                    walk.first_line(fault.span),
+                );
+            }
+            None if *surge => conflict(
+                walk,
+                fault.span,
+                "`surge` requires `replace_with`",
+                "name the [[group]] table of the new members",
+            ),
+            _ => {}
+        }
+    }
+    for group in &scenario.groups {
+        shared_configs(walk, group, scenario);
+        instance_ids(walk, group, scenario);
+    }
+}
+
+fn conflict(walk: &mut Walk<'_>, span: Span, message: &str, help: &str) {
+    walk.report(Diagnostic::error("scn::config_conflict", message).at(walk.first_line(span), "").help(help));
+}
+
+/// Reports a table that differs from the first of its group in a config that the checks know only by group.
+fn shared_configs(walk: &mut Walk<'_>, group: &Group, scenario: &Scenario) {
+    let first = scenario.groups.iter().find(|other| other.id == group.id).unwrap_or(group);
+    for name in ["auto.offset.reset", "enable.auto.commit", "isolation.level"] {
+        let default = walk.language.configs.default(Section::Consumer, name).unwrap_or_default();
+        let [own, other] = [group, first].map(|table| {
+            table.client.member_config(&table.config).remove(name).unwrap_or_else(|| default.to_owned())
+        });
+        if own != other {
+            let message = format!("members of one group that differ in `{name}` are not simulated");
+            conflict(walk, group.span, &message, &format!("set {name}={other}, as in `{}`", first.name()));
+        }
+    }
+}
+
+/// Reports `instances_of` unless each new member starts after the one with its `group.instance.id` has stopped.
+fn instance_ids(walk: &mut Walk<'_>, group: &Group, scenario: &Scenario) {
+    let Some(name) = &group.instances_of else { return };
+    let is_predecessor = |other: &Group| other.id == group.id && other.name() == name && other.is_static;
+    let is_in_place = |action: &FaultAction| matches!(action, FaultAction::RollingRestart { replace_with: Some(new), surge: false, .. } if new == group.name());
+    if !group.is_static || !scenario.groups.iter().any(is_predecessor) {
+        conflict(
+            walk,
+            group.span,
+            "`instances_of` must name a table of the same group, and both must be static",
+            "check the name, and set `static = true` in both",
+        );
+    } else if !scenario.faults.iter().any(|fault| is_in_place(&fault.action)) {
+        conflict(
+            walk,
+            group.span,
+            "running members that share a `group.instance.id` fence each other (FENCED_INSTANCE_ID)",
+            "start these members by a `rolling_restart` with `replace_with`, and without `surge`",
+        );
+    }
+}

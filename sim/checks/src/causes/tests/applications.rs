@@ -1,0 +1,93 @@
+//! The causes that applications bring about, each next to an anomaly that it must not explain.
+
+use std::sync::Arc;
+
+use broker::ids::TopicPartition;
+use broker::trace::Observation;
+use engine::config::KeyHash;
+use engine::history::{HistoryEvent, Value};
+use engine::plan::PlannedTransactions;
+use reports::model::CauseKind;
+use scenarios::model::OnFailure;
+
+use super::{assert_explained, assert_violated};
+use crate::config::FinalRecord;
+use crate::fixture::*;
+use crate::group::fixture::{GROUP, group_config};
+use crate::{EndOfRun, ProducerSpec};
+
+#[test]
+fn only_different_hashes_explain_a_key_in_two_partitions() {
+    let finding = |hash| {
+        let mut config = config();
+        let first = ProducerSpec {
+            partitions_by_key: true,
+            key_hash: Some(KeyHash::Murmur2),
+            ..config.producers[0].clone()
+        };
+        config.producers = vec![first.clone(), ProducerSpec { number: 2, key_hash: Some(hash), ..first }];
+        let mut trace = TraceBuilder::started(config);
+        trace.add_partition();
+        let log = |n: u32| {
+            (
+                TopicPartition::new("orders", n as i32),
+                vec![FinalRecord {
+                    offset: 0,
+                    value: Value::new((n + 1) * Value::INCARNATIONS, 0),
+                    key: Some(7),
+                }],
+            )
+        };
+        let end = EndOfRun { logs: Arc::new((0..2).map(log).collect()), ..trace.end() };
+        trace.verdict_at(&end, "key-order")
+    };
+    assert_explained(&finding(KeyHash::Crc32), CauseKind::ClientSetting);
+    assert_violated(&finding(KeyHash::Murmur2));
+}
+
+#[test]
+fn only_its_timeout_explains_the_abort_of_a_checkpointed_transaction() {
+    let finding = |down_ms, id: &str| {
+        let mut config = config();
+        config.producers[0].transactional_id = Some("job".to_owned());
+        config.producers[0].transactions =
+            Some(PlannedTransactions { version: 2, commit_interval_us: 1, commit_delay_us: Some(1) });
+        let mut trace = TraceBuilder::started(config);
+        trace.client(PRODUCER, HistoryEvent::TransactionBegun).send(values(0..1)).ack(0, values(0..1));
+        trace
+            .client(PRODUCER, HistoryEvent::TransactionCheckpointed)
+            .halt(PRODUCER, "controlled shutdown")
+            .wait(down_ms);
+        trace.node(0, Observation::TransactionTimedOut { transactional_id: id.into() }).transaction(0, true);
+        trace.verdict("transactions-commit")
+    };
+    assert_explained(&finding(60_000, "job"), CauseKind::ClientSetting);
+    assert_violated(&finding(59_000, "job"));
+    assert_violated(&finding(60_000, "other"));
+}
+
+#[test]
+fn a_poison_record_explains_no_earlier_record_and_none_once_the_group_is_past_it() {
+    let finding = |processed, reaction, next| {
+        let mut config = group_config();
+        config.groups.get_mut(GROUP).unwrap().has_processing_time = true;
+        let mut trace = TraceBuilder::started(config);
+        trace.write(0, &[1, 2], batch(0, 8, 0, 1)).commit(0, 0, 0, 8).positioned(0).poll(0, values(0..8));
+        trace.client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, processed) });
+        trace
+            .client(CONSUMER, HistoryEvent::ProcessingFailed { partition: partition(), offset: 3, reaction });
+        trace.client(
+            CONSUMER,
+            HistoryEvent::Positioned {
+                partition: partition(),
+                offset: next,
+                reason: engine::history::PositionReason::Sought,
+            },
+        );
+        trace.verdict("group-reads-all")
+    };
+    assert_explained(&finding(3, OnFailure::Retry, 3), CauseKind::Blocked);
+    assert_violated(&finding(2, OnFailure::Retry, 3));
+    assert_violated(&finding(3, OnFailure::Retry, 4));
+    assert_violated(&finding(3, OnFailure::Skip, 3));
+}
