@@ -26,6 +26,10 @@ pub struct Language {
     /// The names and keys of the APIs that `hold` and `drop` may name. All of Kafka's APIs are listed,
     /// implemented or not: a fault on a message that is never sent is unfired rather than invalid.
     pub apis: Vec<(String, i16)>,
+    /// The keys of the APIs whose requests `error` may answer.
+    pub rejectable_apis: Vec<i16>,
+    /// The names and numbers of Kafka's error codes.
+    pub errors: Vec<(String, i16)>,
     /// The injection points: the node events on which `on` can trigger a fault, each with a one-line
     /// description.
     pub points: &'static [(&'static str, &'static str)],
@@ -133,6 +137,8 @@ pub(crate) mod tests {
         goals: vec!["crashes"],
         defects: vec![DefectName { id: "R06", name: "no-maximal-isr" }],
         apis: vec![("Fetch".to_owned(), 1)],
+        rejectable_apis: vec![1],
+        errors: vec![("CORRUPT_MESSAGE".to_owned(), 2)],
         points: &[("isr.proposed", "a leader asked for another ISR"), ("broker.fenced", "a broker is out")],
         transition_points: &["isr.proposed"],
         features: vec![("group.version", 0..=1)],

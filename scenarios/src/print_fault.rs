@@ -127,6 +127,13 @@ fn action(action: &FaultAction) -> String {
             let MessageFilter { message, from, to, nth } = what;
             table("message", quoted(message)).text("from", from).text("to", to).optional("nth", *nth)
         }
+        FaultAction::Error(error) => table("request", quoted(&error.request.api))
+            .with("code", quoted(&error.code.name))
+            .text("from", &error.from)
+            .text("to", &error.to)
+            .text("client_id", &error.client_id)
+            .optional("nth", error.nth)
+            .optional("applied", error.applied.then_some(true)),
         FaultAction::Disk(DiskFault { target, mode, dir, delay, bytes, bind: _ }) => on(target)
             .with("mode", keyword(mode))
             .text("dir", dir)

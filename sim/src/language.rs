@@ -18,6 +18,7 @@ use streams::topology::Topology;
 
 use crate::checks::{CHECKS, Coverage};
 use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
+use crate::history::{error_codes, error_name};
 use crate::nemesis::{POINTS, TRANSITION_POINTS};
 
 /// The language of every scenario file. `LANGUAGE.load(path)` and `LANGUAGE.parse(name, text)` read one.
@@ -32,6 +33,8 @@ pub static LANGUAGE: LazyLock<Language> = LazyLock::new(|| Language {
     goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
     defects: Defect::ALL.iter().map(|one| DefectName { id: one.id(), name: one.name() }).collect(),
     apis: (0..i16::MAX).filter_map(|key| Some((format!("{:?}", ApiKey::from_code(key)?), key))).collect(),
+    rejectable_apis: broker::wire::REJECTABLE.iter().map(|api| *api as i16).collect(),
+    errors: error_codes().map(|error| (error_name(error), error.code())).collect(),
     points: POINTS,
     sql: SqlReader(topics_of),
     transition_points: TRANSITION_POINTS,

@@ -187,11 +187,10 @@ impl TransactionCoordinator {
             response: AddOffsetsToTxnResponse::default().into(),
             on_error: add_offsets_failed,
         };
-        // The offsets topic does not exist yet. A FindCoordinator request for a group creates it.
-        let Some(topic) = context.image.topic_by_name(OFFSETS_TOPIC) else {
-            return self.reject(client, ErrorCode::CoordinatorNotAvailable, context);
-        };
-        let coordinator_partition = partition_of(&request.group_id, topic.partitions.len() as i32);
+        // The producer's next request, FindCoordinator for the group, creates a missing offsets topic.
+        let topic = context.image.topic_by_name(OFFSETS_TOPIC);
+        let count = topic.map_or(self.config.offsets_topic_partitions, |topic| topic.partitions.len() as i32);
+        let coordinator_partition = partition_of(&request.group_id, count);
         let partitions = VecSet::from_iter([TopicPartition::new(OFFSETS_TOPIC, coordinator_partition)]);
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
         self.change(&request.transactional_id, client, context, |value, now_ms| {

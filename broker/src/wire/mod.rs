@@ -8,6 +8,7 @@
 //! | [`Request`], [`Response`] | one variant per supported API |
 //! | [`decode_request`], [`encode_response`] | the server side |
 //! | [`encode_request`], [`decode_response`] | the client side |
+//! | [`error_response()`] | the response that rejects a whole request |
 //! | `versioned.rs` | embedded messages: the consumer protocol's subscriptions and assignments |
 //! | [`streams`] | the messages of streams groups, which that crate lacks |
 //! | `body.rs` | a common interface for encoding and decoding all messages |
@@ -18,11 +19,13 @@
 
 mod body;
 mod bounded;
+mod error_response;
 mod frame;
 mod operations;
 pub mod streams;
 mod versioned;
 
+pub use error_response::{REJECTABLE, error_response};
 pub use frame::{
     RequestHead, WireError, decode_request, decode_response, encode_body, encode_request, encode_response,
     frame_body, unsupported_version_response,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::hardware::{CLOCK_FAULT, DISK_FAULT};
-use super::message::{DROP, HOLD};
+use super::message::{DROP, ERROR_FAULT, ErrorFault, HOLD};
 use super::operation::{ELECT, MOVE_LEADER, REASSIGN};
 use super::{ClockFault, DiskFault, Distribution, MessageFilter, Micros, Operation, Ppm, Target};
 use crate::spec::{ADMIN, ALTER, KeySpec, Kind, TableSpec, action, not_yet, optional, required};
@@ -54,6 +54,8 @@ pub enum FaultAction {
     /// `drop = { message, from, to, nth, as }`: the connection is reset instead of delivering a message of a
     /// kind.
     Drop { what: MessageFilter, bind: Option<String> },
+    /// `error = { request, code, from, to, client_id, nth, applied }`: clients get an error response.
+    Error(ErrorFault),
     /// `metadata_lag = "TARGET"` or `{ target, as }`: holds the controllers' responses to these brokers'
     /// metadata fetches. Heartbeats continue.
     MetadataLag { target: Target, bind: Option<String> },
@@ -134,6 +136,12 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
         Kind::Table(&DROP.spec),
         "Action: the connection is reset instead of delivering a message of a kind.",
         |walk, node| walk.messages(node, &DROP).map(|(what, bind)| FaultAction::Drop { what, bind }),
+    ),
+    action(
+        "error",
+        Kind::Table(&ERROR_FAULT.spec),
+        "Action: requests of clients are answered with an error code, before or after they are applied.",
+        |walk, node| walk.table(node, &ERROR_FAULT).map(FaultAction::Error),
     ),
     action(
         "metadata_lag",
@@ -352,6 +360,7 @@ impl FaultAction {
             FaultAction::HalfOpen { .. } => "half_open",
             FaultAction::Hold { .. } => "hold",
             FaultAction::Drop { .. } => "drop",
+            FaultAction::Error(_) => "error",
             FaultAction::MetadataLag { .. } => "metadata_lag",
             FaultAction::Fence { .. } => "fence",
             FaultAction::Disk(_) => "disk",
@@ -373,6 +382,7 @@ impl FaultAction {
             | FaultAction::Clock(ClockFault { target, .. })
             | FaultAction::MetadataLag { target, .. }
             | FaultAction::Fence { target, .. } => vec![target],
+            FaultAction::Error(error) => error.from.iter().chain(&error.to).collect(),
             FaultAction::Hold { what, .. } | FaultAction::Drop { what, .. } => {
                 what.from.iter().chain(&what.to).collect()
             }
@@ -417,6 +427,7 @@ impl FaultAction {
             | FaultAction::HalfOpen { .. }
             | FaultAction::Hold { .. }
             | FaultAction::Drop { .. }
+            | FaultAction::Error(_)
             | FaultAction::Heal { .. }
             | FaultAction::Operate { .. } => None,
         }
@@ -452,6 +463,7 @@ impl FaultAction {
             FaultAction::Restart { .. }
             | FaultAction::RollingRestart { .. }
             | FaultAction::Link { .. }
+            | FaultAction::Error(_)
             | FaultAction::Reset { .. }
             | FaultAction::HalfOpen { .. }
             | FaultAction::Heal { .. }

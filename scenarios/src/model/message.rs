@@ -66,3 +66,45 @@ pub(crate) static DROP: Table<MessageFilter> = Table {
     },
     read: HOLD.read,
 };
+
+/// A Kafka error code.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KafkaError {
+    /// Kafka's name of the error, such as `NOT_COORDINATOR`.
+    pub name: String,
+    /// The error's number in the protocol.
+    pub code: i16,
+}
+
+table! {
+    /// Answers requests of clients with an error code.
+    ERROR_FAULT "error" => struct ErrorFault {
+        /// The API of the requests, such as "Produce" or "OffsetCommit".
+        request: Message = rejectable_request() as Text;
+        /// Kafka's name of the error, such as NOT_COORDINATOR. Every partition of the request gets it.
+        code: KafkaError = kafka_error() as Text;
+        /// The clients that send the requests.
+        from: Option<Target> = target() else None as Target, "any client";
+        /// The brokers that receive the requests.
+        to: Option<Target> = target() else None as Target, "any broker";
+        /// Only requests with this client.id, which tells the external clients of `serve` apart.
+        client_id: Option<String> = text() as Text, "any";
+        /// Only the n-th matching request after the fault fires, counted from 1.
+        nth: Option<u32> = small_int(1, u32::MAX) as Int, "every one";
+        /// Whether the broker carries out the request before the client gets the error.
+        applied: bool = boolean() as Bool, "false", false;
+        rule error_fault_rules(&code, &applied);
+    }
+}
+
+impl ErrorFault {
+    /// Returns the filter for the requests that get the error, apart from their `client.id`.
+    pub fn filter(&self) -> MessageFilter {
+        MessageFilter {
+            message: self.request.clone(),
+            from: self.from.clone(),
+            to: self.to.clone(),
+            nth: self.nth,
+        }
+    }
+}

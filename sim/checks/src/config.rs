@@ -234,6 +234,8 @@ pub struct GroupSpec {
     pub partition_discovery_time: Duration,
     /// A setting that stops the group from ever finishing a record, and the change that would fix it.
     pub blocking_setting: Option<(String, String)>,
+    /// The errors with which a coordinator may refuse each member because of a config.
+    pub refusals: Vec<(HostId, String)>,
     /// The output topic, if the members run a transactional consume-transform-produce loop.
     pub output_topic: Option<String>,
     /// Whether its members exit when their producer is fenced, as with librdkafka.

@@ -113,6 +113,9 @@ fn start() -> Exit {
         }
     };
     warn_of_ignored_variables();
+    if std::env::var_os("RUST_LOG").is_some() {
+        serve::start_logging();
+    }
     let screen = Screen::new(cli.color);
     match cli.command.execute(&screen) {
         Ok(exit) => exit,

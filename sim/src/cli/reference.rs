@@ -18,6 +18,7 @@ fn the_reference_pages_are_current() {
         ("checks", checks()),
         ("causes", causes()),
         ("configs", configs()),
+        ("client-errors", client_errors()),
     ] {
         let path = dir.join(format!("{name}.md"));
         let page = format!("<!-- Generated; do not edit. To update: {UPDATE} -->\n\n{body}");
@@ -161,6 +162,19 @@ fn configs() -> String {
         }
     }
     page
+}
+
+fn client_errors() -> String {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("engine/src/client/reactions");
+    let read = |name| std::fs::read_to_string(directory.join(name)).unwrap();
+    let (differences, measured) = (tsv::<6>(&read("differences.tsv")), tsv::<5>(&read("measured.tsv")));
+    format!("{}\n## Differences\n\n{differences}\n## Measured reactions\n\n{measured}", read("README.md"))
+}
+
+/// Renders tab-separated values as a Markdown table.
+fn tsv<const N: usize>(text: &str) -> String {
+    let mut rows = text.lines().map(|line| <[&str; N]>::try_from(Vec::from_iter(line.split('\t'))).unwrap());
+    table(rows.next().unwrap(), rows.map(|row| row.map(str::to_owned)))
 }
 
 fn code(text: &str) -> String {

@@ -115,7 +115,7 @@ fn serve_options(args: &ServeArgs) -> ServeOptions<'_> {
 }
 
 /// Sends broker logs to standard error, at the level of `RUST_LOG` (default: warnings).
-fn start_logging() {
+pub(super) fn start_logging() {
     let filter = std::env::var("RUST_LOG").ok().and_then(|value| value.parse().ok());
     let filter = filter.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN));
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);

@@ -105,6 +105,11 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
         WorldEvent::MessageDropped { fault, message, from, to } => {
             format!("fault {fault} drops: {message}, {} -> {}", plan.host_name(*from), plan.host_name(*to))
         }
+        WorldEvent::ErrorInjected { fault, api, error, is_applied, broker } => {
+            let (broker, applied) =
+                (plan.host_name(*broker), if *is_applied { "applied" } else { "not applied" });
+            format!("fault {fault} answers {api:?} with {error}; {applied} by {broker}")
+        }
         WorldEvent::FaultHealed { id, n } => format!("fault {id}#{n} ends"),
         WorldEvent::PhaseStarted { name } => format!("phase {name}"),
     };

@@ -21,7 +21,9 @@ use crate::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
 use crate::plan::{Plan, PlannedTopic, clock_errors, clock_errors_of, deploy, usual_range};
 use crate::trace::Blocked;
 use crate::trace::TraceEvent;
-use crate::workload::{consumer_misconfiguration, group_misconfiguration, quorum_misconfiguration};
+use crate::workload::{
+    consumer_misconfiguration, group_misconfiguration, possible_refusals, quorum_misconfiguration,
+};
 
 /// [`CheckerConfig::recent_records`]. It bounds the checker's memory at a few megabytes for each busy
 /// partition.
@@ -177,6 +179,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         let group = groups.entry(member.group.clone()).or_default();
         group.add_member(member.host, &member.topics);
         group.is_static |= member.is_static;
+        group.refusals.extend(possible_refusals(plan, member).into_iter().map(|error| (member.host, error)));
         // A transform has processed a record only once its transaction commits.
         group.has_processing_time = member.processing.is_some() && member.transform.is_none();
         group.has_poison |= member.processing.as_ref().is_some_and(|work| work.poison.is_some());

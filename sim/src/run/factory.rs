@@ -126,6 +126,7 @@ fn produce(plan: &Plan, producer: &PlannedProducer) -> ProduceLoad {
     let name = plan.host_name(producer.host).to_owned();
     let config = producer.config.typed().clone();
     ProduceLoad {
+        library: producer.client,
         name,
         number: producer.number,
         bootstrap: bootstrap(plan),

@@ -34,6 +34,8 @@ pub(super) struct BaseScenario {
     pub groups: Vec<&'static str>,
     /// Whether a classic group has static members, one of which computes the assignment.
     pub has_static_leader: bool,
+    /// Whether a group has static members for which a restart within their session is fatal (KIP-848).
+    pub has_exclusive_instances: bool,
     pub transforms: Vec<&'static str>,
     /// The names of all clients.
     pub clients: Vec<String>,
@@ -101,6 +103,7 @@ impl BaseScenario {
             topics: Vec::new(),
             groups: Vec::new(),
             has_static_leader: false,
+            has_exclusive_instances: false,
             transforms: Vec::new(),
             clients: Vec::new(),
             text: String::new(),
@@ -303,6 +306,7 @@ impl BaseScenario {
         );
         self.groups.push(id);
         self.has_static_leader |= is_static && !is_assigned_by_broker;
+        self.has_exclusive_instances |= is_static && is_assigned_by_broker;
         self.clients.extend((0..members).map(|n| format!("{id}-{n}")));
     }
 

@@ -10,6 +10,7 @@
 //! | `script.rs` | the faults, with their triggers and durations |
 //! | `actions.rs` | fault actions on machines and messages |
 //! | `admin.rs` | admin operations |
+//! | `errors.rs` | error responses |
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
@@ -18,6 +19,7 @@
 mod actions;
 mod admin;
 mod base;
+mod errors;
 mod rng;
 mod script;
 mod second_opinion;
@@ -81,7 +83,8 @@ fn generate(kind: Kind, seed: u64) -> RandomScenario {
         base.stream(&mut rng);
     }
     let mut rng = SimRng::new(Seed(seed), &format!("soak/{kind}/script"));
-    let (faults, footer) = script::generate(&base, &mut rng);
+    let (mut faults, footer) = script::generate(&base, &mut rng);
+    faults.extend(errors::generate(&mut SimRng::new(Seed(seed), &format!("soak/{kind}/errors"))));
     let header = format!(
         "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"10m\"\n\
          allow = {ALLOWED}\n\n{}",

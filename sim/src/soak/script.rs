@@ -88,7 +88,10 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
         CauseKind::Repartitioned => adds_partitions,
         CauseKind::QuerySemantics => adds_partitions && base.has_stream,
         CauseKind::Blocked => {
-            sets_quota || recreates_topic || adds_partitions && (base.has_static_leader || base.has_stream)
+            sets_quota
+                || base.has_exclusive_instances
+                || recreates_topic
+                || adds_partitions && (base.has_static_leader || base.has_stream)
         }
         CauseKind::ClientSetting => base.resends,
         CauseKind::Retention => base.retention.is_some(),

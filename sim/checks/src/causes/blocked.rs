@@ -71,6 +71,9 @@ impl Causes {
         }
         for consumer in &config.consumers {
             all.extend(blocked_by_setting(&consumer.blocking_setting, Subject::Client(consumer.host)));
+            all.extend(
+                self.exits.of(consumer.host).map(|exit| Blocking::permanent(self.taints.get(exit).clone())),
+            );
             all.extend(self.throttled(consumer.host, CONSUMER_RATE, model));
         }
         config.producers.iter().for_each(|producer| all.extend(self.producer_blocks(producer, model)));

@@ -224,8 +224,9 @@ pub const CAUSES: &[CauseRow] = &[
         kind: Blocked,
         recorded_when: "A client cannot make progress: a setting or a feature level prevents it, a quota \
             throttles it, its output topic was deleted, librdkafka left a partition paused, a \
-            static leader kept an old assignment, or it exited after a transaction timeout or a \
-            change of its topics.",
+            static leader kept an old assignment, or it exited after a transaction timeout, a \
+            change of its topics, an injected error, a refused config, an explained sequence gap, or \
+            a restart within its old session (UNRELEASED_INSTANCE_ID).",
         scope: "That client, group or partition, the readers behind its open transaction, or a \
             quorum that never forms.",
         closes: "When the condition ends; it is evaluated at the end of the run. Exit: when the \

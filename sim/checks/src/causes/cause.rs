@@ -201,8 +201,13 @@ pub struct SendFailure {
 /// A limit that makes a send fail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Limit {
-    DeliveryTimeout { ms: u128, delay: Option<Delay> },
-    MaxBlock { ms: u128 },
+    DeliveryTimeout {
+        ms: u128,
+        delay: Option<Delay>,
+    },
+    MaxBlock {
+        ms: u128,
+    },
     Retries(u32),
     RequestSize(u64),
     BufferMemory(u64),
@@ -210,6 +215,8 @@ pub enum Limit {
     SegmentSize,
     Timestamp,
     MissingKey,
+    /// No limit: an `error` fault rejected the batch.
+    Injected,
 }
 
 /// What kept brokers from accepting records until the delivery timeout.

@@ -2,12 +2,13 @@
 
 use broker::collections::VecMap;
 use broker::time::Instant;
-use engine::history::HistoryEvent;
+use engine::history::{FENCED_INSTANCE_ID, HistoryEvent};
 use engine::plan::HostId;
 use engine::trace::{EventData, HostState, StopKind, WorldEvent};
 
 use super::cause::{BlockReason, Cause, SendFailure, StaleRole};
 use super::planned::records_of;
+use super::refused_members::{OldSession, UNRELEASED_INSTANCE_ID};
 use super::sends::{RECORD_TOO_LARGE, exceeded_size_limit};
 use super::taint::TaintId;
 use super::{Observed, Taint, Taints};
@@ -24,6 +25,10 @@ struct Incarnation {
     has_timed_out: bool,
     /// Whether a fault may have delayed a request of its previous incarnation beyond its start.
     has_late_predecessor: bool,
+    /// Whether a recorded cause explains the last sequence gap that a broker reported to the client.
+    has_explained_gap: bool,
+    /// The session of an earlier incarnation.
+    old_session: OldSession,
     /// The recorded cause that explains why the client exited.
     exit: Option<TaintId>,
 }
@@ -36,14 +41,19 @@ impl Exits {
     pub(super) fn observe(&mut self, observed: Observed<'_>, failure: Option<Cause>, taints: &mut Taints) {
         let Observed { event, model, .. } = observed;
         let Some(host) = event.host else { return };
+        if matches!(event.data, EventData::World(_) | EventData::Client(HistoryEvent::GroupAssigned { .. })) {
+            self.0.entry(host).or_default().old_session.observe(host, observed);
+        }
         let exit = match &event.data {
             EventData::World(WorldEvent::Started { incarnation }) => {
                 let is_paused = |(_, node)| model.cluster().state(node) == HostState::Paused;
                 let has_late_predecessor = *incarnation > 0
                     && (model.undisturbed_since().is_none() || model.cluster().nodes().any(is_paused));
-                let before =
-                    self.0.insert(host, Incarnation { has_late_predecessor, ..Incarnation::default() });
-                let exit = before.and_then(|before| before.exit);
+                let Incarnation { exit, old_session, .. } = self.0.remove(&host).unwrap_or_default();
+                self.0.insert(
+                    host,
+                    Incarnation { has_late_predecessor, old_session, ..Incarnation::default() },
+                );
                 return exit.into_iter().for_each(|exit| taints.get_mut(exit).closed = Some(event.event));
             }
             EventData::Client(
@@ -53,15 +63,27 @@ impl Exits {
             ) => {
                 return self.0.entry(host).or_default().observe(host, data, failure, model);
             }
+            EventData::Client(HistoryEvent::OutOfSequence { partition, first, .. }) => {
+                let cause = taints.at(&Subject::Records(Some(partition.clone())), first.0 as i64);
+                self.0.entry(host).or_default().has_explained_gap = cause.is_some();
+                return;
+            }
             EventData::Client(HistoryEvent::GroupFenced { group, is_written }) => {
                 let is_overtaken = self.0.get(&host).is_some_and(|own| own.has_late_predecessor);
                 fenced_by_new_coordinator(host, group, *is_written, observed, taints)
                     .or_else(|| fenced_by_late_join(host, group, observed).filter(|_| is_overtaken))
+                    .or_else(|| {
+                        self.0.entry(host).or_default().fatal_response(host, FENCED_INSTANCE_ID, observed)
+                    })
             }
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
-                if !kind.is_controlled_shutdown() && model.node_of(host).is_none() =>
+                if !kind.is_controlled_shutdown()
+                    && model.node_of(host).is_none()
+                    && reason != FENCED_INSTANCE_ID =>
             {
-                self.0.entry(host).or_default().exit_taint(host, reason, observed, taints)
+                let own = self.0.entry(host).or_default();
+                own.fatal_response(host, reason, observed)
+                    .or_else(|| own.exit_taint(host, reason, observed, taints))
             }
             _ => return,
         };
@@ -91,6 +113,31 @@ impl Incarnation {
         let lasted = model.now() - began + model.nodes_clock_gain();
         let mut producers = model.config().producers.iter();
         self.has_timed_out |= producers.any(|one| one.host == host && lasted >= one.transaction_timeout);
+    }
+
+    /// Returns the cause to record if the client exits with an error code that it could legitimately receive.
+    fn fatal_response(
+        &self,
+        host: HostId,
+        reason: &str,
+        Observed { event, model, .. }: Observed<'_>,
+    ) -> Option<Taint> {
+        let error = reason.split(':').next()?;
+        let mut refusals = model.config().groups.values().flat_map(|group| &group.refusals);
+        let why = match error {
+            _ if model.client(host).injected.contains_key(error) => "injected by a fault",
+            _ if refusals.any(|one| one.0 == host && one.1 == error) => {
+                "the coordinator refuses the member's configs"
+            }
+            UNRELEASED_INSTANCE_ID if self.old_session.may_be_open(host, model) => {
+                "the session of the member's previous process has not expired"
+            }
+            "OUT_OF_ORDER_SEQUENCE_NUMBER" if self.has_explained_gap => "the leader lacks earlier batches",
+            _ => return None,
+        };
+        let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));
+        let cause = Cause::Blocked(BlockReason::Exited(format!("{error} ({why})")));
+        Some(Taint::caused_by(cause, Subject::Client(host).whole(), exit))
     }
 
     fn exit_taint(

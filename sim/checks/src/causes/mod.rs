@@ -23,6 +23,7 @@
 //! | `sends.rs`, `exits.rs` | failed sends, and clients that exit with an error |
 //! | `aborts.rs`, `poison.rs` | aborted transactions of producers, and records that cannot be processed |
 //! | `deployments.rs` | groups whose members differ |
+//! | `refused_members.rs` | static members whose previous session is still open |
 //! | `resets.rs` | how far `auto.offset.reset` can move a group |
 //! | `groups.rs` | offset resets, early commits, expired offsets, stale coordinators and re-created topics |
 //! | `streams.rs` | what the other causes mean for stream applications, and at-least-once processing |
@@ -42,6 +43,7 @@ mod groups;
 mod planned;
 mod poison;
 mod quotas;
+mod refused_members;
 mod resets;
 mod retries;
 mod sends;

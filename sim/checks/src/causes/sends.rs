@@ -41,6 +41,14 @@ impl Sends {
                 let first = *values.first()?;
                 let limits = &model.config().producer_of(first)?.limits;
                 let limit = match Rejection::of(error) {
+                    _ if !is_retriable(error)
+                        && observed
+                            .step
+                            .sent_at
+                            .is_some_and(|at| model.client(host).was_injected(error, at)) =>
+                    {
+                        Some(Limit::Injected)
+                    }
                     Some(rejection) => rejection.limit(limits, model.past_topic_configs(&partition.topic)),
                     None if self
                         .stalled_for(first, partition, observed)

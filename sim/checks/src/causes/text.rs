@@ -323,6 +323,7 @@ fn failed(SendFailure { error, limit }: &SendFailure) -> CauseDescription {
             "message.timestamp.after.max.ms or .before.max.ms".to_owned(),
             "message.timestamp.type=LogAppendTime",
         ),
+        Limit::Injected => return without_remedy(format!("{error} (injected by a fault)")),
         Limit::MissingKey => ("cleanup.policy=compact, no key".to_owned(), "a key in every record"),
     };
     let reason = format!("{error} ({setting})");

@@ -134,8 +134,11 @@ impl ReadsMonotonic {
             return;
         };
         findings.evaluations += 1;
+        let injected = model.client(host).injected.get("OFFSET_OUT_OF_RANGE");
         // A position at the log end offset is valid: the consumer waits for more records.
-        if (log.start..=log.committed.end()).contains(&next) {
+        if injected.is_none_or(|(event, _)| *event < since)
+            && (log.start..=log.committed.end()).contains(&next)
+        {
             let summary = format!(
                 "{partition}: auto.offset.reset moved a consumer to offset {offset}, although its position {next} was in range"
             );

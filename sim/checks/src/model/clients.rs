@@ -35,6 +35,8 @@ pub struct Client {
     pub indeterminate: VecMap<TopicPartition, (Value, Value)>,
     /// The client's progress in each log.
     pub reads: VecMap<usize, ReadProgress>,
+    /// The event and time at which this incarnation last received each error from a fault.
+    pub injected: VecMap<String, (u64, Instant)>,
     /// The records in flight to each partition, oldest first, with the times at which they were sent.
     pending: VecMap<TopicPartition, VecDeque<(Value, Instant)>>,
     /// For each partition, the first and last record of each retry of a batch that may still be in flight.
@@ -63,6 +65,11 @@ pub struct ReadProgress {
 }
 
 impl Client {
+    /// Returns whether a fault has answered a request with this error at or after a time.
+    pub fn was_injected(&self, error: &str, since: Instant) -> bool {
+        self.injected.get(error).is_some_and(|(_, at)| *at >= since)
+    }
+
     /// Returns the oldest and the newest record in flight to a partition, each with the time at which it was
     /// sent.
     pub fn pending(&self, partition: &TopicPartition) -> Option<[(Value, Instant); 2]> {
@@ -143,6 +150,10 @@ impl Clients {
                 (client.started, client.active_at, client.last_partition) = (event.event, event.at, None);
                 client.last_sent_at = event.at;
                 client.acked.clear();
+                client.injected.clear();
+            }
+            WorldEvent::ErrorInjected { error, .. } => {
+                client.injected.insert(error.clone(), (event.event, event.at));
             }
             WorldEvent::Stopped { kind } if *kind != StopKind::End => {
                 (client.in_flight, client.pending) = (0, VecMap::new());

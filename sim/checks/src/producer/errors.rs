@@ -154,7 +154,11 @@ impl Check for RetriesLegal {
                     limits.retries
                 )
             }
-            Some(sent_at) if error == "REQUEST_TIMED_OUT" && !can_time_out(host, sent_at, limits, model) => {
+            Some(sent_at)
+                if error == "REQUEST_TIMED_OUT"
+                    && !can_time_out(host, sent_at, limits, model)
+                    && !model.client(host).was_injected(error, sent_at) =>
+            {
                 format!(
                     "got {error} after {} ms, expected no timeout before request.timeout.ms={}",
                     (event.at - sent_at).as_millis(),

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use broker::ids::TopicPartition;
-use engine::history::{HistoryEvent, Value};
+use engine::history::{FENCED_INSTANCE_ID, HistoryEvent, Value};
 use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::written_records;
@@ -186,11 +186,11 @@ impl Check for NoFatalErrors {
         let Some(host) = event.host.filter(|host| model.node_of(*host).is_none()) else { return };
         let error = match &event.data {
             EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } })
-                if !kind.is_controlled_shutdown() =>
+                if !kind.is_controlled_shutdown() && reason != FENCED_INSTANCE_ID =>
             {
                 reason
             }
-            EventData::Client(HistoryEvent::GroupFenced { .. }) => "FENCED_INSTANCE_ID",
+            EventData::Client(HistoryEvent::GroupFenced { .. }) => FENCED_INSTANCE_ID,
             EventData::World(_) => return findings.count_comparison(1),
             _ => return,
         };
@@ -411,6 +411,45 @@ mod tests {
             trace.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost: true, is_saved: true });
             trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written });
             assert_eq!(trace.outcome("no-fatal-errors"), expected, "{is_written} {is_new}");
+        }
+    }
+
+    #[test]
+    fn an_instance_id_is_unreleased_only_within_a_session_after_a_crash() {
+        let crash = StopKind::Crash(scenarios::model::CrashMode::Process);
+        let leave = StopKind::Halt { reason: "controlled shutdown".to_owned() };
+        for (kind, down_ms, expected) in [
+            (crash.clone(), 2_000, CheckResult::PermittedLoss),
+            (crash, 50_000, CheckResult::Violated),
+            (leave, 2_000, CheckResult::Violated),
+        ] {
+            let mut config = group_config();
+            let group = config.groups.get_mut(GROUP).unwrap();
+            (group.is_static, group.session_timeout.1) = (true, Duration::from_secs(45));
+            let mut trace = TraceBuilder::started(config);
+            trace.coordinate(0).owns(1, vec![partition()]);
+            trace.world(CONSUMER, WorldEvent::Stopped { kind }).wait(down_ms);
+            trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });
+            let kind = StopKind::Halt { reason: "UNRELEASED_INSTANCE_ID".to_owned() };
+            trace.world(CONSUMER, WorldEvent::Stopped { kind });
+            assert_eq!(trace.outcome("no-fatal-errors"), expected, "after {down_ms} ms");
+        }
+    }
+
+    #[test]
+    fn an_injected_error_explains_only_that_error_of_that_client() {
+        for (host, error, expected) in [
+            (PRODUCER, "INVALID_TOPIC_EXCEPTION", CheckResult::PermittedLoss),
+            (PRODUCER, "UNKNOWN_SERVER_ERROR", CheckResult::Violated),
+            (CONSUMER, "INVALID_TOPIC_EXCEPTION", CheckResult::Violated),
+        ] {
+            let (fault, api, broker) =
+                ("f".to_owned(), broker::wire::ApiKey::Produce, engine::plan::HostId(0));
+            let injected =
+                WorldEvent::ErrorInjected { fault, api, error: error.to_owned(), is_applied: false, broker };
+            let mut trace = TraceBuilder::started(config());
+            trace.send(values(0..1)).world(host, injected).fail("INVALID_TOPIC_EXCEPTION", values(0..1));
+            assert_eq!(trace.outcome(NAME), expected, "{error} for {host}");
         }
     }
 

@@ -8,6 +8,7 @@
 //! | `metadata.rs` | [`Metadata`]: brokers, topics, leaders; epochs never decrease (KIP-320) |
 //! | `cluster.rs` | [`Cluster`]: connections plus metadata, used by all clients |
 //! | `errors.rs` | classification of error codes |
+//! | `reactions/` | each library's measured reaction to each error code |
 //! | `producer/` | [`Producer`]: batching, ordered retries, idempotence, transactions |
 //! | `consumer/` | [`Consumer`]: positions, long polling, truncation detection (KIP-320) |
 //! | `group/` | [`GroupConsumer`]: a consumer that gets its assignment from a group |
@@ -25,6 +26,7 @@ mod group;
 mod metadata;
 mod network;
 mod producer;
+mod reactions;
 mod streams;
 #[cfg(test)]
 pub(crate) mod testing;

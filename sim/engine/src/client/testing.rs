@@ -87,6 +87,8 @@ pub(crate) struct FakeCluster<C> {
     pub(crate) now: Instant,
     pub(crate) received: VecDeque<ReceivedRequest>,
     pub(crate) history: Vec<HistoryEvent>,
+    /// The error with which the client exited.
+    pub exit: Option<String>,
     /// Partition to (leader, leader epoch).
     pub(crate) leaders: VecMap<i32, (i32, i32)>,
     /// The replicas of every partition.
@@ -131,6 +133,7 @@ impl<C: Client> FakeCluster<C> {
             now: Instant(1_000_000),
             received: VecDeque::new(),
             history: Vec::new(),
+            exit: None,
             leaders: VecMap::from_iter([(0, (1, 1))]),
             replicas: Vec::new(),
             down: VecSet::new(),
@@ -179,7 +182,7 @@ impl<C: Client> FakeCluster<C> {
                     self.receive(ReceivedRequest { connection, broker, head, request });
                 }
                 Effect::Observe(_) => {}
-                Effect::Halt { reason } => panic!("client halted: {reason}"),
+                Effect::Halt { reason } => self.exit = Some(reason),
             }
         }
     }

@@ -223,8 +223,17 @@ pub enum HistoryEvent {
     TransactionCheckpointed,
 }
 
+/// The error with which a member exits after [`HistoryEvent::GroupFenced`].
+pub const FENCED_INSTANCE_ID: &str = "FENCED_INSTANCE_ID";
+
 /// The default of `retries`, with which only `delivery.timeout.ms` ends the attempts (KIP-91).
 pub const UNLIMITED_RETRIES: u32 = i32::MAX as u32;
+
+/// Returns all of Kafka's error codes.
+pub fn error_codes() -> impl Iterator<Item = ErrorCode> {
+    let codes = (-1..=i16::from(u8::MAX)).filter_map(ErrorCode::try_from_code);
+    codes.filter(|error| !matches!(error, ErrorCode::Unknown(_)))
+}
 
 /// Returns Kafka's name of an error, such as `ELECTION_NOT_NEEDED`.
 pub fn error_name(error: ErrorCode) -> String {

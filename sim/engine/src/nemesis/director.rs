@@ -808,6 +808,7 @@ fn only_intercepts(action: &FaultAction) -> bool {
         action,
         FaultAction::Hold { .. }
             | FaultAction::Drop { .. }
+            | FaultAction::Error(_)
             | FaultAction::MetadataLag { .. }
             | FaultAction::Fence { .. }
     )

@@ -174,6 +174,7 @@ impl Injection<'_> {
             FaultAction::Drop { what, .. } => {
                 message::intercept(self, what, InterceptAction::Reset, "dropped")
             }
+            FaultAction::Error(error) => message::answer_with_error(self, error),
             FaultAction::MetadataLag { target, .. } => message::metadata_lag(self, target),
             FaultAction::Fence { target, .. } => message::fence(self, target),
             FaultAction::Disk(fault) => hardware::disk(self, fault),

@@ -1,14 +1,14 @@
-//! Faults that intercept selected messages: hold, drop, metadata lag, fence.
+//! Faults that intercept selected messages: hold, drop, error, metadata lag, fence.
 
 use broker::wire::ApiKey;
-use scenarios::model::{MessageFilter, Target};
+use scenarios::model::{ErrorFault, MessageFilter, Target};
 
 use super::active_faults::Undo;
 use super::injection::{Injection, InjectionOutcome};
-use crate::plan::HostId;
-use crate::world::{Intercept, InterceptAction, TrafficClass};
+use crate::plan::{HostId, Plan};
+use crate::world::{ErrorRule, Intercept, InterceptAction, TrafficClass};
 
-/// Delays or drops the messages that match a filter.
+/// Applies an action to the messages that match a filter.
 pub(super) fn intercept(
     injection: &mut Injection<'_>,
     what: &MessageFilter,
@@ -25,6 +25,8 @@ pub(super) fn intercept(
     let which = what.nth.map_or(String::new(), |nth| format!(" no. {nth}"));
     let description = format!("{}{which} {label}: {} -> {}", what.message, names(&from), names(&to));
     let targets = from.clone().or_else(|| to.clone()).unwrap_or_default();
+    let is_error = matches!(action, InterceptAction::Error(_));
+    let from = if is_error { Some(without_verifiers(injection.plan, from)) } else { from };
     let rule = Intercept {
         fault: injection.fault.to_owned(),
         message: what.message.to_string(),
@@ -32,12 +34,28 @@ pub(super) fn intercept(
         is_response: what.message.is_response,
         from,
         to,
-        class: None,
+        class: is_error.then_some(TrafficClass::Client),
         nth: what.nth,
         action,
     };
     let undo = vec![Undo::Heal(injection.control.intercept(rule))];
     InjectionOutcome::Applied { targets, what: description, undo, isolated: Vec::new() }
+}
+
+/// Returns these hosts (`None`: all) without the consumers that verify the run, which an error could end.
+fn without_verifiers(plan: &Plan, hosts: Option<Vec<HostId>>) -> Vec<HostId> {
+    let mut hosts = hosts.unwrap_or_else(|| (0..plan.hosts.len() as u32).map(HostId).collect());
+    hosts.retain(|host| !plan.consumers.iter().any(|one| one.is_verifier && one.host == *host));
+    hosts
+}
+
+/// Answers the matching requests of clients with an error code.
+pub(super) fn answer_with_error(injection: &mut Injection<'_>, fault: &ErrorFault) -> InjectionOutcome {
+    let rule =
+        ErrorRule { code: fault.code.code, client_id: fault.client_id.clone(), is_applied: fault.applied };
+    let label =
+        format!("{}answered with {}", if fault.applied { "applied and " } else { "" }, fault.code.name);
+    intercept(injection, &fault.filter(), InterceptAction::Error(rule), &label)
 }
 
 /// Holds back the controllers' responses to these brokers' metadata fetches. For the limits of random faults

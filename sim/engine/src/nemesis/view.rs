@@ -643,7 +643,9 @@ impl ClusterView {
                 self.acked_at_fault.insert(id.clone(), self.acked_total);
                 return Change::CLIENTS.union(Change::HOSTS);
             }
-            WorldEvent::MessageHeld { fault, .. } | WorldEvent::MessageDropped { fault, .. } => {
+            WorldEvent::MessageHeld { fault, .. }
+            | WorldEvent::MessageDropped { fault, .. }
+            | WorldEvent::ErrorInjected { fault, .. } => {
                 *self.intercepted.entry(fault.clone()).or_default() += 1;
                 return Change::HOSTS;
             }

@@ -375,6 +375,7 @@ fn producer(
     let rate = sample_value(&table.rate, &mut seed.stream(&format!("plan/client/{name}/rate")));
     let config: Configs<ProducerConfig> = parse_configs(name, table.client.producer_config(&table.config))?;
     Ok(PlannedProducer {
+        client: table.client,
         host,
         number,
         topic: table.topic.clone(),

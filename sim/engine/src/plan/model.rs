@@ -149,6 +149,9 @@ pub struct PlannedDisk {
 /// One producer of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedProducer {
+    /// The client library whose behaviour the producer imitates.
+    #[serde(default, skip_serializing_if = "ClientLibrary::is_java")]
+    pub client: ClientLibrary,
     /// The host that runs the producer.
     pub host: HostId,
     /// The producer's number among all producers of the run, from 1; part of its record ids.

@@ -3,6 +3,7 @@
 use broker::ids::LogId;
 use broker::time::Instant;
 use broker::trace::{BatchSummary, Observation};
+use broker::wire::ApiKey;
 use scenarios::model::CrashMode;
 
 use crate::history::HistoryEvent;
@@ -61,6 +62,9 @@ pub enum WorldEvent {
     SyncsLostOf { logs: Vec<LogId> },
     /// One log directory, which held these logs, was replaced by an empty disk.
     LogDirWiped { logs: Vec<LogId> },
+    /// The client received this error from a fault, in place of the response of `broker`. `is_applied`: the
+    /// broker had received the request.
+    ErrorInjected { fault: String, api: ApiKey, error: String, is_applied: bool, broker: HostId },
 }
 
 /// One event of a run.

@@ -228,6 +228,7 @@ fn loaded(producer: ProducerConfig) -> (Cluster, Gauge, Gauge) {
         gauge: ready.clone(),
     }));
     programs.push(Box::new(ProduceLoad {
+        library: Default::default(),
         name: "p-0".to_string(),
         number: 0,
         bootstrap: bootstrap(),

@@ -73,7 +73,10 @@ fn member_misconfiguration(member: &PlannedMember, broker: &BrokerConfig) -> Opt
 
 /// Detects a session timeout outside the brokers' bounds, with which a member never joins
 /// (INVALID_SESSION_TIMEOUT).
-fn invalid_session_timeout(config: &ConsumerConfig, broker: &BrokerConfig) -> Option<(String, String)> {
+pub(super) fn invalid_session_timeout(
+    config: &ConsumerConfig,
+    broker: &BrokerConfig,
+) -> Option<(String, String)> {
     let (least, most) = (broker.group_min_session_timeout, broker.group_max_session_timeout);
     let (side, name, bound) = match config.session_timeout {
         short if short < least => ("below", "group.min.session.timeout.ms", least),
@@ -87,7 +90,10 @@ fn invalid_session_timeout(config: &ConsumerConfig, broker: &BrokerConfig) -> Op
 
 /// Detects a transaction timeout above the brokers' maximum, with which no transaction begins
 /// (INVALID_TRANSACTION_TIMEOUT).
-fn invalid_transaction_timeout(member: &PlannedMember, broker: &BrokerConfig) -> Option<(String, String)> {
+pub(super) fn invalid_transaction_timeout(
+    member: &PlannedMember,
+    broker: &BrokerConfig,
+) -> Option<(String, String)> {
     let requested = member.config.typed().producer.transaction_timeout.as_millis();
     let allowed = broker.transaction_max_timeout_ms;
     (requested > allowed as u128).then(|| {

@@ -12,6 +12,7 @@
 //! | `stream.rs` | [`StreamLoad`]: runs a streams application |
 //! | `application.rs` | processes and commits polled records |
 //! | `misconfiguration.rs` | [`group_misconfiguration`]: configs with which a group can never process a record |
+//! | `refusals.rs` | [`possible_refusals`]: configs for which a coordinator refuses a member |
 //! | `timeouts.rs` | [`consumer_misconfiguration`], [`quorum_misconfiguration`]: timeouts that expire before any response can arrive |
 //! | `keys.rs` | [`Keys`]: no, uniform or skewed keys |
 //! | `gauge.rs` | [`Gauge`]: the progress of a workload, as the run observes it |
@@ -31,6 +32,7 @@ mod keys;
 mod misconfiguration;
 mod operator;
 mod produce;
+mod refusals;
 mod setup;
 mod stream;
 mod subscribe;
@@ -44,6 +46,7 @@ pub use keys::{Keys, key_number};
 pub use misconfiguration::group_misconfiguration;
 pub use operator::OperatorProgram;
 pub use produce::ProduceLoad;
+pub use refusals::possible_refusals;
 pub use setup::Setup;
 pub use stream::StreamLoad;
 pub use subscribe::SubscribeLoad;

@@ -8,6 +8,7 @@ use broker::io::{Address, Disk, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
 use bytes::Bytes;
 use rand::Rng;
+use scenarios::model::ClientLibrary;
 use scenarios::model::{Field, Ppm, Timestamps};
 
 use super::gauge::Gauge;
@@ -32,6 +33,8 @@ pub struct ProduceLoad {
     pub number: u32,
     /// `bootstrap.servers`.
     pub bootstrap: Vec<Address>,
+    /// The client library to imitate.
+    pub library: ClientLibrary,
     /// Settings of the producer.
     pub config: ProducerConfig,
     /// The known bugs that are deliberately enabled in the client.
@@ -85,6 +88,7 @@ impl Program for ProduceLoad {
         })?;
         let mut producer =
             Producer::new(self.config.clone(), &self.name, &self.bootstrap, boot.seed, boot.now);
+        producer.library = self.library;
         producer.enable_defects(&self.defects);
         producer.add_topic(&self.topic);
         self.gauge.set_done(false);
@@ -179,7 +183,7 @@ impl ProduceMachine {
             && matches!(stage, None | Some(TransactionStage::Starting | TransactionStage::Ready));
         self.load.gauge.set_done(is_done);
         if stage == Some(TransactionStage::Fenced) {
-            self.exit("PRODUCER_FENCED".to_owned(), out);
+            self.exit(self.producer.fatal_error(), out);
         } else if is_done && self.is_stopped && self.load.exit.is_some() {
             self.exit("controlled shutdown".to_owned(), out);
         }
@@ -392,6 +396,7 @@ mod tests {
     fn load(configs: &[(&str, &str)], interval_ms: u64) -> ProduceLoad {
         let configs: BTreeMap<_, _> = configs.iter().map(|(k, v)| (k.to_string(), v.to_string())).collect();
         ProduceLoad {
+            library: ClientLibrary::Java,
             tombstones: None,
             values: None,
             timestamps: None,

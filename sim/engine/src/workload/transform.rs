@@ -66,6 +66,7 @@ impl Program for TransformLoad {
         })?;
         let producer = Producer::new(self.producer.clone(), name, &self.bootstrap, boot.seed, boot.now);
         let mut producer = producer.transactional(&self.transactional_id, self.transaction_version);
+        producer.library = self.member.library;
         producer.set_first_connection_id(PRODUCER_CONNECTIONS);
         producer.add_topic(&self.to);
         producer.pump(boot.now, boot.out);
@@ -130,7 +131,8 @@ impl TransformMachine {
                     true
                 }
                 Some(TransactionStage::Fenced) if !self.load.member.library.is_java() => {
-                    out.effects.push(Effect::Halt { reason: FATAL.to_owned() });
+                    out.effects
+                        .push(Effect::Halt { reason: format!("{}: {FATAL}", self.producer.fatal_error()) });
                     false
                 }
                 Some(TransactionStage::Fenced) => {

@@ -54,7 +54,7 @@ pub struct LinkEffect {
 }
 
 /// The action taken on an intercepted message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InterceptAction {
     /// The message, and everything after it on the same connection, is held until the rule is removed.
     Hold,
@@ -62,6 +62,19 @@ pub enum InterceptAction {
     Reset,
     /// The message is dropped silently; the connection stays open.
     Drop,
+    /// The message, a client's request, is answered with an error.
+    Error(ErrorRule),
+}
+
+/// The error with which requests are answered.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ErrorRule {
+    /// Kafka's error code.
+    pub code: i16,
+    /// The `client.id` that the rule is limited to; `None`: any.
+    pub client_id: Option<String>,
+    /// Whether the broker still receives the request.
+    pub is_applied: bool,
 }
 
 /// A rule that intercepts messages of one kind.

@@ -30,7 +30,7 @@ pub(crate) mod plugin;
 mod spec;
 
 pub use self::control::{
-    Control, DiskImpairment, EffectId, InFlightMessage, Intercept, InterceptAction, LinkEffect,
+    Control, DiskImpairment, EffectId, ErrorRule, InFlightMessage, Intercept, InterceptAction, LinkEffect,
     NetworkPartition, Observer, TrafficClass,
 };
 pub use self::core::EndReason;

@@ -16,6 +16,7 @@ use broker::wire::messages::offset_for_leader_epoch_request::{
 use broker::wire::messages::{
     BrokerId, ListOffsetsRequest, MetadataResponse, OffsetForLeaderEpochRequest, TopicName,
 };
+use scenarios::model::ClientLibrary;
 
 use super::fetches::NodeFetchState;
 use super::position::{Leader, Position, Stage};
@@ -53,6 +54,8 @@ pub(super) enum RequestTag {
 
 /// A consumer of partitions of one topic. Delivered records are recorded in the history.
 pub struct Consumer {
+    /// The library whose reactions to errors apply.
+    pub library: ClientLibrary,
     pub(super) config: ConsumerConfig,
     pub(super) cluster: Cluster<RequestTag>,
     pub(super) topic: Arc<str>,
@@ -94,6 +97,7 @@ impl Consumer {
         let mut cluster = Cluster::new(settings, bootstrap, seed);
         cluster.add_topic(&topic);
         Consumer {
+            library: ClientLibrary::Java,
             config,
             cluster,
             topic,

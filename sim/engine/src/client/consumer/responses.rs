@@ -6,15 +6,15 @@ use broker::ids::{LeaderEpoch, NO_EPOCH, NodeId, Offset};
 use broker::time::Instant;
 use broker::wire::messages::FetchResponse;
 use broker::wire::messages::fetch_response::PartitionData;
-use broker::wire::{ErrorCode, NO_ERROR, Response};
+use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 
 use super::aborted::aborted_in;
 use super::fetcher::{Consumer, RequestedPosition};
 use super::position::{Position, Stage};
 use super::reader::CompletedFetch;
-use crate::client::errors::means_stale_metadata;
 use crate::client::metadata::LeaderHint;
 use crate::client::network::RequestFailure;
+use crate::client::reactions::{ClientKind, Reaction, exit};
 use crate::config::OffsetReset;
 use crate::history::{HistoryEvent, PositionReason};
 use crate::host::Outputs;
@@ -53,7 +53,13 @@ impl Consumer {
                     }
                     self.record_position(one.partition, reason, out);
                 }
-                entry => self.on_offset_error(one.partition, entry.map_or(NO_ERROR, |a| a.error_code), now),
+                entry => self.on_offset_error(
+                    one.partition,
+                    ApiKey::ListOffsets,
+                    entry.map(|a| a.error_code),
+                    now,
+                    out,
+                ),
             }
             self.recheck_leader(one.partition);
         }
@@ -120,7 +126,13 @@ impl Consumer {
                         position.stage = Stage::Fetch;
                     }
                 }
-                entry => self.on_offset_error(one.partition, entry.map_or(NO_ERROR, |a| a.error_code), now),
+                entry => self.on_offset_error(
+                    one.partition,
+                    ApiKey::OffsetForLeaderEpoch,
+                    entry.map(|a| a.error_code),
+                    now,
+                    out,
+                ),
             }
             self.recheck_leader(one.partition);
         }
@@ -164,16 +176,16 @@ impl Consumer {
                 if Some(topic.topic_id) != topic_id || !self.is_current(&requested) {
                     continue;
                 }
-                match data.error_code {
-                    NO_ERROR => self.on_data(&requested, data, now, out),
-                    code if code == ErrorCode::OffsetOutOfRange.code() => {
+                match ErrorCode::try_from_code(data.error_code) {
+                    None => self.on_data(&requested, data, now, out),
+                    Some(error) if self.reaction(ApiKey::Fetch, error).resets => {
                         // A follower may lag behind, or have a higher log start offset than its leader.
                         if !self.clear_preferred_replica(requested.partition) {
                             self.reset(requested.partition);
                         }
                     }
                     _ if redirected.contains(&requested.partition) => self.cluster.request_update(),
-                    code => self.on_error(requested.partition, code, now),
+                    Some(error) => self.on_error(requested.partition, ApiKey::Fetch, error, now, out),
                 }
             }
         }
@@ -322,15 +334,31 @@ impl Consumer {
 
     /// Handles a response without an offset. Metadata is refreshed whatever the error (`OffsetFetcherUtils`):
     /// a leader that does not know the epoch may belong to an earlier topic of the same name.
-    fn on_offset_error(&mut self, number: i32, code: i16, now: Instant) {
+    fn on_offset_error(
+        &mut self,
+        number: i32,
+        api: ApiKey,
+        code: Option<i16>,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
         self.cluster.request_update();
-        self.on_error(number, code, now);
+        match code.and_then(ErrorCode::try_from_code) {
+            Some(error) => self.on_error(number, api, error, now, out),
+            None => self.back_off(number, now),
+        }
     }
 
-    /// Handles an error or a missing response ([`NO_ERROR`]): retries after the backoff, and refreshes
-    /// metadata if the error means that it is stale.
-    fn on_error(&mut self, number: i32, code: i16, now: Instant) {
-        if ErrorCode::try_from_code(code).is_some_and(means_stale_metadata) {
+    fn reaction(&self, api: ApiKey, error: ErrorCode) -> Reaction {
+        Reaction::of(self.library, ClientKind::Classic, api, error)
+    }
+
+    /// Handles the error of one partition. Unless it is fatal, the request is retried after the backoff.
+    fn on_error(&mut self, number: i32, api: ApiKey, error: ErrorCode, now: Instant, out: &mut Outputs) {
+        let reaction = self.reaction(api, error);
+        if reaction.is_fatal {
+            exit(error, out);
+        } else if reaction.refreshes {
             self.clear_preferred_replica(number);
             self.cluster.request_update();
         }

@@ -7,7 +7,7 @@ use broker::defects::{Defect, DefectSet};
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
-use broker::wire::Response;
+use broker::wire::{ApiKey, ErrorCode, Response};
 use scenarios::model::ClientLibrary;
 
 use super::Assignor;
@@ -17,6 +17,7 @@ use super::metadata::GroupMetadata;
 use super::offsets::Offsets;
 use crate::client::cluster::ClientResponse;
 use crate::client::consumer::{Consumer, Polled};
+use crate::client::reactions::exit;
 use crate::config::{ConsumerConfig, GroupProtocol};
 use crate::history::HistoryEvent;
 use crate::host::Outputs;
@@ -88,6 +89,7 @@ impl GroupConsumer {
             let mut reader = Consumer::new(config, name, bootstrap, topic.clone(), Some(Vec::new()), seed);
             reader.set_first_connection_id((n as u64 + 1) * CONNECTIONS);
             reader.deliver_on_poll();
+            reader.library = member.library;
             reader.use_external_metadata();
             reader.enable_defects(&member.defects);
             (topic.clone(), reader)
@@ -143,10 +145,14 @@ impl GroupConsumer {
     /// Sends any requests that are due.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
-        if std::mem::take(&mut self.membership.is_fenced) {
-            let (group, is_written) = (self.group.clone(), self.membership.is_id_persisted());
-            out.history.push(HistoryEvent::GroupFenced { group, is_written });
+        if let Some(error) = self.membership.fatal_error.take() {
+            if error == ErrorCode::FencedInstanceId {
+                let (group, is_written) = (self.group.clone(), self.membership.is_id_persisted());
+                out.history.push(HistoryEvent::GroupFenced { group, is_written });
+            }
+            exit(error, out);
         }
+        self.membership.expire_session(now);
         let is_member = self.membership.stage == Stage::Stable;
         if is_member && self.poll_deadline().is_some_and(|until| until <= now) {
             self.membership.leave_and_reset(&mut self.coordinator, now, out);
@@ -178,10 +184,10 @@ impl GroupConsumer {
                     Response::OffsetCommit(response) => Some(&**response),
                     _ => None,
                 });
-                let error = self.offsets.on_commit_response(&self.group, &self.owned, response, out);
+                let error = self.offsets.on_commit_response(&self.membership, &self.owned, response, out);
                 // Ignore an error that refers to an earlier generation.
                 if response.is_some() && attempt == self.membership.attempt {
-                    self.membership.on_error_code(error, &mut self.coordinator, now);
+                    self.membership.on_error_code(ApiKey::OffsetCommit, error, &mut self.coordinator, now);
                 }
             }
             RequestTag::OffsetFetch { attempt, at } => {
@@ -196,7 +202,9 @@ impl GroupConsumer {
                     Ok(found) => {
                         found.into_iter().for_each(|(one, position)| self.start(&one, position, out))
                     }
-                    Err(error) => self.membership.on_error_code(error, &mut self.coordinator, now),
+                    Err(error) => {
+                        self.membership.on_error_code(ApiKey::OffsetFetch, error, &mut self.coordinator, now)
+                    }
                 }
             }
             _ => self.membership.on_response(completed, &mut self.coordinator, now, out),
@@ -452,6 +460,7 @@ impl GroupConsumer {
             (is_member && self.config.enable_auto_commit).then_some(self.commit_at),
             is_member.then(|| self.poll_deadline()).flatten(),
             self.membership.next_deadline(),
+            self.membership.session_deadline(),
             self.final_commit_deadline,
         ];
         let own = own.into_iter().flatten().filter(|at| *at > self.now).min();

@@ -8,10 +8,8 @@
 //!             │ fenced: all lost    └────────── every group.consumer.heartbeat.interval.ms ◀─┘
 //! ```
 //!
-//! Differs from Kafka: a static member retries on UNRELEASED_INSTANCE_ID until the id is free, and a member
-//! rejoins on GROUP_ID_NOT_FOUND; the Java client fails and has to be restarted. The full state is sent to
-//! every newly discovered coordinator; the Java client sends it after a failed heartbeat, but not when a
-//! commit revealed the loss of the coordinator.
+//! Differs from Kafka: the full state is sent to every newly discovered coordinator; the Java client sends it
+//! after a failed heartbeat, but not when a commit revealed the loss of the coordinator.
 
 use std::sync::Arc;
 
@@ -22,7 +20,7 @@ use broker::wire::messages::consumer_group_heartbeat_request::TopicPartitions;
 use broker::wire::messages::consumer_group_heartbeat_response::Assignment;
 use broker::wire::messages::{ConsumerGroupHeartbeatRequest, GroupId, TopicName};
 use broker::wire::streams::StreamsGroupHeartbeatRequest;
-use broker::wire::{NO_ERROR, Request, Response};
+use broker::wire::{ApiKey, NO_ERROR, Request, Response};
 use rand::RngCore;
 
 use super::coordinator::{Coordinator, RequestTag};
@@ -231,7 +229,7 @@ impl Membership {
                 // Retry a rejected join after the backoff.
                 coordinator.back_off(now);
             }
-            return self.on_error_code(error_code, coordinator, now);
+            return self.on_error_code(ApiKey::ConsumerGroupHeartbeat, error_code, coordinator, now);
         }
         (remote.acknowledged, remote.interval) =
             (acknowledged, Duration::from_millis(u64::try_from(interval_ms).unwrap_or(0)));

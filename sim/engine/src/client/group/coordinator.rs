@@ -7,7 +7,7 @@ use broker::ids::{NodeId, TopicId};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse, MetadataResponse};
-use broker::wire::{ErrorCode, NO_ERROR, Request, Response};
+use broker::wire::{NO_ERROR, Request, Response};
 
 use super::consumer::GroupMember;
 use super::subscription::text;
@@ -98,25 +98,23 @@ impl Coordinator {
         }
     }
 
-    /// Handles one input and returns the completed requests other than FindCoordinator.
+    /// Handles one input and returns the completed requests.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) -> Vec<ClientResponse<RequestTag>> {
-        let mut responses = self.cluster.step(now, input, out);
+        let responses = self.cluster.step(now, input, out);
         for response in &responses {
             if response.result.is_err() && self.node == Some(response.node) {
                 self.node = None;
             }
         }
-        if let Some(at) =
-            responses.iter().position(|response| matches!(response.tag, RequestTag::FindCoordinator))
-        {
-            self.on_find_response(responses.remove(at).result, now);
+        if let Some(found) = responses.iter().find(|one| matches!(one.tag, RequestTag::FindCoordinator)) {
+            self.on_find_response(&found.result, now);
         }
         responses
     }
 
-    fn on_find_response(&mut self, result: Result<Response, RequestFailure>, now: Instant) {
+    fn on_find_response(&mut self, result: &Result<Response, RequestFailure>, now: Instant) {
         self.is_finding = false;
-        let coordinator = match &result {
+        let coordinator = match result {
             Ok(Response::FindCoordinator(response)) => coordinator_of(response),
             _ => None,
         };
@@ -196,14 +194,9 @@ impl Coordinator {
         self.last_response_at = now;
     }
 
-    /// Handles a retriable error: backs off, and forgets the coordinator if the error says that it has moved
-    /// or is unavailable.
-    pub fn on_retriable_error(&mut self, error: i16, now: Instant) {
-        use ErrorCode::*;
-        if matches!(
-            ErrorCode::try_from_code(error),
-            Some(NotCoordinator | CoordinatorNotAvailable | RequestTimedOut)
-        ) {
+    /// Handles a retriable error: backs off, and with `rediscovers` forgets the coordinator.
+    pub fn on_retriable_error(&mut self, rediscovers: bool, now: Instant) {
+        if rediscovers {
             self.node = None;
         }
         self.back_off(now);

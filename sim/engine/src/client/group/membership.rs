@@ -5,13 +5,13 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
-use broker::wire::StrBytes;
 use broker::wire::messages::join_group_request::JoinGroupRequestProtocol;
 use broker::wire::messages::leave_group_request::MemberIdentity;
 use broker::wire::messages::sync_group_request::SyncGroupRequestAssignment;
 use broker::wire::messages::{
     GroupId, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, SyncGroupRequest,
 };
+use broker::wire::{ErrorCode, StrBytes};
 use bytes::Bytes;
 
 use super::consumer::GroupMember;
@@ -40,8 +40,7 @@ pub(super) enum Stage {
     Stable,
     /// The member has sent its leave request.
     Leaving,
-    /// Out of the group permanently: the member left, or was fenced by another consumer (a fatal exception in
-    /// the Java client).
+    /// Out of the group permanently: the member left, or got a fatal error.
     Closed,
 }
 
@@ -60,9 +59,10 @@ pub(super) struct Membership {
     pub must_join: bool,
     /// Whether the member was evicted, so that other members may already own its partitions.
     pub is_lost: bool,
-    /// Whether the member was fenced by another instance (KIP-345) and this is not yet recorded in the
-    /// history.
-    pub is_fenced: bool,
+    /// The fatal error that has ended the membership, until the process exits with it.
+    pub fatal_error: Option<ErrorCode>,
+    /// When a SyncGroup or Heartbeat response last confirmed the session.
+    pub confirmed_at: Instant,
     /// The last assignment received, which sticky assignors use.
     pub last_assignment: MemberAssignment,
     /// Whether [`Membership::last_assignment`] is new and has not been applied yet.
@@ -92,7 +92,8 @@ impl Membership {
             generation: -1,
             must_join: false,
             is_lost: false,
-            is_fenced: false,
+            fatal_error: None,
+            confirmed_at: Instant::ZERO,
             last_assignment: MemberAssignment::empty(),
             has_new_assignment: false,
             assigned_partition_counts: None,
@@ -133,6 +134,21 @@ impl Membership {
         if self.stage == Stage::Syncing {
             self.stage = Stage::Unjoined;
             self.attempt += 1;
+        }
+    }
+
+    /// Returns when librdkafka gives up its assignment unless the coordinator responds. The Java client reads
+    /// on, and so does librdkafka with `group.protocol=consumer`. Source: `rd_kafka_cgrp_session_timeout_check`.
+    pub fn session_deadline(&self) -> Option<Instant> {
+        let applies = !self.member.library.is_java() && self.remote.is_none() && self.stage == Stage::Stable;
+        applies.then(|| self.confirmed_at + self.config.session_timeout)
+    }
+
+    /// Treats the partitions as lost once [`Membership::session_deadline`] has passed.
+    pub fn expire_session(&mut self, now: Instant) {
+        if self.session_deadline().is_some_and(|deadline| deadline <= now) {
+            self.reset_generation();
+            (self.is_lost, self.stage) = (true, Stage::Unjoined);
         }
     }
 

@@ -10,7 +10,7 @@ use broker::wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, Offs
 use broker::wire::messages::{
     GroupId, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, TopicName,
 };
-use broker::wire::{ErrorCode, NO_ERROR};
+use broker::wire::{ApiKey, ErrorCode, NO_ERROR};
 
 use super::coordinator::{Coordinator, RequestTag};
 use super::membership::{Membership, Stage};
@@ -101,11 +101,13 @@ impl Offsets {
     /// error, the offsets of partitions that are still `owned` are queued again.
     pub fn on_commit_response(
         &mut self,
-        group: &Arc<str>,
+        member: &Membership,
         owned: &VecSet<TopicPartition>,
         response: Option<&OffsetCommitResponse>,
         out: &mut Outputs,
     ) -> i16 {
+        let group = &member.member.group;
+        let is_retried = |error| !member.reaction(ApiKey::OffsetCommit, error).fails;
         let topics = response.into_iter().flat_map(|response| &response.topics);
         let error_codes = topics.flat_map(|topic| {
             topic.partitions.iter().map(move |p| ((topic.name.as_str(), p.partition_index), p.error_code))
@@ -117,7 +119,9 @@ impl Offsets {
                 Some(NO_ERROR) => committed.push((partition, position.0)),
                 error => {
                     first = if first == NO_ERROR { error.unwrap_or(NO_ERROR) } else { first };
-                    if error.is_none_or(is_retriable_commit_error) && owned.contains(&partition) {
+                    if error.and_then(ErrorCode::try_from_code).is_none_or(is_retried)
+                        && owned.contains(&partition)
+                    {
                         self.pending.entry(partition).or_insert(position);
                     }
                 }
@@ -174,23 +178,6 @@ impl Offsets {
         self.committed.extend(committed);
         Ok(found)
     }
-}
-
-/// Returns whether a commit should be retried after this error.
-///
-/// Differs from Kafka: an unknown topic is treated as deleted, so the member does not retry until the
-/// rebalance completes without it.
-fn is_retriable_commit_error(error: i16) -> bool {
-    use ErrorCode::*;
-    // The coordinator has advanced the member epoch; the next heartbeat returns the new one (KIP-848).
-    let retriable = [
-        CoordinatorLoadInProgress,
-        CoordinatorNotAvailable,
-        NotCoordinator,
-        RequestTimedOut,
-        StaleMemberEpoch,
-    ];
-    retriable.iter().any(|one| one.code() == error)
 }
 
 fn commit_request(

@@ -6,7 +6,7 @@ use broker::collections::VecSet;
 use broker::defects::Defect;
 use broker::time::Instant;
 use broker::wire::messages::{JoinGroupResponse, SyncGroupResponse};
-use broker::wire::{ErrorCode, NO_ERROR, Response};
+use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 
 use super::Assignor;
 use super::assignor::MemberAssignments;
@@ -14,6 +14,7 @@ use super::coordinator::{Coordinator, RequestTag};
 use super::membership::{Membership, Stage};
 use super::subscription::{MemberAssignment, assigned, assignment, subscriber};
 use crate::client::cluster::ClientResponse;
+use crate::client::reactions::{ClientKind, Reaction};
 use crate::host::Outputs;
 
 /// A JoinGroup response that made this member the leader while it lacked the metadata of a subscribed topic.
@@ -51,10 +52,22 @@ impl Membership {
                 coordinator.on_success(now);
             }
             (RequestTag::Heartbeat { attempt: of }, Ok(Response::Heartbeat(response))) if of == attempt => {
-                self.on_error_code(response.error_code, coordinator, now);
+                if [NO_ERROR, ErrorCode::RebalanceInProgress.code()].contains(&response.error_code) {
+                    self.confirmed_at = now;
+                }
+                self.on_error_code(ApiKey::Heartbeat, response.error_code, coordinator, now);
             }
             (RequestTag::GroupHeartbeat { attempt: of }, result) if of == attempt => {
                 self.on_heartbeat_response(result, coordinator, now);
+            }
+            (RequestTag::FindCoordinator, Ok(Response::FindCoordinator(response))) => {
+                let error =
+                    response.coordinators.first().and_then(|one| ErrorCode::try_from_code(one.error_code));
+                if let Some(error) =
+                    error.filter(|error| self.reaction(ApiKey::FindCoordinator, *error).is_fatal)
+                {
+                    self.fail(error);
+                }
             }
             (RequestTag::LeaveGroup, _) if self.stage == Stage::Leaving => self.stage = Stage::Closed,
             // No response: restart the join.
@@ -82,7 +95,7 @@ impl Membership {
             return;
         }
         if response.error_code != NO_ERROR {
-            return self.on_error_code(response.error_code, coordinator, now);
+            return self.on_error_code(ApiKey::JoinGroup, response.error_code, coordinator, now);
         }
         coordinator.on_success(now);
         self.member_id = Arc::from(response.member_id.as_str());
@@ -167,9 +180,10 @@ impl Membership {
         now: Instant,
     ) {
         if response.error_code != NO_ERROR {
-            return self.on_error_code(response.error_code, coordinator, now);
+            return self.on_error_code(ApiKey::SyncGroup, response.error_code, coordinator, now);
         }
         coordinator.on_success(now);
+        self.confirmed_at = now;
         self.persisted_id = self.member_id.clone();
         self.last_assignment =
             MemberAssignment { generation: self.generation, partitions: assigned(&response.assignment) };
@@ -179,41 +193,46 @@ impl Membership {
         self.stage = Stage::Stable;
     }
 
+    /// Returns how this member reacts to an error.
+    pub fn reaction(&self, api: ApiKey, error: ErrorCode) -> Reaction {
+        let client = if self.remote.is_some() { ClientKind::Consumer } else { ClientKind::Classic };
+        Reaction::of(self.member.library, client, api, error)
+    }
+
+    fn fail(&mut self, error: ErrorCode) {
+        (self.is_lost, self.fatal_error, self.stage) = (true, Some(error), Stage::Closed);
+    }
+
     /// Handles an error code from the coordinator, or [`NO_ERROR`] in response to a heartbeat or a commit.
-    pub fn on_error_code(&mut self, code: i16, coordinator: &mut Coordinator, now: Instant) {
+    pub fn on_error_code(&mut self, api: ApiKey, code: i16, coordinator: &mut Coordinator, now: Instant) {
         use ErrorCode::*;
-        if code == NO_ERROR {
-            return coordinator.on_success(now);
-        }
-        let was_stable = self.stage == Stage::Stable;
+        let Some(error) = ErrorCode::try_from_code(code) else { return coordinator.on_success(now) };
         let is_joining = matches!(self.stage, Stage::Joining | Stage::Syncing);
-        if !was_stable && !is_joining {
+        if self.stage != Stage::Stable && !is_joining {
             return;
         }
-        match ErrorCode::try_from_code(code) {
-            Some(RebalanceInProgress) => {
-                coordinator.on_success(now);
-                self.must_join = true;
-            }
-            Some(error @ (UnknownMemberId | IllegalGeneration | FencedMemberEpoch | GroupIdNotFound)) => {
-                // Kafka's consumer treats its partitions as lost only if it is not joining; otherwise it
-                // keeps reading and claims them until it gets a new assignment (KAFKA-12984). A stateful
-                // application is notified immediately.
-                self.is_lost |= was_stable || self.custom.is_some();
-                let id = self.member_id.clone();
-                self.reset_generation();
-                if error == IllegalGeneration {
-                    self.member_id = id;
-                }
-                self.stage = Stage::Unjoined;
-            }
-            Some(FencedInstanceId) => {
-                (self.is_lost, self.is_fenced) = (true, true);
-                self.stage = Stage::Closed;
-            }
-            _ => coordinator.on_retriable_error(code, now),
+        let reaction = self.reaction(api, error);
+        if reaction.is_fatal {
+            return self.fail(error);
         }
-        if matches!(self.stage, Stage::Joining | Stage::Syncing) {
+        if reaction.loses || is_joining && matches!(error, UnknownMemberId | IllegalGeneration) {
+            // Kafka's consumer treats its partitions as lost only if it is not joining; otherwise it
+            // keeps reading and claims them until it gets a new assignment (KAFKA-12984). A stateful
+            // application is notified immediately.
+            self.is_lost |= !is_joining || self.custom.is_some();
+            let id = self.member_id.clone();
+            self.reset_generation();
+            if error == IllegalGeneration {
+                self.member_id = id;
+            }
+            self.stage = Stage::Unjoined;
+        } else if reaction.rejoins || is_joining && error == RebalanceInProgress {
+            coordinator.on_success(now);
+            self.must_join = true;
+        } else {
+            coordinator.on_retriable_error(reaction.rediscovers, now);
+        }
+        if is_joining {
             self.stage = Stage::Unjoined;
         }
     }

@@ -246,6 +246,7 @@ fn kip_345_a_fenced_instance_stops() {
     assert_eq!((revocations(&cluster), has(&cluster, JOIN)), (vec![true], false));
     let fenced = |event: &&HistoryEvent| matches!(event, HistoryEvent::GroupFenced { .. });
     assert_eq!(cluster.history.iter().filter(fenced).count(), 1);
+    assert_eq!(cluster.exit.as_deref(), Some("FENCED_INSTANCE_ID"));
 }
 
 #[test]

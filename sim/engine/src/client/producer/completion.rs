@@ -5,19 +5,35 @@ use broker::ids::{TopicId, TopicPartition};
 use broker::time::Instant;
 use broker::wire::messages::ProduceResponse;
 use broker::wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
-use broker::wire::{ErrorCode, NO_ERROR, Response};
+use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 
 use super::batch::{BatchId, ProducerBatch};
 use super::sender::{InFlightBatch, Producer};
 use super::sequences::Sequences;
-use crate::client::errors::{error_name, is_config_error, is_rejected_before_append, means_stale_metadata};
+use crate::client::errors::{error_name, is_config_error, is_rejected_before_append};
 use crate::client::metadata::LeaderHint;
 use crate::client::network::RequestFailure;
+use crate::client::reactions::{ClientKind, Reaction, exit};
 use crate::history::{HistoryEvent, UNLIMITED_RETRIES};
 use crate::host::Outputs;
 
 impl Producer {
-    pub(super) fn on_producer_id(&mut self, result: Result<Response, RequestFailure>, now: Instant) {
+    /// Returns how this producer reacts to an error.
+    pub(super) fn reaction(&self, api: ApiKey, error: ErrorCode) -> Reaction {
+        let client = match (&self.transactions, &self.sequences) {
+            (Some(_), _) => ClientKind::Transactional,
+            (None, Some(_)) => ClientKind::Idempotent,
+            (None, None) => ClientKind::Plain,
+        };
+        Reaction::of(self.library, client, api, error)
+    }
+
+    pub(super) fn on_producer_id(
+        &mut self,
+        result: Result<Response, RequestFailure>,
+        now: Instant,
+        out: &mut Outputs,
+    ) {
         self.id_request.is_in_flight = false;
         if let (Ok(Response::InitProducerId(given)), Some(sequences)) = (&result, &mut self.sequences)
             && given.error_code == NO_ERROR
@@ -26,8 +42,12 @@ impl Producer {
             self.id_request.failures = 0;
             return;
         }
-        // Differs from Kafka: every failure is retried; the errors that are fatal for a Java producer
-        // (authorization) do not exist here.
+        if let Ok(Response::InitProducerId(given)) = &result
+            && let Some(error) = ErrorCode::try_from_code(given.error_code)
+            && self.reaction(ApiKey::InitProducerId, error).is_fatal
+        {
+            exit(error, out);
+        }
         self.id_request.failures += 1;
         self.id_request.not_before = now + self.retry.after(self.id_request.failures, &mut self.rng);
     }
@@ -141,11 +161,18 @@ impl Producer {
         now: Instant,
         out: &mut Outputs,
     ) {
-        if means_stale_metadata(error) {
+        let reaction = self.reaction(ApiKey::Produce, error);
+        if reaction.refreshes {
             self.cluster.request_update();
         }
         // A batch that expired while in flight has already been removed.
         let Some(batch) = self.accumulator.get(id) else { return };
+        // A batch behind one that failed is always out of order, so the table applies only to the first.
+        let is_consequence = error == ErrorCode::OutOfOrderSequenceNumber
+            && self.sequences.as_ref().is_some_and(|sequences| !sequences.is_next(batch));
+        if reaction.is_fatal && !is_consequence {
+            return self.on_fatal_error(error, out);
+        }
         if error == ErrorCode::MessageTooLarge && batch.values.len() > 1 {
             let partition = batch.partition.clone();
             self.report_retry(id, error, out);
@@ -157,7 +184,11 @@ impl Producer {
         }
         let is_in_time = now - batch.created_at < self.batch_timeout;
         let has_retries = batch.attempts <= self.config.retries;
-        if is_in_time && has_retries && self.may_retry(id, error, log_start) {
+        if is_in_time
+            && has_retries
+            && (is_consequence || !reaction.fails)
+            && self.may_retry(id, error, log_start)
+        {
             self.report_retry(id, error, out);
             return self.reenqueue(id, now);
         }

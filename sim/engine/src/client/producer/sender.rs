@@ -10,6 +10,7 @@ use broker::time::{Duration, Instant, earliest};
 use broker::wire::StrBytes;
 use broker::wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use broker::wire::messages::{InitProducerIdRequest, ProduceRequest, ProducerId, TopicName};
+use scenarios::model::ClientLibrary;
 
 use super::accumulator::Accumulator;
 use super::batch::{BatchId, NewRecord};
@@ -82,6 +83,8 @@ pub(super) struct ProducerIdRequest {
 
 /// A producer. Records are submitted with [`Producer::send`]; their outcomes are recorded in the history.
 pub struct Producer {
+    /// The library whose reactions to errors apply.
+    pub library: ClientLibrary,
     pub(super) config: ProducerConfig,
     /// The age at which a batch expires: `delivery.timeout.ms`.
     pub(super) batch_timeout: Duration,
@@ -122,6 +125,7 @@ impl Producer {
             cluster.enable_rebootstrap();
         }
         Producer {
+            library: ClientLibrary::Java,
             batch_timeout: config.delivery_timeout,
             cluster,
             accumulator: Accumulator::new(batch_size, config.linger, config.buffer_memory),
@@ -270,7 +274,7 @@ impl Producer {
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         for response in self.cluster.step(now, input, out) {
             match response.tag {
-                RequestTag::InitProducerId => self.on_producer_id(response.result, now),
+                RequestTag::InitProducerId => self.on_producer_id(response.result, now, out),
                 RequestTag::Produce(sent) => self.on_produce_response(&sent, response.result, now, out),
                 RequestTag::Transaction(tag) => self.on_transaction_response(tag, response.result, now, out),
             }

@@ -139,6 +139,14 @@ impl Sequences {
         }
     }
 
+    /// Returns whether a batch directly follows the last acknowledged one, with no failure in between.
+    pub(super) fn is_next(&self, batch: &ProducerBatch) -> bool {
+        let own = self.partitions.get(&batch.partition).zip(batch.identity);
+        !batch.is_sequence_reset
+            && !self.unresolved.contains_key(&batch.partition)
+            && own.is_some_and(|(own, sent)| i64::from(sent.base_sequence) - i64::from(own.last_acked) == 1)
+    }
+
     /// Returns whether a rejected batch can be retried, and requests an epoch bump if the error shows a
     /// sequence gap (`canRetry`).
     pub(super) fn may_retry(
@@ -147,7 +155,9 @@ impl Sequences {
         error: ErrorCode,
         log_start_offset: Offset,
     ) -> bool {
-        let Some(own) = self.partitions.get(&batch.partition) else { return error.is_retriable() };
+        if !self.partitions.contains_key(&batch.partition) {
+            return error.is_retriable();
+        }
         let base = batch.identity.map_or(-1, |identity| identity.base_sequence);
         match error {
             ErrorCode::UnknownProducerId => {
@@ -157,9 +167,8 @@ impl Sequences {
                 true
             }
             ErrorCode::OutOfOrderSequenceNumber => {
-                let is_next = i64::from(base) - i64::from(own.last_acked) == 1;
                 let is_gap = match self.unresolved.get(&batch.partition) {
-                    None => !batch.is_sequence_reset && is_next,
+                    None => self.is_next(batch),
                     Some(after) => *after == base,
                 };
                 if is_gap {

@@ -5,6 +5,8 @@ use broker::io::{ConnectionId, Input};
 
 use super::connection::{EndState, Segment};
 use super::sim_net::{NetContext, RTO_MIN_US, SimNet};
+use crate::plan::HostId;
+use crate::trace::EventData;
 use crate::world::event_queue::{Event, NetEvent};
 
 /// The sender closes the connection when nothing was delivered for this long. Source: ours (`tcp_retries2`
@@ -73,9 +75,14 @@ impl SimNet {
         let segment = flow.fifo.pop_front();
         let id = connection.ends[1 - from].id;
         match segment {
-            Some(Segment::Frame { frame, .. }) => {
+            Some(Segment::Frame { mut frame, .. }) => {
                 if from == 1 {
                     connection.pending_requests.on_response(&frame);
+                    if let Some(replacement) = connection.pending_requests.take_replacement(&frame) {
+                        let (response, event) = replacement.deliver();
+                        frame = response;
+                        ctx.events.push((Some(HostId(target)), EventData::World(event)));
+                    }
                 }
                 *self.received[target as usize].entry(source).or_default() += frame.len() as u64;
                 ctx.hosts[target as usize].enqueue(Input::FrameReceived { connection: id, frame });

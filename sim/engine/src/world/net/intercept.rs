@@ -1,4 +1,4 @@
-//! Message interception: a message is held, dropped, or lost in a connection reset.
+//! Message interception: a message is held, dropped, answered with an error, or lost in a connection reset.
 //!
 //! A frame is matched when it would arrive, so frames already in flight when a fault fires are intercepted
 //! too. Each rule counts a frame once: a frame that was held and is released is matched only against newer
@@ -7,10 +7,11 @@
 use std::collections::VecDeque;
 
 use super::connection::{Connection, Phase, Segment};
+use super::injected_errors::{Replacement, log_request};
 use super::sim_net::{NetContext, SimNet};
 use crate::plan::HostId;
 use crate::trace::{EventData, WorldEvent};
-use crate::world::control::{EffectId, InFlightMessage, Intercept, InterceptAction};
+use crate::world::control::{EffectId, InFlightMessage, Intercept, InterceptAction, TrafficClass};
 use broker::collections::{VecMap, sort};
 
 /// The requests of one connection without a response, oldest first. Needed because a response does not carry
@@ -18,6 +19,8 @@ use broker::collections::{VecMap, sort};
 #[derive(Debug, Default)]
 pub(super) struct PendingRequests {
     pending: VecDeque<(i32, i16)>,
+    /// The errors that replace the responses to some of them.
+    replacements: Vec<Replacement>,
 }
 
 /// The maximum number of tracked requests (`acks=0` gets no response); the oldest are forgotten.
@@ -52,6 +55,12 @@ impl PendingRequests {
         self.pending.iter().find(|(pending, _)| *pending == id).map(|(_, api_key)| *api_key)
     }
 
+    /// Takes the error that replaces this response, if there is one.
+    pub(super) fn take_replacement(&mut self, frame: &[u8]) -> Option<Replacement> {
+        let place = self.replacements.iter().position(|one| be_i32(frame, 4) == Some(one.correlation_id))?;
+        Some(self.replacements.remove(place))
+    }
+
     /// Records a response. Kafka responds in order, so earlier requests will get none.
     pub(super) fn on_response(&mut self, frame: &[u8]) {
         let Some(id) = be_i32(frame, 4) else { return };
@@ -69,17 +78,17 @@ struct Rule {
 }
 
 impl Rule {
-    /// Counts a message and returns whether the rule intercepts it.
-    fn intercepts(&mut self, message: &InFlightMessage) -> bool {
+    fn matches(&self, message: &InFlightMessage) -> bool {
         let is_one = |list: &Option<Vec<HostId>>, host| list.as_ref().is_none_or(|list| list.contains(&host));
-        let is_match = self.what.api_key == message.api_key
+        self.what.api_key == message.api_key
             && self.what.is_response == message.is_response
             && self.what.class.is_none_or(|class| class == message.class)
             && is_one(&self.what.from, message.from)
-            && is_one(&self.what.to, message.to);
-        if !is_match {
-            return false;
-        }
+            && is_one(&self.what.to, message.to)
+    }
+
+    /// Counts a matching message and returns whether the rule intercepts it.
+    fn count(&mut self) -> bool {
         self.seen = self.seen.saturating_add(1);
         self.what.nth.is_none_or(|nth| nth == self.seen)
     }
@@ -195,29 +204,40 @@ impl SimNet {
     fn rule(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) -> InterceptDecision {
         let connection = &mut self.connections[slot as usize];
         let message = connection.flows[from].fifo.front().and_then(|first| connection.message(from, first));
-        let (Some(message), Some(Segment::Frame { last_rule_id, .. })) =
+        let (Some(message), Some(Segment::Frame { last_rule_id, frame })) =
             (message, connection.flows[from].fifo.front_mut())
         else {
             return InterceptDecision::Pass;
         };
         let InFlightMessage { from, to, .. } = message;
+        if *last_rule_id == 0 && message.class == TrafficClass::Client && !message.is_response {
+            log_request(frame);
+        }
         let mut holders = Vec::new();
         for (id, rule) in self.intercepts.rules.range_mut(EffectId(*last_rule_id + 1)..) {
-            if !rule.intercepts(&message) {
+            if !rule.matches(&message) {
                 continue;
             }
-            let (fault, message) = (rule.what.fault.to_string(), rule.what.message.to_string());
-            let data = match rule.what.action {
-                InterceptAction::Hold => WorldEvent::MessageHeld { fault, message, from, to },
-                InterceptAction::Reset | InterceptAction::Drop => {
-                    WorldEvent::MessageDropped { fault, message, from, to }
+            if let InterceptAction::Error(error) = &rule.what.action {
+                if let Some(replacement) = Replacement::new(&rule.what.fault, error, frame, to)
+                    && rule.count()
+                {
+                    *frame = replacement.request.clone();
+                    connection.pending_requests.replacements.push(replacement);
+                    break;
                 }
-            };
-            ctx.events.push((Some(to), EventData::World(data)));
-            match rule.what.action {
-                InterceptAction::Hold => holders.push(*id),
-                InterceptAction::Reset => return InterceptDecision::Reset,
-                InterceptAction::Drop => return InterceptDecision::Drop,
+            } else if rule.count() {
+                let (fault, message) = (rule.what.fault.to_string(), rule.what.message.to_string());
+                let data = match rule.what.action {
+                    InterceptAction::Hold => WorldEvent::MessageHeld { fault, message, from, to },
+                    _ => WorldEvent::MessageDropped { fault, message, from, to },
+                };
+                ctx.events.push((Some(to), EventData::World(data)));
+                match rule.what.action {
+                    InterceptAction::Hold => holders.push(*id),
+                    InterceptAction::Reset => return InterceptDecision::Reset,
+                    _ => return InterceptDecision::Drop,
+                }
             }
         }
         *last_rule_id = self.links.last_id();

@@ -13,12 +13,14 @@
 //! | `handshake.rs` | connection setup |
 //! | `flow.rs` | segments in flight, retransmission, reset |
 //! | `intercept.rs` | holding or dropping messages of one kind |
+//! | `injected_errors.rs` | answering requests with an error code |
 //! | `reset.rs` | connection resets between running machines |
 //! | `sim_net.rs` | [`SimNet`]: all connections and the operations on them |
 
 mod connection;
 mod flow;
 mod handshake;
+mod injected_errors;
 mod intercept;
 mod links;
 mod reset;

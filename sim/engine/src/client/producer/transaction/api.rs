@@ -34,6 +34,14 @@ impl Producer {
         self.transactions.as_ref()?.config_error.map(error_name)
     }
 
+    /// Returns the name of the error that led to [`TransactionStage::Fenced`].
+    pub fn fatal_error(&self) -> String {
+        self.transactions
+            .as_ref()
+            .and_then(|own| own.fenced_by)
+            .map_or("TimeoutException".to_owned(), error_name)
+    }
+
     /// Begins a transaction (`beginTransaction`), if it is [`TransactionStage::Ready`].
     pub fn begin(&mut self, out: &mut Outputs) {
         if self.transaction() == Some(TransactionStage::Ready) {

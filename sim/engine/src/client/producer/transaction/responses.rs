@@ -11,33 +11,8 @@ use super::state::{PendingOffsets, Step, TransactionTag};
 use crate::client::network::RequestFailure;
 use crate::client::producer::Producer;
 use crate::client::producer::sequences::Sequences;
+use crate::client::reactions::exit;
 use crate::host::Outputs;
-
-/// The producer's reaction to an error.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ErrorAction {
-    /// Retry; with `must_rediscover`, rediscover the coordinator first.
-    Retry { must_rediscover: bool },
-    /// Abort the transaction.
-    Abort,
-    /// Fail permanently: the producer no longer owns its transactional id.
-    Fatal,
-}
-
-/// Classifies the error of a request. Source: the request handlers of `TransactionManager`.
-fn classify(step: Step, error: ErrorCode) -> ErrorAction {
-    use ErrorCode::*;
-    match error {
-        NotCoordinator | CoordinatorNotAvailable => ErrorAction::Retry { must_rediscover: true },
-        RequestTimedOut if step == Step::CommitOffsets => ErrorAction::Retry { must_rediscover: true },
-        ConcurrentTransactions => ErrorAction::Retry { must_rediscover: false },
-        InvalidProducerEpoch | ProducerFenced | InvalidTxnState => ErrorAction::Fatal,
-        _ if error.is_retriable() => ErrorAction::Retry { must_rediscover: false },
-        // Without a producer id there is nothing that could be aborted.
-        _ if step == Step::InitProducerId => ErrorAction::Fatal,
-        _ => ErrorAction::Abort,
-    }
-}
 
 impl Producer {
     /// Handles the response, or its loss, for a request sent by [`Producer::send_transaction_request`].
@@ -48,6 +23,9 @@ impl Producer {
         now: Instant,
         out: &mut Outputs,
     ) {
+        let failure = result.as_ref().ok().and_then(|response| {
+            error_of(response).map(|error| (error, self.reaction(response.api_key(), error)))
+        });
         let Some(transactions) = self.transactions.as_mut().filter(|own| own.incarnation == tag.incarnation)
         else {
             return;
@@ -57,18 +35,19 @@ impl Producer {
             transactions.forget_coordinator(tag.step);
             return self.schedule_retry(now);
         };
-        match error_of(&response).map(|error| classify(tag.step, error)) {
+        match failure {
             None => {
                 transactions.failures = 0;
                 self.on_success(tag.step, &response, out);
             }
-            Some(ErrorAction::Retry { must_rediscover }) => {
-                if must_rediscover {
+            Some((error, reaction)) if reaction.is_fatal => self.on_fatal_error(error, out),
+            Some((_, reaction)) if !reaction.fails => {
+                if reaction.rediscovers {
                     transactions.forget_coordinator(tag.step);
                 }
                 self.schedule_retry(now);
             }
-            Some(ErrorAction::Abort) => {
+            Some(_) => {
                 transactions.on_abortable_error();
                 if tag.step == (Step::End { is_committed: false }) {
                     // The coordinator has no transaction to abort. Continue with a new epoch.
@@ -77,7 +56,6 @@ impl Producer {
                     self.finish(outcome, out);
                 }
             }
-            Some(ErrorAction::Fatal) => self.fail_fatally("ProducerFencedException", out),
         }
     }
 
@@ -139,6 +117,24 @@ impl Producer {
                 self.finish(Some(is_committed), out);
             }
             _ => {}
+        }
+    }
+
+    /// Handles a fatal error. If a new producer can recover from it (`ApplicationRecoverableException`,
+    /// KIP-1050), the application decides what follows; otherwise the process exits.
+    pub(in crate::client::producer) fn on_fatal_error(&mut self, error: ErrorCode, out: &mut Outputs) {
+        use ErrorCode::*;
+        let is_fenced = matches!(
+            error,
+            ProducerFenced | InvalidProducerEpoch | InvalidProducerIdMapping | InvalidTxnState
+        );
+        match &mut self.transactions {
+            Some(transactions) if is_fenced => {
+                tracing::debug!(target: "requests", "{} fails with {error:?}", transactions.coordinator.key);
+                transactions.fenced_by = Some(error);
+                self.fail_fatally("ProducerFencedException", out);
+            }
+            _ => exit(error, out),
         }
     }
 

@@ -87,6 +87,8 @@ pub(in crate::client::producer) struct TransactionTag {
 /// The transactions of one producer.
 #[derive(Debug)]
 pub(in crate::client::producer) struct TransactionManager {
+    /// The error that led to [`TransactionStage::Fenced`], unless that was a timeout.
+    pub(super) fenced_by: Option<ErrorCode>,
     /// The cluster's `transaction.version`.
     version: i16,
     pub(super) stage: TransactionStage,
@@ -129,6 +131,7 @@ impl TransactionManager {
             config_error: None,
             is_in_flight: false,
             incarnation: 0,
+            fenced_by: None,
             failures: 0,
             not_before: Instant::ZERO,
         }

@@ -1,0 +1,58 @@
+//! Members that a coordinator may refuse with an error that is fatal for them.
+
+use broker::time::{Duration, Instant};
+use engine::history::HistoryEvent;
+use engine::plan::HostId;
+use engine::trace::{EventData, StopKind, WorldEvent};
+
+use super::Observed;
+use crate::model::Model;
+
+/// The error for a static member whose `group.instance.id` is still in use (KIP-848).
+pub(super) const UNRELEASED_INSTANCE_ID: &str = "UNRELEASED_INSTANCE_ID";
+
+/// The time that a request and the removal of a member may take without faults. Source: ours.
+const MARGIN: Duration = Duration::from_secs(2);
+
+/// The session that an earlier process of a static member may have left at the coordinator.
+#[derive(Debug, Default)]
+pub(super) struct OldSession {
+    has_joined: bool,
+    /// When the last process that may have joined stopped, and whether it tried to leave the group.
+    stopped: Option<(Instant, bool)>,
+}
+
+impl OldSession {
+    /// Processes an event of the member.
+    pub(super) fn observe(&mut self, host: HostId, Observed { event, model, .. }: Observed<'_>) {
+        match &event.data {
+            EventData::Client(HistoryEvent::GroupAssigned { .. }) => self.has_joined = true,
+            EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } })
+                if reason == UNRELEASED_INSTANCE_ID => {}
+            EventData::World(WorldEvent::Stopped { kind }) => {
+                let has_left = std::mem::take(&mut self.has_joined) && kind.is_controlled_shutdown();
+                self.stopped = model.config().group_of(host).map(|_| (event.at, has_left));
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether the session can still exist. A fault can keep a leave request from arriving, and a new
+    /// coordinator starts every session timeout again.
+    pub(super) fn may_be_open(&self, host: HostId, model: &Model) -> bool {
+        let config = model.config();
+        let (Some((stopped, has_left)), Some(name)) = (self.stopped, config.group_of(host)) else {
+            return false;
+        };
+        let group = &config.groups[name];
+        let session = group.session_timeout.1 + config.max_clock_loss + MARGIN;
+        let is_recent = |at: Instant| model.now() - at <= session;
+        let has_moved = model
+            .offsets_log(name)
+            .map(|log| model.log(log))
+            .is_some_and(|log| log.leaders.len() > 1 && is_recent(log.changed_at));
+        // A member that has lost its coordinator does not leave, and may notice the loss a session later.
+        let was_disturbed = !model.is_fault_free_for(session * 2, &[host]);
+        group.is_static && (is_recent(stopped) && !has_left || has_moved || was_disturbed)
+    }
+}

@@ -1,0 +1,77 @@
+//! Answers a client's request with an error code in place of the broker's response.
+//!
+//! Responses must keep the order of their requests. So a request that must not be applied is replaced by an
+//! ApiVersions request, which has no effect, and the error takes the place of that response.
+
+use broker::wire::messages::ApiVersionsRequest;
+use broker::wire::{ErrorCode, decode_request, encode_request, encode_response, error_response};
+use bytes::Bytes;
+
+use crate::history::error_name;
+use crate::plan::HostId;
+use crate::trace::WorldEvent;
+use crate::world::control::ErrorRule;
+
+/// The log target of the requests that clients send while a message fault is active, and of injected errors.
+const LOG: &str = "requests";
+
+/// An error response that waits for the broker's response to the same request.
+#[derive(Debug)]
+pub(super) struct Replacement {
+    /// The request that the broker receives.
+    pub request: Bytes,
+    pub correlation_id: i32,
+    response: Bytes,
+    client_id: String,
+    event: WorldEvent,
+}
+
+/// Returns the `client.id` of a request frame, which has the same place in every header version.
+fn client_id(frame: &[u8]) -> Option<&[u8]> {
+    let (length, rest) = frame.get(12..)?.split_first_chunk()?;
+    rest.get(..usize::try_from(i16::from_be_bytes(*length)).ok()?)
+}
+
+/// Logs a client's request, which shows how the client reacts to a fault.
+pub(super) fn log_request(frame: &Bytes) {
+    if tracing::enabled!(target: LOG, tracing::Level::DEBUG)
+        && let Ok((head, _)) = decode_request(frame.clone())
+    {
+        tracing::debug!(target: LOG, "{} sends {:?}", head.client_id.unwrap_or_default().as_str(), head.api_key);
+    }
+}
+
+impl Replacement {
+    /// Prepares the error for a request to `broker`. Returns `None` if the rule is for another `client.id`, or
+    /// the request cannot get the error.
+    pub fn new(fault: &str, rule: &ErrorRule, frame: &Bytes, broker: HostId) -> Option<Replacement> {
+        if rule.client_id.as_ref().is_some_and(|id| client_id(frame) != Some(id.as_bytes())) {
+            return None;
+        }
+        let (head, request) = decode_request(frame.clone()).ok()?;
+        let (client_id, correlation_id) = (head.client_id.unwrap_or_default(), head.correlation_id);
+        let error = ErrorCode::try_from_code(rule.code)?;
+        let response =
+            encode_response(&error_response(&request, error)?, head.api_version, correlation_id).ok()?;
+        let request = match rule.is_applied {
+            true => frame.clone(),
+            false => {
+                encode_request(&ApiVersionsRequest::default().into(), 0, correlation_id, &client_id).ok()?
+            }
+        };
+        let event = WorldEvent::ErrorInjected {
+            fault: fault.to_owned(),
+            api: head.api_key,
+            error: error_name(error),
+            is_applied: rule.is_applied,
+            broker,
+        };
+        Some(Replacement { request, correlation_id, response, client_id: client_id.to_string(), event })
+    }
+
+    /// Returns the error response and the event that reports its delivery.
+    pub fn deliver(self) -> (Bytes, WorldEvent) {
+        tracing::debug!(target: LOG, "{} receives an injected error", self.client_id);
+        (self.response, self.event)
+    }
+}

@@ -1,0 +1,124 @@
+"""One cell of the table of reactions as an experiment: its scenario, its client's configs, and how to read the result."""
+
+import itertools
+import json
+import re
+
+UNREACHABLE = "unreachable"
+OUTAGE_AT, OUTAGE_FOR = 15, 10
+# These requests are sent once at the start. Of the others, a later one gets the error, when the client is in a steady state.
+SENT_ONCE = {"FindCoordinator", "JoinGroup", "SyncGroup", "OffsetFetch", "ListOffsets", "InitProducerId"}
+TO_LEADER = {"Produce", "Fetch", "ListOffsets"}
+WORDS = ["report", "fail", "abort", "lose", "rejoin", "reset", "rediscover", "refresh"]
+LOG = {"RUST_LOG": "requests=debug", "NO_COLOR": "1"}
+numbers = itertools.count()
+
+
+class Case:
+    def __init__(self, library, client, request, error):
+        self.library, self.client, self.request, self.error = self.key = library, client, request, error
+        self.name = f"case{next(numbers)}"
+        self.id = f"{self.name}-0"
+        self.is_injected = False
+        self.requests = []  # the APIs of the requests that followed the error
+        self.seen = {}  # what the application saw, with the client's message
+        self.successes = 0  # since the error
+
+    def config(self):
+        if self.client in ("classic", "consumer"):
+            config = {"group.protocol": self.client, "enable.auto.commit": self.request != "OffsetCommit"}
+            session = 5000 if self.request == UNREACHABLE else 6000
+            return config | ({"heartbeat.interval.ms": 500, "session.timeout.ms": session} if self.client == "classic" else {})
+        timeouts = {"delivery.timeout.ms": 4000, "request.timeout.ms": 3000} if self.request == UNREACHABLE else {}
+        return {"enable.idempotence": self.client != "plain"} | timeouts
+
+    def on_event(self, word, message=""):
+        if word == "ok":
+            self.successes += self.is_injected
+        else:
+            self.seen.setdefault(word, message)
+
+    def reaction(self):
+        if "fatal" in self.seen:
+            return "fatal"
+        if not self.is_injected or self.successes < 3:
+            return "no progress" if self.is_injected else "not sent"
+        words = set(self.seen) | self.words_from_requests()
+        return "+".join(word for word in WORDS if word in words) or "retry"
+
+    def words_from_requests(self):
+        signs = {}
+        if self.request in ("Produce", "Fetch") and not self.seen.keys() & {"fail", "abort"}:
+            signs = {"ListOffsets": "reset"} if "ListOffsets" in self.requests else {"Metadata": "refresh"}
+        if self.request not in TO_LEADER | {"FindCoordinator", UNREACHABLE} and "abort" not in self.seen:
+            signs = {"FindCoordinator": "rediscover"}
+        if self.request in ("Heartbeat", "OffsetCommit") and "lose" not in self.seen:
+            signs["JoinGroup"] = "rejoin"
+        requests = self.requests
+        if self.client == "transactional" and self.request != "Produce":
+            # A later FindCoordinator request can be for the group of the next transaction.
+            requests = itertools.takewhile(lambda api: api != self.request, requests)
+        return {signs[api] for api in requests if api in signs}
+
+
+def on_log_line(line, cases):
+    """Passes a line of kafkasim's request log to its case; `cases` is keyed by client id."""
+    found = re.search(r"requests: (case\d+)\S* (\w+) (\w+)", line)
+    if found and (case := cases.get(f"{found[1]}-0")):
+        if found[2] == "receives":
+            case.is_injected = True
+        elif found[2] == "fails":
+            case.on_event("fatal")
+        elif case.is_injected:
+            case.requests.append(found[3])
+
+
+def toml(value):
+    if isinstance(value, dict):
+        return "{ " + ", ".join(f"{key} = {toml(one)}" for key, one in value.items()) + " }"
+    return "[" + ", ".join(map(toml, value)) + "]" if isinstance(value, list) else json.dumps(value)
+
+
+def write_scenario(path, cases, clients=()):
+    """Writes the scenario for cases with the same request, or the same outage. `clients`: (table name, keys) pairs."""
+    request = cases[0].request
+    outage = cases[0].error if request == UNREACHABLE else None
+    internal = 3 if outage == "leader" else 1
+    replicas = [0, 1, 2] if outage == "coordinator" else [0]
+    # With version 2, the Java client leaves these requests to the brokers (KIP-890).
+    version = 1 if request in ("AddPartitionsToTxn", "AddOffsetsToTxn") else 2
+    # A member that rejoins under a new id waits for its old session to expire.
+    seconds = OUTAGE_AT + OUTAGE_FOR + 10 if outage else 14 if request in ("Heartbeat", "OffsetCommit", "SyncGroup") else 7
+    scenario = {
+        "format": 1,
+        "name": "errors",
+        "cluster": {"machine": "instant", "brokers": 3 if outage else 1, "controllers": 1, "mode": "isolated",
+                    "features": {"transaction.version": version}},
+        "broker.config": {
+            "offsets.topic.num.partitions": 1, "offsets.topic.replication.factor": internal,
+            "transaction.state.log.num.partitions": 1, "transaction.state.log.replication.factor": internal,
+            "transaction.state.log.min.isr": 1, "group.initial.rebalance.delay.ms": 0, "group.min.session.timeout.ms": 1000,
+            "group.consumer.heartbeat.interval.ms": 500, "group.consumer.min.heartbeat.interval.ms": 500,
+        },
+        "topic": [{"name": name, "partitions": 1, "assignment": [replicas]} for name in ("in", "out")],
+        "producer": [{"topic": "in", "rate": "3/s"}],
+        "fault": [outage_fault(outage)] if outage else [fault for case in cases for fault in error_faults(case)],
+        "phase": [{"name": "run", "for": f"{seconds}s"}],
+    }
+    if outage == "coordinator" or cases[0].client == "transactional":
+        scenario["group"] = [{"id": "any", "members": 1, "topics": ["in"]}]
+    for table, keys in clients:
+        scenario.setdefault(table, []).append(keys)
+    path.write_text("".join(f"{key} = {toml(value)}\n" for key, value in scenario.items()))
+
+
+def outage_fault(outage):
+    action = {"leader": {"shutdown": "broker(0)"}, "coordinator": {"shutdown": "coordinator(group:any)"}, "cluster": {"crash": "brokers"}}
+    return {"at": f"{OUTAGE_AT}s", "for": f"{OUTAGE_FOR}s"} | action[outage]
+
+
+def error_faults(case):
+    nth = 1 if case.request in SENT_ONCE else 7 if case.request in TO_LEADER else 4
+    # librdkafka closes its bootstrap connection without waiting for the first response.
+    count = 3 if (case.library, case.request) == ("librdkafka", "FindCoordinator") else 1
+    return count * [{"at": "0s", "error": {"request": case.request, "code": case.error, "client_id": case.id, "nth": nth}}]

@@ -1,0 +1,52 @@
+"""Runs cases with the simulated clients, and reads what their applications saw from the trace."""
+
+import os
+import re
+import subprocess
+
+from cases import LOG, OUTAGE_AT, OUTAGE_FOR, UNREACHABLE, on_log_line, write_scenario
+
+PRODUCER = {" acked ": "ok", " failed ": "fail", " unknown outcome of ": "fail"}
+MEMBER = {" consumes ": "ok", " lost, no longer": "lose"}
+TRANSACTIONS = {"committed its transaction": "ok", "aborted its transaction": "abort", "commit has an unknown outcome": "abort"}
+EVENTS = {"plain": PRODUCER, "idempotent": PRODUCER, "transactional": TRANSACTIONS, "classic": MEMBER, "consumer": MEMBER}
+
+
+def client(case):
+    keys = {"client": case.library, "config": case.config()}
+    if case.client in ("plain", "idempotent"):
+        return "producer", keys | {"name": case.name, "topic": "out", "rate": "4/s"}
+    if case.client == "transactional":
+        return "transform", keys | {"id": case.name, "from": "in", "to": "out"}
+    return "group", keys | {"id": case.name, "members": 1, "topics": ["in"]}
+
+
+def read_trace(case, trace):
+    is_commit_open = False
+    for at, text in re.findall(rf"([\d.]+)s +{case.id}( .*)", trace):
+        if " answers " in text or case.request == UNREACHABLE and float(at) > OUTAGE_AT + OUTAGE_FOR:
+            case.is_injected, is_commit_open = True, case.request == "OffsetCommit"
+        # The application polls again only when its commit has succeeded or failed.
+        is_commit_open &= " committed " not in text
+        if is_commit_open and " consumes " in text:
+            case.on_event("fail")
+        if " halts: " in text and "controlled shutdown" not in text:
+            case.on_event("fatal", text)
+        for sign, word in EVENTS[case.client].items():
+            if sign in text:
+                case.on_event(word, text)
+
+
+def run(kafkasim, scenario, cases):
+    """Returns the reaction of each case, and the run's summary if a check failed."""
+    write_scenario(scenario, cases, map(client, cases))
+    done = subprocess.run([kafkasim, "replay", scenario, "--trace", "debug"], capture_output=True, text=True, env=os.environ | LOG)
+    assert done.stdout, done.stderr
+    by_id = {case.id: case for case in cases}
+    for case in cases:
+        read_trace(case, done.stdout)
+        case.is_injected &= case.request == UNREACHABLE
+    for line in done.stderr.splitlines():
+        on_log_line(line, by_id)
+    failure = re.search(r"^\W*FAIL.*(\n.*){0,8}", done.stdout, re.MULTILINE)
+    return [case.reaction() for case in cases], failure and failure[0]
