@@ -246,6 +246,15 @@ pub struct ResponsibleEvent {
     pub description: String,
 }
 
+impl ResponsibleEvent {
+    /// Splits the description into the node, if it starts with a node name and a colon, and the rest.
+    pub(crate) fn node_and_description(&self) -> (Option<&str>, &str) {
+        let parts =
+            self.description.split_once(": ").filter(|(node, _)| self.fault.is_none() && !node.contains(' '));
+        parts.map_or((None, &self.description), |(node, rest)| (Some(node), rest))
+    }
+}
+
 /// A panic inside a node, which counts as a violation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::{Stall, StallKind};
 use crate::stats::Quantiles;
 
 /// The totals over all producers of a run.
@@ -21,6 +22,9 @@ pub struct Clients {
     /// The number of records with an unknown outcome that are in a log at the end of the run.
     #[serde(default)]
     pub indeterminate_in_log: u64,
+    /// The number of records that were lost in the buffer of a producer whose process ended.
+    #[serde(default)]
+    pub unsent: u64,
     /// The number of records that failed or have an unknown outcome, by Kafka error name.
     #[serde(default)]
     pub errors: BTreeMap<String, u64>,
@@ -62,6 +66,9 @@ pub struct Group {
     /// the longest time in `unconsumed_us`; null otherwise.
     #[serde(default)]
     pub unconsumed_reason: Option<String>,
+    /// The start of the longest time in `unconsumed_us`.
+    #[serde(default)]
+    pub unconsumed_from_us: u64,
     /// The number of records delivered more than once.
     pub duplicates: u64,
     /// The number of acknowledged records that the group never received.
@@ -69,6 +76,29 @@ pub struct Group {
     /// Samples of the group's lag, in chronological order.
     #[serde(default)]
     pub lag: Vec<Lag>,
+    /// The highest lag at any time of the run.
+    #[serde(default)]
+    pub max_lag: Lag,
+    /// The lag at the end of the run, in records.
+    #[serde(default)]
+    pub final_lag: u64,
+    /// For each kind, the longest stall that ended and the longest that did not.
+    #[serde(default)]
+    pub stalls: Vec<Stall>,
+    /// The longest time for which a committed record waited to be processed, sampled once a second.
+    #[serde(default)]
+    pub max_delay_us: u64,
+    /// The condition that delayed the group at that time; null if none is known.
+    #[serde(default)]
+    pub max_delay_reason: Option<String>,
+}
+
+impl Group {
+    /// Returns the longest time, in microseconds, in which the group finished no waiting record of a partition.
+    pub fn longest_stall_us(&self) -> u64 {
+        let stalls = self.stalls.iter().filter(|stall| stall.kind == StallKind::Processing);
+        stalls.map(Stall::duration_us).max().unwrap_or(0)
+    }
 }
 
 /// The lag of a consumer group at one point in time.

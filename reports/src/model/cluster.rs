@@ -72,7 +72,10 @@ pub struct Availability {
     /// been sent.
     #[serde(default)]
     pub unreadable_us: u64,
-    /// A description of the open transaction that blocked consumers for `unreadable_us`, if one did.
+    /// The start of the period of `unreadable_us`.
+    #[serde(default)]
+    pub unreadable_from_us: u64,
+    /// What blocked consumers for `unreadable_us`, such as an open transaction, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreadable_reason: Option<String>,
     /// The periods in which the partition was unavailable for writes.

@@ -27,10 +27,12 @@
 //! | `cluster.rs` | [`Failover`], [`Availability`], [`IsrChange`], [`Elections`] | cluster events and availability |
 //! | `failover_summary.rs` | [`FailoverSummary`], [`SeedFailovers`] | failover statistics for one run and for many seeds |
 //! | `clients.rs` | [`Clients`], [`Group`], [`Coverage`], [`Config`] | client statistics and coverage |
+//! | `application.rs` | [`Stall`], [`DroppedRecords`], [`Truncation`] | stalls of groups, and records that are gone |
 //! | `stream.rs` | [`Stream`] | task migrations and query results |
 //! | `consistency.rs` | [`Report::contradictions`] | consistency checks for a report |
 //! | `number.rs` | [`Seed`], [`Offset`] | integers that are strings in JSON |
 
+mod application;
 mod bench;
 mod cause;
 mod certificate;
@@ -54,6 +56,7 @@ mod suite;
 mod sweep;
 mod verdict;
 
+pub use application::{DropKind, DroppedRecords, Stall, StallKind, Truncation, WITHIN_LIMITS};
 pub use bench::{BenchReport, Limit, Measurement, Threshold};
 pub use cause::CauseKind;
 pub use certificate::{Certificate, FaultTypeResult};

@@ -72,6 +72,12 @@ pub struct Report {
     pub availability: BTreeMap<String, Availability>,
     /// The ISR changes, in chronological order.
     pub isr_changes: Vec<IsrChange>,
+    /// The truncations of partition replicas, in chronological order.
+    #[serde(default)]
+    pub truncations: Vec<super::Truncation>,
+    /// Records that are gone although no guarantee of Kafka was broken. They do not affect the verdict.
+    #[serde(default)]
+    pub dropped_records: Vec<super::DroppedRecords>,
     /// The controller and partition leader elections.
     pub elections: Elections,
     /// Consumer groups, by id.
@@ -127,6 +133,8 @@ impl Report {
             failover_summary: FailoverSummary::default(),
             availability: BTreeMap::new(),
             isr_changes: Vec::new(),
+            truncations: Vec::new(),
+            dropped_records: Vec::new(),
             elections: Elections::default(),
             groups: BTreeMap::new(),
             streams: BTreeMap::new(),
@@ -140,6 +148,15 @@ impl Report {
     /// Computes `failover_summary`. Call it after setting `failovers`, `availability` and `isr_changes`.
     pub fn summarize_failovers(&mut self) {
         self.failover_summary = FailoverSummary::of(&self.failovers, &self.availability, &self.isr_changes);
+    }
+
+    /// Returns the longest time, in microseconds, for which a consumer or a group did not read a partition.
+    pub fn longest_read_outage_us(&self) -> Option<u64> {
+        let of_groups = self
+            .groups
+            .values()
+            .flat_map(|group| group.unconsumed_us.values().copied().chain([group.longest_stall_us()]));
+        self.availability.values().map(|partition| partition.unreadable_us).chain(of_groups).max()
     }
 
     /// Returns the violated checks, in report order.

@@ -10,6 +10,9 @@ pub struct Stream {
     pub task_migrations: Vec<TaskMigration>,
     /// The results of the application's pull queries at the end of the run.
     pub query_results: Vec<QueryResult>,
+    /// The number of input records in windows that had not emitted their final result when the run ended.
+    #[serde(default)]
+    pub records_in_open_windows: u64,
 }
 
 /// A task migration: a stream task resumes after it was lost or revoked.

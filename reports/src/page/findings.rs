@@ -114,14 +114,11 @@ fn permitted(report: &Report) -> impl Iterator<Item = Finding> {
 }
 
 fn of_cause(cause: &ResponsibleEvent) -> FindingEvent {
-    // Unless the event is a fault, its description starts with the node name and a colon.
-    let parts =
-        cause.description.split_once(": ").filter(|(node, _)| cause.fault.is_none() && !node.contains(' '));
-    let (node, description) = parts.unwrap_or(("fault", &cause.description));
+    let (node, description) = cause.node_and_description();
     FindingEvent {
         event: cause.event,
         t_us: cause.t_us,
-        node: node.to_owned(),
+        node: node.unwrap_or("fault").to_owned(),
         description: description.to_owned(),
     }
 }

@@ -45,6 +45,8 @@ struct RunData<'a> {
     about: &'a str,
     explanation: Option<ExplanationData<'a>>,
     findings: Vec<Finding>,
+    /// What producers and consumers experienced, one sentence each.
+    client_summary: Vec<String>,
     cluster_events: Vec<ClusterEvent>,
     /// The number of less important cluster events that are omitted.
     omitted: usize,
@@ -75,6 +77,7 @@ pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Opt
         about,
         explanation,
         findings: findings::collect(report),
+        client_summary: render::client_lines(report),
         cluster_events,
         omitted,
         report,

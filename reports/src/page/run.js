@@ -177,6 +177,11 @@ function findingsSection(run) {
   return make('section', {}, make('h2', {}, 'Findings'), findings.map(entry));
 }
 
+function clientsSection(lines) {
+  if (lines.length === 0) return null;
+  return make('section', {}, make('h2', {}, 'Clients'), make('ul', {}, lines.map(line => make('li', {}, line))));
+}
+
 function clusterEventsSection(run) {
   if (run.cluster_events.length === 0) return null;
   return make('section', {}, make('h2', {}, 'Cluster events'),
@@ -232,6 +237,7 @@ function show(data) {
     make('section', {}, make('h2', {}, 'Cluster state at the selected time'), run.tables),
     explanationSection(run),
     findingsSection(run),
+    clientsSection(data.client_summary),
     clusterEventsSection(run),
     failoversSection(run),
     reproduce.command ? make('section', {}, make('h2', {}, 'Reproduce'), command('rerun', reproduce.command), reproduce.trace_command ? command('trace', reproduce.trace_command) : null) : null,

@@ -45,7 +45,6 @@ pub(super) fn section(report: &Report, style: &Style) -> String {
 
 fn cells(group: &Group) -> [String; 8] {
     let duration = |us: Option<u64>| us.map_or_else(|| "-".to_owned(), seconds);
-    let lag = |records: Option<u64>| records.map_or_else(|| "-".to_owned(), |records| records.to_string());
     [
         group.rebalances.to_string(),
         group.partitions_moved.to_string(),
@@ -53,7 +52,7 @@ fn cells(group: &Group) -> [String; 8] {
         duration(group.max_rebalance_us),
         group.duplicates.to_string(),
         group.lost.to_string(),
-        lag(group.lag.iter().map(|lag| lag.records).max()),
-        lag(group.lag.last().map(|lag| lag.records)),
+        group.max_lag.records.to_string(),
+        group.final_lag.to_string(),
     ]
 }

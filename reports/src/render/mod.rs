@@ -28,10 +28,13 @@
 //! | `outage.rs` | how long writes and reads were unavailable |
 //! | `failovers.rs` | the duration of each failover, and totals |
 //! | `groups.rs` | rebalances and lag of consumer groups |
+//! | `application.rs` | stalls, lag and dropped records |
+//! | `named_events.rs` | the timeline entries for what the verdict names |
 //! | `timeline.rs` | faults, elections and ISR changes in chronological order |
 //!
 //! HTML output is in [`crate::page`].
 
+mod application;
 mod certificate;
 mod cluster_state;
 mod details;
@@ -44,6 +47,7 @@ mod guarantees;
 mod history;
 mod junit;
 mod museum;
+mod named_events;
 mod outage;
 pub(crate) mod style;
 mod suite;
@@ -65,6 +69,7 @@ pub use museum::museum;
 pub use style::{Style, counted};
 pub use suite::{failure_details, suite};
 pub use sweep::{csv, sweep};
+pub(crate) use terminal::client_lines;
 pub use terminal::{run, written};
 pub use unmodelled::unmodelled;
 pub use verdict::is_about_records;

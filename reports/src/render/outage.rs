@@ -1,12 +1,14 @@
 //! Finds and describes the longest periods in which writes or reads were unavailable.
 
-use crate::model::Report;
+use super::application;
+use crate::model::{Report, StallKind, WITHIN_LIMITS};
 use crate::time::seconds;
 
 /// A period in which one partition was unavailable to clients.
 #[derive(Clone, Copy)]
 pub(super) struct Outage<'a> {
     pub us: u64,
+    from_us: u64,
     /// The partition.
     partition: &'a str,
     reason: Option<&'a str>,
@@ -29,6 +31,7 @@ pub(super) fn of_writes(report: &Report) -> Option<Outage<'_>> {
     let all = report.availability.iter().flat_map(|(partition, availability)| {
         availability.windows.iter().map(move |window| Outage {
             us: window.to_us - window.from_us,
+            from_us: window.from_us,
             partition,
             reason: Some(window.reason.as_str()).filter(|reason| reason.contains("min.insync.replicas")),
         })
@@ -40,24 +43,18 @@ pub(super) fn of_writes(report: &Report) -> Option<Outage<'_>> {
 pub(super) fn of_reads(report: &Report) -> Option<Outage<'_>> {
     let all = report.availability.iter().map(|(partition, availability)| Outage {
         us: availability.unreadable_us,
+        from_us: availability.unreadable_from_us,
         partition,
         reason: availability.unreadable_reason.as_deref(),
     });
     all.filter(|one| one.us >= MIN_REPORTED_US).max_by_key(|one| one.us)
 }
 
-/// Returns the longest time for which a group had no consumer on a partition.
-fn of_groups(report: &Report) -> Option<Outage<'_>> {
-    let all = report.groups.values().flat_map(|group| {
-        let reason = group.unconsumed_reason.as_deref();
-        group.unconsumed_us.iter().map(move |(partition, us)| Outage { us: *us, partition, reason })
-    });
-    all.max_by_key(|one| one.us)
-}
-
 /// Describes the longest write and read outages in one line.
 pub(super) fn describe(report: &Report) -> Option<String> {
-    let (writes, reads) = (of_writes(report), of_reads(report));
+    // A group's longer stall has its own line, which a shorter read outage here would seem to contradict.
+    let stall_us = report.groups.values().map(|group| group.longest_stall_us()).max().unwrap_or(0);
+    let (writes, reads) = (of_writes(report), of_reads(report).filter(|reads| reads.us >= stall_us));
     let to =
         |writes: Outage<'_>| format!("writes to {} unavailable for {}", writes.partition, seconds(writes.us));
     match (writes, reads) {
@@ -70,17 +67,53 @@ pub(super) fn describe(report: &Report) -> Option<String> {
 }
 
 /// The shortest outage that is mentioned in the verdict line: longer than a failover with Kafka's defaults.
-const LONG_US: u64 = 15_000_000;
+pub(super) const LONG_US: u64 = 15_000_000;
 
-/// Describes the longest outage if it is long enough for the verdict line. A read outage counts only if it
-/// outlasts the write outage, during which there is nothing new to read.
-pub(super) fn long(report: &Report) -> Option<String> {
-    let reads = [of_reads(report), of_groups(report)].into_iter().flatten().max_by_key(|one| one.us);
-    let writes = of_writes(report);
-    let follow = writes.map_or(0, |writes| writes.us + MIN_REPORTED_US);
-    let (description, longest) = match reads.filter(|reads| reads.us > follow) {
-        Some(reads) => ("reads", reads),
-        None => ("writes", writes?),
+/// An outage that the verdict line names and the timeline shows.
+pub(super) struct NamedOutage<'a> {
+    /// What stopped, as a plural noun.
+    pub what: String,
+    pub partition: &'a str,
+    pub from_us: u64,
+    /// The end of the outage, or of the run.
+    pub to_us: u64,
+    /// The clause for the verdict line.
+    pub text: String,
+}
+
+/// Returns the longest outage of writes, of reads and of any group, provided that one of them is long, never
+/// ended or exceeds a limit. A read outage counts only if it outlasts the write outage, during which there is
+/// nothing new to read.
+pub(super) fn named<'a>(report: &'a Report) -> Vec<NamedOutage<'a>> {
+    let of_partition = |what: &str, one: Outage<'a>| NamedOutage {
+        what: what.to_owned(),
+        partition: one.partition,
+        from_us: one.from_us,
+        to_us: one.from_us + one.us,
+        text: format!("{what} were unavailable for {}", one.with_reason()),
     };
-    (longest.us >= LONG_US).then(|| format!("{description} were unavailable for {}", longest.with_reason()))
+    let writes = of_writes(report).filter(|writes| writes.us >= MIN_REPORTED_US);
+    let reads = of_reads(report).filter(|reads| reads.us > writes.map_or(0, |one| one.us + MIN_REPORTED_US));
+    let stall = application::worst_stall(report).map(|(group, stall)| NamedOutage {
+        what: format!(
+            "{} of group {group}",
+            if stall.kind == StallKind::Commit { "commits" } else { "new reads" }
+        ),
+        partition: &stall.partition,
+        from_us: stall.from_us,
+        to_us: stall.to_us,
+        text: stall.describe(group),
+    });
+    let is_long = |one: &NamedOutage<'_>| one.to_us - one.from_us >= LONG_US;
+    let unowned = report.groups.iter().filter_map(|(name, group)| application::without_consumer(name, group));
+    let unowned = unowned.filter(is_long).max_by_key(|one| one.to_us - one.from_us);
+    let all = [
+        writes.map(|one| of_partition("writes", one)),
+        reads.map(|one| of_partition("reads", one)),
+        stall,
+        unowned,
+    ];
+    let is_notable = all.iter().flatten().any(|one| is_long(one) || one.to_us >= report.time.end_us)
+        || report.violated().any(|check| check.name == WITHIN_LIMITS);
+    all.into_iter().flatten().filter(|_| is_notable).collect()
 }

@@ -3,8 +3,8 @@
 
 use super::outage::{self, MIN_REPORTED_US};
 use super::style::{Style, Tone, columns, counted, left, printable, right};
-use super::{details, guarantees, timeline, verdict, witness};
-use crate::model::{Anomaly, Group, QueryResult, Report, Stream};
+use super::{application, details, guarantees, timeline, verdict, witness};
+use crate::model::{QueryResult, Report, Stream};
 use crate::time::seconds;
 
 /// Renders a run report for the terminal. Empty sections are omitted.
@@ -52,25 +52,7 @@ fn timeline_section(report: &Report, style: &Style) -> String {
 fn summary(report: &Report, style: &Style) -> String {
     let mut out = String::new();
     let mut row = |label: &str, text: &str| out.push_str(&sentence(label, text, style));
-    for text in [outage::describe(report), written_records(report)].into_iter().flatten() {
-        row("clients", &text);
-    }
-    for (name, group) in &report.groups {
-        if let Some(text) = without_consumer(name, group) {
-            row("clients", &text);
-        }
-        let mut parts = Vec::new();
-        if group.duplicates > 0 {
-            parts.push(format!("consumed {} more than once", counted(group.duplicates, "record")));
-        }
-        // If there is an `unread` finding, it already gives the complete count.
-        if group.lost > 0 && !report.permitted_anomalies.iter().any(|loss| loss.anomaly == Anomaly::Unread) {
-            parts.push(format!("never consumed {}", counted(group.lost, "record")));
-        }
-        if !parts.is_empty() {
-            row("clients", &format!("group {name} {}", parts.join(" and ")));
-        }
-    }
+    client_lines(report).iter().for_each(|text| row("clients", text));
     for (name, stream) in &report.streams {
         task_migrations(name, stream).into_iter().for_each(|text| row("tasks", &text));
         stream.query_results.iter().for_each(|one| row("query", &query_result(one)));
@@ -83,11 +65,15 @@ fn summary(report: &Report, style: &Style) -> String {
     out
 }
 
-/// Describes the longest time for which a group had no consumer on a partition, with the setting responsible.
-fn without_consumer(name: &str, group: &Group) -> Option<String> {
-    let (partition, unread) = group.unconsumed_us.iter().max_by_key(|(_, unread)| **unread)?;
-    let reason = group.unconsumed_reason.as_ref().map(|setting| format!(" ({setting})")).unwrap_or_default();
-    Some(format!("group {name} had no consumer on {partition} for {}{reason}", seconds(*unread)))
+/// Describes what producers and consumers experienced, one sentence each.
+pub(crate) fn client_lines(report: &Report) -> Vec<String> {
+    let mut lines: Vec<String> =
+        [outage::describe(report), written_records(report)].into_iter().flatten().collect();
+    lines.extend(report.dropped_records.iter().map(application::dropped));
+    lines
+        .extend(report.groups.iter().flat_map(|(name, group)| application::group_lines(name, group, report)));
+    lines.extend(application::open_windows(report));
+    lines
 }
 
 /// Describes the task migrations of a stream application: the longest unavailability and the state restored.
@@ -121,6 +107,9 @@ fn written_records(report: &Report) -> Option<String> {
     };
     if clients.failed > 0 {
         text.push_str(&format!(", {} failed", clients.failed));
+    }
+    if clients.unsent > 0 {
+        text.push_str(&format!(", {} unsent", clients.unsent));
     }
     if clients.indeterminate > 0 {
         text.push_str(&format!(", {} with unknown outcome", clients.indeterminate));

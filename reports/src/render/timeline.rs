@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::style::Tone;
 use super::verdict::is_internal;
-use super::witness;
-use crate::model::{Failover, Fault, Panic, Report};
+use super::{named_events, witness};
+use crate::model::{Failover, Fault, IsrChange, Panic, Report};
 
 /// One line of the timeline.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,16 +28,18 @@ pub(crate) enum Priority {
     Election,
     Fault,
     Unclean,
+    /// An event that the verdict names. It is never omitted.
     Evidence,
 }
 
-/// Returns at most `limit` entries in chronological order, and the number omitted.
+/// Returns the evidence and at most `limit` other entries in chronological order, and the number omitted.
 ///
 /// Events that appear in the witness of a violation are not repeated.
 pub(crate) fn entries(report: &Report, limit: usize) -> (Vec<Entry>, usize) {
     let in_witnesses = witness::event_ids(report);
     let mut entries = cluster_events(report);
     entries.extend(panics(report));
+    named_events::add(report, &mut entries);
     entries.retain(|entry| entry.event.is_none_or(|event| !in_witnesses.contains(&event)));
     entries.sort_by_key(|entry| (entry.t_us, entry.event.unwrap_or(u64::MAX)));
     let mut entries = merged(entries);
@@ -96,9 +98,11 @@ fn merged(entries: Vec<Entry>) -> Vec<Entry> {
     out.into_iter().map(named).collect()
 }
 
-/// Drops entries until `limit` remain, lowest priority and latest first. Returns the number dropped.
+/// Drops entries until `limit` remain besides the evidence, lowest priority and latest first. Returns the
+/// number dropped.
 fn truncate(entries: &mut Vec<Entry>, limit: usize) -> usize {
-    let excess = entries.len().saturating_sub(limit);
+    let excess =
+        entries.iter().filter(|entry| entry.priority < Priority::Evidence).count().saturating_sub(limit);
     let mut by_priority: Vec<usize> = (0..entries.len()).collect();
     by_priority.sort_by_key(|index| (entries[*index].priority, usize::MAX - index));
     let dropped: BTreeSet<usize> = by_priority.into_iter().take(excess).collect();
@@ -145,10 +149,21 @@ fn cluster_events(report: &Report) -> Vec<Entry> {
         event: change.event,
         priority: Priority::IsrChange,
         node: change.partition.clone(),
-        description: format!("ISR {} -> {} ({})", ids(&change.from), ids(&change.to), change.reason),
+        description: format!("ISR {} -> {} ({})", ids(&change.from), ids(&change.to), isr_reason(change)),
         tone: Tone::Plain,
     }));
     entries
+}
+
+/// Returns the reason for an ISR change, with the brokers that were fenced.
+fn isr_reason(change: &IsrChange) -> String {
+    let removed: Vec<String> =
+        change.from.iter().filter(|id| !change.to.contains(id)).map(i32::to_string).collect();
+    match (change.reason.as_str(), &removed[..]) {
+        ("fenced", [one]) => format!("broker {one} fenced"),
+        ("fenced", [_, ..]) => format!("brokers {} fenced", removed.join(", ")),
+        (reason, _) => reason.to_owned(),
+    }
 }
 
 /// The fault types that are operator actions, and are labelled `operator` instead of `fault`.
@@ -243,10 +258,10 @@ mod tests {
             entry(3, Priority::IsrChange),
             entry(4, Priority::Fault),
         ];
-        assert_eq!(truncate(&mut entries, 3), 1);
+        assert_eq!(truncate(&mut entries, 2), 1);
         let times: Vec<u64> = entries.iter().map(|entry| entry.t_us).collect();
         assert_eq!(times, [1, 2, 4]);
-        assert_eq!(truncate(&mut entries, 1), 2);
+        assert_eq!(truncate(&mut entries, 0), 2);
         assert_eq!(entries[0].priority, Priority::Evidence);
         assert_eq!(truncate(&mut entries, 9), 0);
     }

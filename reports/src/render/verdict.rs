@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::style::{Style, Tone, counted, printable};
-use super::{guarantees, outage, witness};
+use super::{application, guarantees, outage, witness};
 use crate::model::{
     Anomaly, Check, CheckLevel, CheckResult, EndReason, FailureMode, Outcome, Report, ResponsibleEvent,
     UnfiredReason, Verdict,
@@ -76,6 +76,9 @@ pub(crate) fn first_line(report: &Report) -> (&'static str, Tone, String) {
             ("FAIL", Tone::Bad, last.unwrap_or_else(otherwise))
         }
         (Verdict::Pass, Outcome::AsExpected) if has_loss => (EXPECTED_LOSS, Tone::Warning, passed(report)),
+        (Verdict::Pass, Outcome::AsExpected) if !application::lasting_harm(report).is_empty() => {
+            ("WARNING", Tone::Warning, passed(report))
+        }
         (Verdict::Pass, Outcome::AsExpected) => ("PASS", Tone::Good, passed(report)),
         (Verdict::Violation, Outcome::AsExpected) => ("EXPECTED VIOLATION", Tone::Warning, violated(report)),
         (Verdict::PermittedLoss, Outcome::AsExpected) => {
@@ -98,33 +101,52 @@ pub(crate) fn check_summary(check: &Check) -> String {
         .unwrap_or_else(|| format!("{} is violated {}", check.name, counted(check.count, "time")))
 }
 
-/// Returns the reason for a pass: the accepted anomalies, or else those that were ruled out, with a long
-/// outage or a setting that puts a topic at risk.
+/// Returns the reason for a pass: the accepted anomalies and other lasting harm, or else the anomalies that
+/// were ruled out. Long outages and delays follow.
 fn passed(report: &Report) -> String {
+    let mut harm = application::lasting_harm(report);
+    let outages = outage::named(report).into_iter().map(|outage| outage.text);
+    let mut delays: Vec<String> = outages.filter(|text| !harm.contains(text)).collect();
+    delays.extend(report.groups.iter().find_map(|(name, group)| application::fell_behind(name, group)));
+    delays.extend(application::open_windows(report));
     if !report.permitted_anomalies.is_empty() {
-        return format!("{}, which the scenario accepts", counts(report));
+        harm.insert(0, format!("{}, which the scenario accepts", counts(report)));
     }
-    let has_held = |name: &str| {
-        report.checks.iter().any(|check| check.name == name && check.result == CheckResult::Held)
-    };
+    if !harm.is_empty() {
+        return [harm, delays].concat().join("; ");
+    }
+    let delays = if delays.is_empty() { String::new() } else { format!(", but {}", delays.join(" and ")) };
     // If a member fails before it commits, the next owner of its partitions consumes those records again.
     let again: u64 = report.groups.values().map(|group| group.duplicates).sum();
-    let is_ruled_out = |name: &str, word: &str| has_held(name) && (again == 0 || word != "duplicated");
+    let nothing = ruled_out(report, again > 0);
+    match again {
+        0 => format!("{nothing}{}{delays}", topic_at_risk(report).unwrap_or_default()),
+        _ => format!("{nothing}{delays}, and {} consumed more than once", application::records_were(again)),
+    }
+}
+
+/// Lists the anomalies that the checks ruled out and that no measurement contradicts.
+fn ruled_out(report: &Report, has_redeliveries: bool) -> String {
+    let is_ruled_out = |name: &str, word: &str| {
+        let is_contradicted = match word {
+            "duplicated" => has_redeliveries,
+            "lost" => application::open_windows(report).is_some(),
+            _ => false,
+        };
+        !is_contradicted
+            && report.checks.iter().any(|check| check.name == name && check.result == CheckResult::Held)
+    };
     let words: Vec<&str> =
         RULED_OUT.iter().filter(|(name, word)| is_ruled_out(name, word)).map(|(_, word)| *word).collect();
-    let nothing = match words.split_last() {
+    match words.split_last() {
         None => "all applicable checks held".to_owned(),
         Some((last, [])) => format!("nothing was {last} in this run"),
         Some((last, others)) => format!("nothing was {} or {last} in this run", others.join(", ")),
-    };
-    let long_outage = outage::long(report).map(|long| format!(", but {long}")).unwrap_or_default();
-    if again > 0 {
-        let were = if again == 1 { "was" } else { "were" };
-        return format!(
-            "{nothing}{long_outage}, and {} {were} consumed more than once",
-            counted(again, "record")
-        );
     }
+}
+
+/// Describes, in parentheses, a setting that puts a topic at risk in a common failure.
+fn topic_at_risk(report: &Report) -> Option<String> {
     let common = [
         FailureMode::BrokerCrash,
         FailureMode::MultipleBrokerCrashes,
@@ -140,10 +162,7 @@ fn passed(report: &Report) -> String {
         let guarantee = broken.find(|guarantee| guarantees::is_about_topic(guarantee))?;
         Some((guarantees::subject(guarantee), guarantee.reason.as_ref()?))
     };
-    match common.iter().find_map(is_open) {
-        Some((topic, reason)) => format!("{nothing} ({topic} is at risk with {reason}){long_outage}"),
-        None => format!("{nothing}{long_outage}"),
-    }
+    common.iter().find_map(is_open).map(|(topic, reason)| format!(" ({topic} is at risk with {reason})"))
 }
 
 /// Describes a failure of the metadata log. Losing it loses every topic, and so every acknowledged record.
@@ -273,6 +292,8 @@ pub(crate) struct AnomalyTotal<'a> {
     pub partitions: BTreeSet<&'a str>,
     /// The faults and events responsible.
     pub causes: Vec<&'a ResponsibleEvent>,
+    /// The first anomaly of the total, whose events the timeline shows.
+    pub first: &'a crate::model::PermittedAnomaly,
 }
 
 impl AnomalyTotal<'_> {
@@ -331,6 +352,7 @@ pub(crate) fn anomaly_totals(report: &Report) -> Vec<AnomalyTotal<'_>> {
                 count: 0,
                 partitions: BTreeSet::new(),
                 causes: Vec::new(),
+                first: loss,
             });
             sums.len() - 1
         });

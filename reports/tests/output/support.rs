@@ -231,6 +231,7 @@ pub fn violation() -> Report {
         leaderless_us: 9_008_803,
         unwritable_us: 9_091_010,
         unreadable_us: 9_100_000,
+        unreadable_from_us: 10_000_000,
         unreadable_reason: None,
         windows: vec![window],
     };

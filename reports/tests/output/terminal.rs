@@ -397,5 +397,5 @@ fn a_line_about_many_partitions_says_how_many_are_internal() {
     let internal = (0..16).map(|index| format!("__consumer_offsets/{index}"));
     report.isr_changes = internal.chain(["orders/0".into()]).map(change).collect();
     let text = unwrapped(&report, false);
-    assert!(text.contains("17 partitions  (16 internal) ISR [0,1] -> [1] (fenced)"), "{text}");
+    assert!(text.contains("17 partitions  (16 internal) ISR [0,1] -> [1] (broker 0 fenced)"), "{text}");
 }

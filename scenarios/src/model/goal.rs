@@ -92,7 +92,25 @@ table! {
         accept: BTreeSet<String> = anomalies() as Texts, "[]", BTreeSet::new();
         /// How a fault that never fires affects the run: inconclusive, or accepted.
         accepts_unfired "unfired": bool = accepts_unfired() as Word(UNFIRED), "inconclusive", false;
+        /// The longest that writes, reads or a group's progress may stop in a partition.
+        max_unavailable: Option<Micros> = duration() as Duration, "no limit";
+        /// The highest lag that a group may reach, in records, summed over its partitions.
+        max_lag: Option<u64> = int(0, 1 << 53) as Int, "no limit";
+        /// The most records that may be lost in producers' buffers or deleted early by retention.
+        max_dropped: Option<u64> = int(0, 1 << 53) as Int, "no limit";
         rule expect_rules();
+    }
+}
+
+impl Expect {
+    /// Returns the limits that are set, each with its key. They are bounds of the check `within-limits`.
+    pub fn limits(&self) -> impl Iterator<Item = (&'static str, Bound)> {
+        let all = [
+            ("max_unavailable", self.max_unavailable.map(Bound::Duration)),
+            ("max_lag", self.max_lag.map(Bound::Count)),
+            ("max_dropped", self.max_dropped.map(Bound::Count)),
+        ];
+        all.into_iter().filter_map(|(name, limit)| Some((name, limit?)))
     }
 }
 

@@ -9,6 +9,7 @@ const CHECK_MODULES: &[&str] = &[
     "group",
     "isr",
     "leader",
+    "limits",
     "liveness",
     "log",
     "metadata",

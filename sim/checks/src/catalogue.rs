@@ -7,8 +7,8 @@ use super::witness::EvidenceKind::{
 };
 use super::{Check, CheckerConfig};
 use super::{
-    assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, quota, stream,
-    transaction,
+    assertions, consumer, group, isr, leader, limits, liveness, log, metadata, producer, quorum, quota,
+    stream, transaction,
 };
 
 /// The input from which a check is evaluated.
@@ -904,6 +904,17 @@ pub const CHECKS: &[CheckDefinition] = &[
         &[],
         CheckerConfig::has_groups,
     ),
+    CheckDefinition {
+        bounds: limits::WithinLimits::BOUNDS,
+        ..row::<limits::WithinLimits>(
+            reports::model::WITHIN_LIMITS,
+            CheckKind::Liveness,
+            "the unavailability, lag and dropped records that clients experience stay within the scenario's limits",
+            "ours",
+            &[],
+            limits::WithinLimits::is_bounded,
+        )
+    },
     CheckDefinition {
         bounds: &[("settle_within", true)],
         ..row::<liveness::Liveness>(

@@ -59,6 +59,8 @@ pub trait Check: Send {
     fn summarise(&mut self, _log: usize, _model: &Model) {}
     /// Evaluates the conditions that apply at the end of the run.
     fn finish(&mut self, _end: &EndOfRun, _model: &Model, _findings: &mut Findings) {}
+    /// Evaluates the measurements of the whole run.
+    fn check_measurements(&mut self, _: &Measurements, _: &EndOfRun, _: &Model, _: &mut Findings) {}
 }
 
 struct ActiveCheck {
@@ -252,6 +254,10 @@ impl Checker {
     /// Runs the end-of-run checks and returns all results.
     pub fn finish(mut self, end: &EndOfRun) -> CheckResults {
         self.finish_checks(end);
+        let measurements = self.meter.finish(end, &self.model);
+        for checker in &mut self.checks {
+            checker.check.check_measurements(&measurements, end, &self.model, &mut checker.findings);
+        }
         let mut checks = std::mem::take(&mut self.checks).into_iter().peekable();
         let findings = CHECKS.iter().map(|definition| {
             finding(
@@ -263,7 +269,7 @@ impl Checker {
         CheckResults {
             findings: findings.collect(),
             coverage: self.coverage,
-            measurements: self.meter.finish(end, &self.model),
+            measurements,
             metadata_lost_at: self.metadata_lost_at,
         }
     }

@@ -56,6 +56,8 @@ pub struct SendLimits {
     pub delivery_timeout: Duration,
     /// `max.block.ms`.
     pub max_block: Duration,
+    /// `linger.ms`.
+    pub linger: Duration,
     /// `request.timeout.ms`.
     pub request_timeout: Duration,
     /// The longest that the producer needs to reach a working leader after a fault.
@@ -205,6 +207,8 @@ pub struct GroupSpec {
     pub feature: Option<&'static str>,
     /// Whether the application takes time to process the records that a poll returns.
     pub has_processing_time: bool,
+    /// The members that take time to process records.
+    pub processing_members: Vec<HostId>,
     /// Whether the scenario has a record that the application cannot process.
     pub has_poison: bool,
     /// Whether the application keeps polling while it processes records.
@@ -213,6 +217,8 @@ pub struct GroupSpec {
     pub auto_commits: bool,
     /// `auto.commit.interval.ms`. Members that commit manually do so without delay.
     pub commit_interval: Duration,
+    /// `commit.interval.ms`, if the group is a stream application.
+    pub stream_commit_interval: Option<Duration>,
     /// `auto.offset.reset` with its value, if that policy can skip records.
     pub skipping_reset_policy: Option<String>,
     /// The duration of `auto.offset.reset=by_duration:...`.

@@ -23,6 +23,7 @@
 //! | `transaction/` | transactions |
 //! | `stream/` | stream applications: results, stores, tasks |
 //! | `liveness/` | convergence after all faults heal, and time bounds on failover before that |
+//! | `limits.rs` | the scenario's limits on unavailability, lag and dropped records |
 //! | `assertions.rs` | the nodes' internal assertions |
 //!
 //! | module | contents |
@@ -90,6 +91,7 @@ mod group;
 mod interest;
 mod isr;
 mod leader;
+mod limits;
 mod liveness;
 mod log;
 mod measure;

@@ -18,6 +18,8 @@ enum Measure {
     Violations(String),
     /// Application records with an anomaly that the configuration permits.
     Records(Anomaly),
+    /// Records that were lost in a producer's buffer or deleted early by retention.
+    Dropped,
     /// Permitted anomalies in Kafka's own data, such as committed offsets and metadata.
     InternalAnomalies,
     /// The longest time in which a partition accepted no writes, in microseconds.
@@ -37,6 +39,7 @@ impl Measure {
             Measure::Records(Anomaly::Aborted) => "aborted records read",
             Measure::Records(Anomaly::Damaged) => "records corrupted",
             Measure::Records(Anomaly::Failed) => "failed or unknown sends",
+            Measure::Dropped => "records unsent or deleted early",
             Measure::InternalAnomalies => "anomalies in internal topics",
             Measure::WritesUnavailable => "writes unavailable",
             Measure::ReadsUnavailable => "reads unavailable",
@@ -76,9 +79,8 @@ impl Impact {
         }
         let windows = report.availability.values().flat_map(|partition| &partition.windows);
         let writes = windows.map(|window| window.to_us - window.from_us).max();
-        let of_groups = report.groups.values().flat_map(|group| group.unconsumed_us.values().copied());
-        let reads =
-            report.availability.values().map(|partition| partition.unreadable_us).chain(of_groups).max();
+        let reads = report.longest_read_outage_us();
+        values.insert(Measure::Dropped, report.dropped_records.iter().map(|one| one.count).sum());
         values.extend(writes.map(|us| (Measure::WritesUnavailable, us)));
         values.extend(reads.filter(|us| *us >= MIN_READ_PAUSE_US).map(|us| (Measure::ReadsUnavailable, us)));
         values.retain(|_, value| *value > 0);

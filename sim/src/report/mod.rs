@@ -64,6 +64,8 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.failovers = measured.failovers.clone();
     report.availability = measured.availability.clone();
     report.isr_changes = measured.isr_changes.clone();
+    report.truncations = measured.truncations.clone();
+    report.dropped_records = measured.dropped_records.clone();
     report.summarize_failovers();
     report.elections = events::elections(outcome);
     report.clients = clients(outcome);
@@ -125,6 +127,7 @@ fn clients(outcome: &Outcome) -> Clients {
         failed: tally.failed,
         indeterminate: tally.indeterminate,
         indeterminate_in_log: tally.indeterminate_in_log,
+        unsent: tally.unsent,
         errors: tally.errors.clone(),
         blocked_us: tally.blocked.as_micros() as u64,
         ack_latency_us: Quantiles::of(&mut tally.ack_latencies_us.clone()),

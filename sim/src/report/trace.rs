@@ -91,6 +91,7 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
         WorldEvent::DiskLost { bytes, entries } => {
             format!("disk lost {bytes} unsynced bytes and {entries} directory entries")
         }
+        WorldEvent::BufferLost { values } => format!("loses its buffer with {}", records(plan, values)),
         WorldEvent::Paused => "paused".to_owned(),
         WorldEvent::Resumed => "resumed".to_owned(),
         WorldEvent::FaultFired { id, n, what, targets, .. } if targets.is_empty() => {

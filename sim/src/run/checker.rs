@@ -7,6 +7,7 @@ use broker::config::{BrokerConfig, TopicConfig};
 use broker::group::OFFSETS_TOPIC;
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
+use reports::model::WITHIN_LIMITS;
 use scenarios::model::{Bound, ConfigMap, FaultAction, Operation, PartitionIndex};
 
 use super::checking::{FinalState, RunChecker};
@@ -201,6 +202,11 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         if config.enable_auto_commit {
             group.commit_interval = group.commit_interval.max(config.auto_commit_interval);
         }
+        group.stream_commit_interval =
+            member.stream.as_ref().map(|_| member.config.typed().streams.commit_interval);
+        group
+            .processing_members
+            .extend((member.processing.is_some() && member.stream.is_none()).then_some(member.host));
         group.skipping_reset_policy = config.skipping_reset_policy();
         if let OffsetReset::ByDuration(age) = config.auto_offset_reset {
             group.reset_duration = Some(age);
@@ -262,7 +268,11 @@ fn bounds(plan: &Plan) -> BTreeMap<String, BTreeMap<String, u64>> {
     let of_one = |bounds: &BTreeMap<String, Bound>| {
         btree_map(bounds.iter().map(|(name, bound)| (name.clone(), number(bound))))
     };
-    btree_map(plan.bounds.iter().map(|(check, bounds)| (check.clone(), of_one(bounds))))
+    let mut all = btree_map(plan.bounds.iter().map(|(check, bounds)| (check.clone(), of_one(bounds))));
+    for (name, limit) in plan.expect.limits() {
+        all.entry(WITHIN_LIMITS.to_owned()).or_default().insert(name.to_owned(), number(&limit));
+    }
+    all
 }
 
 /// Maps the id of each admin fault to the value that `about` extracts from its operation, if any.

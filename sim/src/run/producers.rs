@@ -87,6 +87,7 @@ fn configured(
         limits: SendLimits {
             delivery_timeout: config.delivery_timeout,
             max_block: config.max_block,
+            linger: config.linger,
             request_timeout: config.request_timeout,
             max_recovery_time: recovery(config),
             retries: config.retries,

@@ -32,6 +32,8 @@ pub struct RunStats {
     pub indeterminate: u64,
     /// The number of records with an unknown outcome that are in the logs at the end.
     pub indeterminate_in_log: u64,
+    /// The number of records that were lost in the buffer of a producer whose process ended.
+    pub unsent: u64,
     /// The number of records for which the application received an error, by Kafka error name.
     pub errors: BTreeMap<String, u64>,
     /// The number of records delivered to consumers.
@@ -90,6 +92,11 @@ impl RunStats {
                 }
             }
             WorldEvent::Stopped { kind } => self.on_stopped(plan, event, kind),
+            WorldEvent::BufferLost { values } => {
+                let unsent: VecSet<&Value> = values.iter().collect();
+                self.unknown.retain(|value| !unsent.contains(&value));
+                self.unsent += values.len() as u64;
+            }
             _ => {}
         }
     }

@@ -244,8 +244,7 @@ fn writes_unavailable(report: &Report, outcome: &Outcome) -> Option<u64> {
 }
 
 fn reads_unavailable(report: &Report, _: &Outcome) -> Option<u64> {
-    let of_groups = report.groups.values().flat_map(|group| group.unconsumed_us.values().copied());
-    report.availability.values().map(|partition| partition.unreadable_us).chain(of_groups).max()
+    report.longest_read_outage_us()
 }
 
 fn throughput(report: &Report, outcome: &Outcome) -> Option<u64> {

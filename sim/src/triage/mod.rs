@@ -18,8 +18,10 @@ mod regression;
 mod shrink;
 mod symptom;
 
+use reports::model::WITHIN_LIMITS;
 use scenarios::Parsed;
 use scenarios::draft::Draft;
+use scenarios::model::Bound;
 
 pub use diff::diff;
 pub use explain::{ExplainOptions, explain};
@@ -54,10 +56,22 @@ fn clients_start_event(outcome: &Outcome) -> u64 {
     phases.nth(1).map_or(0, |event| event.event)
 }
 
-/// Returns a scenario without its [`LABELS`].
+/// Returns a scenario without its [`LABELS`]. The limits of `[expect]` become bounds of their check.
 fn without_labels(parsed: &Parsed) -> Draft {
     let mut draft = Draft::of(parsed);
     LABELS.iter().for_each(|label| draft.remove(label));
+    let check = format!("checks.{WITHIN_LIMITS}");
+    for (name, limit) in parsed.scenario.expect.limits() {
+        let value = match limit {
+            Bound::Count(count) => count.to_string(),
+            Bound::Duration(time) => format!("\"{time}\""),
+        };
+        // A level alone is written as a word, which cannot take bounds.
+        if let Some(level) = draft.get(&check).filter(|part| part.is_leaf) {
+            draft.set(&check, &format!("{{ level = {} }}", level.value));
+        }
+        draft.set(&format!("{check}.{name}"), &value);
+    }
     draft
 }
 

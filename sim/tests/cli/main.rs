@@ -15,6 +15,7 @@ mod serve;
 mod spellings;
 mod streams;
 mod suite;
+mod summary;
 mod support;
 mod sweep;
 mod tables;

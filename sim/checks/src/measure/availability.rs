@@ -42,6 +42,10 @@ pub(super) struct AvailabilityTracker {
     waiting: VecMap<HostId, InFlightRecords>,
     /// The send time of the first record that failed since the last successful write.
     failed: Option<Instant>,
+    /// The time at which a record last failed.
+    failed_at: Instant,
+    /// The highest `linger.ms` of the partition's producers. A wait that it explains is not an outage.
+    linger: Duration,
     /// The time of the last successful write.
     succeeded_at: Option<Instant>,
     /// The time of the last delivery to a consumer.
@@ -74,6 +78,8 @@ impl Default for AvailabilityTracker {
             needs_isr: false,
             waiting: VecMap::new(),
             failed: None,
+            failed_at: Instant::ZERO,
+            linger: Duration::ZERO,
             succeeded_at: None,
             read_at: None,
             unread_since: None,
@@ -134,20 +140,26 @@ impl AvailabilityTracker {
     }
 
     /// Returns whether an acknowledgement proves that writes succeed again. One with `acks=1` does only if no
-    /// producer uses `acks=all` and no stale leader can have sent it.
-    pub fn proves_availability(&mut self, acks: Acks) -> bool {
+    /// producer uses `acks=all` and the current leader, rather than only a stale one, has its offset.
+    pub fn proves_availability(&mut self, acks: Acks, is_on_leader: impl FnOnce() -> bool) -> bool {
         self.needs_isr |= acks == Acks::All;
-        acks == Acks::All || (acks == Acks::Leader && !self.needs_isr && self.is_sole_leader)
+        acks == Acks::All
+            || (acks == Acks::Leader && !self.needs_isr && (self.is_sole_leader || is_on_leader()))
     }
 
     /// Records that an application sent a record, and has been waiting since `at`.
-    pub fn sent(&mut self, producer: HostId, value: Value, at: Instant) {
-        self.waiting.entry(producer).or_default().insert(value, at);
+    pub fn sent(&mut self, producer: HostId, value: Value, at: Instant, linger: impl FnOnce() -> Duration) {
+        let waiting = self.waiting.entry(producer).or_insert_with(|| {
+            self.linger = self.linger.max(linger());
+            InFlightRecords::default()
+        });
+        waiting.insert(value, at);
         self.unread_since.get_or_insert(at);
     }
 
     /// Records that these sends failed.
-    pub fn failed(&mut self, producer: HostId, values: &[Value]) {
+    pub fn failed(&mut self, producer: HostId, values: &[Value], at: Instant) {
+        self.failed_at = at;
         let first = self.complete(producer, values);
         self.failed = self.failed.into_iter().chain(first).min();
         if self.waiting.values().all(InFlightRecords::is_empty) {
@@ -156,14 +168,16 @@ impl AvailabilityTracker {
     }
 
     /// Records the first offset of the oldest open transaction in the leader's log, or `None` if there is
-    /// none.
-    pub fn set_first_unstable_offset(&mut self, at: Instant, first: Option<Offset>) {
+    /// none. If that ends a long read outage and no record is being sent, returns the offset at which it began.
+    pub fn set_first_unstable_offset(&mut self, at: Instant, first: Option<Offset>) -> Option<Offset> {
         if self.first_unstable.map(|(offset, _)| offset) == first {
-            return;
+            return None;
         }
         let before = std::mem::replace(&mut self.first_unstable, first.map(|offset| (offset, at)));
         self.open_transaction_time +=
             before.map_or(Duration::ZERO, |(_, since)| at - since.max(self.read_at.unwrap_or(since)));
+        let is_idle = first.is_none() && self.waiting.values().all(InFlightRecords::is_empty);
+        before.filter(|_| is_idle && self.open_transaction_time >= STALL_THRESHOLD).map(|(offset, _)| offset)
     }
 
     /// Records a delivery to a consumer that takes no processing time. `transactions` describes the setting
@@ -173,7 +187,9 @@ impl AvailabilityTracker {
         let open_transaction_time = std::mem::take(&mut self.open_transaction_time);
         let Some((last, since)) = last.zip(self.unread_since.take()) else { return };
         let pause = at - since.max(last);
-        if micros(pause) > self.availability.unreadable_us {
+        let is_lingering = (STALL_THRESHOLD..STALL_THRESHOLD + self.linger).contains(&pause);
+        if micros(pause) > self.availability.unreadable_us && !is_lingering {
+            self.availability.unreadable_from_us = since.max(last).0;
             self.availability.unreadable_us = micros(pause);
             let is_due_to_transaction = pause >= STALL_THRESHOLD && open_transaction_time >= pause / 2;
             self.availability.unreadable_reason = is_due_to_transaction.then(transactions).flatten();
@@ -188,7 +204,10 @@ impl AvailabilityTracker {
 
     /// Forgets the pending records of a producer that has stopped.
     pub fn on_producer_stopped(&mut self, producer: HostId) {
-        self.waiting.remove(&producer);
+        let oldest = self.waiting.remove(&producer).and_then(|records| records.oldest());
+        if oldest.is_some() && oldest <= self.unread_since {
+            self.unread_since = self.waiting.values().filter_map(InFlightRecords::oldest).min();
+        }
     }
 
     /// Returns the send time of the oldest record that has not succeeded yet.
@@ -202,15 +221,19 @@ impl AvailabilityTracker {
         self.failed = None;
         let has_isr = self.has_min_isr || !self.needs_isr;
         let is_served = self.leaderless.is_none() && self.active_epoch == self.registered_epoch && has_isr;
-        let last = self.succeeded_at.replace(at);
-        if self.interrupted.is_none()
-            && let (Some(last), Some(waited)) = (last, waited_since)
-            && at - waited.max(last) >= STALL_THRESHOLD
-        {
-            self.interrupt(last, "no answer");
-        }
+        self.detect_stall(at, waited_since);
+        self.succeeded_at = Some(at);
         if is_served {
             self.close(at, waited_since);
+        }
+    }
+
+    /// Starts an interruption at the last successful write, if records have waited too long since then.
+    fn detect_stall(&mut self, at: Instant, waited_since: Option<Instant>) {
+        if let (Some(last), Some(waited)) = (self.succeeded_at, waited_since)
+            && at - waited.max(last) >= STALL_THRESHOLD + self.linger
+        {
+            self.interrupt(last, "no answer");
         }
     }
 
@@ -226,6 +249,8 @@ impl AvailabilityTracker {
     /// Closes any open interruption, when the topic is deleted or the run ends.
     pub fn finish(&mut self, at: Instant) {
         self.on_leader_available(at);
+        let is_waiting = self.waiting.values().any(|records| !records.is_empty());
+        self.detect_stall(if is_waiting { at } else { self.failed_at }, self.oldest_pending_send());
         self.close(at, self.oldest_pending_send());
         (self.waiting, self.failed) = (VecMap::new(), None);
     }

@@ -10,9 +10,8 @@ use broker::trace::{MetadataEvent, Observation};
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent, WorldEvent};
-use reports::model::{Group, Lag};
+use reports::model::Group;
 
-use super::lag::LagSampler;
 use super::micros;
 use super::unread::ReaderTracker;
 use crate::Model;
@@ -82,7 +81,6 @@ pub struct GroupMeter {
     /// delivered.
     delivered: VecMap<(String, TopicPartition), (Offset, RangeSet)>,
     readers: ReaderTracker,
-    lag: LagSampler,
 }
 
 impl GroupMeter {
@@ -91,7 +89,6 @@ impl GroupMeter {
         if model.config().groups.is_empty() {
             return;
         }
-        self.lag.sample_until(event.at, model);
         self.expected_start.observe(event, model);
         self.readers.observe(event, model);
         match (&event.data, event.host) {
@@ -105,9 +102,6 @@ impl GroupMeter {
                 ),
                 _,
             ) => self.assigned(group, assignment),
-            (EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, .. }), _) => {
-                self.lag.committed(group, partition, *offset);
-            }
             (EventData::World(data), Some(host)) => match data {
                 WorldEvent::Started { .. } => self.mark_unready(host, event.at, model),
                 WorldEvent::Stopped { .. } => {
@@ -212,6 +206,7 @@ impl GroupMeter {
             let time = micros(unread.time);
             if measured.unconsumed_us.values().all(|other| *other <= time) {
                 measured.unconsumed_reason = unread.because;
+                measured.unconsumed_from_us = unread.since.0;
             }
             measured.unconsumed_us.insert(partition.to_string(), time);
         }
@@ -223,10 +218,6 @@ impl GroupMeter {
             let lost: u64 =
                 gaps.into_iter().map(|(from, to)| log.readable_between(from, to, is_read_committed)).sum();
             self.measured.entry(group.clone()).or_default().lost += lost;
-        }
-        for (group, lag) in self.lag.into_samples() {
-            let lag = lag.into_iter().map(|(at, records)| Lag { t_us: at.0, records });
-            self.measured.entry(group).or_default().lag = lag.collect();
         }
         self.measured
     }
@@ -262,6 +253,9 @@ mod tests {
             unconsumed_us: BTreeMap::from([("orders/0".to_owned(), idle)]),
             duplicates: 2,
             lost: 2,
+            unconsumed_from_us: measured[GROUP].unconsumed_from_us,
+            max_lag: measured[GROUP].max_lag,
+            final_lag: 10,
             ..Group::default()
         };
         assert_eq!(measured, BTreeMap::from([(GROUP.to_owned(), wanted)]));

@@ -6,7 +6,10 @@
 //! | `cause.rs` | the fault that caused a leader change, and its time |
 //! | `availability.rs` | the availability of one partition: time without a leader, time without successful writes |
 //! | `streams.rs` | task migrations, and the results of pull queries |
-//! | `groups.rs`, `lag.rs`, `unread.rs` | rebalances and their cost, duplicated and missed records, lag |
+//! | `groups.rs`, `unread.rs` | rebalances and their cost, duplicated and missed records |
+//! | `progress/` | stalls of consumers, their reasons, and lag |
+//! | `dropped.rs` | records that were never sent, or deleted early by retention |
+//! | `commit_times.rs` | when each record was committed |
 //! | `coverage.rs` | [`Coverage`]: counters for `reach` |
 
 use std::collections::BTreeMap;
@@ -18,13 +21,17 @@ use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, Tru
 use engine::history::HistoryEvent;
 use engine::plan::HostId;
 use engine::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use reports::model::{Availability, ControllerElection, Failover, Group, IsrChange};
+use reports::model::{
+    Availability, ControllerElection, DroppedRecords, Failover, Group, IsrChange, Truncation,
+};
 
 mod availability;
 mod cause;
+mod commit_times;
 mod coverage;
+mod dropped;
 mod groups;
-mod lag;
+mod progress;
 mod streams;
 mod unread;
 
@@ -44,6 +51,10 @@ pub struct Measurements {
     pub failovers: Vec<Failover>,
     /// Every ISR change, in order of commit.
     pub isr_changes: Vec<IsrChange>,
+    /// Every truncation of a partition replica, in order.
+    pub truncations: Vec<Truncation>,
+    /// The records that were never sent or were deleted early, by topic.
+    pub dropped_records: Vec<DroppedRecords>,
     /// Every election of the quorum.
     pub controller_elections: Vec<ControllerElection>,
     /// Consumer groups, by `group.id`.
@@ -74,6 +85,8 @@ pub struct Meter {
     fenced_at: VecMap<NodeId, Instant>,
     causes: FailoverCauses,
     groups: GroupMeter,
+    progress: progress::ProgressMeter,
+    commit_times: commit_times::CommitTimes,
     streams: streams::StreamMeter,
     /// The time since which each application has been blocked in `send`, until its producer accepts a record.
     blocked: VecMap<HostId, Instant>,
@@ -84,11 +97,50 @@ impl Meter {
     pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
         self.groups.observe(event, step.is_new_metadata, model);
         self.streams.observe(event, model);
+        self.progress.observe(event, step, &self.commit_times, model);
+        dropped::count(&mut self.measured.dropped_records, event, &self.commit_times, model);
+        if let (Some(log), EventData::Node(observation)) = (step.log, &event.data) {
+            self.on_log_event(event, log, observation, step, model);
+        }
         match (&event.data, event.host) {
             (EventData::Node(observation), Some(host)) => self.node(event, host, observation, step, model),
             (EventData::Client(data), Some(host)) => self.on_client_event(event, host, data, model),
             (EventData::World(data), host) => self.on_world_event(event, host, data, model),
             _ => {}
+        }
+    }
+
+    /// Tracks the committed records of a partition, and the truncations of its replicas.
+    fn on_log_event(
+        &mut self,
+        event: &TraceEvent,
+        index: usize,
+        observation: &Observation,
+        step: &Step,
+        model: &Model,
+    ) {
+        let log = model.log(index);
+        let removed = match observation {
+            Observation::Truncated { from, to, .. } => Some(*to..*from),
+            _ => step.reopened.as_ref().map(|reopened| reopened.unchanged_end..reopened.previous_end),
+        };
+        if let Some((removed, host)) =
+            removed.filter(|removed| !removed.is_empty() && !log.id.is_metadata()).zip(event.host)
+        {
+            self.measured.truncations.push(Truncation {
+                t_us: event.at.0,
+                event: event.event,
+                node: model.name(host),
+                partition: log.id.partition.to_string(),
+                offsets: [removed.start, removed.end - 1].map(reports::model::Offset),
+is_recovery: !matches!(observation, Observation::Truncated { reason, .. } if *reason != TruncationReason::Recovery),
+            });
+        }
+        let is_commit = matches!(observation, Observation::HighWatermark { leader: Some(_), .. });
+        if (is_commit || step.takeover.is_some() || step.deletion.is_some()) && !log.id.is_metadata() {
+            let lost_from = step.conflict.or(step.takeover.iter().flatten().map(|loss| loss.from).next());
+            self.commit_times.entry(index).or_default().set_end(log.committed.end(), event.at);
+            self.progress.on_log_changed(index, lost_from, model);
         }
     }
 
@@ -128,11 +180,7 @@ impl Meter {
                 }
             }
             Observation::FirstUndecided { log, offset } if leads(host, log, model) => {
-                self.partitions
-                    .entry(log.partition.clone())
-                    .or_default()
-                    .tracker
-                    .set_first_unstable_offset(event.at, *offset);
+                self.on_first_unstable_offset(event.at, &log.partition, *offset, model)
             }
             Observation::Truncated { log, from, to, reason } if *reason != TruncationReason::Recovery => {
                 self.truncated(&log.partition, (from - to).max(0) as u64);
@@ -148,6 +196,23 @@ impl Meter {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Tracks open transactions. An abort that leaves nothing to read ends a read outage, as a delivery does.
+    fn on_first_unstable_offset(
+        &mut self,
+        at: Instant,
+        partition: &TopicPartition,
+        first: Option<Offset>,
+        model: &Model,
+    ) {
+        let tracker = &mut self.partitions.entry(partition.clone()).or_default().tracker;
+        if let Some(from) = tracker.set_first_unstable_offset(at, first)
+            && let Some(log) = model.log_of(partition).map(|log| model.log(log))
+            && log.first_readable(from, log.committed.end().max(from), true).is_none()
+        {
+            tracker.read(at, || model.config().describe_transaction_timeout(&partition.topic));
         }
     }
 
@@ -269,17 +334,24 @@ impl Meter {
             }
             HistoryEvent::Sent { partition, value } => {
                 let since = self.blocked.remove(&host).unwrap_or(event.at);
-                self.partitions.entry(partition.clone()).or_default().tracker.sent(host, *value, since);
+                let linger =
+                    || model.config().producer_of(*value).map_or(Duration::ZERO, |one| one.limits.linger);
+                self.partitions
+                    .entry(partition.clone())
+                    .or_default()
+                    .tracker
+                    .sent(host, *value, since, linger);
             }
             HistoryEvent::Failed { partition, values, .. } => {
-                self.partitions.entry(partition.clone()).or_default().tracker.failed(host, values);
+                self.partitions.entry(partition.clone()).or_default().tracker.failed(host, values, event.at);
             }
             HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {
                 let Some(current) = self.partitions.get_mut(partition) else { return };
                 let waited_since = current.tracker.oldest_pending_send();
                 current.tracker.complete(host, values);
                 let newest = base_offset.map(|base| base + values.len() as Offset - 1);
-                let proves_availability = current.tracker.proves_availability(*acks);
+                let is_on_leader = || newest.is_some_and(|newest| leader_has(partition, newest, model));
+                let proves_availability = current.tracker.proves_availability(*acks, is_on_leader);
                 let epoch = newest
                     .filter(|_| proves_availability)
                     .and_then(|newest| current.tracker.serving_epoch(newest));
@@ -357,6 +429,7 @@ impl Meter {
             current.tracker.finish(end.at);
             self.measured.availability.insert(partition.to_string(), current.tracker.availability);
         }
+        self.progress.finish(&mut self.measured, end.at, model);
         for failover in &mut self.measured.failovers {
             failover.detect_us = since(failover.fault_us, failover.detected_us);
             failover.elect_us = since(failover.detected_us, failover.elected_us);
@@ -369,6 +442,12 @@ impl Meter {
 fn leads(host: HostId, log: &LogId, model: &Model) -> bool {
     let state = model.log_of(&log.partition).and_then(|log| model.log(log).partition.as_ref());
     state.is_some_and(|state| state.leader.is_some() && state.leader == model.node_of(host))
+}
+
+/// Returns whether the log of the partition's committed leader has reached this offset.
+fn leader_has(partition: &TopicPartition, offset: Offset, model: &Model) -> bool {
+    let log = model.log_of(partition).map(|log| model.log(log));
+    log.and_then(|log| log.replica(model.leader_of(log)?)).is_some_and(|leader| leader.chain.end() > offset)
 }
 
 /// Returns the time between two instants, if both are known.
@@ -497,6 +576,19 @@ mod tests {
             assert_eq!(failovers[0].first_ack_us, is_acked.then_some(acked.0), "{before:?} {after:?}");
             assert_eq!(availability.windows.len(), usize::from(is_acked), "{before:?} {after:?}");
         }
+    }
+
+    #[test]
+    fn with_acks_1_an_isolated_leader_is_an_outage_until_its_successor_acknowledges() {
+        let mut trace = TraceBuilder::started(config());
+        trace.send(values(1..3)).wait(9_000).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
+        trace.wait(1_000).ack_as(Acks::Leader, 0, values(1..2));
+        trace.wait(15_000).write(1, &[2], batch(0, 1, 1, 1)).ack_as(Acks::Leader, 0, values(2..3));
+        assert_eq!(
+            measured(trace).1.unwritable_us / 1_000_000,
+            16,
+            "counted from the election: no fault is known"
+        );
     }
 
     #[test]

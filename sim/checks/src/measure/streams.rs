@@ -1,4 +1,4 @@
-//! Measurements of stream applications: task migrations, and the final results of pull queries.
+//! Measurements of stream applications: task migrations, open windows, and the final results of pull queries.
 
 use std::collections::BTreeMap;
 
@@ -9,9 +9,10 @@ use engine::plan::HostId;
 use engine::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::{QueryResult, Stream, TaskMigration};
 use streams::assignor::TaskId;
+use streams::reference::{Entry, compare};
 
 use crate::stream::{committed_records, partitions};
-use crate::{EndOfRun, Model};
+use crate::{EndOfRun, Model, StreamSpec};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct StreamMeter {
@@ -72,8 +73,27 @@ impl StreamMeter {
                 let rows = rows.iter().map(|row| row.fields().iter().map(ToString::to_string).collect());
                 QueryResult { query: pull.text.clone(), columns: pull.names.clone(), rows: rows.collect() }
             });
-            self.measured.entry(name.clone()).or_default().query_results = results.collect();
+            let measured = self.measured.entry(name.clone()).or_default();
+            measured.query_results = results.collect();
+            measured.records_in_open_windows = records_in_open_windows(name, spec, end, model);
         }
         self.measured
     }
+}
+
+/// Returns the number of input records of `EMIT FINAL` queries whose windows are open at the end of the run.
+fn records_in_open_windows(name: &str, spec: &StreamSpec, end: &EndOfRun, model: &Model) -> u64 {
+    let queries = spec.topology.script.queries.iter();
+    let mut finals =
+        queries.filter(|query| query.grouping.as_ref().is_some_and(|one| one.is_final)).peekable();
+    if finals.peek().is_none() {
+        return 0;
+    }
+    let entry =
+        |(_, is_from_application, record)| Entry { record, is_from_application, follows_task_start: false };
+    let entries = |partition| committed_records(name, partition, end, model).into_iter().map(entry).collect();
+    let logs: Vec<Vec<Vec<Entry>>> = (0..spec.topology.topics.len())
+        .map(|topic| partitions(spec, topic, end).map(entries).collect())
+        .collect();
+    finals.map(|query| compare(&spec.topology, &logs, query.into).in_open_windows).sum()
 }

@@ -16,6 +16,8 @@ use crate::{GroupSpec, Model};
 /// The longest period in which no member of a group read a partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UnreadPeriod {
+    /// The start of the period.
+    pub since: Instant,
     /// The length of the period.
     pub time: Duration,
     /// The timeout setting that kept the partition assigned to a departed member, if that was the reason.
@@ -31,7 +33,7 @@ type Since = (Instant, bool);
 
 /// Returns the setting that explains why a partition had no reader for `time` after its member left: the
 /// longest timeout that had elapsed, unless the period was much longer than that.
-fn reason(group: &GroupSpec, time: Duration) -> Option<String> {
+pub(super) fn timeout_setting(group: &GroupSpec, time: Duration) -> Option<String> {
     let (name, session) = &group.session_timeout;
     let settings = [(name.as_str(), *session), ("max.poll.interval.ms", group.rebalance_timeout)];
     let over = settings.into_iter().filter(|(_, setting)| *setting <= time);
@@ -180,10 +182,11 @@ impl ReaderTracker {
         let lines = model.log_of(&key.1).map(|log| &model.log(log).appends_by_epoch);
         let Some((_, first)) = lines.and_then(|lines| lines.first_key_value()) else { return };
         let time = now - since.max(first.at);
-        let because = if stays_in_group { reason(&model.config().groups[&*key.0], time) } else { None };
+        let because =
+            if stays_in_group { timeout_setting(&model.config().groups[&*key.0], time) } else { None };
         let longest = self.longest.entry(key).or_default();
         if time > longest.time {
-            *longest = UnreadPeriod { time, because };
+            *longest = UnreadPeriod { since: since.max(first.at), time, because };
         }
     }
 

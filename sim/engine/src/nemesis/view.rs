@@ -655,6 +655,7 @@ impl ClusterView {
             | WorldEvent::DiskLost { .. }
             | WorldEvent::SyncsLost
             | WorldEvent::SyncsLostOf { .. }
+            | WorldEvent::BufferLost { .. }
             | WorldEvent::LogDirWiped { .. }
             | WorldEvent::BatchDamaged { .. } => return Change::HOSTS,
             WorldEvent::Started { .. } | WorldEvent::Resumed | WorldEvent::Paused => {}

@@ -6,7 +6,7 @@ use broker::trace::{BatchSummary, Observation};
 use broker::wire::ApiKey;
 use scenarios::model::CrashMode;
 
-use crate::history::HistoryEvent;
+use crate::history::{HistoryEvent, Value};
 use crate::plan::HostId;
 
 /// The reason why a machine stopped.
@@ -65,6 +65,8 @@ pub enum WorldEvent {
     /// The client received this error from a fault, in place of the response of `broker`. `is_applied`: the
     /// broker had received the request.
     ErrorInjected { fault: String, api: ApiKey, error: String, is_applied: bool, broker: HostId },
+    /// The machine stopped with these records in its producer's buffer. No broker can have appended them.
+    BufferLost { values: Vec<Value> },
 }
 
 /// One event of a run.

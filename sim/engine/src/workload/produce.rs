@@ -341,6 +341,10 @@ impl ProduceMachine {
 }
 
 impl Machine for ProduceMachine {
+    fn buffered_records(&self) -> Vec<Value> {
+        self.producer.unsent_records()
+    }
+
     fn set_wall_clock_lag(&mut self, behind: Duration) {
         self.wall_clock_lag = behind;
     }

@@ -204,6 +204,8 @@ impl Core {
         slot.mailbox.clear();
         slot.timer = Default::default();
         let machine = slot.machine.take();
+        let loses_buffer = matches!(kind, StopKind::Crash(_) | StopKind::Halt { .. });
+        let buffered = machine.as_ref().filter(|_| loses_buffer).map(|machine| machine.buffered_records());
         // A machine may panic again while it is dropped; ignore that.
         let _ = catch_panic(move || drop(machine));
         let lost_syncs =
@@ -224,6 +226,9 @@ impl Core {
             net.host_stopped(&mut ctx, host, termination);
         }
         self.record(host, WorldEvent::Stopped { kind });
+        if let Some(values) = buffered.filter(|values| !values.is_empty()) {
+            self.record(host, WorldEvent::BufferLost { values });
+        }
         if lost != Default::default() {
             self.record(host, WorldEvent::DiskLost { bytes: lost.bytes, entries: lost.entries });
         }

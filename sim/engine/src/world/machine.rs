@@ -3,7 +3,7 @@
 use broker::io::{Disk, Effects, Input};
 use broker::time::{Duration, Instant};
 
-use crate::history::HistoryEvent;
+use crate::history::{HistoryEvent, Value};
 
 /// The output of one step of a machine: effects for the world, and history events for the checker.
 #[derive(Debug, Default)]
@@ -23,6 +23,11 @@ pub trait Machine: Send {
     fn next_deadline(&self) -> Option<Instant>;
     /// Sets how far the wall clock lags the monotonic clock. Needed only by machines that write timestamps.
     fn set_wall_clock_lag(&mut self, _behind: Duration) {}
+
+    /// Returns the records that are certainly lost if the process ends now.
+    fn buffered_records(&self) -> Vec<Value> {
+        Vec::new()
+    }
 }
 
 /// The environment of a booting machine.

@@ -1,5 +1,6 @@
 //! Reference evaluation of `GROUP BY` and `WINDOW`, directly from their definitions.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::DifferenceCause;
@@ -18,6 +19,8 @@ pub(super) struct Groups<'a> {
     pub timestamps: BTreeMap<Key, BTreeSet<Millis>>,
     /// The number of records that were late for a window.
     pub late: i64,
+    /// The number of records that are in at least one open window.
+    pub in_open_windows: u64,
     /// The windows that are still open, so that their final result is not yet expected.
     open: BTreeSet<Key>,
     reopened: BTreeSet<Key>,
@@ -33,12 +36,13 @@ struct Arrival {
     at: Millis,
     time: Millis,
     time_of_task: Millis,
+    is_in_open_window: Cell<bool>,
 }
 
 impl<'a> Groups<'a> {
     pub fn new(grouping: &'a Grouping) -> Self {
         let (rows, timestamps, open, reopened, late_records) = Default::default();
-        Groups { grouping, rows, timestamps, late: 0, open, reopened, late_records }
+        Groups { grouping, rows, timestamps, late: 0, in_open_windows: 0, open, reopened, late_records }
     }
 
     /// Adds the records of one partition. Each item tells whether a task started reading there, and holds the
@@ -52,7 +56,13 @@ impl<'a> Groups<'a> {
             if let Some(Record { key, value: row, timestamp: at, .. }) =
                 record.filter(|one| counts_nulls || !one.value.is_null())
             {
-                by_key.entry(key).or_default().push(Arrival { row, at, time, time_of_task });
+                by_key.entry(key).or_default().push(Arrival {
+                    row,
+                    at,
+                    time,
+                    time_of_task,
+                    is_in_open_window: Cell::new(false),
+                });
                 (time, time_of_task) = (time.max(at), time_of_task.max(at));
             }
         }
@@ -121,6 +131,7 @@ impl<'a> Groups<'a> {
         self.rows.entry(key.with_window(window)).or_default().push(arrival.row.clone());
         if self.grouping.is_final && last_time < window.1 + self.grouping.grace {
             self.open.insert(key.with_window(window));
+            self.in_open_windows += u64::from(!arrival.is_in_open_window.replace(true));
         }
     }
 

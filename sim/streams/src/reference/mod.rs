@@ -75,6 +75,8 @@ pub struct Difference {
 pub struct Comparison {
     /// The number of rows and records compared.
     pub examined: u64,
+    /// The number of input records in windows whose final result is not due yet.
+    pub in_open_windows: u64,
     pub differences: Vec<Difference>,
 }
 
@@ -263,6 +265,7 @@ impl Comparer<'_> {
             };
             logs[input].iter().for_each(|log| groups.add(log.iter().map(row)));
         }
+        self.found.in_open_windows += groups.in_open_windows;
         let stored = table(records(&logs[store]));
         let passed: Vec<Record> = records(&logs[input]).filter(|_| from.is_table).collect();
         let expected = table(groups.results(&stored, &passed).filter_map(|row| self.result(query, row)));

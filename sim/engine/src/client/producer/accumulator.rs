@@ -10,6 +10,7 @@ use broker::log::HEADER_BYTES;
 use broker::time::{Duration, Instant, earliest};
 
 use super::batch::{BATCH_ID_STEP, BatchId, NewRecord, ProducerBatch};
+use crate::history::Value;
 
 #[derive(Debug, Default)]
 struct PartitionQueue {
@@ -46,6 +47,12 @@ impl Accumulator {
             queues: VecMap::new(),
             batches: BTreeMap::new(),
         }
+    }
+
+    /// Returns the records of the queued batches that were never sent, or were rejected at every attempt.
+    pub(super) fn unsent(&self) -> impl Iterator<Item = Value> {
+        let unsent = self.batches.values().filter(|batch| !batch.is_in_flight && !batch.is_uncertain);
+        unsent.flat_map(|batch| batch.values.iter().copied())
     }
 
     /// Appends a record to its partition's last batch, or to a new one. Returns whether that batch is now

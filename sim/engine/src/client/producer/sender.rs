@@ -257,6 +257,12 @@ impl Producer {
         self.pump(now, out);
     }
 
+    /// Returns the buffered records that no broker can have appended. Records of a transaction are left out,
+    /// because they share its outcome.
+    pub fn unsent_records(&self) -> Vec<Value> {
+        self.accumulator.unsent().filter(|_| self.transactions.is_none()).collect()
+    }
+
     /// Returns whether every accepted record has been acknowledged or has failed.
     pub fn is_idle(&self) -> bool {
         self.accumulator.is_empty()

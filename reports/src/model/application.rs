@@ -1,0 +1,111 @@
+//! What applications experienced although no guarantee of Kafka was broken: stalls and dropped records.
+
+use serde::{Deserialize, Serialize};
+
+use super::Offset;
+use crate::time::seconds;
+
+/// The name of the check that compares these measurements with the limits of `[expect]`.
+pub const WITHIN_LIMITS: &str = "within-limits";
+
+/// A period in which a consumer group made no progress in a partition although records were waiting.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Stall {
+    /// What did not advance.
+    pub kind: StallKind,
+    /// The partition, as `topic/index`.
+    pub partition: String,
+    /// The first offset that was waiting.
+    pub offset: Offset,
+    /// The start of the period.
+    pub from_us: u64,
+    /// The end of the period, or of the run.
+    pub to_us: u64,
+    /// Whether the group made progress again before the run ended.
+    pub is_resolved: bool,
+    /// The condition that held for the largest part of the period; null if none is known.
+    pub reason: Option<String>,
+}
+
+/// What did not advance during a stall.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum StallKind {
+    /// The application finished no new record. A redelivery is not progress.
+    Processing,
+    /// The application had finished records, but its committed offset did not advance.
+    Commit,
+}
+
+impl Stall {
+    /// Returns the length of the stall, in microseconds.
+    pub fn duration_us(&self) -> u64 {
+        self.to_us.saturating_sub(self.from_us)
+    }
+
+    /// Describes the stall of a group with its reason: `group g made no progress on t/0 for 45.000s (...)`.
+    pub fn describe(&self, group: &str) -> String {
+        let what = match self.kind {
+            StallKind::Processing => "made no progress on",
+            StallKind::Commit => "committed no offset of",
+        };
+        let (partition, time) = (&self.partition, seconds(self.duration_us()));
+        let length = match self.is_resolved {
+            true => time,
+            false => format!("the last {time} and is stuck at offset {}", self.offset),
+        };
+        let reason = self.reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
+        format!("group {group} {what} {partition} for {length}{reason}")
+    }
+}
+
+/// Records of one topic that are gone without an error to the application.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct DroppedRecords {
+    /// How the records were dropped.
+    pub kind: DropKind,
+    /// The topic.
+    pub topic: String,
+    /// The number of records.
+    pub count: u64,
+    /// The time at which the first of them were dropped.
+    pub t_us: u64,
+    /// The event at which the first of them were dropped.
+    pub event: u64,
+    /// The host that dropped the first of them.
+    pub node: String,
+    /// Why the first of them were dropped.
+    pub reason: String,
+}
+
+/// The way in which records were dropped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum DropKind {
+    /// They were in a producer's buffer when its process ended, and no broker can have appended them.
+    Unsent,
+    /// Time-based retention deleted them less than half of `retention.ms` after they were written.
+    ExpiredEarly,
+}
+
+/// The removal of records from the end of one replica, to follow a leader or in log recovery.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Truncation {
+    /// The time of the truncation.
+    pub t_us: u64,
+    /// The event id of the truncation.
+    pub event: u64,
+    /// The broker's host name.
+    pub node: String,
+    /// The partition, as `topic/index`.
+    pub partition: String,
+    /// The first and the last offset that were removed.
+    pub offsets: [Offset; 2],
+    /// Whether the records were missing or damaged on disk when the broker started.
+    pub is_recovery: bool,
+}

@@ -1,0 +1,106 @@
+//! Describes what applications experienced: stalls and lag of groups, dropped records and open windows.
+
+use super::outage::{LONG_US, MIN_REPORTED_US, NamedOutage};
+use super::style::counted;
+use crate::model::{Anomaly, DropKind, DroppedRecords, Group, Report, Stall};
+use crate::time::seconds;
+
+/// Formats a reason as a suffix in parentheses.
+fn because(reason: &Option<String>) -> String {
+    reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default()
+}
+
+/// Formats `1 record was` or `2 records were`.
+pub(super) fn records_were(count: u64) -> String {
+    format!("{} {}", counted(count, "record"), if count == 1 { "was" } else { "were" })
+}
+
+fn fate(kind: DropKind) -> &'static str {
+    match kind {
+        DropKind::Unsent => "lost unsent in a producer's buffer",
+        DropKind::ExpiredEarly => "deleted early by retention",
+    }
+}
+
+/// Describes dropped records with their reason.
+pub(super) fn dropped(records: &DroppedRecords) -> String {
+    let DroppedRecords { kind, topic, count, reason, .. } = records;
+    format!("{} of {topic} {}: {reason}", counted(*count, "record"), fate(*kind))
+}
+
+/// Returns the longest stall of any group, with the group's id. One that never ended takes precedence.
+pub(super) fn worst_stall(report: &Report) -> Option<(&str, &Stall)> {
+    let all = report.groups.iter().flat_map(|(id, group)| group.stalls.iter().map(move |one| (&**id, one)));
+    all.max_by_key(|(_, stall)| (!stall.is_resolved, stall.duration_us()))
+}
+
+/// Describes the harm that remains at the end of a run and that no check reports: dropped records, and a
+/// group that is stuck.
+pub(super) fn lasting_harm(report: &Report) -> Vec<String> {
+    let totals = [DropKind::Unsent, DropKind::ExpiredEarly].into_iter().filter_map(|kind| {
+        let count = report.dropped_records.iter().filter(|one| one.kind == kind).map(|one| one.count).sum();
+        (count > 0).then(|| format!("{} {}", records_were(count), fate(kind)))
+    });
+    let stuck = worst_stall(report).filter(|(_, stall)| !stall.is_resolved);
+    totals.chain(stuck.map(|(group, stall)| stall.describe(group))).collect()
+}
+
+/// Describes the records whose windows have not emitted their final result.
+pub(super) fn open_windows(report: &Report) -> Option<String> {
+    let held: u64 = report.streams.values().map(|stream| stream.records_in_open_windows).sum();
+    (held > 0).then(|| {
+        format!(
+            "{} held in windows that never closed (EMIT FINAL waits for a later record in the partition)",
+            records_were(held)
+        )
+    })
+}
+
+/// Describes how far a group fell behind, if that was long and no single stall accounts for it.
+pub(super) fn fell_behind(name: &str, group: &Group) -> Option<String> {
+    let is_notable = group.max_delay_us >= group.longest_stall_us() + LONG_US;
+    is_notable.then(|| {
+        format!(
+            "group {name} fell {} behind{}",
+            seconds(group.max_delay_us),
+            because(&group.max_delay_reason)
+        )
+    })
+}
+
+/// Returns the summary lines of one group.
+pub(super) fn group_lines(name: &str, group: &Group, report: &Report) -> Vec<String> {
+    let mut lines: Vec<String> = group.stalls.iter().map(|stall| stall.describe(name)).collect();
+    lines.extend(without_consumer(name, group).map(|outage| outage.text));
+    lines.extend(fell_behind(name, group));
+    if group.max_lag.records > 0 {
+        let (most, at) = (counted(group.max_lag.records, "record"), seconds(group.max_lag.t_us));
+        lines.push(format!("group {name} lag: at most {most} (at {at}), {} at the end", group.final_lag));
+    }
+    let mut parts = Vec::new();
+    if group.duplicates > 0 {
+        parts.push(format!("consumed {} more than once", counted(group.duplicates, "record")));
+    }
+    // If there is an `unread` finding, it already gives the complete count.
+    if group.lost > 0 && !report.permitted_anomalies.iter().any(|loss| loss.anomaly == Anomaly::Unread) {
+        parts.push(format!("never consumed {}", counted(group.lost, "record")));
+    }
+    if !parts.is_empty() {
+        lines.push(format!("group {name} {}", parts.join(" and ")));
+    }
+    lines
+}
+
+/// Describes the longest time for which a group had no consumer on a partition, unless a stall covers it.
+pub(super) fn without_consumer<'a>(name: &str, group: &'a Group) -> Option<NamedOutage<'a>> {
+    let (partition, time) = group.unconsumed_us.iter().max_by_key(|(_, time)| **time)?;
+    let is_covered = !group.stalls.is_empty() && *time < group.longest_stall_us() + MIN_REPORTED_US;
+    let reason = because(&group.unconsumed_reason);
+    (!is_covered).then(|| NamedOutage {
+        what: format!("fetches of group {name}"),
+        partition,
+        from_us: group.unconsumed_from_us,
+        to_us: group.unconsumed_from_us + time,
+        text: format!("group {name} had no consumer on {partition} for {}{reason}", seconds(*time)),
+    })
+}

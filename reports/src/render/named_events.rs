@@ -1,0 +1,80 @@
+//! The timeline entries for what the verdict names. They come from the same values as its text, and are
+//! never omitted.
+
+use super::style::Tone;
+use super::timeline::{Entry, Priority};
+use super::{outage, verdict};
+use crate::model::{Anomaly, DropKind, PermittedAnomaly, Report, ResponsibleEvent};
+
+/// The number of faults that are kept for one anomaly, counted from the last.
+const FAULTS: usize = 3;
+
+/// Adds the named events to `entries`, or raises their priority if they are already there.
+pub(super) fn add(report: &Report, entries: &mut Vec<Entry>) {
+    let anomalies = verdict::anomaly_totals(report).into_iter().flat_map(|sum| of_anomaly(sum.first, report));
+    for named in dropped(report).chain(anomalies) {
+        let mut known = entries.iter_mut().filter(|entry| entry.event == named.event).peekable();
+        match known.peek() {
+            Some(_) => known.for_each(|entry| entry.priority = Priority::Evidence),
+            None => entries.push(named),
+        }
+    }
+    for period in outage::named(report) {
+        let of = |t_us, text| entry(t_us, None, period.partition, text);
+        entries.push(of(period.from_us, format!("{} stop", period.what)));
+        if period.to_us < report.time.end_us {
+            entries.push(of(period.to_us, format!("{} resume", period.what)));
+        }
+    }
+}
+
+fn entry(t_us: u64, event: Option<u64>, node: &str, description: String) -> Entry {
+    Entry {
+        t_us,
+        event,
+        priority: Priority::Evidence,
+        node: node.to_owned(),
+        description,
+        tone: Tone::Warning,
+    }
+}
+
+fn dropped(report: &Report) -> impl Iterator<Item = Entry> {
+    report.dropped_records.iter().map(|one| {
+        let text = match one.kind {
+            DropKind::Unsent => format!("loses its buffered records for {}", one.topic),
+            DropKind::ExpiredEarly => format!("retention deletes recently written records of {}", one.topic),
+        };
+        entry(one.t_us, Some(one.event), &one.node, text)
+    })
+}
+
+/// Returns the last faults that are responsible for an anomaly. For a loss, also returns the last responsible
+/// event and the truncation that removed the records.
+fn of_anomaly(loss: &PermittedAnomaly, report: &Report) -> Vec<Entry> {
+    let responsible = |one: &ResponsibleEvent| {
+        let (node, description) = one.node_and_description();
+        entry(one.t_us, Some(one.event), node.unwrap_or(&loss.partition), description.to_owned())
+    };
+    let is_injection = |one: &&ResponsibleEvent| report.faults.iter().any(|fault| fault.event == one.event);
+    let mut entries: Vec<Entry> =
+        loss.responsible.iter().rev().filter(is_injection).take(FAULTS).map(responsible).collect();
+    if loss.anomaly != Anomaly::Lost {
+        return entries;
+    }
+    entries.extend(loss.responsible.last().map(responsible));
+    let since = loss.responsible.first().map_or(0, |first| first.event);
+    let truncation = report.truncations.iter().find(|one| {
+        let overlaps = one.offsets[0].0 <= loss.offsets[1].0 && loss.offsets[0].0 <= one.offsets[1].0;
+        one.partition == loss.partition && overlaps && one.event >= since
+    });
+    entries.extend(truncation.map(|one| {
+        let (partition, [first, last]) = (&one.partition, one.offsets);
+        let text = match one.is_recovery {
+            true => format!("recovers {partition} without offsets {first} to {last}"),
+            false => format!("truncates {partition}: offsets {first} to {last} are removed"),
+        };
+        Entry { tone: Tone::Bad, ..entry(one.t_us, Some(one.event), &one.node, text) }
+    }));
+    entries
+}

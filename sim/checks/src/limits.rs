@@ -1,0 +1,83 @@
+//! The `within-limits` check: what clients experienced stays within the limits that the scenario sets.
+
+use reports::model::{StallKind, WITHIN_LIMITS};
+use reports::time::seconds;
+
+use crate::{Check, CheckerConfig, EndOfRun, Findings, Interest, Measurements, Model, Violation};
+
+/// A measured value with its description.
+type Measured = (u64, String);
+
+/// Checks `max_unavailable`, `max_lag` and `max_dropped` against the measurements of the report. Source: ours.
+#[derive(Debug, Default)]
+pub struct WithinLimits;
+
+impl WithinLimits {
+    /// The name of each limit, and whether it is a duration.
+    pub const BOUNDS: &[(&str, bool)] =
+        &[("max_unavailable", true), ("max_lag", false), ("max_dropped", false)];
+
+    /// Returns whether the scenario sets a limit.
+    pub fn is_bounded(config: &CheckerConfig) -> bool {
+        config.bounds.contains_key(WITHIN_LIMITS)
+    }
+}
+
+impl Check for WithinLimits {
+    fn interest(&self) -> Interest {
+        Interest::NOTHING
+    }
+
+    fn check_measurements(
+        &mut self,
+        measured: &Measurements,
+        end: &EndOfRun,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
+        for ((name, is_duration), measure) in Self::BOUNDS.iter().zip([outages, lags, dropped]) {
+            let Some(limit) = model.config().bound(WITHIN_LIMITS, name) else { continue };
+            let values = measure(measured);
+            if values.is_empty() && *name == "max_lag" {
+                findings.unverified.push("max_lag cannot be checked: no consumer group ran".to_owned());
+                continue;
+            }
+            findings.count_comparison(values.len() as u64);
+            if let Some((_, seen)) = values.into_iter().max().filter(|(value, _)| *value > limit) {
+                let limit = if *is_duration { seconds(limit) } else { limit.to_string() };
+                let summary = format!("{seen}, expected at most {limit} ({name})");
+                // The timeline is the evidence, not the last events of the run.
+                findings.violation(Violation {
+                    steps: Vec::new(),
+                    ..Violation::detected_at_end(end, model, None, summary)
+                });
+            }
+        }
+    }
+}
+
+fn outages(measured: &Measurements) -> Vec<Measured> {
+    let mut all = Vec::new();
+    for (partition, availability) in &measured.availability {
+        let writes =
+            availability.windows.iter().map(|window| window.to_us - window.from_us).max().unwrap_or(0);
+        for (what, us) in [("writes to", writes), ("reads of", availability.unreadable_us)] {
+            all.push((us, format!("{what} {partition} were unavailable for {}", seconds(us))));
+        }
+    }
+    for (id, group) in &measured.groups {
+        let stalls = group.stalls.iter().filter(|stall| stall.kind == StallKind::Processing);
+        all.extend(stalls.map(|stall| (stall.duration_us(), stall.describe(id))));
+    }
+    all
+}
+
+fn lags(measured: &Measurements) -> Vec<Measured> {
+    let lags = measured.groups.iter().map(|(id, group)| (id, group.max_lag.records));
+    lags.map(|(id, lag)| (lag, format!("the lag of group {id} reached {lag}"))).collect()
+}
+
+fn dropped(measured: &Measurements) -> Vec<Measured> {
+    let count = measured.dropped_records.iter().map(|dropped| dropped.count).sum();
+    vec![(count, format!("the number of records lost unsent or deleted early is {count}"))]
+}

@@ -1,0 +1,77 @@
+//! Counts records that are gone without an error: left in a producer's buffer, or deleted early by retention.
+
+use broker::ids::Offset;
+use broker::time::Duration;
+use broker::trace::{ExpiredSegment, Observation};
+use engine::history::Value;
+use engine::plan::HostId;
+use engine::trace::{EventData, TraceEvent, WorldEvent};
+use reports::model::{DropKind, DroppedRecords};
+use reports::time::seconds;
+
+use super::commit_times::CommitTimes;
+use super::micros;
+use crate::Model;
+
+/// The topic, number and reason of the records that one event dropped.
+type Found = (String, u64, String);
+
+/// Adds the records that this event drops to the totals by kind and topic.
+pub(super) fn count(
+    totals: &mut Vec<DroppedRecords>,
+    event: &TraceEvent,
+    times: &CommitTimes,
+    model: &Model,
+) {
+    let Some(host) = event.host else { return };
+    let (kind, found) = match &event.data {
+        EventData::World(WorldEvent::BufferLost { values }) => {
+            (DropKind::Unsent, unsent(host, values, model))
+        }
+        EventData::Node(Observation::SegmentsExpired { log, segments }) => (
+            DropKind::ExpiredEarly,
+            model.index_of(log).and_then(|log| expired_early(log, segments, times, model)),
+        ),
+        _ => return,
+    };
+    let Some((topic, count, reason)) = found else { return };
+    match totals.iter_mut().find(|total| total.kind == kind && total.topic == topic) {
+        Some(total) => total.count += count,
+        None => {
+            let (t_us, event, node) = (event.at.0, event.event, model.name(host));
+            totals.push(DroppedRecords { kind, topic, count, t_us, event, node, reason });
+        }
+    }
+}
+
+fn unsent(host: HostId, values: &[Value], model: &Model) -> Option<Found> {
+    let producer = model.config().producer_of(*values.first()?)?;
+    let (name, linger) = (model.name(host), producer.limits.linger.as_millis());
+    let reason = format!("{name} ended without a flush (linger.ms={linger})");
+    Some((producer.topic.clone(), values.len() as u64, reason))
+}
+
+/// Finds the records that expire by age less than half of `retention.ms` after they were committed. Only the
+/// first replica to delete a record counts.
+fn expired_early(
+    index: usize,
+    segments: &[ExpiredSegment],
+    times: &CommitTimes,
+    model: &Model,
+) -> Option<Found> {
+    let (log, now) = (model.log(index), model.now());
+    let topic = &log.id.partition.topic;
+    let ms =
+        model.topic_configs(topic).iter().map(|config| config.retention_ms).filter(|ms| *ms >= 0).min()?;
+    let end: Offset = segments.iter().take_while(|segment| segment.age_ms > ms).last()?.end;
+    let (start, written) =
+        times.get(&index)?.first_younger_than(Duration::from_millis(ms as u64 / 2), now)?;
+    let start = start.max(log.start);
+    let count = if start < end { log.readable_between(start, end, false) } else { 0 };
+    let reason = format!(
+        "they were written at most {} earlier, but by the broker's clock their timestamps were older than \
+         retention.ms={ms}",
+        seconds(micros(now - written))
+    );
+    (count > 0).then(|| (topic.to_string(), count, reason))
+}

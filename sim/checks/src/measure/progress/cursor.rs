@@ -1,0 +1,55 @@
+//! An offset that should advance while records are waiting.
+
+use broker::collections::VecMap;
+use broker::ids::Offset;
+use broker::time::{Duration, Instant};
+
+use super::reason::Reason;
+use crate::model::LogModel;
+
+/// A period in which records wait and a cursor does not advance.
+#[derive(Debug, Clone)]
+pub(super) struct Wait {
+    pub since: Instant,
+    /// The first offset that waits.
+    pub offset: Offset,
+    /// How long each condition has held.
+    pub reasons: VecMap<Option<Reason>, Duration>,
+}
+
+impl Wait {
+    /// Returns the condition that held longest.
+    pub fn reason(&self) -> Option<&Reason> {
+        self.reasons.iter().max_by_key(|(_, time)| **time)?.0.as_ref()
+    }
+}
+
+/// The offset below which a reader has processed, or committed, a partition.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Cursor {
+    pub next: Offset,
+    pub wait: Option<Wait>,
+}
+
+impl Cursor {
+    /// Starts a wait if there is none and the log has records between the cursor and `end`.
+    pub fn expect(&mut self, log: &LogModel, end: Offset, now: Instant) {
+        let from = self.next.max(log.start);
+        if self.wait.is_none() && from < end {
+            let first = log.committed.first_data_offset(from, end);
+            self.wait = first.map(|offset| Wait { since: now, offset, reasons: VecMap::new() });
+        }
+    }
+
+    /// Moves the cursor to `to` if that is ahead, and returns the wait that this ends.
+    pub fn advance(&mut self, to: Offset) -> Option<Wait> {
+        self.next = self.next.max(to);
+        self.wait.take_if(|wait| wait.offset < to)
+    }
+
+    /// Moves the cursor back to the offset from which the log has lost its records.
+    pub fn rewind(&mut self, to: Offset) {
+        self.next = self.next.min(to);
+        self.wait.take_if(|wait| wait.offset >= to);
+    }
+}

@@ -1,0 +1,125 @@
+//! Measures the progress of consumers: stalls while records wait, their reasons, and lag.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `reader.rs` | the state of one group, or of one consumer without a group |
+//! | `cursor.rs` | an offset, and the time since which records wait at it |
+//! | `reason.rs` | why a reader does not advance |
+//! | `lag.rs` | the maximum and the samples of a group's lag |
+
+mod cursor;
+mod lag;
+mod reader;
+mod reason;
+#[cfg(test)]
+mod tests;
+
+use broker::collections::VecMap;
+use broker::time::{Duration, Instant};
+use engine::plan::HostId;
+use engine::trace::{EventData, TraceEvent, WorldEvent};
+use reports::model::Group;
+
+use super::Measurements;
+use super::commit_times::CommitTimes;
+use crate::{Model, Step};
+use reader::Reader;
+use reason::NetworkFaults;
+
+/// The interval at which the reasons for waits are sampled. The start and the end of a stall are exact.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The fault types that delay a client's requests until they are healed.
+const NETWORK_FAULTS: [&str; 3] = ["partition", "link", "hold"];
+
+/// The collector of the progress of every reader.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ProgressMeter {
+    readers: Vec<Reader>,
+    /// The index in `readers` for each client.
+    indexes: VecMap<HostId, usize>,
+    faults: NetworkFaults,
+    sampled_at: Instant,
+}
+
+impl ProgressMeter {
+    /// Processes one event.
+    pub fn observe(&mut self, event: &TraceEvent, step: &Step, times: &CommitTimes, model: &Model) {
+        if step.topic_deletion.is_some() {
+            self.readers.iter_mut().for_each(|reader| reader.on_topic_deleted(model));
+        }
+        if event.at >= self.sampled_at + SAMPLE_INTERVAL {
+            let elapsed = event.at - std::mem::replace(&mut self.sampled_at, event.at);
+            self.readers.iter_mut().for_each(|reader| reader.sample(elapsed, times, &self.faults, model));
+        }
+        match (&event.data, event.host) {
+            (EventData::Client(data), Some(host)) => {
+                if let Some(index) = self.indexes.get(&host) {
+                    self.readers[*index].observe(event.event, host, data, model);
+                }
+            }
+            (EventData::World(WorldEvent::Started { .. }), Some(host))
+                if !self.indexes.contains_key(&host) =>
+            {
+                self.on_first_start(host, model)
+            }
+            (EventData::World(WorldEvent::FaultFired { id, n, kind, what, targets }), _)
+                if NETWORK_FAULTS.contains(&kind.as_str()) =>
+            {
+                self.faults.insert((id.clone(), *n), (targets.clone(), what.clone()));
+            }
+            (EventData::World(WorldEvent::FaultHealed { id, n }), _) => {
+                _ = self.faults.remove(&(id.clone(), *n))
+            }
+            _ => {}
+        }
+    }
+
+    /// Records that the committed records of a log have changed. `lost_from` is the first offset that was lost.
+    pub fn on_log_changed(&mut self, log: usize, lost_from: Option<i64>, model: &Model) {
+        for reader in &mut self.readers {
+            lost_from.into_iter().for_each(|from| reader.on_records_lost(log, from));
+            reader.refresh(log, model);
+        }
+    }
+
+    fn on_first_start(&mut self, host: HostId, model: &Model) {
+        let config = model.config();
+        let consumer = config.consumers.iter().find(|one| one.host == host && !one.is_verifier);
+        let reader = match (config.group_of(host), consumer) {
+            (Some(id), _) => Reader::of_group(id, &config.groups[id], model),
+            (None, Some(consumer)) => Reader::of_consumer(consumer, model),
+            (None, None) => return,
+        };
+        self.indexes.extend(reader.hosts.iter().map(|host| (*host, self.readers.len())));
+        self.readers.push(reader);
+    }
+
+    /// Ends the run. A stall of a consumer without a group counts as a read outage of its partition.
+    pub fn finish(self, measured: &mut Measurements, now: Instant, model: &Model) {
+        for reader in self.readers {
+            if let Some(id) = reader.group.clone() {
+                reader.finish(measured.groups.entry(id).or_default(), now, model);
+                continue;
+            }
+            let mut alone = Group::default();
+            reader.finish(&mut alone, now, model);
+            for stall in alone.stalls {
+                let (time, known) =
+                    (stall.duration_us(), measured.availability.entry(stall.partition).or_default());
+                let is_same_outage = (known.unreadable_from_us
+                    ..known.unreadable_from_us + known.unreadable_us)
+                    .contains(&stall.from_us);
+                if time > known.unreadable_us {
+                    (known.unreadable_from_us, known.unreadable_us) = (stall.from_us, time);
+                    known.unreadable_reason = stall.reason;
+                } else if is_same_outage
+                    && time > known.unreadable_us / 2
+                    && known.unreadable_reason.is_none()
+                {
+                    known.unreadable_reason = stall.reason;
+                }
+            }
+        }
+    }
+}

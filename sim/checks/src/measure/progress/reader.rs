@@ -1,0 +1,346 @@
+//! The progress of one reader: a consumer group, or a consumer without a group.
+
+use broker::collections::VecMap;
+use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::time::{Duration, Instant};
+use engine::history::{HistoryEvent, PositionReason};
+use engine::plan::HostId;
+use reports::model::{Group, Stall, StallKind};
+use scenarios::model::OnFailure;
+
+use super::cursor::{Cursor, Wait};
+use super::lag::{GroupLag, PartitionLag};
+use super::reason::{NetworkFaults, Reason};
+use crate::measure::commit_times::CommitTimes;
+use crate::measure::micros;
+use crate::{ConsumerSpec, GroupSpec, Model};
+
+/// The shortest wait that is a stall. Source: ours.
+const MIN_STALL: Duration = Duration::from_secs(1);
+/// The time that a reader is given to join and receive its first records, and by which a commit may be late.
+/// Source: ours.
+const GRACE: Duration = Duration::from_secs(10);
+
+/// The progress of a reader in one partition.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Partition {
+    pub log: usize,
+    pub processed: Cursor,
+    committed: Cursor,
+    lag: PartitionLag,
+    /// The offset after the highest delivered record.
+    pub delivered: Offset,
+    /// Whether the last delivery began with a record that had been delivered before.
+    pub is_redelivered: bool,
+    pub is_left_paused: bool,
+    /// The offset of a record whose processing always fails.
+    pub failing: Option<Offset>,
+    /// The preferred read replica that the leader last named (KIP-392).
+    pub read_replica: Option<NodeId>,
+    /// The member that was last assigned the partition, and the event of that assignment.
+    owner: Option<(HostId, u64)>,
+}
+
+impl Partition {
+    fn cursor(&mut self, kind: StallKind) -> &mut Cursor {
+        match kind {
+            StallKind::Processing => &mut self.processed,
+            StallKind::Commit => &mut self.committed,
+        }
+    }
+}
+
+/// A consumer group, or a consumer without a group, from the start of its first process.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Reader {
+    /// `group.id`.
+    pub group: Option<String>,
+    pub hosts: Vec<HostId>,
+    pub is_read_committed: bool,
+    topics: Vec<String>,
+    /// The numbers of the partitions that it reads; `None` for all.
+    numbers: Option<Vec<u32>>,
+    /// Whether the application finishes records by committing a transaction.
+    pub is_transactional: bool,
+    /// The members that finish records some time after their delivery.
+    processing_members: Vec<HostId>,
+    commit_interval: Duration,
+    processing_time: Duration,
+    started: Instant,
+    has_progressed: bool,
+    /// The partitions, by the index of their log.
+    partitions: VecMap<usize, Partition>,
+    /// The event of each member's current assignment.
+    assignments: VecMap<HostId, u64>,
+    /// The time of the last delivery to each member.
+    delivered_at: VecMap<HostId, Instant>,
+    lag: GroupLag,
+    /// The longest stall, by its kind and by whether it was resolved.
+    stalls: VecMap<(StallKind, bool), Stall>,
+    max_delay: (Duration, Option<String>),
+}
+
+impl Reader {
+    /// Creates the reader of a group whose first member starts now.
+    pub fn of_group(id: &str, spec: &GroupSpec, model: &Model) -> Reader {
+        let is_exactly_once = model.config().streams.get(id).is_some_and(|stream| stream.is_exactly_once);
+        let reader = Reader {
+            group: Some(id.to_owned()),
+            hosts: spec.members.clone(),
+            is_read_committed: spec.is_read_committed,
+            topics: spec.topics.clone(),
+            is_transactional: is_exactly_once || spec.output_topic.is_some(),
+            processing_members: spec.processing_members.clone(),
+            commit_interval: spec.stream_commit_interval.unwrap_or(spec.commit_interval),
+            processing_time: spec.max_processing_time,
+            ..Reader::default()
+        };
+        reader.start(spec.skipping_reset_policy.is_some(), model)
+    }
+
+    /// Creates the reader of a consumer without a group that starts now.
+    pub fn of_consumer(spec: &ConsumerSpec, model: &Model) -> Reader {
+        let reader = Reader {
+            hosts: vec![spec.host],
+            is_read_committed: spec.is_read_committed,
+            topics: vec![spec.topic.clone()],
+            numbers: spec.partitions.clone(),
+            ..Reader::default()
+        };
+        reader.start(spec.resets_to_latest, model)
+    }
+
+    fn start(mut self, skips_existing: bool, model: &Model) -> Reader {
+        self.started = model.now();
+        for (index, log) in model.logs() {
+            if skips_existing {
+                self.skip_to(index, log.committed.end(), model);
+            }
+            self.refresh(index, model);
+        }
+        self
+    }
+
+    /// Returns whether a member may still be processing its last poll.
+    pub fn is_busy(&self, host: HostId, model: &Model) -> bool {
+        self.delivered_at.get(&host).is_some_and(|at| model.now() - *at < self.processing_time)
+    }
+
+    /// Returns the client that owns a partition, and the event since which it does.
+    pub fn owner(&self, partition: &Partition) -> Option<(HostId, u64)> {
+        match self.group {
+            Some(_) => partition.owner.filter(|(host, event)| self.assignments.get(host) == Some(event)),
+            None => Some((self.hosts[0], u64::MAX)),
+        }
+    }
+
+    /// Returns the state of a log, unless the reader does not read it.
+    fn partition(&mut self, log: usize, model: &Model) -> Option<&mut Partition> {
+        let TopicPartition { topic, partition } = &model.log(log).id.partition;
+        let is_read = self.topics.iter().any(|own| **own == **topic)
+            && self.numbers.as_ref().is_none_or(|numbers| numbers.contains(&(*partition as u32)));
+        is_read
+            .then(|| self.partitions.entry(log).or_insert_with(|| Partition { log, ..Partition::default() }))
+    }
+
+    fn named(&mut self, partition: &TopicPartition, model: &Model) -> Option<&mut Partition> {
+        self.partition(model.log_of(partition)?, model)
+    }
+
+    /// Starts waits and updates the lag, after a log or a cursor has changed.
+    pub fn refresh(&mut self, index: usize, model: &Model) {
+        let (log, now) = (model.log(index), model.now());
+        let Some(partition) = self.partition(index, model) else { return };
+        partition.processed.expect(log, log.committed.end(), now);
+        if let Some(partition) = self.partitions.get_mut(&index).filter(|_| self.group.is_some()) {
+            partition.committed.expect(log, partition.processed.next, now);
+            self.lag.update(&mut partition.lag, log, now);
+        }
+    }
+
+    /// Records that a log lost its records from this offset on, so that later ones there are new.
+    pub fn on_records_lost(&mut self, log: usize, from: Offset) {
+        let Some(partition) = self.partitions.get_mut(&log) else { return };
+        partition.processed.rewind(from);
+        partition.committed.rewind(from);
+        partition.delivered = partition.delivered.min(from);
+        partition.lag.invalidate();
+    }
+
+    /// Forgets the partitions of deleted topics.
+    pub fn on_topic_deleted(&mut self, model: &Model) {
+        self.partitions.retain(|log, partition| {
+            self.lag.update(&mut partition.lag, model.log(*log), model.now());
+            !model.log(*log).is_deleted
+        });
+    }
+
+    /// Processes an event of one of the reader's clients.
+    pub fn observe(&mut self, event: u64, host: HostId, data: &HistoryEvent, model: &Model) -> Option<()> {
+        match data {
+            HistoryEvent::GroupAssigned { partitions, .. } => {
+                self.assignments.insert(host, event);
+                for partition in partitions {
+                    self.named(partition, model).into_iter().for_each(|one| one.owner = Some((host, event)));
+                }
+            }
+            HistoryEvent::GroupRevoked { .. } => _ = self.assignments.remove(&host),
+            HistoryEvent::LeftPaused { partition } => self.named(partition, model)?.is_left_paused = true,
+            HistoryEvent::Referred { partition, replica } => {
+                self.named(partition, model)?.read_replica = Some(*replica)
+            }
+            HistoryEvent::Polled { partition, records } => {
+                self.delivered_at.insert(host, model.now());
+                self.on_delivery(
+                    host,
+                    model.log_of(partition)?,
+                    (records.first()?.0, records.last()?.0 + 1),
+                    model,
+                );
+            }
+            HistoryEvent::Processed { partition, offsets: (_, to) }
+            | HistoryEvent::Positioned { partition, offset: to, reason: PositionReason::Sought }
+                if !self.is_transactional =>
+            {
+                self.advance(StallKind::Processing, model.log_of(partition)?, *to, model)
+            }
+            HistoryEvent::Positioned {
+                partition,
+                offset,
+                reason: PositionReason::Start | PositionReason::Reset | PositionReason::Committed,
+            } => self.skip_to(model.log_of(partition)?, *offset, model),
+            HistoryEvent::ProcessingFailed { partition, offset, reaction: OnFailure::Skip } => {
+                self.advance(StallKind::Processing, model.log_of(partition)?, offset + 1, model)
+            }
+            HistoryEvent::ProcessingFailed { partition, offset, .. } => {
+                self.named(partition, model)?.failing = Some(*offset)
+            }
+            HistoryEvent::OffsetsCommitted { offsets, .. } => {
+                let known = offsets.iter().filter_map(|(one, offset)| Some((model.log_of(one)?, *offset)));
+                known.for_each(|(log, offset)| self.on_commit(log, offset, self.is_transactional, model));
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn on_delivery(&mut self, host: HostId, log: usize, (from, to): (Offset, Offset), model: &Model) {
+        let Some(partition) = self.partition(log, model) else { return };
+        (partition.is_redelivered, partition.is_left_paused) = (from < partition.delivered, false);
+        partition.delivered = partition.delivered.max(to);
+        if !self.is_transactional && !self.processing_members.contains(&host) {
+            self.advance(StallKind::Processing, log, to, model);
+        }
+    }
+
+    /// Records that the reader continues at this offset and does not want the records below it.
+    fn skip_to(&mut self, log: usize, offset: Offset, model: &Model) {
+        self.on_commit(log, offset, true, model);
+    }
+
+    fn on_commit(&mut self, log: usize, offset: Offset, finishes_records: bool, model: &Model) {
+        let Some(partition) = self.partition(log, model) else { return };
+        partition.lag.committed = offset;
+        self.advance(StallKind::Commit, log, offset, model);
+        if finishes_records {
+            self.advance(StallKind::Processing, log, offset, model);
+        }
+    }
+
+    fn advance(&mut self, kind: StallKind, log: usize, to: Offset, model: &Model) {
+        let Some(partition) = self.partition(log, model) else { return };
+        let is_first = partition.processed.next == 0;
+        if let Some(wait) = partition.cursor(kind).advance(to.min(model.log(log).committed.end())) {
+            let is_joining = (is_first || !self.has_progressed) && model.now() - self.started < GRACE;
+            self.has_progressed = true;
+            if !is_joining {
+                self.record((kind, true), log, &wait, model.now(), model);
+            }
+        }
+        self.refresh(log, model);
+    }
+
+    /// Keeps a wait that ends at `to` if it is the longest stall of its kind.
+    fn record(&mut self, key: (StallKind, bool), log: usize, wait: &Wait, to: Instant, model: &Model) {
+        let time = to - wait.since;
+        if time < MIN_STALL || self.stalls.get(&key).is_some_and(|known| known.duration_us() >= micros(time))
+        {
+            return;
+        }
+        let partition = &model.log(log).id.partition;
+        let stall = Stall {
+            kind: key.0,
+            partition: partition.to_string(),
+            offset: reports::model::Offset(wait.offset),
+            from_us: wait.since.0,
+            to_us: to.0,
+            is_resolved: key.1,
+            reason: wait.reason().map(|reason| reason.describe(self, &partition.topic, time, model)),
+        };
+        self.stalls.insert(key, stall);
+    }
+
+    /// Returns the kind and the log of every wait.
+    fn waits(&self) -> Vec<(StallKind, usize)> {
+        let both = self.partitions.iter().flat_map(|(log, one)| {
+            [(StallKind::Processing, *log, &one.processed), (StallKind::Commit, *log, &one.committed)]
+        });
+        both.filter(|(.., cursor)| cursor.wait.is_some()).map(|(kind, log, _)| (kind, log)).collect()
+    }
+
+    /// Returns a wait, or cancels it if its records were aborted, compacted or deleted.
+    fn confirmed_wait(&mut self, kind: StallKind, index: usize, model: &Model) -> Option<&mut Wait> {
+        let (log, partition) = (model.log(index), self.partitions.get_mut(&index)?);
+        let end = if kind == StallKind::Commit { partition.processed.next } else { log.committed.end() };
+        let cursor = partition.cursor(kind);
+        let (from, is_deleted) = (cursor.next.max(log.start), cursor.wait.as_ref()?.offset < log.start);
+        if from < end && log.first_readable(from, end, self.is_read_committed).is_some() {
+            return self.partitions.get_mut(&index)?.cursor(kind).wait.as_mut();
+        }
+        cursor.next = cursor.next.max(end);
+        let wait = cursor.wait.take().filter(|_| is_deleted)?;
+        self.record((kind, true), index, &wait, model.now(), model);
+        None
+    }
+
+    /// Attributes the time since the last sample to the condition that delays each partition, and measures
+    /// the age of the oldest record that waits.
+    pub fn sample(&mut self, elapsed: Duration, times: &CommitTimes, faults: &NetworkFaults, model: &Model) {
+        let now = model.now();
+        for (kind, log) in self.waits() {
+            let reason = Reason::find(kind, self, &self.partitions[&log], faults, model);
+            let Some(wait) = self.confirmed_wait(kind, log, model) else { continue };
+            *wait.reasons.entry(reason.clone()).or_default() += elapsed.min(now - wait.since);
+            let written = times.get(&log).and_then(|times| times.committed_by(wait.offset));
+            let delay = now - written.unwrap_or(now).max(self.started);
+            if kind == StallKind::Processing && delay > self.max_delay.0 {
+                let topic = &model.log(log).id.partition.topic;
+                self.max_delay = (delay, reason.map(|reason| reason.describe(self, topic, delay, model)));
+            }
+        }
+    }
+
+    /// Ends the run and writes the stalls, the delay and the lag to `group`.
+    pub fn finish(mut self, group: &mut Group, now: Instant, model: &Model) {
+        for (kind, log) in self.waits() {
+            let Some(wait) = self.confirmed_wait(kind, log, model).cloned() else { continue };
+            // The run may end while the last records are being processed.
+            if now - wait.since > self.processing_time + GRACE / 2 {
+                self.record((kind, false), log, &wait, now, model);
+            }
+        }
+        group.stalls = self.stalls.into_values().collect();
+        // Commits also stop during a processing stall, and between two automatic commits.
+        let usual = group.longest_stall_us().saturating_add(micros(self.commit_interval + GRACE));
+        group.stalls.retain(|stall| stall.kind == StallKind::Processing || stall.duration_us() > usual);
+        (group.max_delay_us, group.max_delay_reason) = (micros(self.max_delay.0), self.max_delay.1);
+        self.lag.sample_until(now);
+        (group.max_lag, group.lag) = (self.lag.max, self.lag.samples);
+        let unread = self.partitions.values().map(|partition| {
+            let log = model.log(partition.log);
+            let end = log.committed.end();
+            log.readable_between(partition.lag.committed.max(log.start).min(end), end, self.is_read_committed)
+        });
+        group.final_lag = unread.sum();
+    }
+}

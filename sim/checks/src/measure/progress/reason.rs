@@ -1,0 +1,135 @@
+//! Determines why a reader makes no progress in a partition.
+
+use broker::collections::VecMap;
+use broker::ids::NodeId;
+use broker::time::Duration;
+use engine::plan::HostId;
+use reports::model::StallKind;
+
+use super::reader::{Partition, Reader};
+use crate::Model;
+use crate::measure::unread::timeout_setting;
+use crate::model::LogModel;
+
+/// The targets and the description of each active network fault, by its id and firing number.
+pub(super) type NetworkFaults = VecMap<(String, u32), (Vec<HostId>, String)>;
+
+/// A condition that keeps a reader from making progress.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Reason {
+    FailingRecord,
+    NotRunning,
+    /// The member that was assigned the partition has stopped or is paused.
+    OwnerDown(HostId),
+    NoCoordinator,
+    Unassigned,
+    LeftPaused,
+    NoLeader,
+    Redelivery,
+    /// The application has received the records and not finished them.
+    Processing,
+    OpenTransaction,
+    LaggingFollower(NodeId),
+    Throttled,
+    Network(String),
+}
+
+impl Reason {
+    /// Returns the condition that delays a partition now, if one is known.
+    pub fn find(
+        kind: StallKind,
+        reader: &Reader,
+        partition: &Partition,
+        faults: &NetworkFaults,
+        model: &Model,
+    ) -> Option<Reason> {
+        let offsets_log =
+            reader.group.as_ref().and_then(|id| model.offsets_log(id)).map(|log| model.log(log));
+        let no_coordinator = offsets_log.filter(|log| !model.is_writable(log)).map(|_| Reason::NoCoordinator);
+        if partition.failing.is_some_and(|offset| offset >= partition.processed.next) {
+            return Some(Reason::FailingRecord);
+        }
+        if !reader.hosts.iter().any(|host| model.is_running(*host)) {
+            return Some(Reason::NotRunning);
+        }
+        let Some((owner, since)) = reader.owner(partition) else {
+            return no_coordinator.or(reader.group.as_ref().map(|_| Reason::Unassigned));
+        };
+        if !model.is_running(owner) || model.client(owner).started > since {
+            return no_coordinator.or(Some(Reason::OwnerDown(owner)));
+        }
+        let log = model.log(partition.log);
+        let network = |peer: Option<HostId>| {
+            let is_affected = |host: &HostId| *host == owner || Some(*host) == peer;
+            let fault = faults.values().find(|(targets, _)| targets.iter().any(is_affected));
+            fault.map(|(_, what)| Reason::Network(what.clone()))
+        };
+        let of_commits = no_coordinator.or_else(|| network(offsets_log.and_then(|log| model.leader_of(log))));
+        match kind {
+            StallKind::Commit => of_commits.or(partition.is_redelivered.then_some(Reason::Redelivery)),
+            StallKind::Processing => Reason::of_delivery(reader, partition, owner, model)
+                .or_else(|| network(model.leader_of(log)))
+                .or(of_commits)
+                .or_else(|| reader.is_busy(owner, model).then_some(Reason::Processing)),
+        }
+    }
+
+    /// Returns why the running member that owns a partition does not finish its next record.
+    fn of_delivery(reader: &Reader, partition: &Partition, owner: HostId, model: &Model) -> Option<Reason> {
+        let (log, next) = (model.log(partition.log), partition.processed.next);
+        let is_throttled = model.client(owner).throttled_until.is_some_and(|until| until > model.now());
+        let is_unstable = |first| log.first_readable(next.min(first), first, true).is_none();
+        if partition.is_left_paused {
+            Some(Reason::LeftPaused)
+        } else if model.leader_of(log).is_none_or(|leader| !model.is_running(leader)) {
+            Some(Reason::NoLeader)
+        } else if partition.is_redelivered {
+            Some(Reason::Redelivery)
+        } else if partition.delivered > next {
+            Some(Reason::Processing)
+        } else if reader.is_read_committed && model.first_unstable_offset(log).is_some_and(is_unstable) {
+            Some(Reason::OpenTransaction)
+        } else if let Some(node) = partition.read_replica.filter(|node| lacks(log, *node, next, model)) {
+            Some(Reason::LaggingFollower(node))
+        } else {
+            is_throttled.then_some(Reason::Throttled)
+        }
+    }
+
+    /// Describes the reason for a wait of this length in a topic.
+    pub fn describe(&self, reader: &Reader, topic: &str, time: Duration, model: &Model) -> String {
+        let spec = reader.group.as_ref().and_then(|id| model.config().groups.get(id));
+        match self {
+            Reason::FailingRecord => "processing of a record always fails".to_owned(),
+            Reason::NotRunning => "no consumer was running".to_owned(),
+            Reason::OwnerDown(host) => {
+                // A session is counted from the last heartbeat, which precedes the wait.
+                let setting = spec.and_then(|spec| timeout_setting(spec, time + spec.session_timeout.1 / 8));
+                let setting = setting.map(|setting| format!(": {setting}")).unwrap_or_default();
+                format!("{} stopped and was still assigned the partition{setting}", model.name(*host))
+            }
+            Reason::NoCoordinator => "its partition of __consumer_offsets was unavailable".to_owned(),
+            Reason::Unassigned => "no member was assigned the partition".to_owned(),
+            Reason::LeftPaused => engine::history::STAYS_PAUSED.0.to_owned(),
+            Reason::NoLeader => "the partition had no running leader".to_owned(),
+            Reason::Redelivery => "the same records were delivered again".to_owned(),
+            Reason::Processing if reader.is_transactional => "its transaction had not committed".to_owned(),
+            Reason::Processing => "the application was still processing records".to_owned(),
+            Reason::OpenTransaction => model
+                .config()
+                .describe_transaction_timeout(topic)
+                .unwrap_or_else(|| "an open transaction".to_owned()),
+            Reason::LaggingFollower(NodeId(id)) => format!(
+                "its preferred read replica, broker {id}, had fallen behind and is kept for metadata.max.age.ms"
+            ),
+            Reason::Throttled => "the consumer was throttled by its quota".to_owned(),
+            Reason::Network(fault) => format!("during the fault: {fault}"),
+        }
+    }
+}
+
+/// Returns whether a broker's replica cannot serve this offset yet.
+fn lacks(log: &LogModel, node: NodeId, offset: i64, model: &Model) -> bool {
+    let host = model.host_of(node).filter(|host| model.is_running(*host));
+    host.and_then(|host| log.replica(host)).is_some_and(|replica| replica.high_watermark <= offset)
+}

@@ -1,0 +1,75 @@
+//! Tests of what the summary says about applications, and of the limits of `[expect]`.
+
+use crate::support::{directory, kafkasim, read, root};
+
+/// Returns a scenario of `deployments/` with another `[expect]` table and without its variants.
+fn scenario(name: &str, expect: &str) -> String {
+    let text = read(&root(), &format!("scenarios/deployments/{name}.toml"));
+    format!("{}\n[expect]\n{expect}\n", text.split("[expect]").next().unwrap())
+}
+
+/// Runs a scenario, asserts its exit code, and returns its output without line breaks and indentation.
+fn run(text: &str, code: i32) -> String {
+    let ended = kafkasim(directory(&[("a.toml", text)]).path(), &["run", "a.toml"]);
+    assert_eq!(ended.code, Some(code), "{ended:?}");
+    ended.out.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[track_caller]
+fn assert_has(out: &str, parts: &[&str]) {
+    parts.iter().for_each(|part| assert!(out.contains(part), "`{part}` is not in: {out}"));
+}
+
+#[test]
+fn the_first_line_and_the_timeline_have_the_write_outage_and_the_longer_stall() {
+    let out = run(&scenario("closest-replica-falls-behind", ""), 0);
+    assert_has(
+        &out,
+        &["but writes were unavailable", "and group reader made no progress on events/0 for 33."],
+    );
+    assert_has(
+        &out,
+        &["preferred read replica, broker 1,", "writes stop", "new reads of group reader resume"],
+    );
+}
+
+#[test]
+fn buffered_records_are_lost_and_lingering_is_not_an_outage() {
+    let out = run(&scenario("exit-without-flush", ""), 0);
+    assert_has(&out, &["WARNING: 65 records were lost unsent", "acknowledged, 65 unsent"]);
+    assert!(!out.contains("unknown outcome") && !out.contains("unavailable"), "{out}");
+}
+
+#[test]
+fn retention_is_reported_only_if_it_is_early() {
+    let backfill = scenario("backfill-deleted-by-retention", "reach = { expired_segments = \">= 1\" }");
+    assert_has(&run(&backfill, 0), &["WARNING: 100 records were deleted early by retention"]);
+    let on_time = backfill.replace("604800000", "2000").replace("720h", "1ms");
+    assert_has(&run(&on_time, 0), &["PASS: "]);
+}
+
+#[test]
+fn records_in_open_windows_are_counted() {
+    let out = run(&scenario("window-never-closes", ""), 0);
+    assert!(
+        out.contains("but 16 records were held in windows") && !out.contains("nothing was lost"),
+        "{out}"
+    );
+}
+
+#[test]
+fn the_timeline_has_the_truncation_that_lost_the_records() {
+    let out = run(&read(&root(), "scenarios/recipes/P01-acks-one.toml"), 0);
+    assert_has(&out, &["broker-0 truncates orders/0: offsets 100 to 199 are removed"]);
+}
+
+#[test]
+fn an_exceeded_limit_fails_a_suite_and_appears_in_junit_and_html() {
+    let dir = directory(&[("a.toml", &scenario("slow-consumer", "max_lag = 45"))]);
+    for arguments in [["suite", "a.toml", "--junit", "out.xml"], ["run", "a.toml", "--html", "out.html"]] {
+        let ended = kafkasim(dir.path(), &arguments);
+        assert!(ended.code == Some(1) && ended.out.starts_with("FAIL"), "{ended:?}");
+        assert_has(&read(dir.path(), arguments[3]), &["billing reached 55, expected at most 45 (max_lag)"]);
+    }
+    assert_has(&read(dir.path(), "out.html"), &["behind (the application was still processing records)"]);
+}
